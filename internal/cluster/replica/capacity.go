@@ -119,28 +119,42 @@ func (t *capacityTracker) lead(l *leader) {
 type peerSpace uint32
 
 const (
-	noPeers        peerSpace = iota
-	peersHaveSpace           // no peer is full, so the cluster can do without this node
-	peerIsSilent             // no peer is known to be full, but one has not reported recently
-	peerIsFull
+	noPeers         peerSpace = iota
+	peersHaveSpace            // no peer is full, so the cluster can do without this node
+	fewPeersAreFull           // a peer is full, but the voters with space are a majority without this node
+	peerIsSilent              // no peer is known to be full, but one has not reported recently
+	peerIsFull                // a peer is full, and the cluster may need this node
 )
+
+func (p peerSpace) anyIsFull() bool     { return p == fewPeersAreFull || p == peerIsFull }
+func (p peerSpace) needsThisNode() bool { return p != peersHaveSpace && p != fewPeersAreFull }
+
+// peerSpace returns the summary as of the last Raft step.
+func (s *steps) peerSpace() peerSpace { return peerSpace(s.capacity.peers.Load()) }
 
 // summarize combines the recent reports of the other nodes, except standbys.
 func (t *capacityTracker) summarize(v *raftView) peerSpace {
-	heard, others := 0, slices.DeleteFunc(slices.Clone(v.others), v.standsBy)
+	others := slices.DeleteFunc(slices.Clone(v.others), v.standsBy)
+	var silent, full, votersWithSpace int
 	for _, id := range others {
-		if other, ok := t.others[id]; ok && v.now-other.at < capacityStale {
-			heard++
-			if other.disk == command.CapacityFull {
-				return peerIsFull
-			}
+		switch other, ok := t.others[id]; {
+		case !ok || v.now-other.at >= capacityStale:
+			silent++
+		case other.disk == command.CapacityFull:
+			full++
+		case v.isVoter(id):
+			votersWithSpace++
 		}
 	}
-	if len(others) == 0 {
+	switch {
+	case len(others) == 0:
 		return noPeers
-	}
+	case full > 0 && votersWithSpace > len(v.config.Voters)/2 && !v.config.Joint():
+		return fewPeersAreFull
+	case full > 0:
+		return peerIsFull
 	// Just after the start, the first reports are still to come. Space that the log takes meanwhile does not come back.
-	if heard < len(others) && v.now >= capacityStale {
+	case silent > 0 && v.now >= capacityStale:
 		return peerIsSilent
 	}
 	return peersHaveSpace

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"log/slog"
 	"slices"
 	"testing"
 	"time"
@@ -8,11 +9,14 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/cluster/diskspace"
 	"github.com/oncemq/oncemq/internal/cluster/health"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/wal"
 	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
 // withFullFollower returns a cluster of three in which one follower has had no space for the last entry. Its nodes
@@ -126,6 +130,54 @@ func TestLeaderThatCannotCommitQueuesNoCommandTwice(t *testing.T) {
 	}
 }
 
+func TestNodeClosesItsClientsBeforeUnansweredRequestsPileUp(t *testing.T) {
+	w, leader, other, full := withFullFollower(t)
+	other.appender.fault = func() error { return storage.ErrFull }
+	leader.consensus.limits.UnansweredProposals = 1
+	var answers []error
+	request := func() {
+		answer := func(_ command.Effect, err error) { answers = append(answers, err) }
+		testkit.Must(t, leader.Request(&command.QueueCreate{Name: "not committed"}, answer))
+		w.pass(closeAfterLag + time.Second)
+	}
+	request()
+	if len(answers) > 0 {
+		t.Fatalf("within the limit, the answers are %v", answers)
+	}
+	request()
+	if !slices.Equal(answers, []error{ErrEpochEnded, ErrEpochEnded}) || leader.Backlog() > 0 {
+		t.Fatalf("the answers are %v, and %d bytes wait", answers, leader.Backlog())
+	}
+	other.appender.fault = nil
+	full.appender.fault = nil
+	w.until("the node serves again", func() bool { return leader.Ready() == nil })
+}
+
+func TestLogKeepsSpaceForACheckpointWhileAPeerIsDown(t *testing.T) {
+	const size, free = 600 << 20, 10 << 20
+	disk := &testdisk.SmallDisk{FS: testdisk.NewMemFS()}
+	disk.Free.Store(free)
+	dir, err := datadir.Open(datadir.Options{Dir: "/data", FS: disk, Node: 1})
+	testkit.Must(t, err)
+	var s steps
+	s.meter = diskspace.Open(diskspace.Config{
+		Dir: dir, Plan: diskspace.NewPlan(size, 0, 0), NoReserve: true, Logger: slog.New(slog.DiscardHandler),
+		LogWaits: func() bool { return true }, Changed: func(command.Capacity) {},
+	})
+	s.smallState = s.meter.SmallState()
+	for peers, want := range map[peerSpace]int64{noPeers: free, peerIsFull: free, peerIsSilent: free - s.smallState} {
+		s.capacity.peers.Store(uint32(peers))
+		s.meter.Lend(s.checkpointSpace())
+		if limit := s.meter.NewSegmentLimit(); limit != min(want, free/4) {
+			t.Errorf("peers %d: a segment may take %d bytes", peers, limit)
+		}
+		if !s.MayOutgrow(want) || s.MayOutgrow(want+1) {
+			t.Errorf("peers %d: an append may not take exactly %d bytes more", peers, want)
+		}
+	}
+	testkit.Must(t, dir.Close())
+}
+
 // scriptedLog records its appends, and refuses them while it is full.
 type scriptedLog struct {
 	Log
@@ -222,5 +274,19 @@ func TestPeersThatHaveNotReportedYetCountAsHavingSpace(t *testing.T) {
 	v.now = capacityStale
 	if got := v.capacity.summarize(v); got != peerIsSilent {
 		t.Errorf("when their reports are overdue: %d", got)
+	}
+}
+
+func TestTwoFullNodesOfFiveAreNotNeeded(t *testing.T) {
+	v := &raftView{self: 1, others: []uint64{2, 3, 4, 5}}
+	v.config.Voters = []command.NodeID{1, 2, 3, 4, 5}
+	for _, id := range v.others {
+		v.capacity.onNote(0, id, peer.Note{})
+	}
+	for id, needed := range []bool{false, true} {
+		v.capacity.onNote(0, uint64(2+id), peer.Note{Number: uint64(command.CapacityFull)})
+		if got := v.capacity.summarize(v); got.needsThisNode() != needed || !got.anyIsFull() {
+			t.Errorf("with %d full peers: %d", id+1, got)
+		}
 	}
 }

@@ -31,8 +31,11 @@ const (
 	idleAfter = 30 * time.Second
 )
 
-// sizedState is a State that can estimate its size on disk.
-type sizedState interface{ SizeBytes() int64 }
+// sizedState is a State that can estimate its size on disk, and the unused bytes in its files.
+type sizedState interface {
+	SizeBytes() int64
+	ReclaimableBytes() int64
+}
 
 // SegmentedLog is what a Log may offer in addition, if it keeps spare segments like that of package wal.
 type SegmentedLog interface {
@@ -106,7 +109,11 @@ func (s *steps) maintainOffers(now time.Duration) error {
 		if s.checkpointFits.Load() {
 			unusedFor = 0 // a full node is waiting, and a new checkpoint of a small state is cheap
 		}
-		s.offers.dropOutsized(now, unusedFor, state.SizeBytes(), slack)
+		// A checkpoint has whole files, so it also shrinks when the last values are moved out of sparse ones.
+		s.offers.dropOutsized(now, unusedFor, state.SizeBytes()+state.ReclaimableBytes(), slack)
+		if s.checkpointFits.Load() && now-s.offers.usedAt > limits.OfferFor/4 {
+			s.offers.forget(s.offers.made.Load()) // the sizes are estimates, and a slightly smaller one may fit
+		}
 	}
 	return nil
 }
@@ -142,7 +149,7 @@ func (s *steps) flushToReclaim(now time.Duration) error {
 	// The log is waiting for space, so let it use the space that is left for flushes. The exception is when the
 	// other nodes have space. They can then commit a purge without this node, which needs its last space for
 	// the checkpoint that lets it catch up.
-	if err == nil && waiting && peerSpace(s.capacity.peers.Load()) != peersHaveSpace {
+	if err == nil && waiting && s.peerSpace().needsThisNode() {
 		s.meter.Lend(s.checkpointSpace())
 	}
 	return err
@@ -208,5 +215,5 @@ func (s *steps) neededFrom(lowSpace bool) uint64 {
 // which it has no space. Truncating the log early makes it fetch a checkpoint instead.
 func (s *steps) checkpointHelpsFullNode() bool {
 	sized, ok := s.state.(sizedState)
-	return ok && peerSpace(s.capacity.peers.Load()) == peerIsFull && sized.SizeBytes() < s.smallState
+	return ok && s.peerSpace().anyIsFull() && sized.SizeBytes() < s.smallState
 }
