@@ -27,6 +27,8 @@ type diskSpace struct {
 	plan  diskspace.Plan
 	taken int64            // the bytes that other programs use
 	meter *diskspace.Meter // of the running process
+
+	wasFull bool // the meter has reported the disk as full
 }
 
 // limitDisk gives a new node's real disk a size. One node of the cluster gets a small disk, which is partly in use.
@@ -63,6 +65,7 @@ func (s *diskSpace) open(r *realDisk) {
 		Changed: func(level command.Capacity) {
 			n.w.count("disk level: " + level.String())
 			n.w.logf("n%d's disk is %v", n.id, level)
+			s.wasFull = s.wasFull || level == command.CapacityFull
 			if n.step != nil {
 				n.step.DiskSpaceChanged(level)
 			}

@@ -15,17 +15,25 @@ import (
 // enlarge it. The others must go on without that node, and it must catch up once the ballast is purged (C21).
 
 const (
-	// smallDiskEvery is the number of seeds per run with a small disk.
-	smallDiskEvery = 50
-	ballastQueue   = "ballast"
+	// Of every smallDiskEvery seeds, two have a small disk. In one, it fills during the faults, and the cluster is quiet
+	// before the purge. In the other, it fills afterwards, and meets a slow node and a dead one.
+	smallDiskEvery = 200
+	quietSeed      = 13
+	busySeed       = 63
+
+	ballastQueue = "ballast"
 	// handOverAttempts is how often a leader is asked to hand over before that must have worked.
 	handOverAttempts = 5
 )
 
-// turnDiskKnobs selects the runs with real storage, and those with a small disk. The latter need all other nodes, so
-// none is removed or stays faulty.
+// turnDiskKnobs selects the runs with real storage, and those with full disks. A node with a small disk needs all
+// others, so none is removed or stays faulty.
 func (w *simulation) turnDiskKnobs(k *knobs) {
-	k.smallDisk = w.cfg.Seed%smallDiskEvery == 13 && w.cfg.Nodes == 0 && !w.cfg.Liveness && !k.members
+	if w.hasStall() {
+		k.limits.UnansweredProposals = stallProposals
+	}
+	kind := w.cfg.Seed % smallDiskEvery
+	k.smallDisk = (kind == quietSeed || kind == busySeed) && w.cfg.Nodes == 0 && !w.cfg.Liveness && !k.members
 	k.real = w.cfg.Seed%10 == 7 || k.smallDisk
 	if !k.real {
 		return
@@ -74,14 +82,14 @@ func (b *ballast) send() {
 func (b *ballast) over() bool    { return b.ended() || !b.open && b.left <= 0 }
 func (b *ballast) about() string { return b.a.name + " sends" }
 
-// planBallast lets the small disk fill up while the faults occur.
+// planBallast creates the ballast's queue, and may let the small disk fill up while the faults occur.
 func (w *injector) planBallast() {
 	if w.cluster.small == nil {
 		return
 	}
 	w.workload.order(&command.QueueCreate{Name: ballastQueue}, func() {
 		w.after(w.between(0, w.knobs.length), func() {
-			if !w.healed && w.cluster.small.up {
+			if !w.healed && w.cluster.small.up && w.cfg.Seed%smallDiskEvery == quietSeed {
 				w.workload.startBallast()
 			}
 		})
@@ -101,16 +109,39 @@ func (w *simulation) playFullNode() {
 	}
 	if small.up && small.step.Full() {
 		w.count("node stays full")
-		w.checkHandOver()
 		w.watchMemory()
-		w.dependOnFullNode()
+		if w.cfg.Seed%smallDiskEvery == quietSeed {
+			w.awaitQuiet()
+			w.handOver() // the new leader does not know where the full node's log ends
+		} else {
+			w.checkHandOver()
+			w.dependOnFullNode()
+		}
 	}
-	if w.chance(50) {
-		w.handOver() // the new leader does not know where the full node's log ends
-	}
+	w.returnLastSpace()
 	purged := false
 	w.workload.order(&command.QueuePurge{Name: ballastQueue}, func() { purged = true })
 	w.await("the ballast is not purged", func() bool { return purged })
+}
+
+// returnLastSpace frees the space for a checkpoint on the small disk, if another disk was full too. A full majority
+// rightly uses its last bytes, so that it can commit a purge.
+func (w *simulation) returnLastSpace() {
+	small := w.cluster.small
+	if slices.ContainsFunc(w.cluster.nodes, func(n *node) bool { return n != small && n.space().wasFull }) {
+		w.count("two disks were full")
+		small.space().take(-small.space().meter.SmallState())
+	}
+}
+
+// awaitQuiet waits until timers cause no more entries. Those would push the full node's position out of the leader's
+// log, and Raft would then offer a checkpoint by itself.
+func (w *simulation) awaitQuiet() {
+	c := w.cluster
+	for end, before := w.now+finishBound, 0; w.now < end && len(c.committed) > before && w.fatal == ""; {
+		before = len(c.committed)
+		c.runUntil(w.now+2*time.Second, nil)
+	}
 }
 
 // dependOnFullNode sometimes stops another node for a while. The full node then writes what it can, because the cluster

@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"strings"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // Every queue in a node's memory must be bounded (K12). A run is too short to reach most bounds, so the simulator
@@ -21,6 +23,10 @@ const (
 	// itemsPerEntry is the growth that each committed entry excuses. Timers can cause entries for minutes, and the
 	// queues that hold them on a lagging node are bounded by more than that.
 	itemsPerEntry = 4
+	// stallEvery is the number of seeds per run in which a majority's disks stay full.
+	stallEvery = 50
+	// stallProposals is Limits.UnansweredProposals in such a run, which a few clients must be able to reach.
+	stallProposals = 20
 )
 
 // measuredPackages are parts of the import paths whose types are measured. The replicated state is not among them,
@@ -102,8 +108,9 @@ func (w *simulation) watchMemory() {
 	w.count("memory watched")
 	queues := map[string]growth{}
 	for excused := 0; w.fatal == "" && len(w.violations) == 0 && w.measureQueues(queues, excused); {
-		before := len(w.cluster.committed)
+		before, steps := len(w.cluster.committed), w.steps
 		w.cluster.runUntil(w.now+growthPeriod, nil)
+		w.cfg.MaxSteps += w.steps - steps // waiting on purpose is no sign of a livelock
 		excused = itemsPerEntry * (len(w.cluster.committed) - before)
 	}
 }
@@ -137,9 +144,36 @@ func (w *simulation) measureQueues(queues map[string]growth, excused int) (grown
 	return grown
 }
 
-// watchFaultyCluster watches the memory of a cluster with lasting faults.
+// hasStall reports whether the disks of a majority stay full for a while near the end of the run.
+func (w *simulation) hasStall() bool { return w.cfg.Seed%stallEvery == 31 && w.cfg.Nodes == 0 }
+
+// watchFaultyCluster watches the memory of a cluster with lasting faults. In some other runs, it first fills the disks
+// of all followers, so that the leader can commit nothing.
 func (w *simulation) watchFaultyCluster() {
-	if len(w.cluster.faulty) > 0 {
+	c := w.cluster
+	if w.fatal != "" || len(w.workload.jobs) == 0 {
+		return
+	}
+	if len(c.faulty) > 0 {
 		w.watchMemory()
+		return
+	}
+	if !w.hasStall() {
+		return
+	}
+	leader := c.leader()
+	if !leader.up || leader.step.Request(&command.PolicyPut{Pattern: "stall"}, func(command.Effect, error) {}) != nil {
+		return
+	}
+	w.count("majority stays full")
+	leader.kick()
+	for _, n := range c.nodes {
+		if n != leader {
+			n.disk.Fill()
+		}
+	}
+	w.watchMemory()
+	for _, n := range c.nodes {
+		n.disk.Empty()
 	}
 }
