@@ -34,7 +34,7 @@ func (w *simulation) turnDiskKnobs(k *knobs) {
 	}
 	kind := w.cfg.Seed % smallDiskEvery
 	k.smallDisk = (kind == quietSeed || kind == busySeed) && w.cfg.Nodes == 0 && !w.cfg.Liveness && !k.members
-	k.real = w.cfg.Seed%10 == 7 || k.smallDisk
+	k.real = w.cfg.Seed%10 == 7 && !w.cfg.Standby || k.smallDisk // only fake disks can rejoin after a promotion
 	if !k.real {
 		return
 	}
@@ -103,25 +103,32 @@ func (w *simulation) playFullNode() {
 	if small == nil || w.fatal != "" || len(w.violations) > 0 {
 		return
 	}
+	if w.cfg.Seed%smallDiskEvery == quietSeed {
+		w.fillSmallDisk()
+		w.watchMemory()
+		w.awaitQuiet()
+		w.handOver() // the new leader does not know where the full node's log ends
+	} else {
+		w.checkHandOver()
+		w.watchMemory()
+		w.dependOnFullNode()
+	}
+	w.returnLastSpace()
+	purged := false
+	w.workload.order(&command.QueuePurge{Name: ballastQueue}, func() { purged = true })
+	w.await("the ballast is not purged", func() bool { return purged })
+}
+
+// fillSmallDisk sends ballast, unless the log on the small disk is waiting for space already.
+func (w *simulation) fillSmallDisk() {
+	small := w.cluster.small
 	w.await("the node with the small disk does not run", func() bool { return small.up })
 	if small.up && !small.step.Full() {
 		w.await("the ballast is not sent", w.workload.startBallast().over)
 	}
 	if small.up && small.step.Full() {
 		w.count("node stays full")
-		w.watchMemory()
-		if w.cfg.Seed%smallDiskEvery == quietSeed {
-			w.awaitQuiet()
-			w.handOver() // the new leader does not know where the full node's log ends
-		} else {
-			w.checkHandOver()
-			w.dependOnFullNode()
-		}
 	}
-	w.returnLastSpace()
-	purged := false
-	w.workload.order(&command.QueuePurge{Name: ballastQueue}, func() { purged = true })
-	w.await("the ballast is not purged", func() bool { return purged })
 }
 
 // returnLastSpace frees the space for a checkpoint on the small disk, if another disk was full too. A full majority
@@ -160,23 +167,20 @@ func (w *simulation) dependOnFullNode() {
 	w.awaitLeaderWithSpace()
 }
 
-// checkHandOver checks that the leader can hand over, although its only successor with space is slow (K10).
+// checkHandOver fills the small disk, and checks that the leader can hand over although its only successor with space is
+// slow (K10).
 func (w *simulation) checkHandOver() {
 	c := w.cluster
-	leader := w.awaitLeaderWithSpace()
-	if leader == nil || len(c.nodes) != 3 {
-		return
-	}
-	slow := c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n != leader && n != c.small })]
+	slow := c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n != c.small && !n.leads })]
 	slow.slow = 250 * time.Millisecond
 	isSlow := func(s replica.SlowNode) bool { return int(s.Node) == slow.id }
-	for range 20 {
+	for round := 0; round < 20 && slow.up && !slices.ContainsFunc(slow.step.Status().Slow, isSlow); round++ {
 		w.workload.order(&command.PolicyPut{Pattern: ballastQueue}, func() {}) // only writes show a slow disk
 		c.runUntil(w.now+400*time.Millisecond, nil)
-		if slices.ContainsFunc(leader.step.Status().Slow, isSlow) {
-			w.count("hand-over to a slow node beside a full one")
-			break
-		}
+	}
+	w.fillSmallDisk()
+	if leader := w.awaitLeaderWithSpace(); leader != nil && slices.ContainsFunc(leader.step.Status().Slow, isSlow) {
+		w.count("hand-over beside a slow node and a full one")
 	}
 	if !w.handOver() && w.fatal == "" {
 		w.fail("K10", "the leader has not handed over in %d attempts, while n%d is full; %s",
