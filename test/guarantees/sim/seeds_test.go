@@ -216,7 +216,10 @@ func explain(t *testing.T, all *tally) {
 }
 
 // mustHappenInLongRuns is what occurs only once or twice in 1,000 seeds, so that a short run may miss it by chance.
-var mustHappenInLongRuns = []string{"ordeal: wrecked again"}
+var mustHappenInLongRuns = []string{
+	"ordeal: wrecked again",
+	"full node is needed", "hand-over beside a slow node and a full one", "no space for a checkpoint", "free space taken",
+}
 
 // mustHappen lists the situations that a few hundred seeds must reach. Without them, a pass would prove little.
 var mustHappen = []string{
@@ -251,4 +254,6 @@ var mustHappen = []string{
 	"request beside a waiting large body", "connection closed among large sends", "large body delivered",
 	"feature level raised",
 	"lasting: link", "lasting: death", "lasting: frozen node", "lasting: full disk", "lasting: slow or hanging disk",
+	"node stays full", "majority stays full", "memory watched", "idle cluster catches up",
+	"real disk and members change", "checkpoint of real files fetched",
 }
