@@ -14,8 +14,8 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// splitFS shows a real disk's two file systems as one. Pebble's files are in pebble, and all others in disk. That includes
-// the value files, which are hard links to the log's segments. A directory exists if disk has it.
+// splitFS shows a real disk's two file systems as one. Pebble's files are in pebble, and all others in disk. That
+// includes the value files, which are hard links to the log's segments. A directory exists if disk has it.
 type splitFS struct {
 	fsys.FS // disk, with the faults of writes and syncs
 	disk    *testdisk.CrashDisk

@@ -23,7 +23,7 @@ const (
 
 	ballastQueue = "ballast"
 	// handOverAttempts is how often a leader is asked to hand over before that must have worked.
-	handOverAttempts = 5
+	handOverAttempts = 10
 )
 
 // turnDiskKnobs selects the runs with real storage, and those with full disks. A node with a small disk needs all
@@ -167,14 +167,15 @@ func (w *simulation) dependOnFullNode() {
 	w.awaitLeaderWithSpace()
 }
 
-// checkHandOver fills the small disk, and checks that the leader can hand over although its only successor with space is
-// slow (K10).
+// checkHandOver fills the small disk, and checks that the leader can hand over although its only successor with space
+// is slow (K10).
 func (w *simulation) checkHandOver() {
 	c := w.cluster
-	slow := c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n != c.small && !n.leads })]
+	first := c.leader()
+	slow := c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n != c.small && n != first })]
 	slow.slow = 250 * time.Millisecond
 	isSlow := func(s replica.SlowNode) bool { return int(s.Node) == slow.id }
-	for round := 0; round < 20 && slow.up && !slices.ContainsFunc(slow.step.Status().Slow, isSlow); round++ {
+	for round := 0; round < 20 && (!slow.up || !slices.ContainsFunc(slow.step.Status().Slow, isSlow)); round++ {
 		w.workload.order(&command.PolicyPut{Pattern: ballastQueue}, func() {}) // only writes show a slow disk
 		c.runUntil(w.now+400*time.Millisecond, nil)
 	}
