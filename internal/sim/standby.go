@@ -70,6 +70,9 @@ func activeMembers(m *state.Machine) []state.MemberInfo {
 // active site is destroyed. The promoted site must come to serve, and answer no outcome falsely.
 func (w *simulation) loseSite() {
 	c := w.cluster
+	if w.knobs.real { // the recovery of the other standbys needs Disk.Restore, which only fake disks have
+		return
+	}
 	if !w.cfg.Standby || w.fatal != "" || len(w.violations) > 0 || len(c.dead) > 0 || c.unsettled() != "" {
 		return
 	}
