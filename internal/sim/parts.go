@@ -40,6 +40,7 @@ type checker struct {
 	ruled         []ruledQueue    // queues with a policy that the checkers must know
 	history       history
 	logTime       time.Duration // see watchTime
+	logOrigin     int64         // the steady time from which logTime counts, in ms
 	subscriptions []*subscription
 }
 

@@ -158,9 +158,14 @@ func (m *message) byProducer() (key string, ok bool) {
 
 // watchTime tracks the log's time, which never goes back. TTLs and delays are measured in it.
 func (w *checker) watchTime(n *node) {
-	if w.knobs.traits || w.knobs.features || w.hasSlowSweeps() {
-		w.logTime = max(w.logTime, time.Duration(n.step.Machine().SteadyTime()-began.UnixMilli())*time.Millisecond)
+	if !w.knobs.traits && !w.knobs.features && !w.hasSlowSweeps() {
+		return
 	}
+	steady := n.step.Machine().SteadyTime()
+	if w.logOrigin == 0 {
+		w.logOrigin = min(steady, began.UnixMilli()) // a clock that is behind may have dated the first entry
+	}
+	w.logTime = max(w.logTime, time.Duration(steady-w.logOrigin)*time.Millisecond)
 }
 
 // turnTraitKnobs enables topics, traits and the other optional workloads. The seed's number selects them, in
