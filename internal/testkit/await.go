@@ -9,8 +9,10 @@ import (
 const maxPollPause = 50 * time.Millisecond
 
 // Eventually polls ok until it returns true. It returns false if that has not happened within Patience.
-func Eventually(ok func() bool) bool {
-	deadline := time.Now().Add(Patience)
+func Eventually(ok func() bool) bool { return poll(Patience, ok) }
+
+func poll(limit time.Duration, ok func() bool) bool {
+	deadline := time.Now().Add(limit)
 	pause := time.Millisecond
 	tick := time.NewTicker(pause)
 	defer tick.Stop()
@@ -28,7 +30,13 @@ func Eventually(ok func() bool) bool {
 // Await polls ok until it returns true. After Patience it ends the test, with a message that names what it waited for.
 func Await(tb testing.TB, what string, ok func() bool) {
 	tb.Helper()
-	if !Eventually(ok) {
-		tb.Fatalf("waited %v for %s", Patience, what)
+	AwaitWithin(tb, Patience, what, ok)
+}
+
+// AwaitWithin is [Await] with a longer limit, for work that takes minutes.
+func AwaitWithin(tb testing.TB, limit time.Duration, what string, ok func() bool) {
+	tb.Helper()
+	if !poll(limit, ok) {
+		tb.Fatalf("waited %v in vain: %s", limit, what)
 	}
 }

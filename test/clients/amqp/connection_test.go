@@ -7,7 +7,7 @@ import (
 
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
-	"github.com/oncemq/oncemq/test/harness/cluster"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // offers reports whether an Open offers a capability.
@@ -128,7 +128,7 @@ func TestDeadConnectionReleasesItsContainer(t *testing.T) {
 			_, err = dead.nc.Write(flood)
 		}
 	}()
-	cluster.Eventually(t, "the dead connection has released its container", func() bool {
+	testkit.Await(t, "the dead connection has released its container", func() bool {
 		p := open(t, sole("dead"))
 		if v, _ := p.open.Properties.Lookup(string(amqp.PropConnectionEstablishmentFail)); v != true {
 			r := p.begin().receiver(queue)

@@ -167,7 +167,7 @@ func TestCoreCallsWithALostReplyAreAnsweredLateOrUnknown(t *testing.T) {
 				least = testkit.ByForm(1, 40)
 			}
 			// A client's thread that wakes too late reports an unknown outcome, so the share depends on the machine.
-			cluster.EventuallyWithin(t, 5*testkit.Patience, "a commit is answered late", func() bool {
+			testkit.AwaitWithin(t, 5*testkit.Patience, "a commit is answered late", func() bool {
 				if l.round("commit", true, commits%2 == 0) == "COMMITTED" {
 					normal++
 				}

@@ -25,7 +25,7 @@ const reconnectFloor = 6 * time.Second
 // awaitOutput waits for a condition on a program's output.
 func awaitOutput(t *testing.T, p *clients.Program, what string, holds func(lines []string) bool) {
 	t.Helper()
-	cluster.EventuallyWithin(t, p.Timeout, what, func() bool { return holds(p.Lines()) })
+	testkit.AwaitWithin(t, p.Timeout, what, func() bool { return holds(p.Lines()) })
 }
 
 // sample follows the output of one of Open MQ's two failover samples.

@@ -44,7 +44,7 @@ func checkPair(t *testing.T, c *cluster.Cluster, stopSender, stopReceiver func()
 	}
 	var sent, received report
 	c.Check(json.Unmarshal([]byte(stopSender()), &sent))
-	cluster.EventuallyWithin(t, testkit.ByForm(testkit.Patience, 10*time.Minute), "the receiver has caught up",
+	testkit.AwaitWithin(t, testkit.ByForm(testkit.Patience, 10*time.Minute), "the receiver has caught up",
 		func() bool { return depth(t, c, numbers) == 0 })
 	c.Check(json.Unmarshal([]byte(stopReceiver()), &received))
 	t.Logf("sender %+v, receiver %+v", sent, received)
@@ -57,7 +57,7 @@ func checkPair(t *testing.T, c *cluster.Cluster, stopSender, stopReceiver func()
 func awaitProgress(t *testing.T, n *cluster.Node) {
 	t.Helper()
 	var goal uint64
-	cluster.Eventually(t, "the receiver makes progress", func() bool {
+	testkit.Await(t, "the receiver makes progress", func() bool {
 		q, _, err := n.Queue(t.Context(), numbers)
 		if err == nil && goal == 0 {
 			goal = q.Consumed + 20

@@ -297,7 +297,7 @@ type restored struct {
 func (r *restored) messages(queue string) (list []*oncemq.Message) {
 	r.sc.tb.Helper()
 	var q admin.Queue
-	cluster.Eventually(r.sc.tb, "the node describes "+queue, func() bool {
+	testkit.Await(r.sc.tb, "the node describes "+queue, func() bool {
 		var err error
 		q, _, err = r.node.Queue(r.ctx, queue)
 		return err == nil

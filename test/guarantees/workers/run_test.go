@@ -124,7 +124,7 @@ func (r *run) orderLike(n int, m oncemq.Message, padding int) {
 // queue returns an address's counters. It asks the nodes in turn until one answers.
 func (r *run) queue(name string) (q admin.Queue) {
 	r.Helper()
-	cluster.Eventually(r, "a node describes "+name, func() bool {
+	testkit.Await(r, "a node describes "+name, func() bool {
 		return slices.ContainsFunc(r.site.Others(r.site.frozen.Load()), func(n *cluster.Node) bool {
 			var err error
 			q, _, err = n.Queue(r.Context(), name)

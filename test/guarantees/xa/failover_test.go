@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -138,7 +139,7 @@ func sameManagerAfterAFailover(r *xaCase) {
 	s, first := r.node(0), r.cluster.Nodes[0]
 	s.do("same " + r.node(0).name + " = true")
 	first.Kill()
-	cluster.Eventually(r, "the client has failed over", func() bool { return s.ask("recover @") == "[]" })
+	testkit.Await(r, "the client has failed over", func() bool { return s.ask("recover @") == "[]" })
 	first.StartAndWait()
 	for i := range r.cluster.Nodes {
 		other := r.node(i)

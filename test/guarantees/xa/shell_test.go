@@ -147,7 +147,7 @@ func (s session) fill(texts ...string) {
 
 func (r *xaCase) depth(queue string) (depth int) {
 	r.Helper()
-	cluster.Eventually(r, "the node describes "+queue, func() bool {
+	testkit.Await(r, "the node describes "+queue, func() bool {
 		q, _, err := r.cluster.Nodes[0].Queue(r.Context(), r.prefix+queue)
 		depth = int(q.Depth)
 		return err == nil

@@ -151,7 +151,7 @@ func timeOut(r *xaCase) {
 	s := r.node(0)
 	s.do("timeout 1", "start @1")
 	s.ask("send @out x") // the time can be over at any step from here on
-	cluster.Eventually(r, "the branch times out", func() bool {
+	testkit.Await(r, "the branch times out", func() bool {
 		s.ask("end @1")
 		return s.ask("start @1 join") != "ok"
 	})

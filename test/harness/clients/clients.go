@@ -3,8 +3,6 @@
 package clients
 
 import (
-	"errors"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/checkout"
 )
 
 // The newest client of each family, and the AMQP client.
@@ -59,7 +58,7 @@ func Pick(families ...[]string) []string {
 // skipped, or fails if ONCEMQ_SETUP is set.
 func Command(tb testing.TB, client string, args ...string) *exec.Cmd {
 	tb.Helper()
-	root, err := checkout()
+	root, err := checkout.Root()
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -72,20 +71,6 @@ func Command(tb testing.TB, client string, args ...string) *exec.Cmd {
 	cmd := exec.Command(filepath.Join(root, "test", "harness", "clients", "run.sh"), append([]string{client}, args...)...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	return cmd
-}
-
-// checkout returns the root of the repository, which contains the working directory.
-func checkout() (string, error) {
-	dir, err := os.Getwd()
-	if err != nil {
-		return "", err
-	}
-	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		if _, err := os.Stat(filepath.Join(dir, "test", "harness", "clients", "run.sh")); !errors.Is(err, fs.ErrNotExist) {
-			return dir, err
-		}
-	}
-	return "", errors.New("the working directory is not inside the repository")
 }
 
 // Run runs a program to its end and returns its standard output. The test fails unless the program exits with 0.

@@ -140,8 +140,8 @@ func (c *Cluster) StartAll() {
 	}
 }
 
-// Await is [Eventually] with the limit testkit.Patience.
+// Await is [testkit.Await] with the limit testkit.Patience.
 func (c *Cluster) Await(what string, cond func() bool) {
 	c.tb.Helper()
-	Eventually(c.tb, what, cond)
+	testkit.Await(c.tb, what, cond)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/kv"
 	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // CompareStates kills all nodes, which must be idle, and checks that their disks hold the same state at the
@@ -58,7 +59,7 @@ func (c *Cluster) compareDisks(settled uint64) {
 // settle waits until all nodes have the same applied index, and returns it.
 func (c *Cluster) settle() (at uint64) {
 	c.tb.Helper()
-	Eventually(c.tb, "all nodes have the same applied index", func() bool {
+	testkit.Await(c.tb, "all nodes have the same applied index", func() bool {
 		at = c.Nodes[0].Applied()
 		return at > 0 && !slices.ContainsFunc(c.Nodes, func(n *Node) bool { return n.Applied() != at })
 	})

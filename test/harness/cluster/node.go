@@ -72,7 +72,7 @@ func (n *Node) CountInLog(text string) int {
 // AwaitDepth waits until the node reports that many messages in a queue, including those in flight.
 func (n *Node) AwaitDepth(queue string, depth int) {
 	n.tb.Helper()
-	Eventually(n.tb, fmt.Sprintf("%s has %d messages", queue, depth), func() bool {
+	testkit.Await(n.tb, fmt.Sprintf("%s has %d messages", queue, depth), func() bool {
 		q, _, err := n.Queue(n.tb.Context(), queue)
 		return err == nil && int(q.Depth) == depth
 	})

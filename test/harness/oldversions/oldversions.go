@@ -15,6 +15,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/oncemq/oncemq/test/harness/checkout"
 )
 
 // Commits lists the releases whose public surface every later commit must keep, oldest first.
@@ -26,19 +28,10 @@ var Commits = []string{
 	"78410a60", // v0.5.0
 }
 
-// Root returns the top directory of the checkout that contains the working directory.
-func Root() (string, error) {
-	root, err := run(exec.Command("git", "rev-parse", "--show-toplevel"))
-	if err != nil {
-		return "", fmt.Errorf("released commits come from the git history, so this test needs a git clone: %w", err)
-	}
-	return root, nil
-}
-
 // Export returns a directory with the files of commit. Callers share it and must not change it.
 func Export(commit string) (string, error) {
 	return Cached(commit, "src", func(dir string) error {
-		root, err := Root()
+		root, err := checkout.Root()
 		if err != nil {
 			return err
 		}
@@ -97,7 +90,7 @@ func Binary(tb testing.TB, commit string) string {
 // write a file or directory at a temporary path, and moves that into place. A create that fails
 // or is killed therefore leaves no entry. The result must depend on the commit alone.
 func Cached(commit, name string, create func(path string) error) (path string, err error) {
-	root, err := Root()
+	root, err := checkout.Root()
 	if err != nil {
 		return "", err
 	}

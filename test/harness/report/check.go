@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/oncemq/oncemq/test/harness/checkout"
 )
 
 // checkVariable passes a running check to the processes of its parts.
@@ -49,7 +51,7 @@ func joinCheck() (*check, error) {
 
 // beginCheck deletes the results of the last check, and makes all child processes part of a new one.
 func beginCheck() (*check, error) {
-	root, err := findRoot()
+	root, err := checkout.Root()
 	if err != nil {
 		return nil, err
 	}
@@ -68,20 +70,6 @@ func beginCheck() (*check, error) {
 		return nil, err
 	}
 	return c, os.Setenv(checkVariable, string(text))
-}
-
-// findRoot returns the nearest folder with a Makefile, from the working directory upwards.
-func findRoot() (string, error) {
-	dir, err := os.Getwd()
-	if err != nil {
-		return "", err
-	}
-	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		if _, err := os.Stat(filepath.Join(dir, "Makefile")); err == nil {
-			return dir, nil
-		}
-	}
-	return "", errors.New("the working directory is not inside the checkout")
 }
 
 const (

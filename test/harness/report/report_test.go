@@ -23,8 +23,9 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// checkout is a small project with one failure of each kind.
-var checkout = map[string]string{
+// project is a small checkout with one failure of each kind.
+var project = map[string]string{
+	"test/check.mk": "",
 	"Makefile": "all:\n\t-$(REPORT) make good\n\t-$(REPORT) make bad\n" +
 		"\tcd test && $(REPORT) test -count=1 ./mixed ./exits ./broken\n" +
 		"good:\n\t@echo all is well\nbad:\n\t@echo no such tool; exit 1\n",
@@ -55,7 +56,7 @@ func shell(t *testing.T, dir, script string) (output string, ok bool) {
 
 func TestEachFailureIsShownWithACommandThatRepeatsIt(t *testing.T) {
 	dir := t.TempDir()
-	for name, text := range checkout {
+	for name, text := range project {
 		testkit.Must(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755))
 		testkit.Must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
 	}

@@ -112,7 +112,7 @@ func Group(name string, members ...string) string {
 func (s *Server) Restart() {
 	s.tb.Helper()
 	testkit.Must(s.tb, s.Start())
-	cluster.Eventually(s.tb, "slapd listens", func() bool {
+	testkit.Await(s.tb, "slapd listens", func() bool {
 		conn, err := net.Dial("tcp", strings.TrimPrefix(s.LDAPS, "ldaps://"))
 		return err == nil && conn.Close() == nil
 	})

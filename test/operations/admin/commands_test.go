@@ -39,7 +39,7 @@ func try(t *testing.T, n *cluster.Node, line string) string {
 // awaitOutput repeats a command until its output has all the texts. A list leaves out a node that answers late.
 func awaitOutput(t *testing.T, n *cluster.Node, line string, texts ...string) {
 	t.Helper()
-	cluster.Eventually(t, fmt.Sprintf("%s prints %q", line, texts), func() bool {
+	testkit.Await(t, fmt.Sprintf("%s prints %q", line, texts), func() bool {
 		out := try(t, n, line)
 		return !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(out, text) })
 	})

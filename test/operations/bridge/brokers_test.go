@@ -76,7 +76,7 @@ func (b *broker) start() {
 	b.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	check(b.cmd.Start())
 	check(out.Close())
-	cluster.Eventually(b.tb, "the other broker listens", func() bool {
+	testkit.Await(b.tb, "the other broker listens", func() bool {
 		conn, err := net.Dial("tcp", b.addr)
 		return err == nil && conn.Close() == nil
 	})

@@ -9,7 +9,7 @@ import (
 	"github.com/Azure/go-amqp"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/test/harness/cluster"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 func TestMessagesBehindAFullTargetExpireAndCanBePurged(t *testing.T) {
@@ -26,7 +26,7 @@ func TestMessagesBehindAFullTargetExpireAndCanBePurged(t *testing.T) {
 			s.fill("out", 200, 210, 8, func(_ int, m *oncemq.Message) { m.TTL = 500 * time.Millisecond })
 			s.await("b", "blocked", "full")
 			s.awaitDepth("expired", 10)
-			cluster.Eventually(t, "a purge comes between two attempts", func() bool {
+			testkit.Await(t, "a purge comes between two attempts", func() bool {
 				s.cli("queue purge --yes out")
 				return s.depth("out") == 0
 			})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
@@ -104,13 +105,13 @@ func (s *site) awaitBridge(name, what string, cond func(admin.Bridge) bool) {
 			s.tb.Logf("the bridge: %s", must(json.Marshal(b)))
 		}
 	}()
-	cluster.Eventually(s.tb, "bridge "+name+": "+what, func() bool { b = s.bridge(name); return cond(b) })
+	testkit.Await(s.tb, "bridge "+name+": "+what, func() bool { b = s.bridge(name); return cond(b) })
 }
 
 // depth returns the depth of a queue, as soon as one of the nodes answers.
 func (s *site) depth(queue string) (depth int) {
 	s.tb.Helper()
-	cluster.Eventually(s.tb, "a node reports the depth of "+queue, func() bool {
+	testkit.Await(s.tb, "a node reports the depth of "+queue, func() bool {
 		return slices.ContainsFunc(s.Nodes, func(n *cluster.Node) bool {
 			q, _, err := n.Queue(s.ctx, queue)
 			depth = int(q.Depth)
@@ -122,7 +123,7 @@ func (s *site) depth(queue string) (depth int) {
 
 func (s *site) awaitDepth(queue string, want int) {
 	s.tb.Helper()
-	cluster.Eventually(s.tb, queue+" has its messages", func() bool { return s.depth(queue) == want })
+	testkit.Await(s.tb, queue+" has its messages", func() bool { return s.depth(queue) == want })
 }
 
 func (s *site) send(address string, messages ...*oncemq.Message) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
@@ -80,7 +81,7 @@ func catchUp(t testing.TB, flags []string) (m caughtUp) {
 	n := c.Follower(0)
 	n.Kill()
 	from := l.acked.Load()
-	cluster.EventuallyWithin(t, 10*time.Minute, "the node misses enough", func() bool {
+	testkit.AwaitWithin(t, 10*time.Minute, "the node misses enough", func() bool {
 		return (l.acked.Load()-from)*size >= missed
 	})
 	if flags != nil {
@@ -92,7 +93,7 @@ func catchUp(t testing.TB, flags []string) (m caughtUp) {
 
 	n.Start()
 	began, before := time.Now(), l.acked.Load()
-	cluster.EventuallyWithin(t, 10*time.Minute, "the node has caught up", func() bool {
+	testkit.AwaitWithin(t, 10*time.Minute, "the node has caught up", func() bool {
 		return n.Applied() > 0 && n.Applied() >= c.Leader().Applied() && readyz(n)
 	})
 	m.took = time.Since(began)

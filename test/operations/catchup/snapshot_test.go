@@ -105,7 +105,7 @@ var statusClient = &http.Client{Timeout: 2 * time.Second}
 // purge empties a queue. An election may interrupt the call.
 func purge(t *testing.T, c *cluster.Cluster, queue string) {
 	t.Helper()
-	cluster.Eventually(t, queue+" is purged", func() bool {
+	testkit.Await(t, queue+" is purged", func() bool {
 		path := admin.Path("queues", queue, "purge")
 		return admin.Call(t.Context(), c.Leader().Admin, http.MethodPost, path, nil, nil) == nil
 	})
@@ -143,7 +143,7 @@ func segmentsOf(t testing.TB, n *cluster.Node) (lowest, highest uint64) {
 // the checkpoint would keep the log for a minute, and the load would add hundreds of megabytes to the next one.
 func dropCheckpoints(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
-	cluster.Eventually(t, "no node offers a checkpoint", func() bool {
+	testkit.Await(t, "no node offers a checkpoint", func() bool {
 		return !slices.ContainsFunc(c.Nodes, func(n *cluster.Node) bool {
 			offered, _ := filepath.Glob(filepath.Join(n.Dir, "checkpoint", "*"))
 			return len(offered) > 0
@@ -158,7 +158,7 @@ func outrunLog(t testing.TB, c *cluster.Cluster, lagging *cluster.Node) {
 	for _, n := range c.Nodes {
 		_, had[n.ID] = segmentsOf(t, n)
 	}
-	cluster.Eventually(t, fmt.Sprintf("the other logs have dropped what node %d needs", lagging.ID),
+	testkit.Await(t, fmt.Sprintf("the other logs have dropped what node %d needs", lagging.ID),
 		func() bool {
 			for _, n := range c.Nodes {
 				if lowest, _ := segmentsOf(t, n); n != lagging && lowest <= had[n.ID] {
@@ -192,7 +192,7 @@ func TestSnapshotUnderLoad(t *testing.T) {
 		outrunLog(t, c, n)
 		l.rate.Store(light)
 	}
-	cluster.Eventually(t, "a message is acknowledged", func() bool { return l.acked.Load() > 0 })
+	testkit.Await(t, "a message is acknowledged", func() bool { return l.acked.Load() > 0 })
 	rng := rand.New(rand.NewPCG(1, 2))
 	fallBehind := func(n *cluster.Node, stop func()) {
 		dropCheckpoints(t, c)
@@ -202,7 +202,7 @@ func TestSnapshotUnderLoad(t *testing.T) {
 	}
 	installed := func(n *cluster.Node, before string) {
 		t.Helper()
-		cluster.Eventually(t, fmt.Sprintf("node %d installs a checkpoint", n.ID),
+		testkit.Await(t, fmt.Sprintf("node %d installs a checkpoint", n.ID),
 			func() bool { return generationOf(n) > before })
 		n.WaitReady()
 		if got := generationOf(n); got <= before {
@@ -253,7 +253,7 @@ func TestSnapshotUnderLoad(t *testing.T) {
 		n.Start()
 		if i%2 == 0 {
 			// Kill the node during the installation.
-			cluster.Eventually(t, "a checkpoint was fetched and verified",
+			testkit.Await(t, "a checkpoint was fetched and verified",
 				func() bool { return n.CountInLog("a checkpoint was fetched and verified") > fetched })
 			cluster.Hold(time.Duration(rng.IntN(60)) * time.Millisecond)
 		} else {

@@ -12,7 +12,6 @@ import (
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/testkit"
-	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
 // These tests take the step that docs/operations/monitoring.md allows, as soon as its signal is green.
@@ -28,7 +27,7 @@ func (m *machine) green(check ...string) {
 func (m *machine) awaitProbe(path string) {
 	t := m.deployment.t
 	t.Helper()
-	cluster.Eventually(t, path, func() bool {
+	testkit.Await(t, path, func() bool {
 		return admin.Call(t.Context(), m.adminAddr, http.MethodGet, path, nil, nil) == nil
 	})
 }

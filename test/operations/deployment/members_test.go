@@ -77,7 +77,7 @@ func (dep *deployment) dial() *oncemq.Client {
 func (l *load) awaitProgress(t *testing.T, what string) {
 	t.Helper()
 	want := l.sent.Load() + testkit.ByForm[int64](10, 100)
-	cluster.Eventually(t, "messages are accepted after "+what, func() bool { return l.sent.Load() >= want })
+	testkit.Await(t, "messages are accepted after "+what, func() bool { return l.sent.Load() >= want })
 }
 
 // check stops the load, and checks that each message is stored once, in order.

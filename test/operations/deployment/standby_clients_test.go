@@ -16,7 +16,6 @@ import (
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/clients"
-	"github.com/oncemq/oncemq/test/harness/cluster"
 	"github.com/oncemq/oncemq/test/harness/jms"
 	"github.com/oncemq/oncemq/test/harness/stomp"
 )
@@ -167,7 +166,7 @@ func (s *sites) promote() {
 
 func (s *sites) wantEmptyQueues(m *machine) {
 	for _, queue := range append(slices.Clone(s.queues), "receipts") {
-		cluster.Eventually(s.t, queue+" is empty", func() bool { return m.depth(queue) == 0 })
+		testkit.Await(s.t, queue+" is empty", func() bool { return m.depth(queue) == 0 })
 	}
 }
 

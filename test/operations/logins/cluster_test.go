@@ -117,7 +117,7 @@ func (c *secured) audit(n *member) string {
 
 func (c *secured) await(what string, cond func() bool) {
 	c.Helper()
-	cluster.Eventually(c.TB, what, cond)
+	testkit.Await(c.TB, what, cond)
 }
 
 func (c *secured) awaitAudit(text string) {

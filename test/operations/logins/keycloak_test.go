@@ -18,7 +18,6 @@ import (
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/testkit"
-	"github.com/oncemq/oncemq/test/harness/cluster"
 	"github.com/oncemq/oncemq/test/harness/slapd"
 )
 
@@ -55,7 +54,7 @@ func startKeycloak(t *testing.T) string {
 	testkit.Must(t, server.Start())
 	t.Cleanup(func() { testkit.Must(t, server.Stop(syscall.SIGTERM)) })
 	issuer := "http://" + addrs[0] + "/realms/shop"
-	cluster.EventuallyWithin(t, 20*time.Minute, "Keycloak issues a token; see "+server.Log, func() bool {
+	testkit.AwaitWithin(t, 20*time.Minute, "Keycloak issues a token; see "+server.Log, func() bool {
 		_, err := keycloakToken(issuer, "console")
 		return err == nil
 	})

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/testkit"
-	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
 // These describe the domain of samba.sh. All of its accounts begin with the same password.
@@ -53,7 +52,7 @@ func replacement(dn, line string) string {
 // fillDomain creates the accounts, and returns a node's settings. anna is in the security group mq-admins, and ben in a
 // mailing list of the same name. Both are in team, which is in apps. Three wrong passwords lock an account.
 func fillDomain(t *testing.T) []string {
-	cluster.Eventually(t, "Samba answers", func() bool {
+	testkit.Await(t, "Samba answers", func() bool {
 		_, err := askDomain("ldapsearch", "", "-s", "base", "-b", domainRoot)
 		return err == nil
 	})

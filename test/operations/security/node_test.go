@@ -19,6 +19,7 @@ import (
 	"github.com/oncemq/oncemq/internal/security/auth"
 	"github.com/oncemq/oncemq/internal/security/certs"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 	"github.com/oncemq/oncemq/test/harness/stompconn"
 )
@@ -124,7 +125,7 @@ func (n *node) read(name string) string { return string(must(os.ReadFile(filepat
 func (n *node) await(what string, cond func() bool) {
 	n.t.Helper()
 	tick := time.Tick(100 * time.Millisecond)
-	cluster.Eventually(n.t, what, func() bool {
+	testkit.Await(n.t, what, func() bool {
 		if cond() {
 			return true
 		}

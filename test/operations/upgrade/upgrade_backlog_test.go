@@ -39,7 +39,7 @@ func TestUpgradeKeepsDelayedAndReturnedBacklog(t *testing.T) {
 		})
 	}
 	setDelay(queues[1], "1ms")
-	cluster.EventuallyWithin(t, 5*time.Minute, "the messages have returned", func() bool {
+	testkit.AwaitWithin(t, 5*time.Minute, "the messages have returned", func() bool {
 		return delayedIn(t, n, queues[1]) == 0
 	})
 
@@ -58,7 +58,7 @@ func TestUpgradeKeepsDelayedAndReturnedBacklog(t *testing.T) {
 	}
 	setDelay(queues[0], "1ms")
 	u.traffic.more()
-	cluster.EventuallyWithin(t, 5*time.Minute, "the messages are due", func() bool {
+	testkit.AwaitWithin(t, 5*time.Minute, "the messages are due", func() bool {
 		return delayedIn(t, n, queues[0]) == 0
 	})
 	u.traffic.verify()

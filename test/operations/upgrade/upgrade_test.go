@@ -65,7 +65,7 @@ func TestUpgradeToNextLevel(t *testing.T) {
 	}
 	u := startUpgrade(t, cluster.Binary(t), next, command.Level+1)
 	u.rollAndFinalize()
-	cluster.Eventually(t, "the next level's command is proposed", func() bool {
+	testkit.Await(t, "the next level's command is proposed", func() bool {
 		n := 0
 		for _, x := range u.Nodes {
 			n += x.CountInLog("a census is proposed")
@@ -258,7 +258,7 @@ func (tr *traffic) move(ctx context.Context) error {
 func (tr *traffic) more() {
 	tr.t.Helper()
 	from := tr.moved.Load()
-	cluster.Eventually(tr.t, "messages are moved", func() bool { return tr.moved.Load() >= from+20 })
+	testkit.Await(tr.t, "messages are moved", func() bool { return tr.moved.Load() >= from+20 })
 }
 
 // verify stops the sender, and checks that every message arrives in receipts exactly once.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/checkout"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 	"github.com/oncemq/oncemq/test/harness/oldversions"
 )
@@ -29,7 +30,7 @@ func (v version) tree(t *testing.T) string {
 	if v != today {
 		return oldversions.Tree(t, string(v))
 	}
-	root, err := oldversions.Root()
+	root, err := checkout.Root()
 	check(t, err)
 	return root
 }

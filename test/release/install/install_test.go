@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
-	"github.com/oncemq/oncemq/test/harness/oldversions"
+	"github.com/oncemq/oncemq/test/harness/checkout"
 )
 
 const module = "github.com/oncemq/oncemq"
@@ -75,7 +75,7 @@ func runDemo(t *testing.T, binary string) {
 
 // publish commits the working tree, with its uncommitted changes, to a new repository without tags.
 func publish(t *testing.T) (repository, commit string) {
-	root, err := oldversions.Root()
+	root, err := checkout.Root()
 	check(t, err)
 	repository = t.TempDir()
 	environment{}.run(t, root, "git", "clone", "--quiet", "--bare", "--shared", "--no-tags", ".", repository)
