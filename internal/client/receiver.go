@@ -49,6 +49,7 @@ type Receiver struct {
 	granted       message.Map
 	drained       message.Map
 	link          *engine.Link
+	attachSent    bool // on this connection or an earlier one
 	err           error
 	closing       bool
 	shedding      bool // Shed has lowered the prefetch; release new deliveries until the broker confirms that
@@ -178,6 +179,7 @@ func (r *Receiver) attach() {
 	}
 	l.Data = linkHandler(r)
 	r.link = l
+	r.attachSent = true
 	credit := len(r.resuming) // each resuming transfer uses one credit
 	if !r.closing {
 		credit += r.wantedCredit()
@@ -435,8 +437,8 @@ func (r *Receiver) onDisconnect() {
 	for d := r.first; d != nil; d = d.next {
 		d.transfer = nil
 	}
-	if r.closing && !r.hasPendingWork() && !r.mustUnsubscribe() {
-		r.fail(ErrClosed)
+	if r.closing {
+		r.closeWithoutLink()
 	}
 }
 

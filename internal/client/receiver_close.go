@@ -1,6 +1,9 @@
 package client
 
-import "github.com/oncemq/oncemq/internal/protocol/amqp"
+import (
+	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+)
 
 // Close starts to detach the receiver. Its unsettled deliveries return to their positions in the queue.
 // Deliveries that were settled in an open transaction stay in that transaction. In that case the link stays
@@ -17,9 +20,7 @@ func (r *Receiver) Close() {
 	r.buffer, r.head = nil, 0
 	r.finishDrains(ErrClosed)
 	if r.link == nil {
-		if !r.hasPendingWork() && !r.mustUnsubscribe() {
-			r.fail(ErrClosed)
-		}
+		r.closeWithoutLink()
 		return
 	}
 	if r.resuming == nil {
@@ -39,6 +40,32 @@ func (r *Receiver) Close() {
 		r.session.client.finish(&r.Closing, nil)
 	}
 	r.session.pump()
+}
+
+// closeWithoutLink ends a closing receiver that is not attached, unless it has to attach once more. The broker may still
+// reserve its deliveries and groups, so the session's next Begin says that it is closed.
+func (r *Receiver) closeWithoutLink() {
+	if r.hasPendingWork() || r.mustUnsubscribe() {
+		return
+	}
+	if s := r.session; r.attachSent && r.canResume() {
+		if s.amqpSession != nil {
+			return // the Begin has already been sent, so only a Detach can tell the broker
+		}
+		s.abandoned = append(s.abandoned, r.name)
+	}
+	r.fail(ErrClosed)
+}
+
+// closedLinks returns as many of the names as a Begin frame has room for. The other links end with their grace period.
+func closedLinks(names []string) (list message.List) {
+	room := amqp.DefaultMaxFrameSize / 2
+	for _, name := range names[:min(len(names), amqp.MaxClosedLinks)] {
+		if room -= len(name); room >= 0 {
+			list = append(list, name)
+		}
+	}
+	return list
 }
 
 // stopCredit stops the flow of messages to a closing receiver. Closing a link returns its deliveries, but the

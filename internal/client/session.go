@@ -50,6 +50,9 @@ type Session struct {
 	coordinator *coordinator
 	linkCount   int // how many link names have been generated
 	reopening   *Op
+	// abandoned names the receivers that have ended here, but whose links the broker may still reserve. The next Begin
+	// lists them.
+	abandoned []string
 
 	// txs are the undecided transactions, in ascending order of number. lastNumber is the highest number
 	// assigned.
@@ -103,6 +106,9 @@ func (s *Session) begin() {
 		{Key: amqp.PropSession, Value: id},
 		{Key: amqp.PropNonce, Value: message.UUID(s.nonce)},
 		{Key: amqp.PropRollback, Value: s.RollbackOnFailover},
+	}
+	if len(s.abandoned) > 0 {
+		b.Properties = append(b.Properties, message.Pair{Key: amqp.PropClosedLinks, Value: closedLinks(s.abandoned)})
 	}
 	if s.plain {
 		b.DesiredCapabilities = []message.Symbol{amqp.CapOncemqBridge}
@@ -164,6 +170,7 @@ func (s *Session) onBegin(b *amqp.Begin) {
 // onUp attaches the links of a session that the broker has accepted.
 func (s *Session) onUp() {
 	s.up, s.refusals = true, 0
+	s.abandoned = nil
 	s.client.gotReply = true
 	s.client.finish(&s.Opening, nil)
 	if s.reopening != nil {

@@ -35,6 +35,8 @@ type SessionOptions struct {
 	ID command.SessionID
 	// Rollback returns the deliveries of a lost connection at once, instead of reserving them for the client.
 	Rollback bool
+	// Closed names the consumers of the session to resume that the client has closed since it lost its connection.
+	Closed []string
 }
 
 // Open creates or resumes the session in the state. The port's Opened or Refused answers, and the session cannot be
@@ -45,6 +47,11 @@ func (s *Session) Open(o SessionOptions) {
 		return
 	}
 	s.opening = true
+	if s.c.has(command.AbandonedLinks) {
+		for _, name := range o.Closed {
+			s.c.records.add(&command.LinkAbandon{Conn: s.c.id, Session: o.ID, Name: name})
+		}
+	}
 	s.c.records.add(&command.SessionOpen{
 		Conn: s.c.id, Nonce: o.Nonce, Session: o.ID, Rollback: o.Rollback,
 		Request: s.c.expectFunc(command.EffectSessionOpened, s.onOpened),

@@ -131,6 +131,7 @@ func samples() []Command {
 			Link: 2, Name: "b@1", Generation: 9, Run: 3, Numbered: true, Last: 7, Key: BridgeKey{3, 15: 4},
 		}},
 		&ConnClose{1, 2, true},
+		&LinkAbandon{Conn: conn, Session: session, Name: "in"},
 	}
 }
 

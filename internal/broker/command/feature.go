@@ -232,4 +232,7 @@ const (
 	UnconfirmedTimes Feature = Level6
 	// SweepKeepsLaterBackOffs keeps a change of policy from shortening a back-off that began after it.
 	SweepKeepsLaterBackOffs Feature = Level6
+	// AbandonedLinks ends a receiver that was closed during an outage when its session resumes, instead of after the
+	// grace period.
+	AbandonedLinks Feature = Level6
 )

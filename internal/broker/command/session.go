@@ -106,3 +106,34 @@ func (c *SessionEnd) decode(r *reader) {
 	r.Fill(c.Session[:])
 	c.Known.decode(r)
 }
+
+// LinkAbandon ends a consumer link that waits for its session to resume, because the client has closed it without a
+// connection. Its deliveries return as after a close. It comes before the SessionOpen that resumes the session, so the
+// answer to that one confirms both. There is no answer.
+type LinkAbandon struct {
+	Conn    ConnID
+	Session SessionID
+	Name    string
+}
+
+// KindLinkAbandon is the kind of LinkAbandon.
+const KindLinkAbandon Kind = 68
+
+func init() { register[LinkAbandon]() }
+
+// Header implements Command.
+func (c *LinkAbandon) Header() Header {
+	return Header{Kind: KindLinkAbandon, Level: Level6, From: FromConn, Conn: c.Conn}
+}
+
+func (c *LinkAbandon) append(dst []byte) []byte {
+	dst = appendUint(dst, uint64(c.Conn))
+	dst = append(dst, c.Session[:]...)
+	return appendString(dst, c.Name)
+}
+
+func (c *LinkAbandon) decode(r *reader) {
+	c.Conn = ConnID(r.Uint())
+	r.Fill(c.Session[:])
+	c.Name = r.Text()
+}

@@ -22,6 +22,7 @@ func (m *Machine) addHandlers() {
 		// Consumers.
 		on(m.checkLinkOpen, m.endpoints.changeLinkOpen),
 		on(checkLinkEnd, m.endpoints.changeLinkEnd),
+		on(m.sessions.checkLinkAbandon, m.sessions.changeLinkAbandon),
 		on(checkAllow, m.endpoints.changeAllow),
 		on(checkWithdraw, m.endpoints.changeWithdraw),
 		on(checkSettle, m.dispatcher.changeSettle),

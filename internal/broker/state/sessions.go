@@ -103,7 +103,7 @@ func (ss *sessionTable) checkSessionOpen(c *command.SessionOpen, p *plan) checkR
 	}
 	if !c.Session.IsZero() {
 		s := ss.byID[c.Session]
-		if s == nil || s.token || s.ended || s.client != p.conn.client || s.processNonce != p.conn.nonce {
+		if s == nil || !s.isResumableOn(p.conn) {
 			return p.refuse(refusal(command.CondNotFound, "session %s is gone; open a new one", c.Session))
 		}
 		p.session = s
@@ -238,6 +238,26 @@ func (ss *sessionTable) endGrace(s *session) {
 		if l := s.links[name]; l.conn == nil {
 			ss.endpoints.endLink(l, l.graceRule)
 		}
+	}
+}
+
+// isResumableOn reports whether s belongs to the client process of a connection, and has not ended.
+func (s *session) isResumableOn(c *conn) bool {
+	return !s.token && !s.ended && s.client == c.client && s.processNonce == c.nonce
+}
+
+func (ss *sessionTable) checkLinkAbandon(c *command.LinkAbandon, p *plan) checkResult {
+	p.session = ss.byID[c.Session]
+	return ignoredIf(p.session == nil || p.session.conn != nil || !p.session.isResumableOn(p.conn))
+}
+
+// changeLinkAbandon ends a link before its grace period does.
+func (ss *sessionTable) changeLinkAbandon(c *command.LinkAbandon, p *plan) {
+	if kept := p.session.results[c.Name]; kept != nil {
+		ss.dispatcher.dropResults(kept)
+	}
+	if l := p.session.links[c.Name]; l != nil {
+		ss.endpoints.endLink(l, ruleClosed)
 	}
 }
 

@@ -152,6 +152,8 @@ const (
 	// Open.Properties, with PropNonce.
 	PropRollback message.Symbol = "oncemq:rollback"
 	PropAttempt  message.Symbol = "oncemq:attempt"
+	// PropClosedLinks lists, in the Begin that resumes a session, the receivers that were closed without a connection.
+	PropClosedLinks message.Symbol = "oncemq:closed-links"
 )
 
 // Keys of the message annotations on declare and discharge.

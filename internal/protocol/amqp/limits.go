@@ -23,3 +23,6 @@ func (l FrameLimits) maxFrameSize() uint32 {
 	}
 	return l.MaxFrameSize
 }
+
+// MaxClosedLinks limits the list [PropClosedLinks].
+const MaxClosedLinks = 1024

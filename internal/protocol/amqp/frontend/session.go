@@ -1,6 +1,7 @@
 package frontend
 
 import (
+	"fmt"
 	"maps"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -58,8 +59,26 @@ func sessionOptions(nonce message.UUID, properties message.Map) (o gateway.Sessi
 		}
 		copy(o.ID[:], old)
 	}
+	if o.Closed, err = closedLinks(properties); err != nil {
+		return o, err
+	}
 	o.Rollback, err = flagOf(properties, string(amqp.PropRollback), false)
 	return o, err
+}
+
+func closedLinks(properties message.Map) (names []string, err *amqp.Error) {
+	v, _ := properties.Lookup(string(amqp.PropClosedLinks))
+	list, valid := v.(message.List)
+	for _, item := range list {
+		name, isString := item.(string)
+		valid = valid && isString
+		names = append(names, name)
+	}
+	if v != nil && (!valid || len(names) > amqp.MaxClosedLinks) {
+		return nil, refuse(amqp.ErrCondInvalidField,
+			fmt.Sprintf("oncemq:closed-links must be a list of at most %d strings", amqp.MaxClosedLinks))
+	}
+	return names, nil
 }
 
 // Opened answers the Begin, and then the attaches that followed it.
