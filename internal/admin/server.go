@@ -122,7 +122,7 @@ func Listen(cfg Config) (*Server, error) {
 		}
 		port := &sniff.Port{Role: sniff.Admin, Secure: true, Logger: cfg.Logger}
 		sockets := &limitedListener{Listener: guarded{open, port}, limit: cfg.MaxConnections}
-		listeners = append(listeners, secureListener{sockets, cfg.TLS, port})
+		listeners = append(listeners, secureListener{sockets, cfg.TLS, port, cfg.Logger})
 	}
 	return &Server{cfg: cfg, listeners: listeners, http: &http.Server{
 		Handler:           holdCertificates(&cfg, Handler(cfg)),

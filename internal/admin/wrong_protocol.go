@@ -2,9 +2,11 @@ package admin
 
 import (
 	"crypto/tls"
+	"log/slog"
 	"net"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/security/certs"
 	"github.com/oncemq/oncemq/internal/transport/sniff"
 )
 
@@ -31,6 +33,7 @@ type secureListener struct {
 	net.Listener
 	config *tls.Config
 	port   *sniff.Port
+	logger *slog.Logger
 }
 
 // Accept implements net.Listener.
@@ -40,19 +43,20 @@ func (l secureListener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	secure := tls.Server(socket, l.config)
-	return &secureConn{l.port.GuardInside(secure), secure}, nil
+	return &secureConn{l.port.GuardInside(secure), secure, l.logger}, nil
 }
 
 type secureConn struct {
 	net.Conn
-	tls *tls.Conn
+	tls    *tls.Conn
+	logger *slog.Logger
 }
 
 // ConnectionState performs the handshake. Package http calls it before the first read, and fills Request.TLS
 // from it.
 func (c *secureConn) ConnectionState() tls.ConnectionState {
 	_ = c.SetDeadline(time.Now().Add(headerTimeout))
-	_ = c.tls.Handshake() // the first read returns its error
+	certs.AuditRefusal(c.logger, c.RemoteAddr(), c.tls.Handshake()) // the first read returns the error too
 	_ = c.SetDeadline(time.Time{})
 	return c.tls.ConnectionState()
 }

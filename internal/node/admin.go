@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync/atomic"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
@@ -61,6 +62,8 @@ func (a *adminNode) Status() admin.Status {
 	all = append(all, slow...)
 	all = append(all, a.service.node.memberAlarms()...)
 	all = append(all, clockAlarms(st.Clock)...)
+	certificates := a.certificates()
+	all = append(all, expiryAlarms(certificates, time.Now())...)
 	all = append(all, a.service.node.users.logins.Alarms()...)
 	if o := a.overreach.Load(); o != nil {
 		all = append(all, overreachAlarm(o))
@@ -69,7 +72,7 @@ func (a *adminNode) Status() admin.Status {
 	all = append(all, security.alarms...)
 	return admin.Status{
 		Node: uint64(st.Node), Leader: uint64(st.Leader), Role: st.Role, Term: st.Term, AppliedIndex: st.Applied,
-		PID: a.pid, Version: a.version, Safety: safety, Recovering: st.Recovering, Certificates: a.certificates(),
+		PID: a.pid, Version: a.version, Safety: safety, Recovering: st.Recovering, Certificates: certificates,
 		LagMillis: st.Lag.Milliseconds(), Capacity: showCapacity(capacity), Alarms: all, Warnings: security.warnings,
 		Scrub:      admin.Scrub{Passes: scrub.Passes, Bytes: scrub.Bytes, Corruption: scrub.Corruption},
 		PeerAlarms: slowPeers,

@@ -55,6 +55,7 @@ func (n *Node) watch(ctx context.Context) {
 	tick := time.NewTicker(watchEvery)
 	defer tick.Stop()
 	var last *observation
+	expiries := expiryLog{}
 	for {
 		select {
 		case e := <-n.opts.process.log.Stream():
@@ -62,6 +63,7 @@ func (n *Node) watch(ctx context.Context) {
 		case <-tick.C:
 			last = n.poll(ctx, last)
 			n.watchPolicies(ctx)
+			expiries.report(n.opts.Logger, n.certificates(), time.Now())
 		case <-ctx.Done():
 			return
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/protocol"
+	"github.com/oncemq/oncemq/internal/security/certs"
 )
 
 // loginBuffer is enough, in bytes, for a login without a large access token.
@@ -22,6 +23,7 @@ func (c *conn) secure(ctx context.Context) error {
 	defer cancel()
 	_ = c.nc.SetDeadline(time.Now().Add(c.s.cfg.TLSTimeout)) // also limits sending the alert of a refusal
 	if err := c.tls.HandshakeContext(ctx); err != nil {
+		certs.AuditRefusal(c.s.log, c.nc.RemoteAddr(), err)
 		c.s.log.Debug("TLS handshake failed", "event", "connection.handshake", "peer", c.host, "error", err)
 		return stageError("the TLS handshake", err)
 	}

@@ -3,7 +3,9 @@ package certs
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"log/slog"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -76,6 +78,15 @@ func (l *Listener) configFor(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		return err
 	}
 	return c, nil
+}
+
+// AuditRefusal logs the error of a server's handshake if it is about the client's certificate, such as an expired one.
+// It ignores any other error, and nil.
+func AuditRefusal(logger *slog.Logger, peer net.Addr, err error) {
+	if _, refused := errors.AsType[*tls.CertificateVerificationError](err); refused {
+		logger.Warn("a client presented an invalid certificate", "event", "audit.refused", "source", "certificate",
+			"peer", peer.String(), "error", err)
+	}
 }
 
 func (l *Listener) trust(now time.Time) trust {

@@ -98,6 +98,27 @@ func TestRevokedCertificateLosesEveryKindOfConnection(t *testing.T) {
 	n.awaitOutput("check node", "tls-crl cannot be read")
 }
 
+func TestExpiredCertificatesAreReported(t *testing.T) {
+	t.Parallel()
+	n := start(t, nil)
+	n.ca.Lifetime = -time.Minute
+	expired := n.tls(n.ca.Issue("old", "app"))
+	if _, err := dial(t, "amqps://"+n.settings["listen-tls"], oncemq.Config{TLS: expired}); err == nil {
+		t.Error("a client with an expired certificate is accepted")
+	}
+	browser := http.Client{Transport: &http.Transport{TLSClientConfig: expired}}
+	if _, err := browser.Get("https://" + n.settings["admin-tls"] + "/api/v1/status"); err == nil {
+		t.Error("the admin API accepts an expired certificate")
+	}
+	n.await("both refusals are logged", func() bool {
+		return strings.Count(n.read("audit"), "presented an invalid certificate") == 2
+	})
+
+	cert, key := n.ca.Issue("own", "127.0.0.1")
+	n.reload(settings{"tls-cert": cert, "tls-key": key})
+	n.awaitOutput("check node", "certificate for clients expired")
+}
+
 func TestRemovingASubjectClosesItsConnections(t *testing.T) {
 	t.Parallel()
 	n := start(t, settings{"tls-subjects": file(t, "app=CN=not a name\n")})

@@ -23,6 +23,8 @@ import (
 type CA struct {
 	// File is the path of the CA's own certificate.
 	File string
+	// Lifetime is the time until a certificate from Issue expires. It may be negative, down to an hour.
+	Lifetime time.Duration
 
 	t    testing.TB
 	dir  string
@@ -33,7 +35,7 @@ type CA struct {
 // New creates a CA whose files are removed when the test ends.
 func New(t testing.TB) *CA {
 	t.Helper()
-	a := &CA{t: t, dir: t.TempDir(), key: newKey(t)}
+	a := &CA{t: t, dir: t.TempDir(), key: newKey(t), Lifetime: 12 * time.Hour}
 	a.cert = &x509.Certificate{
 		SerialNumber: serial(t), Subject: pkix.Name{CommonName: "test CA"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
@@ -56,7 +58,7 @@ func (a *CA) Issue(file string, names ...string) (cert, key string) {
 	a.t.Helper()
 	k := newKey(a.t)
 	c := &x509.Certificate{
-		SerialNumber: serial(a.t), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(12 * time.Hour),
+		SerialNumber: serial(a.t), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(a.Lifetime),
 		Subject: pkix.Name{CommonName: "not a name"}, KeyUsage: x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
