@@ -27,7 +27,7 @@ examples/spring-artemis/target/ready: examples/spring-artemis/pom.xml $(shell fi
 	cd examples/spring-artemis && mvn -q -B compile dependency:copy-dependencies -DoutputDirectory=target/lib -DincludeScope=runtime
 	touch $@
 
-setup-long lint: build-spring-artemis
+setup-long: build-spring-artemis
 
 APPSERVERS := org.wildfly:wildfly-dist:39.0.1.Final:zip fish.payara.distributions:payara:6.2025.9:zip
 

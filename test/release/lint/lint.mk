@@ -6,7 +6,7 @@ SHELLCHECK_VERSION := 0.9.0-1
 RUFF_VERSION       := 0.17.5
 MYPY_VERSION       := 2.4.1
 
-lint: setup-lint build-jms build-spring setup-clients ## Start here: run all linters, on the whole checkout or on DIRS
+lint: setup-lint ## Start here: run all linters, on the whole checkout or on DIRS
 	test/release/lint/lint.sh $(DIRS)
 
 setup-lint: $(LINT) $(BIN)/shellcheck $(BIN)/actionlint $(JAVA_TOOLS)/ready $(PYTHON_TOOLS)/ready

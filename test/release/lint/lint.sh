@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs every linter on the given directories and their subdirectories, or on the whole checkout.
-# "make setup-lint build-jms build-spring build-spring-artemis setup-clients" installs the tools.
+# "make lint" installs the tools, and runs it.
 #
 #   test/release/lint/lint.sh [DIR...]
 #
@@ -36,6 +36,22 @@ fi
 
 # check runs a linter and records a failure, so that one run reports the findings of all linters.
 check() { "$@" || status=1; }
+
+# remembered calls the function $1 unless it has passed with the same input. The other arguments are the git pathspecs
+# of all files that its result depends on, apart from the linters' own. These linters have no cache themselves.
+remembered() {
+  local function=$1 before=$status mark
+  shift
+  mark=$shared/passed/$function-$({
+    echo "${dirs[*]}"
+    git ls-files -zco --exclude-standard -- "$@" test/release/lint ':!*.go' | xargs -0 sha256sum 2>&1 || true
+  } | sha256sum | cut -c 1-32)
+  [ ! -e "$mark" ] || return 0
+  status=0
+  "$function"
+  ((status != 0)) || install -D /dev/null "$mark"
+  status=$((status | before))
+}
 
 # files_since prints the files in dirs that are untracked or whose git status letter is in $1.
 # Renames are detected over the whole tree, because a file may have moved in from elsewhere.
@@ -154,16 +170,23 @@ while read -r file; do
   esac
 done < <(files_since A)
 
+lint_all_java() {
+  check make -s build-jms build-spring build-spring-artemis setup-clients
+  ((${#java[@]} == 0)) ||
+    lint_java 'jms/jakarta/target/classes:test/harness/jms/target/classes:test/harness/jms/target/lib/*' "${java[@]}"
+  lint_clients "${clients[@]}"
+  ((${#spring[@]} == 0)) || lint_java 'examples/spring/target/lib/*' "${spring[@]}"
+  ((${#artemis[@]} == 0)) || lint_java 'examples/spring-artemis/target/lib/*' "${artemis[@]}"
+  ((${#beans[@]} == 0)) || lint_java "$cache/clients/jakartaee/*" "${beans[@]}"
+}
+
+lint_javascript() { ((${#javascript[@]} == 0)) || check "$rules/javascript.sh"; }
+
 lint_go
-((${#java[@]} == 0)) ||
-  lint_java 'jms/jakarta/target/classes:test/harness/jms/target/classes:test/harness/jms/target/lib/*' "${java[@]}"
-lint_clients "${clients[@]}"
-((${#spring[@]} == 0)) || lint_java 'examples/spring/target/lib/*' "${spring[@]}"
-((${#artemis[@]} == 0)) || lint_java 'examples/spring-artemis/target/lib/*' "${artemis[@]}"
-((${#beans[@]} == 0)) || lint_java "$cache/clients/jakartaee/*" "${beans[@]}"
+remembered lint_all_java '*.java' '*pom.xml' test/harness/clients
+remembered lint_javascript '*.js' '*package.json' docs/openapi.json
 ((${#shell[@]} == 0)) || check "$cache/bin/shellcheck" "${shell[@]}"
 ((${#workflows[@]} == 0)) || check "$cache/bin/actionlint" -shellcheck "$cache/bin/shellcheck" "${workflows[@]}"
-((${#javascript[@]} == 0)) || check "$rules/javascript.sh"
 ((${#python[@]} == 0)) || check "$cache/python/bin/ruff" check -q -n --config "$rules/ruff.toml" "${python[@]}"
 ((${#typed[@]} == 0)) || check env PYTHONPATH="$cache/python" MYPYPATH=python \
   "$cache/proton/bin/python" -m mypy --strict --cache-dir "$cache/mypy" "${typed[@]}"
