@@ -28,6 +28,8 @@ func TestPackagingKeepsItsFileNames(t *testing.T) {
 		"v0.3.0": "oncemq oncemq.cdx.json oncemq_*.deb SHA256SUMS share/man/man1/oncemq.1.gz share/oncemq/alerts.yaml",
 		"v0.4.0": "oncemq_VERSION_linux_ARCH oncemq_VERSION_linux_ARCH.cdx.json oncemq_VERSION_linux_ARCH.image.tar " +
 			"oncemq_*_ARCH.deb oncemq-jms-VERSION.jar oncemq-jms-javax-VERSION.jar oncemq-*-py3-none-any.whl",
+		"v0.5.0": "oncemq-jms-parent-VERSION.pom oncemq-jms-VERSION.pom oncemq-jms-javax-VERSION.pom " +
+			"oncemq-jms-VERSION-sources.jar oncemq-jms-javax-VERSION-sources.jar",
 	} {
 		for pattern := range strings.FieldsSeq(names.Replace(patterns)) {
 			if found := glob(t, dist, pattern); len(found) != 1 {
