@@ -26,7 +26,10 @@ RHEA    := $(CACHE)/rhea
 # An optional folder with other projects' test suites and samples. The checks that use it are skipped without it.
 SHARED  ?= ../shared
 export THIRD_PARTY_TESTS := $(abspath $(SHARED))
+# This must happen before make looks for the tools. The goals that need only Go leave the user's cache alone.
+ifneq ($(filter-out all help build demo quick sim clean,$(MAKECMDGOALS)),)
 $(shell sh test/harness/link-tools.sh)
+endif
 APT     := $(CURDIR)/test/harness/apt/apt.sh
 
 # Without paths in the build, every clone and every exported release shares one build cache. Tests skip

@@ -5,9 +5,11 @@ REPORT := $(CACHE)/report
 TEST   := $(CURDIR)/$(REPORT) test -count=1 -timeout=30m $(TEST_FLAGS)
 # The tag "mangle" overwrites each buffer of frames when it is released, which exposes a forgotten copy.
 RACE   := CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(TEST) -race -tags=mangle
+# Checkouts share their tools, so only one of them may install at a time.
+ONE_SETUP := mkdir -p $(BIN) && flock --close $(BIN)
 AS_ROOT := $(filter 0,$(shell id -u))
 
-$(REPORT): $(wildcard test/harness/report/*.go)
+$(REPORT): $(wildcard test/harness/report/*.go test/harness/checkout/*.go)
 	@$(GO) -C test build -o $(CURDIR)/$@ ./harness/report
 
 # The race detector makes a package's tests several times slower, so it runs only where they or the package start a
@@ -62,10 +64,10 @@ test: $(REPORT) ## Start here: install the tests' tools, and run all tests in th
 # themselves. With root, ONCEMQ_SETUP makes a missing tool a failure.
 test-after-setup: $(REPORT)
 ifdef AS_ROOT
-	@$(REPORT) make setup-tests
+	@$(ONE_SETUP) $(REPORT) make setup-tests
 else
 	@echo 'Setting up what needs no root; the output is in $(CACHE)/setup.log.'
-	@MAKEFLAGS= $(MAKE) -k setup-tests >$(CACHE)/setup.log 2>&1 || \
+	@$(ONE_SETUP) env MAKEFLAGS= $(MAKE) -k setup-tests >$(CACHE)/setup.log 2>&1 || \
 		sed -nE 's/.*\*\*\* \[.*: (.*)\] Error.*/skipped: set-up of \1/p' $(CACHE)/setup.log
 endif
 	@$(MAKE) test-processes
@@ -100,19 +102,17 @@ test-busy: ## Parts of the check: run "make test" beside four busy loops, to fin
 	@for loop in 1 2 3 4; do sh -c 'while :; do :; done' & loops="$$loops $$!"; done; \
 		trap 'kill $$loops' EXIT; trap 'exit 1' INT TERM; $(MAKE) test
 
-# .ci/run has two lanes before "make test". The seeds need no tools, so they run beside the set-up.
-ci-before: ci-setup ci-seeds
-ci-setup: $(REPORT)
-	@$(REPORT) make setup-tests setup-lint setup-compat build-spring build-spring-artemis
+# .ci/run runs the seeds beside everything else, at the lowest priority. They only need a CPU, and take what is idle.
 ci-seeds: $(REPORT)
 	@$(call each,test-seeds-short test-mutants-short)
 
-# These run after "make test", in two lanes.
-ci-after: ci-lint ci-release
-ci-lint: $(REPORT)
-	@$(call each,lint check-vulnerabilities)
-ci-release: $(REPORT)
-	@$(call each,test-compat-last test-package-short test-demo)
+# These run after "make test", in two lanes. The linters may rebuild the jars that the checks of a release read.
+ci-after: $(REPORT)
+	@$(REPORT) make setup-lint setup-compat
+	@$(MAKE) -j2 -k ci/lint ci/test-demo ci/check-vulnerabilities; failed=$$?; \
+		$(MAKE) -j2 -k ci/test-compat-last ci/test-package-short && exit $$failed
+ci/%:
+	@$(REPORT) make $*
 
 # "each" makes all targets of a list, also after one has failed.
 each = failed=0; for target in $(1); do $(REPORT) make $$target || failed=1; done; exit $$failed

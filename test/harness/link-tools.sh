@@ -1,7 +1,7 @@
 #!/bin/sh
 # Links the folders of tools in .cache to the user's cache, so that a new checkout does not install them again.
 # A folder's name there has a checksum of all that decides its content, so checkouts share only equal tools.
-# The Makefile runs this on every start. If the user's cache cannot be written, the tools stay in .cache.
+# The Makefile runs this when it starts. If the user's cache cannot be written, the tools stay in .cache.
 set -eu
 shared=${XDG_CACHE_HOME:-${HOME:-}/.cache}/oncemq/tools
 mkdir -p .cache "$shared" 2>/dev/null || exit 0
