@@ -25,7 +25,7 @@ HEAVY_TESTS := \
 	TestBufferAndPebbleMatchTheModel TestClusterFormsAgainIfItsCreatorIsLostBeforeOthersVote \
 	TestClusterFormsReplacesALostVolumeAndGrows TestConsumerThatDoesNotReadKeepsItsConnection \
 	TestDeletedRangesFreeTheDisk TestDevNodeAcceptsAnyNameAndPassword TestDiscardedOutputIsLogged \
-	TestEveryEventHasACodeAndAPage TestExportAndImport TestFullNodeSkipsPurgedMessages TestMembersUnderCrashes \
+	TestEchoFlood TestEveryEventHasACodeAndAPage TestExportAndImport TestFullNodeSkipsPurgedMessages TestMembersUnderCrashes \
 	TestNodeRecoversFromAnyCorruption TestPartsOverBrokenStreams TestPresettledMessageThatIsCutShortStaysInItsQueue \
 	TestRecoverWithoutLeader TestRefusalsAreLogged TestRunsMatchTheModel TestScatteredChangesShareWritesOfRuns \
 	TestSchedulerKeepsEachConnectionsOrderAndAnswersEveryBody TestScrubState \
@@ -73,7 +73,10 @@ endif
 	@$(MAKE) test-processes
 
 test-processes: export JDK_JAVA_OPTIONS ?= $(QUICK_JVM)
+# Without ONCEMQ, each package would spend seconds on finding out that the binary is up to date.
+test-processes: export ONCEMQ := $(CURDIR)/$(CACHE)/test-bin/oncemq
 test-processes: $(REPORT) ## Parts of the check: run the tests under test/, against the real binary
+	$(GO) build -ldflags=-s -o $(ONCEMQ) ./cmd/oncemq
 	cd test && ONCEMQ_SETUP=$(if $(AS_ROOT),1) $(TEST) -p=3 -parallel=3 \
 		$(addprefix ./,$(filter-out release/compat release/install,$(TEST_PACKAGES)))
 

@@ -28,6 +28,10 @@ link rhea test/harness/rhea/package.json
 link console test/operations/console/package.json
 link stomp examples/javascript/package.json
 link clients test/harness/clients/clients.txt test/harness/clients/fetch.sh
+# shellcheck disable=SC2046 # these names have no spaces
+link client-programs test/harness/clients/clients.txt test/harness/clients/run.sh \
+	$(find test/harness/clients/src -name '*.java' | sort)
+link released test/harness/oldversions/*.go test/release/compat/*.go
 link java test/release/lint/pom.xml
 link site-tools packaging/site/requirements.txt packaging/site/package.json
 link containers

@@ -11,6 +11,7 @@ set -euo pipefail
 [ $# -ge 2 ] || { sed -n 2,5p "$0" >&2; exit 2; }
 here=$(cd "$(dirname "$0")" && pwd)
 cache=$(cd "$here/../../.." && pwd)/.cache/clients
+programs=${cache%/*}/client-programs
 client=$1
 shift
 api=$(awk -v name="$client" '$1 == name && $2 != "library" {print $2}' "$here/clients.txt")
@@ -18,9 +19,9 @@ api=$(awk -v name="$client" '$1 == name && $2 != "library" {print $2}' "$here/cl
 [ -d "$cache/$client" ] || { echo "$client is not installed: run \"make setup-clients\"" >&2; exit 2; }
 quick=(-XX:TieredStopAtLevel=1 -XX:+UseSerialGC)
 
-# compile builds the sources in the directory $1 into target/$2 with the class path $3, unless that is up to date.
+# compile builds the sources in the directory $1 into $programs/$2 with the class path $3, unless that is up to date.
 compile() {
-  local out=$here/target/$2 sum
+  local out=$programs/$2 sum
   compgen -G "$1/*.java" >/dev/null || return 0
   sum=$(cat "$here"/src/*.java "$1"/*.java | cksum)
   [ "$(cat "$out/sum" 2>/dev/null)" != "$sum" ] || return 0
@@ -32,15 +33,15 @@ compile() {
   echo "$sum" >"$out/sum"
 }
 
-classpath="$here/target/$client:$here/target/$api:$cache/$client/*:$cache/jta/*${CLASSPATH:+:$CLASSPATH}"
+classpath="$programs/$client:$programs/$api:$cache/$client/*:$cache/jta/*${CLASSPATH:+:$CLASSPATH}"
 # This client has the API of JMS 1.1, and the shared programs also name types of 2.0.
 [ "$client" != activemq-5.15.16 ] || classpath="$classpath:$cache/$api/*"
-mkdir -p "$here/target"
+mkdir -p "$programs"
 {
   flock 9
   compile "$here/src" "$api" "$cache/$api/*:$cache/jta/*"
   compile "$here/src/${client%%-*}" "$client" "$classpath"
-} 9>"$here/target/lock"
+} 9>"$programs/lock"
 
 if [ "$1" = --classpath ]; then
   echo "$classpath"

@@ -148,7 +148,7 @@ lint_clients() {
       continue
     fi
     classpath="$(test/harness/clients/run.sh "$client" --classpath):$cache/clients/joram/*"
-    if [[ $dir =~ ^(hornetq|hqbridge)$ ]]; then files=(test/harness/clients/target/"$client"/src/*.java); fi # rewritten for javax.jms
+    if [[ $dir =~ ^(hornetq|hqbridge)$ ]]; then files=("$cache/client-programs/$client"/src/*.java); fi # rewritten for javax.jms
     lint_java "$classpath" "${files[@]}"
   done
 }
