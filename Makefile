@@ -80,7 +80,7 @@ $(RHEA)/ready: test/harness/rhea/package.json
 	touch $@
 
 setup-tools: ## Set-up: install the programs that the fault tests and the guides use
-	@for p in strace mkfs.ext4 ip ss openssl curl; do command -v $$p; done | wc -l | grep -q 6 || $(APT) install strace e2fsprogs iproute2 openssl curl
+	@PATH=$$PATH:/usr/sbin:/sbin; for p in strace mkfs.ext4 ip ss openssl curl; do command -v $$p; done | wc -l | grep -q 6 || $(APT) install strace e2fsprogs iproute2 openssl curl
 
 setup-postgres:
 	@ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || $(APT) install postgresql

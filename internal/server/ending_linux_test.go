@@ -18,9 +18,9 @@ import (
 func (n *loggedNode) vanish(nc net.Conn) {
 	n.t.Helper()
 	n.until("the client's last bytes", func() bool { return unacknowledged(nc) == 0 })
-	drop := &unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
+	// The node sends with a lower TTL. A socket filter would need root.
 	withDescriptor(nc, func(fd int) {
-		must(n.t, unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, drop))
+		must(n.t, unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_MINTTL, 255))
 	})
 }
 
