@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
+	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/kv"
@@ -169,6 +171,18 @@ func TestNewerVersion(t *testing.T) {
 	head[8], head[9], head[10], head[11] = byte(sum), byte(sum>>8), byte(sum>>16), byte(sum>>24)
 	if _, err := Copy(io.Discard, bytes.NewReader(head), 0); !errors.Is(err, ErrVersion) {
 		t.Errorf("%v", err)
+	}
+}
+
+func TestBackupOfAHigherLevelIsNotCalledCorrupt(t *testing.T) {
+	src := newSource(t)
+	b := src.state.NewBatch()
+	b.Put(keys.Append(nil, stored.Group, keys.Level), []byte{command.Level + 1, 0})
+	if err := src.state.Apply(b, src.index+1); err != nil {
+		t.Fatal(err)
+	}
+	if err := readers(t, src.backup(t))["restore"]; !errors.Is(err, ErrVersion) || errors.Is(err, ErrCorrupt) {
+		t.Error(err)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
@@ -37,7 +38,9 @@ func Restore(r io.Reader, opts RestoreOptions) (Info, error) {
 	if err == nil {
 		err = t.dir.Finish(stored.CheckState)
 	}
-	if errors.Is(err, storage.ErrFetched) {
+	if errors.Is(err, command.ErrNewer) {
+		err = fmt.Errorf("%w: %w", ErrVersion, err)
+	} else if errors.Is(err, storage.ErrFetched) {
 		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	return info, errors.Join(err, t.dir.Close())

@@ -14,6 +14,9 @@ func (c *checker) has(part storage.Part) bool {
 
 // describeLoss lists what the corruption has cost this directory. Other nodes most likely still have that data.
 func (c *checker) describeLoss() {
+	if c.out.Newer {
+		return
+	}
 	l := c.in.Log
 	addf := func(format string, args ...any) { c.out.Lost = append(c.out.Lost, fmt.Sprintf(format, args...)) }
 	if c.has(storage.PartIdentity) {

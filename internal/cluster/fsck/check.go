@@ -60,6 +60,10 @@ func Check(opts Options) (*Report, error) {
 // load loads the state as a starting node would, and checks the message bodies.
 func (c *checker) load(s *kv.State) error {
 	m, err := stored.LoadMachine(s)
+	if errors.Is(err, command.ErrNewer) {
+		c.out.Newer = true
+		return err
+	}
 	if err != nil {
 		return fmt.Errorf("the tables are intact, but their contents can't be decoded: %w", err)
 	}
@@ -144,8 +148,10 @@ func (c *checker) checkEntries() {
 			}
 			for i := range entries {
 				if err := decode(&entries[i]); err != nil {
-					c.add(storage.Corruption{Part: storage.PartLog, Path: c.in.Log.Path, What: fmt.Sprintf(
-						"entry %d has a valid checksum but can't be decoded: %v", entries[i].Index, err)})
+					c.add(storage.Corruption{
+						Part: storage.PartLog, Path: c.in.Log.Path, Newer: errors.Is(err, command.ErrNewer),
+						What: fmt.Sprintf("entry %d has a valid checksum but can't be decoded: %v", entries[i].Index, err),
+					})
 					return
 				}
 			}
