@@ -75,12 +75,15 @@ func runGoTest(c *check, args []string) error {
 }
 
 // selectingFlag matches the flags that only choose and schedule tests. The command that repeats a failure has its own.
-var selectingFlag = regexp.MustCompile(`^-(run|skip|count|p|parallel|timeout)=`)
+var selectingFlag = regexp.MustCompile(`^-(run|skip|count|p|parallel)=`)
+
+// neededVariable matches the variables that decide what a test builds and does.
+var neededVariable = regexp.MustCompile(`^(ONCEMQ_\w+|CGO_ENABLED|THIRD_PARTY_TESTS)=.`)
 
 func newGoTest(c *check, out io.Writer, dir string, environment, args []string) *goTest {
 	g := &goTest{check: c, out: out, dir: dir, running: map[string]*testPackage{}}
 	for _, variable := range environment {
-		if strings.HasPrefix(variable, "ONCEMQ_") && !strings.HasSuffix(variable, "=") {
+		if neededVariable.MatchString(variable) {
 			g.env = append(g.env, variable)
 		}
 	}
@@ -170,7 +173,8 @@ func (g *goTest) endPackage(p *testPackage, e event) error {
 		for _, test := range slices.Sorted(maps.Keys(p.output)) {
 			fmt.Fprint(g.out, framing.ReplaceAllString(p.output[test], ""))
 		}
-		if !slices.ContainsFunc(p.results, func(r result) bool { return r.Outcome == failed }) {
+		unfinished := slices.ContainsFunc(slices.Collect(maps.Keys(p.output)), func(test string) bool { return test != "" })
+		if unfinished || !slices.ContainsFunc(p.results, func(r result) bool { return r.Outcome == failed }) {
 			r.Command = g.command(e.Package)
 		}
 	}

@@ -42,6 +42,9 @@ func runMake(c *check, args []string) error {
 	}
 	r.Outcome = failed
 	r.Command = command
+	if seed := os.Getenv("SEED"); seed != "" {
+		r.Command += " SEED=" + seed // make would choose a new one
+	}
 	output, err := os.ReadFile(log.Name())
 	lines := slices.Collect(strings.Lines(string(output)))
 	fmt.Print(strings.Join(lines[max(0, len(lines)-shownLines):], ""))

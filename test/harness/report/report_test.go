@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 var project = map[string]string{
 	"test/check.mk": "",
 	"Makefile": "all:\n\t-$(REPORT) make good\n\t-$(REPORT) make bad\n" +
-		"\tcd test && $(REPORT) test -count=1 ./mixed ./exits ./broken\n" +
+		"\tcd test && $(REPORT) test -count=1 -timeout=0 ./mixed ./exits ./broken\n" +
 		"good:\n\t@echo all is well\nbad:\n\t@echo no such tool; exit 1\n",
 	"test/go.mod": "module " + module + "/test\n\ngo 1.26\n",
 	"test/mixed/a_test.go": `package a
@@ -37,6 +37,7 @@ func TestSkips(t *testing.T) { t.Skip("needs root") }
 func TestFails(t *testing.T) { t.Run("a case", func(t *testing.T) { t.Error("wrong sum") }) }`,
 	"test/exits/a_test.go": `package a
 import ("fmt"; "os"; "testing")
+func TestFailsFirst(t *testing.T) { t.Fail() }
 func TestExits(t *testing.T) { fmt.Println("last words"); os.Exit(3) }`,
 	"test/broken/a_test.go": "package a\nvar _ = misspelt",
 }
@@ -49,7 +50,7 @@ func shell(t *testing.T, dir, script string) (output string, ok bool) {
 	cmd := exec.Command("sh", "-c", script)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), asCommand+"=1", "REPORT="+self, checkVariable+"=", "MAKEFLAGS=", "ONCEMQ_SETUP=",
-		"ONCEMQ_LONG=")
+		"ONCEMQ_LONG=", "CGO_ENABLED=0", "THIRD_PARTY_TESTS=", "SEED=7")
 	out, err := cmd.CombinedOutput()
 	return string(out), err == nil
 }
@@ -61,7 +62,7 @@ func TestEachFailureIsShownWithACommandThatRepeatsIt(t *testing.T) {
 		testkit.Must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
 	}
 	output, ok := shell(t, dir, "$REPORT run make -s")
-	if ok || !strings.HasSuffix(output, "\n1 passed, 4 failed, 1 skipped\n") {
+	if ok || !strings.HasSuffix(output, "\n1 passed, 5 failed, 1 skipped\n") {
 		t.Fatalf("success is %v after\n%s", ok, output)
 	}
 	for _, hidden := range []string{"chatter", "all is well"} {
@@ -72,11 +73,12 @@ func TestEachFailureIsShownWithACommandThatRepeatsIt(t *testing.T) {
 	if !strings.Contains(output, "1    needs root\n") {
 		t.Errorf("the skip's reason is not in\n%s", output)
 	}
+	const goTest = "cd test && CGO_ENABLED=0 go test -count=1 "
 	for command, cause := range map[string]string{
-		"make bad": "no such tool",
-		"cd test && go test -count=1 ./mixed -run '^TestFails$'": "wrong sum",
-		"cd test && go test -count=1 ./exits":                    "last words",
-		"cd test && go test -count=1 ./broken":                   "misspelt",
+		"make bad SEED=7": "no such tool",
+		goTest + "./mixed -timeout=0 -run '^TestFails$'": "wrong sum",
+		goTest + "./exits -timeout=0":                    "last words",
+		goTest + "./broken -timeout=0":                   "misspelt",
 	} {
 		if !strings.Contains(output, "\n  "+command+"\n") || !strings.Contains(output, cause) {
 			t.Errorf("%q or %q is not in\n%s", command, cause, output)
