@@ -118,8 +118,8 @@ test-standby: ## Faults and random tests: switch over under load with crashes, p
 	cd test && ONCEMQ_LONG=1 $(GO) test -v -count=1 -run TestSwitchoverUnderLoad ./operations/deployment
 	cd test && $(GO) test -count=1 -timeout 0 -run 'TestSeeds$$' ./guarantees/sim -standby -seeds 1000
 
-test-power-loss: ## Faults and random tests: cut the power of all nodes LOSSES times, under load; needs root
-	cd test && ONCEMQ_LOSSES=$(LOSSES) $(GO) test -v -count=1 -timeout 0 -run TestPowerLossOfAllNodesLosesNothing ./guarantees/faults
+test-power-loss: setup-tools ## Faults and random tests: cut the power of all nodes LOSSES times, under load; needs root
+	cd test && ONCEMQ_SETUP=1 ONCEMQ_LOSSES=$(LOSSES) $(GO) test -v -count=1 -timeout 0 -run TestPowerLossOfAllNodesLosesNothing ./guarantees/faults
 
 test-cross: ## Release: build the binary, and vet the public Go packages and their tests, for macOS and Windows
 	for target in darwin/arm64 windows/amd64; do export GOOS=$${target%/*} GOARCH=$${target#*/}; \
@@ -138,8 +138,8 @@ sim: ## Start here: simulate SEEDS clusters under faults; FOR=5m stops early; SE
 SOME_MUTANTS := log-not-synced,half-a-commit,rollback-keeps-deliveries,any-epoch,duplicate-id-not-compared,one-way-node-keeps-its-epoch
 
 test-mutants-short: ## Faults and random tests: check the mutants of the scripted scenarios, and one of each kind by seeds
-	$(GO) test -tags mutants ./internal/sim -run 'TestScenariosFind' -count=1
-	cd test && $(GO) test -tags mutants ./guarantees/sim -run 'TestMutants$$' -count=1 -v -budget 500 -mutant $(SOME_MUTANTS)
+	$(GO) test -tags mutants ./internal/sim -run 'TestScenariosFind' -count=1 -timeout 0
+	cd test && $(GO) test -tags mutants ./guarantees/sim -run 'TestMutants$$' -count=1 -timeout 0 -v -budget 500 -mutant $(SOME_MUTANTS)
 
 test-mutants: test-mutants-scripted test-mutants-seeds ## Faults and random tests: check that the tests find each deliberate bug within BUDGET seeds
 
@@ -222,12 +222,11 @@ compare: build build-jms setup-long-clients setup-tools $(PEERS:=/versions) ## B
 test-external: build setup-clients ## Tests of one subject: run the third-party suites in SHARED/suites, if that folder exists
 	@sh test/clients/suites/run.sh $(SHARED)/suites
 
-$(BIN)/promtool: # unpacked, because installing Debian's package would start a server
-	mkdir -p $(BIN) && cd $(CACHE) && $(APT) download prometheus
-	dpkg-deb --fsys-tarfile $(CACHE)/prometheus_*.deb | tar -x -C $(BIN) --strip-components 3 ./usr/bin/promtool
+$(BIN)/promtool $(BIN)/prometheus: # unpacked, because installing Debian's package would start a server
+	mkdir -p $(BIN) && cd $(CACHE) && rm -f prometheus_*.deb && $(APT) download prometheus
+	dpkg-deb --fsys-tarfile $(CACHE)/prometheus_*.deb | tar -x -C $(BIN) --strip-components 3 ./usr/bin/$(@F)
 
-test-prometheus: $(BIN)/promtool ## Tests of one subject: run the dashboard's queries and the alerts in Prometheus while nodes go down
-	dpkg-deb --fsys-tarfile $(CACHE)/prometheus_*.deb | tar -x -C $(BIN) --strip-components 3 ./usr/bin/prometheus
+test-prometheus: $(BIN)/promtool $(BIN)/prometheus ## Tests of one subject: run the dashboard's queries and the alerts in Prometheus while nodes go down
 	cd test && PATH="$(abspath $(BIN)):$$PATH" ONCEMQ_LONG=1 $(GO) test -v -count=1 ./operations/monitoring
 
 generate-reference: ## Start here: regenerate docs/openapi.json and the tables in docs/reference

@@ -74,9 +74,10 @@ endif
 
 test-processes: export JDK_JAVA_OPTIONS ?= $(QUICK_JVM)
 # Without ONCEMQ, each package would spend seconds on finding out that the binary is up to date.
-test-processes: export ONCEMQ := $(CURDIR)/$(CACHE)/test-bin/oncemq
+TEST_BINARY := $(CURDIR)/$(CACHE)/test-bin/oncemq
+test-processes: export ONCEMQ ?= $(TEST_BINARY)
 test-processes: $(REPORT) ## Parts of the check: run the tests under test/, against the real binary
-	$(GO) build -ldflags=-s -o $(ONCEMQ) ./cmd/oncemq
+	$(GO) build -ldflags=-s -o $(TEST_BINARY) ./cmd/oncemq
 	cd test && ONCEMQ_SETUP=$(if $(AS_ROOT),1) $(TEST) -p=3 -parallel=3 \
 		$(addprefix ./,$(filter-out release/compat release/install,$(TEST_PACKAGES)))
 
@@ -111,7 +112,7 @@ ci-seeds: $(REPORT)
 
 # These run after "make test", in two lanes. The linters may rebuild the jars that the checks of a release read.
 ci-after: $(REPORT)
-	@$(REPORT) make setup-lint setup-compat
+	@$(ONE_SETUP) $(REPORT) make setup-lint setup-compat
 	@$(MAKE) -j2 -k ci/lint ci/test-demo ci/check-vulnerabilities; failed=$$?; \
 		$(MAKE) -j2 -k ci/test-compat-last ci/test-package-short && exit $$failed
 ci/%:

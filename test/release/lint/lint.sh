@@ -43,7 +43,7 @@ remembered() {
   local function=$1 before=$status mark
   shift
   mark=$shared/passed/$function-$({
-    echo "${dirs[*]}"
+    echo "${dirs[*]}" "$cache"/clients/* | sed "s,$cache,,g" # some Java programs compile only with their client
     git ls-files -zco --exclude-standard -- "$@" test/release/lint ':!*.go' | xargs -0 sha256sum 2>&1 || true
   } | sha256sum | cut -c 1-32)
   [ ! -e "$mark" ] || return 0
