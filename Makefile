@@ -134,8 +134,8 @@ fmt: $(LINT) ## Start here: format the Go code
 sim: ## Start here: simulate SEEDS clusters under faults; FOR=5m stops early; SEEDS=1 prints the transcript
 	cd test && $(GO) test ./guarantees/sim -run 'TestSeeds$$' -count=1 -timeout 0 -v -seeds $(SEEDS) -seed $(SEED) -jobs $(JOBS) -without '$(SKIP)' -for $(FOR)
 
-# One mutant of each kind of rule: durability, commit, redelivery, fencing, duplicates and liveness.
-SOME_MUTANTS := log-not-synced,half-a-commit,rollback-keeps-deliveries,any-epoch,duplicate-id-not-compared,one-way-node-keeps-its-epoch
+# One mutant of each kind of rule: durability, commit, redelivery, fencing, duplicates, liveness and time.
+SOME_MUTANTS := log-not-synced,half-a-commit,rollback-keeps-deliveries,any-epoch,duplicate-id-not-compared,one-way-node-keeps-its-epoch,leader-stays-forgotten,own-clock-before-a-majority
 
 test-mutants-short: ## Faults and random tests: check the mutants of the scripted scenarios, and one of each kind by seeds
 	$(GO) test -tags mutants ./internal/sim -run 'TestScenariosFind' -count=1 -timeout 0

@@ -47,9 +47,9 @@ func (w *simulation) turnStressKnobs() {
 		k.members = w.cfg.Standby // the usual operator expects every upgrade to be refused
 		k.features = false        // their commands need the later levels
 		k.prepares = false
-		k.firstLevel = command.ReleasedLevel
+		k.firstLevel = command.Level - 1
 		if !k.members && !w.cfg.Five && !w.cfg.Vendors && !w.workload.hasMoveOperator() {
-			k.firstLevel = uint32(1 + w.rng.IntN(command.ReleasedLevel))
+			k.firstLevel = uint32(1 + w.rng.IntN(command.Level-1))
 		}
 	default:
 	}
