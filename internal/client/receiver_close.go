@@ -42,7 +42,7 @@ func (r *Receiver) Close() {
 	r.session.pump()
 }
 
-// closeWithoutLink ends a closing receiver that is not attached, unless it has to attach once more. The broker may still
+// closeWithoutLink ends a closing receiver that is not attached, unless it must attach once more. The broker may still
 // reserve its deliveries and groups, so the session's next Begin says that it is closed.
 func (r *Receiver) closeWithoutLink() {
 	if r.hasPendingWork() || r.mustUnsubscribe() {

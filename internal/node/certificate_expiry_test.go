@@ -13,7 +13,9 @@ import (
 
 func TestExpiryIsAnnouncedDailyAndThenRaisesAnAlarm(t *testing.T) {
 	expires := time.Date(2030, 1, 20, 12, 30, 0, 0, time.UTC)
-	certificates := []admin.Certificate{{For: "clients", Expires: expires}, {For: "nodes", Expires: expires.AddDate(1, 0, 0)}}
+	certificates := []admin.Certificate{
+		{For: "clients", Expires: expires}, {For: "nodes", Expires: expires.AddDate(1, 0, 0)},
+	}
 	var out strings.Builder
 	logger := slog.New(slog.NewTextHandler(&out, nil))
 	log := expiryLog{}

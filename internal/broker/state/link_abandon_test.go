@@ -6,8 +6,9 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-func TestOnlyItsOwnProcessAbandonsAWaitingLink(t *testing.T) {
-	b := newBroker(t)
+func TestOnlyItsOwnProcessAbandonsAWaitingLink(t *testing.T) { abandonedLinkScenario(newBroker(t)) }
+
+func abandonedLinkScenario(b *testBroker) {
 	p, id := goClient(b, 1, 1)
 	p.send("q", "a")
 	abandon := func(by *peer, name string) {
