@@ -42,7 +42,7 @@ SLOW        := $(addprefix ./internal/,sim% cluster/replica node server storage/
 # Every package of tests under test/, as in clients/qpid.
 TEST_PACKAGES := $(sort $(patsubst test/%/,%,$(dir $(wildcard test/*/*/*_test.go))))
 
-quick: ## Start here: test the product in about a minute; needs only Go
+quick: ## Start here: test the product in a few minutes; needs only Go
 	$(GO) test -short -p 4 $(filter-out $(SLOW),$(PACKAGES))
 	$(GO) -C test test ./release/repository
 
