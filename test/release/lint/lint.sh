@@ -191,5 +191,5 @@ remembered lint_javascript '*.js' '*package.json' docs/openapi.json
 ((${#typed[@]} == 0)) || check env PYTHONPATH="$cache/python" MYPYPATH=python \
   "$cache/proton/bin/python" -m mypy --strict --cache-dir "$cache/mypy" "${typed[@]}"
 
-if ((status == 0)); then echo "lint: no findings"; fi
-exit $status
+((status == 0)) || exit 1
+echo "lint: no findings"
