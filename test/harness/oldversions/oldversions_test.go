@@ -27,11 +27,15 @@ func enterRepository(t *testing.T) (dir, older string) {
 	dir = t.TempDir()
 	t.Chdir(dir)
 	git(t, "init", "-q")
+	// Package checkout recognises the repository by this file.
+	if err := errors.Join(os.Mkdir("test", 0o755), os.WriteFile("test/check.mk", nil, 0o644)); err != nil {
+		t.Fatal(err)
+	}
 	for _, content := range []string{"old", "new"} {
 		if err := os.WriteFile("file", []byte(content), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		git(t, "add", "file")
+		git(t, "add", ".")
 		git(t, "commit", "-q", "-m", content)
 	}
 	return dir, git(t, "rev-parse", "HEAD~")
