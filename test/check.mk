@@ -21,11 +21,12 @@ CONCURRENT = $(patsubst %/,%,$(sort $(dir $(shell grep -lE '^\s*go [a-z]|\.Go\b|
 # The fast form runs them without the race detector.
 HEAVY       := $(addprefix ./internal/,broker/state cli cli/bench cli/demo cluster/fsck storage/datadir storage/wal)
 HEAVY_TESTS := \
-	TestAClusterWithoutTheSecretIsNotCreatedAgain TestBackupRestoresIntoClustersOfOtherSizes TestBodiesAreWrittenOnce \
-	TestBufferAndPebbleMatchTheModel TestClusterFormsAgainIfItsCreatorIsLostBeforeOthersVote \
-	TestClusterFormsReplacesALostVolumeAndGrows TestConsumerThatDoesNotReadKeepsItsConnection \
-	TestDeletedRangesFreeTheDisk TestDevNodeAcceptsAnyNameAndPassword TestDiscardedOutputIsLogged \
-	TestEchoFlood TestEveryEventHasACodeAndAPage TestExportAndImport TestFullNodeSkipsPurgedMessages TestMembersUnderCrashes \
+	TestAClusterWithoutTheSecretIsNotCreatedAgain TestBackupRestoresIntoClustersOfOtherSizes \
+	TestBodiesAreWrittenOnce TestBufferAndPebbleMatchTheModel \
+	TestClusterFormsAgainIfItsCreatorIsLostBeforeOthersVote TestClusterFormsReplacesALostVolumeAndGrows \
+	TestConsumerThatDoesNotReadKeepsItsConnection TestDeletedRangesFreeTheDisk TestDevNodeAcceptsAnyNameAndPassword \
+	TestDiscardedOutputIsLogged TestEchoFlood TestEveryEventHasACodeAndAPage TestExportAndImport \
+	TestFullNodeSkipsPurgedMessages TestLostBlockOfAManifestIsDamageOnlyBeforeAnotherRecord TestMembersUnderCrashes \
 	TestNodeRecoversFromAnyCorruption TestPartsOverBrokenStreams TestPresettledMessageThatIsCutShortStaysInItsQueue \
 	TestRecoverWithoutLeader TestRefusalsAreLogged TestRunsMatchTheModel TestScatteredChangesShareWritesOfRuns \
 	TestSchedulerKeepsEachConnectionsOrderAndAnswersEveryBody TestScrubState \
