@@ -91,13 +91,16 @@ func millis(ms int64) time.Duration {
 
 // checkClock makes a leader with a wrong clock transfer leadership to a node with a correct one [4.5]. The log does not
 // need that, but the leader also runs the bridges, which compare times with other brokers.
+//
+// This is the weakest reason to hand over. So the successor must have no known fault, and must not be the previous
+// leader, which may have given up for a fault that only it can see.
 func (l *leader) checkClock() {
 	status := l.clock.judge.status
 	if status.Skew == 0 || status.Disputed || l.now < l.pacing.skewSeenAt+skewRetryEvery && l.pacing.skewSeenAt != 0 {
 		return
 	}
 	l.pacing.skewSeenAt = l.now
-	l.transfer(func(id uint64) bool { return l.clock.seemsRight(l.raftView, id) })
+	l.transfer(func(id uint64) bool { return l.stays(id) && l.handicapOf(id) == noHandicap && id != l.predecessor })
 }
 
 // seemsRight reports whether a node's clock is known to fit the majority's. Any other node would have to pass the

@@ -50,10 +50,10 @@ type consensus struct {
 	digests  digestReports
 	jointEnd jointEnd
 
-	nextTick   time.Duration // when Raft's next tick is due
-	vote       ballot        // the term and vote that Raft last asked to persist
-	removed    bool          // this node has applied its own removal from the cluster
-	loggedLead uint64        // the last leader that was named in a log message
+	nextTick time.Duration // when Raft's next tick is due
+	vote     ballot        // the term and vote that Raft last asked to persist
+	removed  bool          // this node has applied its own removal from the cluster
+	lastLead uint64        // the last leader that this node has known
 	// the step must run again at once, so that its timers see a new role or configuration
 	rerun bool
 

@@ -10,7 +10,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/diskspace"
-	"github.com/oncemq/oncemq/internal/cluster/health"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
@@ -238,32 +237,6 @@ func TestLagOfANodeThatAppliesNothingTakesBoundedMemory(t *testing.T) {
 	if l.at(now) == 0 {
 		t.Error("no lag, although the last entry is not applied")
 	}
-}
-
-func TestLeaderHandsOverToASlowNodeBeforeAFullOne(t *testing.T) {
-	w, leader, slow, _ := withFullFollower(t)
-	w.pass(100 * time.Millisecond)
-	verdict := peer.Note{Kind: peer.NoteHealth, Node: uint64(health.SlowCPU)}
-	leader.must(leader.Receive(slow.id, peer.AppendNote(nil, verdict)))
-	if to := leader.chooseSuccessor(); to != slow.id {
-		t.Errorf("the leader chose node %d, want the slow node %d", to, slow.id)
-	}
-}
-
-func TestLeaderDoesNotHandOverToAStuckNode(t *testing.T) {
-	w, leader, other, _ := withFullFollower(t)
-	w.pass(logStuckAfter + time.Second)
-	other.crash()
-	if to := leader.chooseSuccessor(); to != 0 {
-		t.Errorf("the leader chose node %d", to)
-	}
-}
-
-// chooseSuccessor asks a leader to hand over, and returns the node that it has chosen, or 0.
-func (n *steppedNode) chooseSuccessor() uint64 {
-	n.Transfer(0)
-	n.Raft(n.w.now-n.startedAt, n.w.now.Milliseconds())
-	return n.consensus.node.BasicStatus().LeadTransferee
 }
 
 func TestPeersThatHaveNotReportedYetCountAsHavingSpace(t *testing.T) {

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"math"
 	"reflect"
 	"slices"
@@ -12,8 +11,6 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/cluster/health"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
@@ -27,6 +24,7 @@ type leader struct {
 	liveness *liveness
 	pacing   *pacing
 
+	predecessor   uint64        // the last leader that this node knew before it was elected, or 0
 	termStart     uint64        // the index of this leader's first entry in its term, or 0 until it is appended
 	transferUntil time.Duration // when the current leadership transfer times out
 	packer        *packer
@@ -88,47 +86,6 @@ func (l *leader) timers() {
 		l.nextLevelTimer()
 	}
 	l.reconciler.run(l)
-}
-
-// transferring reports whether a leadership transfer is in progress. Nothing is proposed during one. l may be nil.
-func (l *leader) transferring() bool { return l != nil && l.now < l.transferUntil }
-
-// transferTo transfers leadership to the node to, or to any voter if to is 0. It never picks a node that is
-// being removed.
-func (l *leader) transferTo(to uint64) {
-	l.transfer(func(id uint64) bool { return l.stays(id) && (to == 0 || id == to) })
-}
-
-// transfer transfers leadership to the reachable voter with the longest log among those for which fits returns
-// true. It takes a slow node only if all others are full, and a full one last. It does nothing if none fits.
-func (l *leader) transfer(fits func(id uint64) bool) {
-	hasSpace := func(id uint64) bool { return fits(id) && l.successorReport(id).disk != command.CapacityFull }
-	healthy := func(id uint64) bool { return hasSpace(id) && l.health.Of(l.now, id) == health.Healthy }
-	if to := cmp.Or(l.successor(healthy), l.successor(hasSpace), l.successor(fits)); to != 0 {
-		l.transferUntil = l.now + transferTimeout
-		l.node.TransferLeader(to)
-	}
-}
-
-func (l *leader) successor(fits func(id uint64) bool) (best uint64) {
-	var match uint64
-	l.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		votes := l.config.Role(command.NodeID(id)) == state.RoleVoter
-		reachable := l.connected[id] && !l.liveness.silent(id, l.now)
-		writes := l.successorReport(id).stuckAt == 0 // a candidate must store its vote
-		if id != l.self && reachable && writes && pr.Match >= match && votes && fits(id) {
-			best, match = id, pr.Match
-		}
-	})
-	return best
-}
-
-// successorReport returns what a possible successor has reported about its disk.
-func (l *leader) successorReport(id uint64) capacityReport {
-	if mutant.On(mutant.HandOverToFullNode) {
-		return capacityReport{}
-	}
-	return l.capacity.of(l.now, id)
 }
 
 // proposeSystem queues a command of the leader itself. Unlike the commands of clients, it has no sequence

@@ -43,6 +43,7 @@ func (c *consensus) roleChanged(role raft.StateType, lead, term uint64) {
 	if c.isLeader() {
 		c.elected()
 	}
+	c.lastLead = cmp.Or(lead, c.lastLead)
 	c.rerun = true
 	c.notices.reset(c.now)
 	c.epoch.requestAt = 0
@@ -50,8 +51,7 @@ func (c *consensus) roleChanged(role raft.StateType, lead, term uint64) {
 }
 
 func (c *consensus) logRole(role raft.StateType, lead, term uint64) {
-	if lead != 0 && lead != c.loggedLead {
-		c.loggedLead = lead
+	if lead != 0 && lead != c.lastLead {
 		c.logger.Info("there is a new leader", "event", "raft.leader", "leader", lead)
 	}
 	c.logger.Info("raft role changed", "event", "raft.role", "role", role.String(), "leader", lead, "term", term)
@@ -60,6 +60,7 @@ func (c *consensus) logRole(role raft.StateType, lead, term uint64) {
 // elected creates the leader's state at the start of its term.
 func (c *consensus) elected() {
 	c.leader = newLeader(&c.raftView, &c.clock, &c.liveness, &c.pacing)
+	c.leader.predecessor = c.lastLead
 	if !c.progress.bootstrapped {
 		// ClusterInit must be the first command of a cluster, and the first after each restore. An earlier
 		// leader may already have proposed it, but repeating it is harmless.

@@ -38,18 +38,20 @@ type steppedCluster struct {
 // steppedNode is a node and its disk. Its Stepper is nil while it is down.
 type steppedNode struct {
 	*Stepper
-	w         *steppedCluster
-	id        uint64
-	files     fsys.FS
-	close     func()
-	startedAt time.Duration
-	wake      time.Duration
-	got       []string // the effects that it has received
-	epoch     command.Epoch
-	paused    bool  // its process is paused, and frames for it wait
-	diskHangs bool  // its appends do not run
-	mayFail   bool  // an error of its append step does not fail the test
-	ended     error // the error that has stopped it
+	w          *steppedCluster
+	id         uint64
+	files      fsys.FS
+	close      func()
+	startedAt  time.Duration
+	wake       time.Duration
+	got        []string // the effects that it has received
+	epoch      command.Epoch
+	paused     bool // its process is paused, and frames for it wait
+	diskHangs  bool // its appends do not run
+	applyHangs bool // it applies nothing
+	clockError time.Duration
+	mayFail    bool  // an error of its append step does not fail the test
+	ended      error // the error that has stopped it
 }
 
 // wireFrame is a frame in flight.
@@ -170,7 +172,7 @@ func (n *steppedNode) runSteps() {
 		p := n.Pending()
 		switch {
 		case step == 0 && (p.Raft || n.w.now >= n.wake):
-			n.wake = n.startedAt + n.Raft(n.w.now-n.startedAt, n.w.now.Milliseconds())
+			n.wake = n.startedAt + n.Raft(n.w.now-n.startedAt, (n.w.now+n.clockError).Milliseconds())
 		case step == 1 && p.Append && !n.diskHangs && n.w.rng.IntN(3) > 0: // simulates disk latency
 			if err := n.Append(); !n.mayFail {
 				n.must(err)
@@ -180,7 +182,7 @@ func (n *steppedNode) runSteps() {
 					return
 				}
 			}
-		case step == 2 && p.Apply && n.w.rng.IntN(2) > 0:
+		case step == 2 && p.Apply && !n.applyHangs && n.w.rng.IntN(2) > 0:
 			if err := n.Apply(); !errors.Is(err, ErrRemoved) {
 				n.must(err)
 			} else {
