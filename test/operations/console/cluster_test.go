@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
@@ -148,10 +149,13 @@ func (c *secured) browse(script string) string {
 		"TMPDIR="+c.tb.TempDir()) // an interrupted demo keeps its data
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		c.tb.Fatalf("%s: %v\n%s", script, err, out)
+		c.tb.Fatalf("%s: %v\n%s\nThe first failure:\n%s", script, err, out, failureInTAP.Find(out))
 	}
 	return string(out)
 }
+
+// failureInTAP matches the beginning of a failed test's report in the output of Node's test runner.
+var failureInTAP = regexp.MustCompile(`not ok .*(\n.*){0,20}`)
 
 // toolsDir returns the directory in which "make setup" has installed the npm packages.
 func toolsDir(tb testing.TB) string {

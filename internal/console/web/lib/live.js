@@ -10,7 +10,7 @@ import { withParams } from "./route.js";
 /** How often a visible page refreshes, in milliseconds. */
 export const refreshEvery = 5000;
 
-/** @type {{update: () => Promise<void>, polls: () => boolean}[]} */
+/** @type {{element: Element, update: () => Promise<void>, polls: () => boolean}[]} */
 let regions = [];
 
 /** Stops updating the regions of the view that is being left. */
@@ -18,8 +18,9 @@ export function forgetRegions() {
   regions = [];
 }
 
-/** Loads all regions again, after a change. */
+/** Loads all regions again, after a change. They count as busy until then, because their content is outdated. */
 export async function reload() {
+  for (const { element } of regions) if (element.hasChildNodes()) element.setAttribute("aria-busy", "true");
   await Promise.all(regions.map((r) => r.update()));
 }
 
@@ -78,7 +79,7 @@ export function region(load, { polls = true } = {}) {
     element.classList.toggle("old", unreachable && loaded);
     element.removeAttribute("aria-busy");
   };
-  regions.push({ update, polls: () => running === 0 && (polls || unreachable) });
+  regions.push({ element, update, polls: () => running === 0 && (polls || unreachable) });
   void update();
   return element;
 }

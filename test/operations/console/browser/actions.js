@@ -121,6 +121,21 @@ function clientTests(page) {
     assert.equal((await api("transactions?where=xid=sale-20418")).total, 0);
   });
 
+  it("marks a list as busy until it shows the result of an action", async () => {
+    await open(page, "transactions/heuristic");
+    await press(page, "Forget", "sale-20417");
+    /** @type {() => void} */
+    let answer = () => {};
+    const held = new Promise((release) => (answer = () => release(undefined)));
+    await page.route(/transactions\?/, (route) => held.then(() => route.continue()));
+    await confirm(page, { command: "tx forget sale-20417", reports: "forgotten" });
+    const busy = await page.locator("[aria-busy] tbody").count();
+    answer();
+    await page.unrouteAll({ behavior: "wait" });
+    assert.equal(busy, 1);
+    await see(page, "No heuristic decisions");
+  });
+
   it("closes a connection", async () => {
     const { connections: [{ id }] } = await api("connections?where=client=billing-1");
     await open(page, "connections?show=AMQP+1.0");

@@ -113,11 +113,15 @@ export async function see(page, text, within = "body") {
 
 /**
  * Clicks a button, in the table row that has a text if one is given.
+ *
+ * It first waits until the page shows the result of the last action. Rows move up when one of them goes, and a click at
+ * that moment hits nothing, or the button of another row.
  * @param {Page} page
  * @param {string} label
  * @param {string} [row]
  */
-export function press(page, label, row) {
+export async function press(page, label, row) {
+  await page.locator("dialog[open], [aria-busy]").first().waitFor({ state: "detached" });
   const scope = row ? page.locator("tr", { hasText: row }) : page.locator("main");
   return scope.locator(`button:text-is(${JSON.stringify(label)})`).first().click();
 }
