@@ -37,6 +37,7 @@ type result struct {
 	Seconds float64
 	Reason  string `json:",omitempty"` // of a skip
 	Command string `json:",omitempty"` // that repeats a failure, from the root of the checkout
+	Output  string `json:",omitempty"` // the end of what a failed test has printed
 }
 
 // joinCheck returns the check that started this process, or nil.

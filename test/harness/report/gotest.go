@@ -153,10 +153,19 @@ func (g *goTest) endTest(p *testPackage, e event) {
 		r.Reason = skipReason(output)
 	case failed:
 		fmt.Fprint(g.out, output)
+		r.Output = lastLines(output)
 		name, _, _ := strings.Cut(e.Test, "/")
 		r.Command = g.command(e.Package, "-run '^"+name+"$'")
 	}
 	p.results = append(p.results, r)
+}
+
+// linesKept is how much of a failed test's output the summary repeats.
+const linesKept = 25
+
+func lastLines(output string) string {
+	lines := slices.Collect(strings.Lines(output))
+	return strings.Join(lines[max(0, len(lines)-linesKept):], "")
 }
 
 func hasSubtests(results []result, test string) bool {

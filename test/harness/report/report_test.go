@@ -73,6 +73,9 @@ func TestEachFailureIsShownWithACommandThatRepeatsIt(t *testing.T) {
 	if !strings.Contains(output, "1    needs root\n") {
 		t.Errorf("the skip's reason is not in\n%s", output)
 	}
+	if _, summary, _ := strings.Cut(output, "The slowest tests:"); !strings.Contains(summary, "wrong sum") {
+		t.Errorf("the summary does not say why a test has failed:\n%s", summary)
+	}
 	const goTest = "cd test && CGO_ENABLED=0 go test -count=1 "
 	for command, cause := range map[string]string{
 		"make bad SEED=7": "no such tool",

@@ -10,14 +10,19 @@ import (
 	"time"
 )
 
-// slowestShown is how many of the slowest tests the summary lists.
-const slowestShown = 20
+const (
+	// slowestShown is how many of the slowest tests the summary lists.
+	slowestShown = 20
+	// failuresShown is how many failed tests the summary quotes.
+	failuresShown = 3
+)
 
-// summarize prints the slowest tests, why tests were skipped, a command for each failure, and the counts.
+// summarize prints the slowest tests, why tests were skipped, the first failures, their commands, and the counts.
 // broken says that the check has failed, which it can do without a result that says so.
 func summarize(w io.Writer, results []result, took time.Duration, broken bool) {
 	printSlowest(w, results)
 	printSkips(w, results)
+	printFailures(w, results)
 
 	var commands []string
 	count := map[string]int{}
@@ -68,5 +73,13 @@ func printSkips(w io.Writer, results []result) {
 	fmt.Fprintln(w, "\nSkipped tests and subtests, by reason:")
 	for _, reason := range slices.Sorted(maps.Keys(skips)) {
 		fmt.Fprintf(w, "%7d    %s\n", skips[reason], reason)
+	}
+}
+
+// printFailures repeats why the first tests have failed, since a reader may have only the end of a long log.
+func printFailures(w io.Writer, results []result) {
+	failures := slices.DeleteFunc(slices.Clone(results), func(r result) bool { return r.Output == "" })
+	for _, r := range failures[:min(len(failures), failuresShown)] {
+		fmt.Fprintf(w, "\nThe last lines of %s %s:\n%s", r.Place, r.Test, r.Output)
 	}
 }
