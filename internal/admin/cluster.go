@@ -115,6 +115,8 @@ type OpenToken struct {
 type JoinToken struct {
 	Token   string    `json:"token"`
 	Expires time.Time `json:"expires"`
+	// Warning names a setting that the operator should change before a node joins.
+	Warning string `json:"warning,omitempty"`
 }
 
 // Quorum is the response to GET /api/v1/node/quorum.

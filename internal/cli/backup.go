@@ -214,6 +214,8 @@ func restoreBackup(c *cobra.Command, f backupFlags, file string) error {
 		if err != nil {
 			return err
 		}
+		c.PrintErrln("warning: this is a new cluster; before you start it, stop the old cluster's nodes for good, " +
+			"or keep it away from their clients; to repair one node of a cluster, replace that node instead")
 		return printBackup(c, fmt.Sprintf("restored to %s for node %d of %v", f.data, node, nodes), file, &info)
 	})
 }

@@ -19,6 +19,9 @@ import (
 	"github.com/oncemq/oncemq/internal/security/certs"
 )
 
+// initLimit is how long "cluster init" tries to create the first user. It allows for a very slow machine.
+const initLimit = 5 * time.Minute
+
 func initCommand() *cobra.Command {
 	var data, user, ownCA string
 	c := &cobra.Command{
@@ -35,7 +38,7 @@ cluster certify" before starting the node.
 DIR/pki contains the cluster's private keys. Protect it like the rest of DIR.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return node.Init(c.Context(), node.InitOptions{
-				Data: data, User: user, OwnCA: ownCA, Logger: quietLogger(c),
+				Data: data, User: user, OwnCA: ownCA, Limit: initLimit, Logger: quietLogger(c),
 				Show: func(made node.Bootstrapped) error { return showBootstrapped(c, &made, data) },
 			})
 		},
@@ -126,6 +129,9 @@ that the new node can verify the cluster. The cluster stores only its hash.`,
 			var t admin.JoinToken
 			if err := callAPI(c, http.MethodPost, "/api/v1/cluster/tokens", want, &t); err != nil {
 				return err
+			}
+			if t.Warning != "" {
+				c.PrintErrln("warning:", t.Warning)
 			}
 			return printResult(c, t, "%s", t.Token)
 		},

@@ -26,23 +26,22 @@ func expiryAlarms(certificates []admin.Certificate, now time.Time) (list []strin
 	return list
 }
 
-// expiryLog reports the certificates that are about to expire, or have. It maps admin.Certificate.For to the time at
-// which the next line is due.
-type expiryLog map[string]time.Time
+// expiryLog reports that the certificate for clients is about to expire, or has. peerTLS.renew does so for the other.
+type expiryLog struct {
+	due time.Time // when the next line is
+}
 
-func (l expiryLog) report(logger *slog.Logger, certificates []admin.Certificate, now time.Time) {
-	for _, c := range certificates {
-		left := c.Expires.Sub(now)
-		switch {
-		case left > expiryNotice:
-			delete(l, c.For)
-		case now.Before(l[c.For]):
-		case left > 0:
-			logger.Warn("a certificate expires soon", "event", "tls.expiring", "for", c.For, "expires", c.Expires)
-			l[c.For] = now.Add(min(left, expiryReminder))
-		default:
-			logger.Error("a certificate has expired", "event", "tls.expiring", "for", c.For, "expires", c.Expires)
-			l[c.For] = now.Add(expiryReminder)
-		}
+func (l *expiryLog) report(logger *slog.Logger, expires, now time.Time) {
+	left := expires.Sub(now)
+	switch {
+	case left > expiryNotice:
+		l.due = time.Time{}
+	case now.Before(l.due):
+	case left > 0:
+		logger.Warn("the certificate for clients expires soon", "event", "tls.expiring", "expires", expires)
+		l.due = now.Add(min(left, expiryReminder))
+	default:
+		logger.Error("the certificate for clients has expired", "event", "tls.expiring", "expires", expires)
+		l.due = now.Add(expiryReminder)
 	}
 }

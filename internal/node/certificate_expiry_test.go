@@ -18,17 +18,17 @@ func TestExpiryIsAnnouncedDailyAndThenRaisesAnAlarm(t *testing.T) {
 	}
 	var out strings.Builder
 	logger := slog.New(slog.NewTextHandler(&out, nil))
-	log := expiryLog{}
+	var log expiryLog
 	for hour := -20 * 24; hour < 36; hour++ {
 		now := expires.Add(time.Duration(hour)*time.Hour + time.Minute)
-		log.report(logger, certificates, now)
+		log.report(logger, expires, now)
 		if alarms := expiryAlarms(certificates, now); (len(alarms) == 1) != (hour >= 0) {
 			t.Fatalf("%d hours after the expiry: alarms %q", hour, alarms)
 		}
 	}
 	levels := regexp.MustCompile(`WARN|ERROR`).FindAllString(out.String(), -1)
 	want := append(slices.Repeat([]string{"WARN"}, admin.DefaultCertDays), "ERROR", "ERROR")
-	if !slices.Equal(levels, want) || strings.Contains(out.String(), "for=nodes") {
+	if !slices.Equal(levels, want) {
 		t.Errorf("want a line each day about the certificate for clients, got:\n%s", &out)
 	}
 }

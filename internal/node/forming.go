@@ -36,7 +36,7 @@ var errDiscarded = errors.New("oncemq: the new cluster was given up")
 
 // formation carries out the decisions of package forming. A node has one if it has the cluster secret.
 type formation struct {
-	cfg    config.Serve
+	cfg    config.Serve // Members changes between rounds, under mu
 	logger *slog.Logger
 	secret atomic.Pointer[certs.Secret]
 	tls    *certs.Anonymous
@@ -64,17 +64,10 @@ func newFormation(ctx context.Context, opts *Options) (*formation, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &formation{cfg: *cfg, logger: opts.Logger, machine: forming.New(cfg.Name, listOf(cfg))}
+	f := &formation{cfg: *cfg, logger: opts.Logger, machine: forming.New(cfg.Name, listOf(cfg.Members))}
 	f.secret.Store(secret)
 	f.tls, err = certs.NewAnonymous()
 	return f, err
-}
-
-func listOf(cfg *config.Serve) (list forming.List) {
-	for _, m := range cfg.Members {
-		list = append(list, forming.Item(m))
-	}
-	return list
 }
 
 func (f *formation) status(v forming.View) forming.Status {
@@ -197,9 +190,11 @@ func (f *formation) prepare(ctx context.Context, opts *Options) error {
 
 // setCluster changes the cluster that the node reports.
 func (f *formation) setCluster(id peer.Identity) {
+	t := readTraces(f.cfg.Data)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.machine.SetCluster(id.Cluster, id.Timeline, id.Voters, f.lineage.replaces(id))
+	f.machine.SetCluster(id.Cluster, id.Timeline, id.Voters, f.lineage.replaces(id, t))
+	f.machine.SetRestored(startedTimeline(id) && !t.rebuilt)
 	f.machine.Recall(f.halt)
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/forming"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 	"github.com/oncemq/oncemq/internal/security/certs"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
 // maxLineage limits the IDs in a lineage, which must fit into a status request.
@@ -54,11 +55,41 @@ func extendLineage(data string, cluster, old [16]byte) error {
 	return l[:min(len(l), maxLineage)].save(data)
 }
 
-// replaces returns forming.Status.Replaces for the node with that identity.
-func (l lineage) replaces(id peer.Identity) string {
+// replaces returns forming.Status.Replaces for the node with that identity. v0.5.0 and earlier write no lineage, so it
+// falls back on the traces.
+func (l lineage) replaces(id peer.Identity, t traces) string {
 	older, found := l.before(id.Cluster)
-	if !found && id.Timeline > 0 && slices.Equal(id.Voters, []uint64{id.Node}) {
-		return "" // it has started the timeline, perhaps by a forced recovery with an older release
+	switch {
+	case found || !startedTimeline(id):
+		return cmp.Or(strings.Join(older, ","), forming.ReplacesNothing)
+	case !t.rebuilt || t.founder == hex.EncodeToString(id.Cluster[:]):
+		return forming.ReplacesNothing
+	case id.Timeline == 1:
+		return t.founder
 	}
-	return cmp.Or(strings.Join(older, ","), forming.ReplacesNothing)
+	return ""
+}
+
+// startedTimeline reports whether the node has started its timeline alone, by a restore, a recovery or a promotion.
+func startedTimeline(id peer.Identity) bool {
+	return id.Timeline > 0 && slices.Equal(id.Voters, []uint64{id.Node})
+}
+
+// traces tell a restore from a forced recovery in a directory of any release.
+type traces struct {
+	// rebuilt is false if the log and state are the directory's first. A recovery and a promotion replace them.
+	rebuilt bool
+	// founder is the ID of the cluster that has created the built-in CA, in hex, or "". A recovery keeps the CA, and a
+	// backup has none.
+	founder string
+}
+
+// readTraces assumes a forced recovery of an unknown cluster wherever it cannot read the directory.
+func readTraces(data string) (t traces) {
+	identity, found, err := datadir.LookupIdentity(nil, data)
+	t.rebuilt = err != nil || !found || identity.Generation > 0
+	if authority, err := certs.Directory(filepath.Join(data, pkiName)).CA(); err == nil {
+		t.founder = authority.Founder()
+	}
+	return t
 }

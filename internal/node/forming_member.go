@@ -21,6 +21,7 @@ func (n *Node) observe() forming.View {
 func (n *Node) compareMembers(ctx context.Context) {
 	f := n.opts.formation
 	for f != nil && ctx.Err() == nil {
+		n.growList()
 		var err error
 		switch d := f.round(ctx, n.observe); d.Action {
 		case forming.Promote:
@@ -77,21 +78,22 @@ func (n *Node) unready() error {
 	if err := f.waiting(); err != nil {
 		return err
 	}
-	if err := n.replica.Ready(); err != nil {
+	err := n.replica.Ready()
+	if err == nil && !f.serves() {
+		err = errors.New("this node is comparing its cluster with those of the other members")
+	}
+	if err != nil {
 		if fault := f.fault(); fault != "" {
 			return fmt.Errorf("%w; %s", err, fault)
 		}
 		return err
 	}
-	if !f.serves() {
-		return errors.New("this node is comparing its cluster with those of the other members")
-	}
 	v := forming.Observe(n.replica)
-	return v.AwaitsVote(listOf(&n.opts.Config))
+	return v.AwaitsVote(f.list())
 }
 
 // memberAlarms describes the settings of this node that do not fit its place in the cluster.
 func (n *Node) memberAlarms() []string {
 	v := forming.Observe(n.replica)
-	return v.Alarms(n.opts.Config.Name, listOf(&n.opts.Config))
+	return v.Alarms(n.opts.Config.Name, n.opts.formation.list())
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/cluster/backup"
 	"github.com/oncemq/oncemq/internal/cluster/forming"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
@@ -38,39 +39,102 @@ func TestSwappedVolumesAreReported(t *testing.T) {
 	n[1].awaitReadyz(t, "status 200")
 }
 
+// replacesOf returns what the node of a directory reports as replaced.
+func replacesOf(t *testing.T, data string, id peer.Identity) string {
+	t.Helper()
+	l, err := loadLineage(data)
+	testkit.Must(t, err)
+	return l.replaces(id, readTraces(data))
+}
+
+func force(t *testing.T, data string) peer.Identity {
+	t.Helper()
+	f, err := Force(ForceOptions{Data: data, Confirm: agree})
+	testkit.Must(t, err)
+	return peer.Identity{Cluster: f.Cluster, Timeline: f.Timeline, Node: f.Node, Voters: []uint64{f.Node}}
+}
+
 func TestOnlyAForcedRecoveryReplacesACluster(t *testing.T) {
 	t.Parallel()
 	data := t.TempDir()
 	first := initCluster(t, data).Cluster
-	replaces := func(id peer.Identity) string {
-		l, err := loadLineage(data)
-		testkit.Must(t, err)
-		return l.replaces(id)
+	second := force(t, data)
+	if got := (lineage{}).replaces(second, readTraces(data)); got != fmt.Sprintf("%x", first) {
+		t.Errorf("after one recovery by an older release: %q", got)
 	}
-	force := func() peer.Identity {
-		f, err := Force(ForceOptions{Data: data, Confirm: agree})
-		testkit.Must(t, err)
-		return peer.Identity{Cluster: f.Cluster, Timeline: f.Timeline, Node: f.Node, Voters: []uint64{f.Node}}
-	}
-	second := force()
-	third := force()
-	if got := replaces(third); got != fmt.Sprintf("%x,%x", second.Cluster, first) {
+	third := force(t, data)
+	if got := replacesOf(t, data, third); got != fmt.Sprintf("%x,%x", second.Cluster, first) {
 		t.Errorf("after two recoveries: %q", got)
 	}
 	testkit.Must(t, os.Remove(filepath.Join(data, lineageName)))
-	if got := replaces(third); got != "" {
-		t.Errorf("the survivor of a recovery by an older release: %q", got)
+	if got := replacesOf(t, data, third); got != "" {
+		t.Errorf("after two recoveries by an older release: %q", got)
 	}
 	joined := third
 	joined.Node++
-	if got := replaces(joined); got != forming.ReplacesNothing {
+	if got := replacesOf(t, data, joined); got != forming.ReplacesNothing {
 		t.Errorf("a node that has joined it: %q", got)
 	}
-	// Like a restored backup, the directory now has a higher timeline and no certificates.
+	// Like a restored backup that has since fetched a checkpoint, the directory is rebuilt and has a CA of its own.
 	testkit.Must(t, os.RemoveAll(filepath.Join(data, pkiName)))
 	third.Cluster = initCluster(t, data).Cluster
-	if got := replaces(third); got != forming.ReplacesNothing {
+	if got := replacesOf(t, data, third); got != forming.ReplacesNothing {
 		t.Errorf("after cluster init: %q", got)
+	}
+	if got := (lineage{}).replaces(third, readTraces(data)); got != forming.ReplacesNothing {
+		t.Errorf("after cluster init by an older release: %q", got)
+	}
+}
+
+func TestNodeThatAnOlderReleaseHasRestoredWaitsAndGivesWay(t *testing.T) {
+	t.Parallel()
+	n := listedNodes(t, 3)
+	startListed(t, n...)
+	for _, x := range n {
+		x.awaitReadyz(t, "status 200")
+	}
+	saved, found := strings.CutPrefix(n[0].call(t, "GET", "/api/v1/backup"), "status 200 ")
+	if !found {
+		t.Fatal(saved)
+	}
+	for _, x := range n {
+		x.stop()
+	}
+	stale := n[2]
+	stale.loseVolume(t)
+	_, err := backup.Restore(strings.NewReader(saved), backup.RestoreOptions{Dir: stale.Data, Node: 1, Voters: []uint64{1}})
+	testkit.Must(t, err)
+	initCluster(t, stale.Data)
+	testkit.Must(t, os.Remove(filepath.Join(stale.Data, lineageName)))
+	startListed(t, n[0], stale)
+	stale.awaitReadyz(t, "the old cluster may still have a majority (mq0, mq1)")
+	startListed(t, n[1])
+	stale.awaitReadyz(t, "belongs to another cluster than mq0, mq1")
+	n[0].awaitReadyz(t, "status 200")
+}
+
+func TestClusterGrowsFromOneNodeOnceItsFileHasTheLongerList(t *testing.T) {
+	t.Parallel()
+	n := listedNodes(t, 3)
+	first, whole := n[0], listOf(n[0].Members).String()
+	first.Members = first.Members[:1]
+	settings := func(list string) string {
+		return fileWith(t, fmt.Sprintf("name: mq0\ncluster-secret-file: %s\nmembers: %s", first.ClusterSecretFile, list))
+	}
+	first.sources.File = settings(listOf(first.Members).String())
+	initCluster(t, first.Data)
+	startListed(t, n...)
+	n[1].awaitReadyz(t, "mq0 lists only itself")
+	first.awaitReadyz(t, "status 200")
+	if got := first.call(t, "POST", "/api/v1/cluster/tokens"); !strings.Contains(got, "mq0 lists only itself") {
+		t.Error("a join token comes without a warning")
+	}
+	testkit.Must(t, os.Rename(settings(whole), first.sources.File))
+	for _, x := range n {
+		x.awaitReadyz(t, "status 200")
+	}
+	if got := first.call(t, "GET", "/api/v1/status"); strings.Contains(got, "lists only itself") {
+		t.Errorf("the alarm is raised: %s", got)
 	}
 }
 
@@ -125,6 +189,15 @@ func TestFirstUserIsCreatedAfterRequestsHaveTimedOut(t *testing.T) {
 		return result
 	})
 	if !errors.Is(err, last) {
+		t.Error(err)
+	}
+	late := errors.New("the limit has passed")
+	limited, expire := context.WithCancelCause(t.Context())
+	err = persist(limited, n.users, func() error {
+		expire(late)
+		return replica.ErrNoQuorum
+	})
+	if !errors.Is(err, late) {
 		t.Error(err)
 	}
 	f := Bootstrapped{User: "again", Password: firstPassword}

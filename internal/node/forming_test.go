@@ -31,8 +31,9 @@ const (
 // listedNode is a node that is started with the setting members.
 type listedNode struct {
 	config.Serve
-	log  *logBuffer
-	stop func()
+	sources config.Sources // only for what the node reads again
+	log     *logBuffer
+	stop    func()
 }
 
 // listedNodes returns the settings of n nodes, of which each lists the first three, or all if it is not among those.
@@ -75,7 +76,10 @@ func startListed(t *testing.T, nodes ...*listedNode) {
 	for _, x := range nodes {
 		ctx, cancel := context.WithCancel(context.Background())
 		ended, log := make(chan error, 1), new(logBuffer)
+		values, err := x.sources.Load()
+		testkit.Must(t, err)
 		opts := Options{
+			Sources: x.sources, Values: values,
 			Config: x.Serve, Version: "test", Ready: io.Discard, Logger: slog.New(slog.NewTextHandler(log, nil)),
 			Fatal: func(err error) { t.Errorf("%s: fatal: %v", x.Name, err) },
 		}

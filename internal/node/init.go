@@ -36,6 +36,8 @@ type InitOptions struct {
 	Password auth.Password
 	// OwnCA is a PEM file with the external CAs that sign peer certificates. If it is empty, Init creates a CA.
 	OwnCA string
+	// Limit is how long Init tries to create the first user. If it is 0, Init tries until its context ends.
+	Limit time.Duration
 	// Show reports the result to the operator. Init counts as finished only after Show has returned nil.
 	Show   func(Bootstrapped) error
 	Logger *slog.Logger
@@ -57,8 +59,6 @@ type Bootstrapped struct {
 }
 
 // Init creates a cluster of one node, with a cluster ID, a CA, a peer certificate and a first user.
-//
-// It has no time limit besides ctx, because a slow machine would fail every attempt.
 //
 // After a crash at any point, a second call resumes the work. It generates a new password, because the operator
 // may not have seen the first. The error wraps config.ErrUsage if the directory already has peer certificates,
@@ -171,23 +171,30 @@ func (f *Bootstrapped) bootstrap(ctx context.Context, opts *InitOptions, marker 
 		return err
 	}
 	ended := make(chan error, 1)
-	go func() { ended <- r.Run(context.WithoutCancel(ctx)) }()
+	running := context.WithoutCancel(ctx)
+	go func() { ended <- r.Run(running) }()
 	u := &users{replica: r, logger: opts.Logger, deriving: make(chan struct{}, 1)}
+	if opts.Limit > 0 {
+		late := fmt.Errorf("the first user is not created within %s, so run the command again", opts.Limit)
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, opts.Limit, late)
+		defer cancel()
+	}
 	err = f.putUser(ctx, u, strings.HasPrefix(string(kind), "grown"))
-	stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
+	stopping, cancel := context.WithTimeout(running, stopTimeout)
 	defer cancel()
 	err = errors.Join(err, r.Stop(stopping))
 	return errors.Join(err, <-ended)
 }
 
 // persist calls step once the replica is ready, and again after each passing failure. A slow machine causes those
-// even on a single node. step must be safe to repeat.
+// even on a single node. step must be safe to repeat. When ctx ends, the error has its cause and the last failure.
 func persist(ctx context.Context, u *users, step func() error) error {
 	tick, remind := time.Tick(5*time.Millisecond), time.Tick(remindEvery)
 	for {
 		err := u.replica.Ready()
 		if err == nil {
-			if err = step(); !passing(err) {
+			if err = step(); err == nil || !passing(err) && ctx.Err() == nil {
 				return err
 			}
 		} else if u.replica.Live() != nil || u.replica.Status().Recovering != "" {
@@ -198,7 +205,7 @@ func persist(ctx context.Context, u *users, step func() error) error {
 		case <-remind:
 			u.logger.Warn("the first user is not created yet", "event", "cluster.forming", "because", err)
 		case <-ctx.Done():
-			return ctx.Err()
+			return fmt.Errorf("%w; the last attempt: %w", context.Cause(ctx), err)
 		}
 	}
 }

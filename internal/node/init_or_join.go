@@ -102,7 +102,7 @@ func readAdminPassword(ctx context.Context, cfg *config.Serve) (auth.Password, e
 // errUnlisted refuses an empty node that the setting members does not name.
 func errUnlisted(cfg *config.Serve) error {
 	return config.Fault("name", cfg.Name, "this node is empty, and --members doesn't list it",
-		"a name from "+listOf(cfg).String())
+		"a name from "+listOf(cfg.Members).String())
 }
 
 // neighbours returns the peer addresses at which a bootstrap node may find its former cluster. They are its peer

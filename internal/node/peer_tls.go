@@ -96,7 +96,7 @@ func (l *peerTLS) renew() {
 	case renewed:
 		l.logger.Info("the peer certificate was renewed", "event", "tls.renewed", "node", l.id.Node, "expires", expires)
 	case time.Until(expires) < soonDays*24*time.Hour:
-		l.logger.Warn("the peer certificate expires soon, and this node can't sign a new one: "+
+		l.logger.Warn("the peer certificate expires soon or has expired, and this node can't sign a new one: "+
 			"install one with oncemq cluster certify", "event", "tls.failed", "directory", l.pki, "expires", expires)
 	}
 }

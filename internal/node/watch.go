@@ -55,7 +55,7 @@ func (n *Node) watch(ctx context.Context) {
 	tick := time.NewTicker(watchEvery)
 	defer tick.Stop()
 	var last *observation
-	expiries := expiryLog{}
+	var expiry expiryLog
 	for {
 		select {
 		case e := <-n.opts.process.log.Stream():
@@ -63,7 +63,9 @@ func (n *Node) watch(ctx context.Context) {
 		case <-tick.C:
 			last = n.poll(ctx, last)
 			n.watchPolicies(ctx)
-			expiries.report(n.opts.Logger, n.certificates(), time.Now())
+			if l := n.opts.process.tls; l != nil {
+				expiry.report(n.opts.Logger, l.Expires().UTC(), time.Now())
+			}
 		case <-ctx.Done():
 			return
 		}

@@ -21,7 +21,7 @@ func (m *Machine) Admit(v View, joiner Status, peer string) (replace command.Nod
 	case m.own.State == Member && !m.Serves():
 		return 0, errors.New("it serves no clients itself")
 	case !m.list.mayGrow():
-		return 0, errors.New("it lists only itself; restart it with the longer list")
+		return 0, errors.New("it lists only itself; give it the longer list")
 	}
 	var old state.MemberInfo
 	for _, x := range v.Members {

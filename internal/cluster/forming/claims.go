@@ -1,15 +1,17 @@
 package forming
 
 import (
-	"cmp"
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 // Members with different secrets answer no status requests. But each sees the cluster ID in the other's certificate,
-// and the status in the other's requests. Anyone can forge both, so a cluster weighs no more than the number of listed
-// addresses at which it answers. A cluster that never asks does not list this node, and is usually unrelated.
+// and the status in the other's requests. Anyone can forge both, so two rules limit their effect:
+//
+//   - A node halts only for a cluster that outnumbers its own at the listed addresses.
+//   - Such a cluster is ignored while its requests are missing, because it then does not list this node. No request
+//     cancels another, so a forged one cannot hide a real rival.
 
 // claimRounds is how many rounds a node with another secret has to ask, if it lists this node.
 const claimRounds = 10
@@ -19,23 +21,28 @@ type claimant struct {
 	cluster string // the ID in its certificate
 	rounds  int    // for how many rounds in a row it has shown that ID
 
-	request Status // from its last request
-	recent  int    // for how many more rounds that request counts
-}
-
-// asks reports whether the member has recently shown that it lists this node.
-func (c *claimant) asks() bool {
-	id, _ := c.request.lineage()
-	return id == c.cluster && (c.recent > 0 || mutant.On(mutant.AskingNeverEnds))
+	// For how many more rounds its requests show that it is live, and that it upholds a halt.
+	live, upholds int
 }
 
 // Overheard records the status that came with a request that does not prove the secret.
 func (m *Machine) Overheard(caller Status) {
 	list := m.listOf(caller)
-	if x := list.named(caller.Name); list.has(m.self) && m.list.has(x) {
-		c := m.claimant(x.Peer)
-		c.request = caller
-		c.recent = claimRounds
+	x := list.named(caller.Name)
+	if !list.has(m.self) || !m.list.has(x) {
+		return
+	}
+	c := m.claimant(x.Peer)
+	id, _ := caller.lineage()
+	gaveWay := caller.Halted && m.winsTie(m.list.named(x.Name)) && !mutant.On(mutant.ClaimsWeighedByAddresses)
+	if id != c.cluster || gaveWay {
+		return
+	}
+	if caller.Live {
+		c.live = claimRounds
+	}
+	if caller.upholdsHalt() {
+		c.upholds = claimRounds
 	}
 }
 
@@ -55,7 +62,10 @@ func (m *Machine) countClaims() {
 			c.rounds = 0
 		}
 		c.rounds++
-		c.recent = max(c.recent-1, 0)
+		if !mutant.On(mutant.AskingNeverEnds) {
+			c.live = max(c.live-1, 0)
+			c.upholds = max(c.upholds-1, 0)
+		}
 	}
 }
 
@@ -73,6 +83,7 @@ func (m *Machine) compareClaims(own Status, verified map[string]Status) (faults 
 		clusters[i] = m.clusterAt(i)
 		sizes[clusters[i]]++
 	}
+	holdsSite := func(id string) bool { return m.holdsSite(func(i int) bool { return clusters[i] == id }) }
 	for i, x := range m.list {
 		winner, halted := m.winners[x.Peer]
 		if verified[x.Peer].Name != "" || halted && !winner.Unverified {
@@ -84,55 +95,33 @@ func (m *Machine) compareClaims(own Status, verified map[string]Status) (faults 
 			continue
 		}
 		faults = append(faults, x.Name+" belongs to another cluster")
+		// A majority of the main site halts only so that two clusters do not serve at once. Any other node may be a stray,
+		// which a restart of the right cluster must not open.
+		staysHalted := halted && (!m.winsTie(x) || own.Nodes <= 1 || !holdsSite(ownID))
 		c, yields := m.claimant(x.Peer), false
 		switch {
-		case c.cluster == "" || !own.Live:
-			continue // silence changes nothing, and a node that is not live serves nobody
-		case c.asks() && c.request.Live:
-			yields = m.yieldsToClaim(own, sizes[ownID], x, sizes[id])
-		case c.asks() && halted && c.request.upholdsHalt():
-			continue // a restart of the right cluster must not open the wrong one
-		case c.rounds < claimRounds:
-			undecided = undecided || sizes[id] >= weight(own, sizes[ownID])
+		case sizes[id] < sizes[ownID], sizes[id] == sizes[ownID] && m.winsTie(x):
+		case !own.Live, staysHalted && (c.cluster == "" || c.upholds > 0):
+			continue
+		case c.live > 0:
+			yields = true
+		case c.cluster != "" && c.rounds < claimRounds:
+			undecided = true
 			continue
 		default:
-			surrounded := x.Site == m.self.Site && m.holdsSite(func(i int) bool { return clusters[i] == id })
+			surrounded := x.Site == m.self.Site && holdsSite(id)
 			yields = sizes[id] > sizes[ownID] && (surrounded || mutant.On(mutant.UnrelatedClaimCounts))
 		}
 		delete(m.winners, x.Peer)
 		if yields {
-			m.winners[x.Peer] = Winner{Name: x.Name, Cluster: id, Unverified: true, Asked: c.asks()}
+			m.winners[x.Peer] = Winner{Name: x.Name, Cluster: id, Unverified: true, Asked: c.live > 0}
 		}
 	}
 	return faults, undecided && !mutant.On(mutant.ServesBeforeClaimsAreKnown)
 }
 
-// yieldsToClaim reports whether this node must halt for the live member x, which lists it. The sizes count the listed
-// addresses at which each cluster answers. Of two equal clusters at one site, both halt.
-func (m *Machine) yieldsToClaim(own Status, ownSize int, x Item, size int) bool {
-	rival := m.claimant(x.Peer).request
-	order := cmp.Compare(weight(rival, size), weight(own, ownSize))
-	switch {
-	case order != 0:
-		return order > 0
-	case x.Site == m.self.Site:
-		return size >= ownSize
-	case compareNodes(rival, own) != 0:
-		return compareNodes(rival, own) > 0
-	case rival.Serving != own.Serving:
-		return rival.Serving
-	}
-	return x.Site == ""
-}
-
-// weight counts the addresses at which a cluster answers, up to a majority of its voters. So it loses no weight with a
-// node that it can spare, and gains none from standbys.
-func weight(s Status, size int) int {
-	if mutant.On(mutant.ClaimsWeighedByAddresses) {
-		return size
-	}
-	return min(size, s.Voters/2+1)
-}
+// winsTie reports whether this node is at the main site, and x is not. In any other tie both halt.
+func (m *Machine) winsTie(x Item) bool { return m.self.Site == "" && x.Site != "" }
 
 // clusterAt returns the cluster ID of the member at a position in the list, or "". A member for which this node has
 // halted keeps its claim while it is silent.

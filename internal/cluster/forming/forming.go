@@ -12,7 +12,7 @@
 //     has lost its data since. Even then the data is only moved aside.
 //   - Of two members that reach each other and belong to different clusters, one stops serving (see rivals.go).
 //   - A majority of a cluster's voters does not stop for a smaller cluster, unless a forced recovery or a promotion has
-//     put that one in its place.
+//     put that one in its place. With different secrets, a cluster's size is its number of listed addresses.
 package forming
 
 import (
@@ -140,6 +140,10 @@ type Machine struct {
 	claimants map[string]*claimant // by listed address
 	winners   map[string]Winner    // the rivals for which this node has halted, by address
 	compared  bool                 // the node has been live for a round as a Member, and has not halted since
+	misplaced bool                 // as View.misplaced has reported in the last round
+
+	restored       bool // as given to SetRestored
+	restoredRounds int  // for how many rounds a restored node has looked for the old cluster
 }
 
 // New returns the machine of the node with that name, and keeps list. Only a node with data may be missing from it.
@@ -149,6 +153,14 @@ func New(name string, list List) *Machine {
 		callers: map[string]Status{}, outsiders: map[string]bool{},
 		claimants: map[string]*claimant{}, winners: map[string]Winner{},
 	}
+}
+
+// SetList replaces the list between two rounds, and keeps it.
+func (m *Machine) SetList(list List) {
+	m.list = list
+	m.self = list.named(m.own.Name)
+	m.own.List = list.String()
+	m.last = nil
 }
 
 // Become changes the node's state. instance must never have been used before.
@@ -192,7 +204,7 @@ func (m *Machine) Status(v View) Status {
 	s.Live = v.live
 	s.Serving = v.live && m.Serves()
 	s.Waiting = !m.compared
-	s.Halted = m.Halted()
+	s.Halted = m.Halted() || v.misplaced(s, m.list)
 	s.Standby = v.status.Standby
 	s.Nodes = len(v.Members)
 	s.Volume = v.volumeOf(s.Name)
@@ -242,6 +254,7 @@ func (m *Machine) Step(own Status, v View, answers []Answer) Decision {
 	case v.swapped() || own.State == Busy:
 		return Decision{Action: Exit}
 	case own.State == Member:
+		m.misplaced = v.misplaced(own, m.list)
 		return m.stepMember(own, others)
 	case own.State != Empty:
 		return m.stepWithData(own, v.votes())
@@ -337,6 +350,8 @@ func (m *Machine) unless(own Status, ok func(Answer) bool) string {
 		case ok(a):
 		case a.Problem != "":
 			all = append(all, a.Name+" "+a.Problem)
+		case a.State == Member && a.List != own.List && !m.listOf(a.Status).mayGrow():
+			all = append(all, a.Name+" lists only itself, and admits nobody until it has the longer list")
 		case a.List != own.List:
 			all = append(all, fmt.Sprintf("%s lists other members (%s)", a.Name, a.List))
 		case a.Cluster != "" && a.Cluster != own.Cluster:

@@ -39,9 +39,9 @@ func (h Halt) Equal(other Halt) bool {
 	return h.Cluster == other.Cluster && h.List == other.List && maps.Equal(h.Winners, other.Winners)
 }
 
-// Halt returns the record to store after a Step. It is zero unless the node has halted.
+// Halt returns the record to store after a Step. It is zero unless the node has halted for a winner.
 func (m *Machine) Halt() Halt {
-	if !m.Halted() {
+	if len(m.winners) == 0 {
 		return Halt{}
 	}
 	return Halt{Cluster: m.own.Cluster, List: m.own.List, Winners: maps.Clone(m.winners)}
@@ -64,6 +64,11 @@ func (m *Machine) Recall(h Halt) {
 
 // HaltReason tells the operator of a halted node what to do.
 func (m *Machine) HaltReason() string {
+	if m.misplaced {
+		return "this node's list puts it at a standby site, but its cluster was created without the listed main site, " +
+			"so it serves no clients; restart it with the list of its own cluster, " +
+			"or move its data directory away to let it join the listed one"
+	}
 	var names []string
 	secrets := ""
 	for _, w := range m.winners {

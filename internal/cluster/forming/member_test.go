@@ -1,7 +1,6 @@
 package forming
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
@@ -107,47 +106,6 @@ func TestLearnerIsReadyOnlyIfNoVoteIsDue(t *testing.T) {
 		}}
 		if err := v.AwaitsVote(parseList(c.list)); (err == nil) != c.ready {
 			t.Errorf("%s: %v", name, err)
-		}
-	}
-}
-
-func TestUnverifiedClusterHaltsOnlyOneThatIsNoLarger(t *testing.T) {
-	const sites = three + ",d=d:1@dr,e=e:1@dr,f=f:1@dr"
-	for _, c := range []struct {
-		list, clusters string // one letter for each member; 0 is an empty node
-		voters, claims int    // the voters of x, and those that the others claim in requests; 0 if they send none
-		halts          bool
-	}{
-		{three, "xyz", 1, 1, true},
-		{three, "xyz", 1, 0, false},
-		{three, "xyy", 1, 3, true},
-		{three, "xyy", 1, 0, true},
-		{three, "xxy", 3, 99, false},
-		{three, "x00", 1, 1, false},
-		{"a=a:1,b=b:1@dr", "xy", 1, 1, false},
-		{"a=a:1@dr,b=b:1", "xy", 1, 1, true},
-		{sites, "xx0yyy", 3, 0, false},
-		{sites, "xx0yyy", 3, 3, false},
-		{sites, "xx0y00", 3, 99, false},
-		{sites, "x00yyy", 1, 0, false},
-		{sites, "x00yyy", 1, 3, true},
-	} {
-		m := New("a", parseList(c.list))
-		own := Status{Name: "a", State: Member, Cluster: "x", Voters: c.voters, Live: true}
-		for range claimRounds {
-			var answers []Answer
-			for i, id := range strings.Split(c.clusters, "") {
-				id = strings.Trim(id, "0")
-				answers = append(answers, Answer{Problem: SecretsDiffer, Claim: id})
-				if c.claims > 0 {
-					m.Overheard(Status{Name: m.list[i].Name, List: c.list, Cluster: id, Voters: c.claims, Live: true})
-				}
-			}
-			m.Step(own, View{}, answers)
-		}
-		m.Step(own, View{}, slices.Repeat([]Answer{{Problem: "does not answer"}}, len(m.list)))
-		if m.Halted() != c.halts {
-			t.Errorf("%+v: halted is %v", c, m.Halted())
 		}
 	}
 }

@@ -37,7 +37,7 @@ func misfits(s Status, list List) (all []string) {
 	}
 	if len(list) == 1 && s.Voters > 1 {
 		all = append(all, s.Name+" lists only itself, so it could create a second cluster after losing its volume: "+
-			"restart it with the whole list of members")
+			"give it the whole list of members")
 	}
 	return all
 }

@@ -27,7 +27,7 @@ func (m *Machine) listOf(s Status) List {
 func (m *Machine) Serves() bool { return m.own.State == Member && m.compared && !m.Halted() }
 
 // Halted reports whether the node has given way to another cluster.
-func (m *Machine) Halted() bool { return len(m.winners) > 0 }
+func (m *Machine) Halted() bool { return len(m.winners) > 0 || m.misplaced }
 
 // stepMember compares the node's cluster with those of the others, whose statuses are keyed by address.
 func (m *Machine) stepMember(own Status, others map[string]Status) Decision {
@@ -50,7 +50,11 @@ func (m *Machine) stepMember(own Status, others map[string]Status) Decision {
 	}
 	claims, undecided := m.compareClaims(own, others)
 	faults = append(faults, claims...)
-	m.compared = (m.compared || own.Live && (allyServes || !undecided)) && !m.Halted()
+	doubt, waits := m.awaitOldMajority(own)
+	if doubt != "" {
+		faults = append(faults, doubt)
+	}
+	m.compared = (m.compared || own.Live && (allyServes || !undecided && !waits)) && !m.Halted()
 	if m.Halted() {
 		return Decision{Reason: m.HaltReason()}
 	}

@@ -45,6 +45,23 @@ func (v *View) votes() bool {
 	return slices.Contains(c.Outgoing, v.status.Node) || !c.Joint() && slices.Contains(c.Voters, v.status.Node)
 }
 
+// misplaced reports whether the node's list describes another cluster than its own, as in a drill with a copy of the
+// real list. A listed cluster is created at the main site, and admits this node with its site. Only a new timeline can
+// begin elsewhere. The node needs no word from the main site for this, which it might be unable to verify.
+func (v *View) misplaced(own Status, list List) bool {
+	self := v.member(v.status.Node)
+	_, timeline := own.lineage()
+	if list.named(own.Name).Site == "" || timeline > 0 || self.Site != command.MainSite {
+		return false
+	}
+	atMainSite := func(x state.MemberInfo) bool {
+		return slices.ContainsFunc(list, func(item Item) bool {
+			return item.Site == "" && (item.Name == x.Name || item.Peer == x.Addresses.Peer)
+		})
+	}
+	return len(v.status.Configuration.Voters) > 1 && !slices.ContainsFunc(v.Members, atMainSite)
+}
+
 func (v *View) connected(id command.NodeID) bool {
 	return slices.ContainsFunc(v.status.Peers, func(p replica.PeerStatus) bool { return p.Node == id && p.Connected })
 }

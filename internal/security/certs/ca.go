@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"math/big"
 	"net/url"
+	"strings"
 	"time"
 )
 
@@ -46,7 +47,7 @@ func NewCA(cluster [16]byte) (*CA, error) {
 		return nil, err
 	}
 	cert := &x509.Certificate{
-		SerialNumber: serial(), Subject: pkix.Name{CommonName: "OncemQ cluster " + hex.EncodeToString(cluster[:])},
+		SerialNumber: serial(), Subject: pkix.Name{CommonName: caNamePrefix + hex.EncodeToString(cluster[:])},
 		NotBefore: sinceAlways, NotAfter: forever,
 		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign,
 	}
@@ -92,6 +93,17 @@ func parseKey(der []byte) (*ecdsa.PrivateKey, error) {
 
 // Certificate returns the CA's certificate in DER.
 func (a *CA) Certificate() []byte { return a.cert.Raw }
+
+// caNamePrefix precedes the cluster ID in the common name of a built-in CA.
+const caNamePrefix = "OncemQ cluster "
+
+// Founder returns the ID of the cluster for which NewCA has created the CA, in hex, or "" if it has another origin.
+func (a *CA) Founder() string {
+	if id, found := strings.CutPrefix(a.cert.Subject.CommonName, caNamePrefix); found {
+		return id
+	}
+	return ""
+}
 
 // Key returns the CA's secret key in PKCS #8.
 func (a *CA) Key() []byte { return marshalKey(a.key) }

@@ -26,7 +26,9 @@ func (w *world) careful() {
 	}
 }
 
-func (w *world) anyHost() *host { return w.listed[w.rng.IntN(len(w.listed))] }
+func (w *world) anyHost() *host { return w.anyOf(w.listed) }
+
+func (w *world) anyOf(hosts []*host) *host { return hosts[w.rng.IntN(len(hosts))] }
 
 // site returns the listed hosts of a site.
 func (w *world) site(name string) []*host {
@@ -76,6 +78,12 @@ func (w *world) restore(h *host, from *image, c cluster) {
 	h.wipe()
 	w.mount(h, w.newVolume(c, c.origin, forming.Member))
 	h.volume.disk.Install(from.values, from.Index, from.Term)
+}
+
+// restoreAnew restores a backup as a new cluster.
+func (w *world) restoreAnew(h *host, backup *image) {
+	w.restore(h, backup, w.newCluster(backup.timeline+1, 1))
+	h.volume.restored = true
 }
 
 func (w *world) force(h *host) {

@@ -112,8 +112,7 @@ func (w *world) recoverAnyway(h *host) {
 func (w *world) restoreBackup(h *host) {
 	if source := w.anyHost(); source.hasState() {
 		w.note(h, "is restored")
-		backup := source.process.copyState()
-		w.restore(h, backup, w.newCluster(backup.timeline+1, 1))
+		w.restoreAnew(h, source.process.copyState())
 	}
 }
 

@@ -87,9 +87,10 @@ func (w *world) restoreOneNode() {
 	others := without(w.listed, stale)
 	w.stopAll()
 	w.note(stale, "is restored beside a majority")
-	w.restore(stale, backup, w.newCluster(1, 1))
+	w.restoreAnew(stale, backup)
 	if w.oneIn(4) {
 		stale.volume.replaces = w.newCluster(0, 1).hex()
+		stale.volume.restored = false
 	}
 	switch w.rng.IntN(6) {
 	case 0, 1:
@@ -120,7 +121,7 @@ func (w *world) restoreOnlyStandby() {
 	backup := main.process.copyState()
 	w.stopAll()
 	w.note(stale, "is restored beside a majority")
-	w.restore(stale, backup, w.newCluster(1, 1))
+	w.restoreAnew(stale, backup)
 	stale.secret = w.rng.IntN(2)
 	w.startLate(stale, []*host{main})
 	w.await("the voter serves", main.serves)
@@ -146,9 +147,14 @@ func (w *world) startTogether(stale *host, others []*host) {
 	if !others[0].storesHalt() {
 		w.protected = others
 	}
+	if stale.volume.restored && stale.secret == 0 && w.protected != nil && w.oneIn(2) {
+		w.startSlowly(stale, others[0])
+	}
 	w.configure(w.listed...)
 	for _, h := range w.listed {
-		w.start(h)
+		if h.process == nil {
+			w.start(h)
+		}
 	}
 	w.await("the restored node halts", func() bool {
 		if stale.serves() {
@@ -156,6 +162,17 @@ func (w *world) startTogether(stale *host, others []*host) {
 		}
 		return stale.halted()
 	})
+}
+
+// startSlowly starts the restored node a little before an old voter, and leaves the two alone for a while.
+func (w *world) startSlowly(stale, voter *host) {
+	w.note(stale, "starts before the old cluster")
+	w.configure(stale)
+	early := w.within(w.upTo(3*time.Second), stale.serves)
+	w.configure(voter)
+	if early || w.within(w.upTo(settleLimit), stale.serves) {
+		w.fail("the restored node serves while the old cluster starts")
+	}
 }
 
 // startLate lets the stale node serve alone, and then starts the others one by one.
@@ -177,7 +194,7 @@ func (w *world) restoreOnPurpose() {
 	first, backup := w.listed[0], w.anyHost().process.copyState()
 	w.stopAll()
 	w.note(first, "is restored on purpose")
-	w.restore(first, backup, w.newCluster(1, 1))
+	w.restoreAnew(first, backup)
 	w.kept = first.volume.cluster
 	if w.oneIn(2) {
 		w.configure(w.listed...)
@@ -199,14 +216,18 @@ func (w *world) lendStandbySite() {
 	main, drill := w.site(""), w.site("dr")
 	w.protected = main
 	w.note(drill[0], "is lent to a drill")
+	var backup *image
+	if w.oneIn(2) {
+		backup = main[0].process.copyState()
+	}
 	secret := w.rng.IntN(3)
 	if secret == 0 || w.oneIn(3) {
 		w.stopAll() // with the same secret, the drill creates no cluster while the main site asks for it
 	}
-	w.startDrill(drill, secret)
+	w.startDrill(drill, secret, backup)
 	w.configure(main...)
 	w.await("the main site serves", all(main, (*host).serves))
-	spared := main[w.rng.IntN(len(main))]
+	spared := w.anyOf(main)
 	spared.stop()
 	if len(main) == 1 || w.oneIn(3) {
 		w.configure(spared)
@@ -215,8 +236,11 @@ func (w *world) lendStandbySite() {
 	}
 	w.pass(w.upTo(settleLimit))
 	w.await("the main site serves", all(main, (*host).serves))
-	if len(w.site("")) == 3 && w.oneIn(2) {
-		w.copyListToDrill(drill)
+	switch {
+	case backup == nil && w.oneIn(2):
+		w.copyListToNewDrill(main, drill)
+	case backup != nil && len(w.site("")) == 3:
+		w.copyListToRestoredDrill(main, drill)
 	}
 	for _, h := range drill {
 		h.wipe()
@@ -225,7 +249,8 @@ func (w *world) lendStandbySite() {
 	w.configure(w.listed...)
 }
 
-func (w *world) startDrill(drill []*host, secret int) {
+// startDrill starts a new cluster, or one from the backup if that is not nil.
+func (w *world) startDrill(drill []*host, secret int, backup *image) {
 	var list forming.List
 	for _, h := range drill {
 		list = append(list, forming.Item{Name: h.Name, Peer: h.Peer})
@@ -236,29 +261,70 @@ func (w *world) startDrill(drill []*host, secret int) {
 		h.secret = secret
 		h.enabled = true
 	}
+	if backup != nil {
+		w.restoreAnew(drill[0], backup)
+	}
 	w.await("the drill is ready", all(drill, (*host).ready))
 }
 
-// copyListToDrill gives the drill the main site's list. It halts, until one of the two no longer lists the other.
-func (w *world) copyListToDrill(drill []*host) {
+// copyListToNewDrill gives the main site's list to a drill that was created empty. It halts, whatever is left of the
+// main site, until it has its own list again.
+func (w *world) copyListToNewDrill(main, drill []*host) {
 	own := drill[0].list
 	w.note(drill[0], "lists the main site in a drill")
-	if w.oneIn(2) {
+	w.configure(drill...)
+	w.await("the drill halts", all(drill, (*host).halted))
+	w.forbid("the drill serves again", func() bool { return slices.ContainsFunc(drill, (*host).serves) })
+	w.await("the main site serves", all(main, (*host).serves))
+	if drill[0].secret != 0 {
+		relist(drill, own)
+		w.await("the drill is ready again", all(drill, (*host).ready))
+	}
+}
+
+// copyListToRestoredDrill gives the main site's list to a drill that looks like a restore after a disaster. It halts
+// once the main site is complete, and until one of the two no longer lists the other.
+func (w *world) copyListToRestoredDrill(main, drill []*host) {
+	own := drill[0].list
+	w.note(drill[0], "lists the main site in a restored drill")
+	if drill[0].secret != 0 {
+		w.protected = nil // without a common secret, two nodes cannot prove that they outrank three
+	}
+	if drill[0].secret != 0 && len(main) == 2 {
+		w.outnumberMainSite(main, drill)
+	} else if w.oneIn(2) {
 		w.stopAll()
 		w.configure(drill...)
 		w.pass(w.upTo(5 * time.Second))
 	}
 	w.configure(w.listed...)
 	w.await("the drill halts", all(drill, (*host).halted))
+	w.await("the main site serves", all(w.site(""), (*host).serves))
 	if drill[0].secret == 0 {
 		return
 	}
+	w.pass(settleLimit)
+	w.protected = w.site("")
+	w.anyOf(w.protected).stop()
+	w.forbid("the drill serves again", func() bool { return slices.ContainsFunc(drill, (*host).serves) })
+	w.protected = nil
 	if w.oneIn(2) {
 		relist(drill, own)
 	} else {
 		relist(w.site(""), listOf(w.site("")))
 	}
 	w.await("the drill is ready again", all(drill, (*host).ready))
+}
+
+// outnumberMainSite lets two voters halt for a drill of three that lists them. They must serve again when it stops.
+func (w *world) outnumberMainSite(main, drill []*host) {
+	w.note(drill[0], "outnumbers the main site")
+	w.configure(drill...)
+	w.await("the main site halts", all(main, (*host).halted))
+	for _, h := range drill {
+		h.stop()
+	}
+	w.await("the main site serves", all(main, (*host).serves))
 }
 
 // relist restarts the hosts with another list.
@@ -278,12 +344,23 @@ func (w *world) growFromOne() {
 	others := w.listed[1:]
 	w.configure(others...)
 	if !w.within(5*time.Second, w.green) {
-		w.configure(first)
+		first.list = listOf(w.listed)
+		if w.oneIn(2) {
+			first.kill()
+		} else {
+			first.process.list = first.list
+			first.process.round = round{}
+			first.process.machine.SetList(first.list)
+		}
 		w.await("the cluster has grown", w.green)
 	}
 	if w.oneIn(2) {
 		relist(w.listed[:1], short) // v0.5.0 has let the cluster grow like this
 		w.awaitReport(others[0], "mq0 lists only itself")
+		if w.oneIn(2) {
+			w.loseFirstVolumeUnheard(first, others)
+			return
+		}
 	} else {
 		first.cutUntil = w.now + w.upTo(settleLimit)
 	}
@@ -294,6 +371,22 @@ func (w *world) growFromOne() {
 		return first.volume != nil && first.volume.cluster != w.kept
 	})
 	w.await("the majority serves", all(others, (*host).serves))
+	w.configure(first)
+}
+
+// loseFirstVolumeUnheard starts a node with a list of one and no data while the others are down. It cannot tell that
+// from a first start, so it serves. It must halt once it hears them.
+func (w *world) loseFirstVolumeUnheard(first *host, others []*host) {
+	w.note(first, "loses its volume while nobody asks for it")
+	w.stopAll()
+	first.wipe()
+	first.enabled = true
+	w.await("the first node serves", first.serves)
+	w.protected = others
+	w.configure(others...)
+	w.await("the first node halts", first.halted)
+	w.await("the majority serves", all(others, (*host).serves))
+	first.wipe()
 	w.configure(first)
 }
 

@@ -76,7 +76,8 @@ func TestThereIsOneClusterWhateverTheOperatorDoes(t *testing.T) {
 		"gives up its cluster", "notices another volume", "halts as a stray", "has copied settings", "grows", "shrinks",
 		"is promoted", "is restored", "is replaced", "installs a checkpoint",
 		"is restored beside a majority", "is restored on purpose", "is lent to a drill", "lists the main site in a drill",
-		"loses the volume from which a cluster grew", "gets another member's volume",
+		"loses the volume from which a cluster grew", "gets another member's volume", "starts before the old cluster",
+		"lists the main site in a restored drill",
 	} {
 		if counts[event] == 0 && *seeds >= 300 {
 			t.Errorf("in no seed a node %s", event)

@@ -94,6 +94,7 @@ func (p *process) open(v *volume) {
 	})
 	w.must(err)
 	p.machine.SetCluster(id, v.cluster.timeline, []uint64{uint64(v.cluster.origin)}, v.replaces)
+	p.machine.SetRestored(v.restored)
 	p.machine.Recall(v.halt)
 	p.become(v.marker)
 }

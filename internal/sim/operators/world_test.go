@@ -38,6 +38,7 @@ type volume struct {
 	marker   forming.State
 	halt     forming.Halt
 	replaces string // as in forming.Status
+	restored bool   // it comes from a backup
 	disk     *sim.Disk
 	removed  bool // a member has told its node that it was removed
 }
