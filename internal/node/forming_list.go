@@ -45,7 +45,7 @@ func (n *Node) growList() {
 }
 
 // adoptLongerList reads the settings again. If they list own and other members, it makes that the current value of the
-// setting, and returns it. Otherwise it returns nil, also if they are invalid, because the operator may still be editing.
+// setting, and returns it. Otherwise it returns nil, also for invalid settings, which may be half edited.
 func (p *process) adoptLongerList(own config.Member) []config.Member {
 	if info, err := os.Stat(p.sources.File); err != nil || !info.Mode().IsRegular() {
 		return nil // a pipe can be read only once

@@ -12,7 +12,6 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/cluster/backup"
 	"github.com/oncemq/oncemq/internal/cluster/forming"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
@@ -102,8 +101,8 @@ func TestNodeThatAnOlderReleaseHasRestoredWaitsAndGivesWay(t *testing.T) {
 	}
 	stale := n[2]
 	stale.loseVolume(t)
-	_, err := backup.Restore(strings.NewReader(saved), backup.RestoreOptions{Dir: stale.Data, Node: 1, Voters: []uint64{1}})
-	testkit.Must(t, err)
+	restoreAll(t, []byte(saved), stale.Data, 1)
+	stale.Data = filepath.Join(stale.Data, "1")
 	initCluster(t, stale.Data)
 	testkit.Must(t, os.Remove(filepath.Join(stale.Data, lineageName)))
 	startListed(t, n[0], stale)

@@ -33,9 +33,10 @@ func meet(m *Machine, clusters string, requests ...Status) {
 func TestUnverifiedClusterHaltsOnlyOneThatIsNoLarger(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 0))
 	flip := func() bool { return rng.IntN(2) == 0 }
+	lists := []string{sites, "b=b:1,c=c:1,d=d:1,a=a:1@dr,e=e:1@dr,f=f:1@dr", "a=a:1,d=d:1@dr,e=e:1@dr,f=f:1@dr"}
 	halts := 0
 	for range 500 {
-		list := []string{sites, "b=b:1,c=c:1,d=d:1,a=a:1@dr,e=e:1@dr,f=f:1@dr", "a=a:1,d=d:1@dr,e=e:1@dr,f=f:1@dr"}[rng.IntN(3)]
+		list := lists[rng.IntN(len(lists))]
 		m := New("a", parseList(list))
 		clusters := ""
 		for _, x := range m.list {
