@@ -71,7 +71,7 @@ func (d *Disk) openReal() (_ replica.Log, _ replica.State, err error) {
 	stateOptions := r.stateOptions()
 	if r.space != nil {
 		r.space.open(r)
-		defer r.space.meter.Started()
+		defer r.space.started()
 	}
 	if r.installed, err = r.dir.Install(logOptions); err != nil {
 		return nil, nil, err

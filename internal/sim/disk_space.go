@@ -26,21 +26,20 @@ type diskSpace struct {
 	n     *node
 	plan  diskspace.Plan
 	taken int64            // the bytes that other programs use
+	due   int64            // the bytes that they take once the node has started for the first time
 	meter *diskspace.Meter // of the running process
-
-	wasFull bool // the meter has reported the disk as full
 }
 
-// limitDisk gives a new node's real disk a size. One node of the cluster gets a small disk, which is partly in use.
+// limitDisk gives a new node's real disk a size. One node gets a small disk, most of which is soon taken.
 func (n *node) limitDisk() {
-	size, taken := int64(largeDiskBytes), int64(0)
+	size, due := int64(largeDiskBytes), int64(0)
 	if uint64(n.id) == 1+n.w.cfg.Seed/smallDiskEvery%3 {
 		n.w.small = n
 		size = smallDiskBytes
-		taken = size - 1500<<10 - n.w.rng.Int64N(3<<20)
+		due = size - 1850<<10 - n.w.rng.Int64N(3<<20)
 	}
 	n.disk.real.segment = limitedSegment
-	n.disk.real.space = &diskSpace{n: n, plan: diskspace.NewPlan(size, 0, limitedSegment), taken: taken}
+	n.disk.real.space = &diskSpace{n: n, plan: diskspace.NewPlan(size, 0, limitedSegment), due: due}
 	n.disk.opts.FlushBytes = min(n.disk.opts.FlushBytes, limitedFlushBytes)
 	n.limits.SegmentBytes = limitedSegment
 	n.limits.RetainBytes = cmp.Or(n.limits.RetainBytes, size/5)
@@ -65,12 +64,19 @@ func (s *diskSpace) open(r *realDisk) {
 		Changed: func(level command.Capacity) {
 			n.w.count("disk level: " + level.String())
 			n.w.logf("n%d's disk is %v", n.id, level)
-			s.wasFull = s.wasFull || level == command.CapacityFull
 			if n.step != nil {
 				n.step.DiskSpaceChanged(level)
 			}
 		},
 	})
+}
+
+// started tells the meter that the node has opened its files.
+func (s *diskSpace) started() {
+	s.meter.Started()
+	s.take(s.due)
+	s.due = 0
+	s.meter.Available()
 }
 
 // limit makes the log and the state keep to the plan.
@@ -84,6 +90,14 @@ func (s *diskSpace) limit(log *wal.LogOptions, state *kv.StateOptions) {
 func (s *diskSpace) take(bytes int64) {
 	s.taken += bytes
 	s.n.disk.real.logFiles.SetCapacity(s.plan.Disk - s.taken)
+}
+
+// takeFree lets another program take all free bytes, and returns their number.
+func (s *diskSpace) takeFree() int64 {
+	_, free := s.n.disk.real.dir.DiskBytes()
+	s.n.w.logf("another program takes the %d free bytes of n%d", free, s.n.id)
+	s.take(int64(free))
+	return int64(free)
 }
 
 // segmentedLog lets the replica manage the spare segments of a watched log.
@@ -104,9 +118,7 @@ func (n *node) withSpace(o replica.StepOptions) replica.StepOptions {
 
 // takeSpace lets another program take all free space of a limited disk for a while.
 func (w *injector) takeSpace(n *node, lasts time.Duration) {
-	_, free := n.disk.real.dir.DiskBytes()
 	w.count("free space taken")
-	w.logf("another program takes the %d free bytes of n%d for %v", free, n.id, lasts)
-	n.space().take(int64(free))
-	w.after(lasts, func() { n.space().take(-int64(free)) })
+	taken := n.space().takeFree()
+	w.after(lasts, func() { n.space().take(-taken) })
 }

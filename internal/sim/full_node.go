@@ -113,7 +113,9 @@ func (w *simulation) playFullNode() {
 		w.watchMemory()
 		w.dependOnFullNode()
 	}
-	w.returnLastSpace()
+	if w.chance(60) {
+		defer w.fillMajority()()
+	}
 	purged := false
 	w.workload.order(&command.QueuePurge{Name: ballastQueue}, func() { purged = true })
 	w.await("the ballast is not purged", func() bool { return purged })
@@ -131,13 +133,28 @@ func (w *simulation) fillSmallDisk() {
 	}
 }
 
-// returnLastSpace frees the space for a checkpoint on the small disk, if another disk was full too. A full majority
-// rightly uses its last bytes, so that it can commit a purge.
-func (w *simulation) returnLastSpace() {
-	small := w.cluster.small
-	if slices.ContainsFunc(w.cluster.nodes, func(n *node) bool { return n != small && n.space().wasFull }) {
-		w.count("two disks were full")
-		small.space().take(-small.space().meter.SmallState())
+// fillMajority lets another program fill a second disk, until the returned function is called. The node with the small
+// disk cannot know that it is too far behind to help with the purge, and gives its last bytes to its log.
+func (w *simulation) fillMajority() (empty func()) {
+	c := w.cluster
+	w.await("the ballast is not sent", w.workload.startBallast().over)
+	leader := w.awaitLeaderWithSpace()
+	second := c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n != c.small && n != leader })]
+	w.count("two disks are full")
+	taken := second.space().takeFree()
+	c.runUntil(w.now+w.between(5*time.Second, 15*time.Second), nil)
+	if w.chance(50) {
+		w.takeLastBytes()
+	}
+	return func() { second.space().take(-taken) }
+}
+
+// takeLastBytes lets another program keep all that comes free on the small disk, for as long as the log there waits.
+func (w *simulation) takeLastBytes() {
+	if small := w.cluster.small; small.up && small.step.Full() {
+		w.count("last bytes taken")
+		small.space().takeFree()
+		w.after(time.Second, w.takeLastBytes)
 	}
 }
 

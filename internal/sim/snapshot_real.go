@@ -28,6 +28,9 @@ func (r *realDisk) makeCheckpoint() (*datadir.Checkpoint, error) {
 
 // fetch copies and verifies another disk's checkpoint, for the next start to install. It returns the bytes copied.
 func (r *realDisk) fetch(c *datadir.Checkpoint) (copied int64, err error) {
+	if r.space != nil {
+		r.space.meter.BeforeFetch(c.Manifest.Bytes())
+	}
 	f, err := r.dir.BeginFetch(c.Manifest.Encode())
 	if err != nil {
 		return 0, err
@@ -84,6 +87,9 @@ func (n *node) fetchFiles(maker *node) {
 		_ = n.disk.real.dir.DropFetch() // the next fetch tries again
 	case !n.diskFailing && !maker.diskFailing:
 		n.w.fail("K9", "n%d can't fetch the checkpoint of n%d: %v", n.id, maker.id, err)
+	}
+	if s := n.space(); s != nil {
+		s.meter.FetchFailed()
 	}
 }
 

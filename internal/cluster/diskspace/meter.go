@@ -60,21 +60,22 @@ type Meter struct {
 	config Config
 
 	mu sync.Mutex
-	// reserve and startReserve are nil if there are none. mu guards them, and the fields below them.
-	reserve, startReserve *datadir.Reserve
-	started               bool
-	level                 command.Capacity
-	loggedAt, holdAt      time.Time
+	// The reserves are nil if there are none. mu guards them, and the fields below them.
+	reserve, startReserve, checkpointReserve *datadir.Reserve
+
+	started          bool
+	fetching         bool // a fetch has the space of checkpointReserve
+	level            command.Capacity
+	loggedAt, holdAt time.Time
 
 	waiting atomic.Int32  // writes of the state that are waiting for space
 	lent    atomic.Bool   // the log's next segment may use space below the log's floor
-	keep    atomic.Int64  // the bytes that it must leave free even then
 	kick    chan struct{} // capacity 1: measure now
 	status  atomic.Pointer[Status]
 }
 
-// Open measures the disk once. If it is full, both reserves are released, so that the node can open its files. Call
-// [Meter.Started] after that.
+// Open measures the disk once. If it is full, the reserve and the start reserve are released, so that the node can
+// open its files. Call [Meter.Started] after that.
 func Open(config Config) *Meter {
 	if config.Now == nil {
 		config.Now = time.Now
@@ -82,6 +83,7 @@ func Open(config Config) *Meter {
 	m := &Meter{config: config, kick: make(chan struct{}, 1)}
 	if config.Plan.Disk > 0 && !config.NoReserve {
 		m.reserve, m.startReserve = config.Dir.Reserve(datadir.ReserveFile), config.Dir.Reserve(datadir.StartReserveFile)
+		m.checkpointReserve = config.Dir.Reserve(datadir.CheckpointReserveFile)
 		if m.reserve.Held() {
 			m.logFailure(m.reserve.Hold(config.Plan.Reserve)) // the file may be smaller than the current plan requires
 		}
@@ -93,12 +95,13 @@ func Open(config Config) *Meter {
 	return m
 }
 
-// Started sets space aside for the next start, or as much of it as is available.
+// Started sets space aside for the next start and for a checkpoint, or as much of it as is available.
 func (m *Meter) Started() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.started = true
 	m.holdStartReserve()
+	m.holdCheckpointReserve()
 }
 
 func (m *Meter) holdStartReserve() {
@@ -115,7 +118,7 @@ func (m *Meter) holdStartReserve() {
 func (m *Meter) CompactionFloor() int64 { return m.config.Plan.compactionFloor() }
 
 // SmallState is the size, in bytes, of the largest checkpoint that is expected to fit on a full disk like this one.
-func (m *Meter) SmallState() int64 { return m.config.Plan.Headroom / 12 }
+func (m *Meter) SmallState() int64 { return m.config.Plan.Headroom / smallStateShare }
 
 // Spare returns how many bytes workers may still send to a full cluster, as of the latest measurement. It can be
 // negative.
@@ -136,7 +139,7 @@ func (m *Meter) NewSegmentLimit() int64 {
 	available := m.Available()
 	allowance := available - m.config.Plan.logFloor()
 	if m.lent.Swap(false) {
-		return max(allowance, min(available/4, available-m.keep.Load()))
+		return max(allowance, available/4)
 	}
 	return allowance
 }
@@ -144,13 +147,9 @@ func (m *Meter) NewSegmentLimit() int64 {
 // LogSpace measures the disk, and returns how many bytes are free above the log's floor. It can be negative.
 func (m *Meter) LogSpace() int64 { return m.Available() - m.config.Plan.logFloor() }
 
-// Lend lets the log's next segment take a quarter of the free space, even below the log's floor, as long as keep bytes
-// stay free. Call it when the log is waiting and the state has just been flushed: the floor is there for flushes, and a
-// purge has to be written first.
-func (m *Meter) Lend(keep int64) {
-	m.keep.Store(keep)
-	m.lent.Store(true)
-}
+// Lend lets the log's next segment take a quarter of the free space, even below the log's floor. Call it when the log
+// is waiting and the state has just been flushed: the floor is there for flushes, and a purge has to be written first.
+func (m *Meter) Lend() { m.lent.Store(true) }
 
 // Status returns the latest measurement.
 func (m *Meter) Status() Status { return *m.status.Load() }
@@ -215,6 +214,9 @@ func (m *Meter) Available() int64 {
 	case m.reserve != nil && m.reserve.Held():
 		available += plan.Reserve
 	}
+	if m.fetching {
+		available = max(0, available-plan.checkpointReserve())
+	}
 	before := m.level
 	m.level = levelOf(before, available, plan.Headroom, stuck)
 	if m.reserve != nil {
@@ -243,6 +245,7 @@ func (m *Meter) holdReserves() {
 		return
 	}
 	m.holdStartReserve()
+	m.holdCheckpointReserve()
 }
 
 // logFailure logs a failure to create or release a reserve, at most once per logRepeatEvery. err may be nil.

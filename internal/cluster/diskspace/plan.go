@@ -18,6 +18,8 @@ const (
 	// tablesInHeadroom sizes the state's tables. A compaction from level 0 reads about 12 memtables of two tables each,
 	// and a base level of 8 tables plus what the previous one added. That is 56 tables at worst; 72 fit above its floor.
 	tablesInHeadroom = 96
+	// A state is small if its size is below the headroom divided by smallStateShare.
+	smallStateShare = 12
 )
 
 // ErrTooSmall means that a disk cannot hold the space that recovering from a full disk needs.
@@ -93,6 +95,9 @@ func (p Plan) logFloor() int64 {
 	}
 	return p.Headroom / 6
 }
+
+// checkpointReserve is the space that is set aside, in addition to the headroom, for the checkpoint of a small state.
+func (p Plan) checkpointReserve() int64 { return min(p.Headroom, maxHeadroom) / smallStateShare }
 
 // workerFloor is the free space that the sends of workers leave for compactions.
 func (p Plan) workerFloor() int64 { return p.Headroom / 3 }

@@ -84,20 +84,10 @@ func (s *steps) offeredPast(stuckAt uint64) *Offer {
 }
 
 // MayOutgrow reports whether an append may take extra bytes beyond a segment. While a majority has space, it may not
-// go below the log's floor, because this node will need that space for a checkpoint.
+// go below the log's floor, so that a checkpoint that is larger than its reserve may fit too.
 func (s *steps) MayOutgrow(extra int64) bool {
 	if !s.peerSpace().needsThisNode() {
 		return extra <= s.meter.LogSpace()
 	}
-	return extra <= s.meter.Available()-s.checkpointSpace()
-}
-
-// checkpointSpace returns the bytes that the log leaves free when it goes below its floor. While a peer is down, the
-// cluster needs this node's writes, but nothing stops the senders. They must not use up the space for a checkpoint.
-// A single node never gets one, and in a full majority the last bytes may be needed for the purge itself.
-func (s *steps) checkpointSpace() int64 {
-	if s.peerSpace() != peerIsSilent {
-		return 0
-	}
-	return s.smallState
+	return extra <= s.meter.Available()
 }

@@ -152,7 +152,7 @@ func TestNodeClosesItsClientsBeforeUnansweredRequestsPileUp(t *testing.T) {
 	w.until("the node serves again", func() bool { return leader.Ready() == nil })
 }
 
-func TestLogKeepsSpaceForACheckpointWhileAPeerIsDown(t *testing.T) {
+func TestLogGoesBelowItsFloorOnlyIfTheClusterNeedsIt(t *testing.T) {
 	const size, free = 600 << 20, 10 << 20
 	disk := &testdisk.SmallDisk{FS: testdisk.NewMemFS()}
 	disk.Free.Store(free)
@@ -163,15 +163,12 @@ func TestLogKeepsSpaceForACheckpointWhileAPeerIsDown(t *testing.T) {
 		Dir: dir, Plan: diskspace.NewPlan(size, 0, 0), NoReserve: true, Logger: slog.New(slog.DiscardHandler),
 		LogWaits: func() bool { return true }, Changed: func(command.Capacity) {},
 	})
-	s.smallState = s.meter.SmallState()
-	for peers, want := range map[peerSpace]int64{noPeers: free, peerIsFull: free, peerIsSilent: free - s.smallState} {
+	for peers, want := range map[peerSpace]bool{
+		noPeers: true, peerIsFull: true, peerIsSilent: true, peersHaveSpace: false, fewPeersAreFull: false,
+	} {
 		s.capacity.peers.Store(uint32(peers))
-		s.meter.Lend(s.checkpointSpace())
-		if limit := s.meter.NewSegmentLimit(); limit != min(want, free/4) {
-			t.Errorf("peers %d: a segment may take %d bytes", peers, limit)
-		}
-		if !s.MayOutgrow(want) || s.MayOutgrow(want+1) {
-			t.Errorf("peers %d: an append may not take exactly %d bytes more", peers, want)
+		if s.MayOutgrow(1) != want || s.MayOutgrow(free) != want || s.MayOutgrow(free+1) {
+			t.Errorf("peers %d: whether an append may take the free bytes is not %v", peers, want)
 		}
 	}
 	testkit.Must(t, dir.Close())

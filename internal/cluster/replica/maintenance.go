@@ -147,10 +147,10 @@ func (s *steps) flushToReclaim(now time.Duration) error {
 		return nil
 	}
 	// The log is waiting for space, so let it use the space that is left for flushes. The exception is when the
-	// other nodes have space. They can then commit a purge without this node, which needs its last space for
+	// other nodes have space. They can then commit a purge without this node, which keeps that space for
 	// the checkpoint that lets it catch up.
 	if err == nil && waiting && s.peerSpace().needsThisNode() {
-		s.meter.Lend(s.checkpointSpace())
+		s.meter.Lend()
 	}
 	return err
 }

@@ -94,7 +94,9 @@ func Open(opts Options) (*Replica, error) {
 		Hints:     opts.PeerHints, Superseded: r.superseded, Fenced: r.fenced,
 	})
 	r.network = r.peers
-	r.fetcher = &snapshot.Fetcher{Dir: r.dir, Peers: r.peers, Logger: r.logger, Applied: r.state.AppliedIndex}
+	r.fetcher = &snapshot.Fetcher{
+		Dir: r.dir, Space: r.meter, Peers: r.peers, Logger: r.logger, Applied: r.state.AppliedIndex,
+	}
 	if r.corruption != nil {
 		r.recoverer = r.newRecoverer()
 		src.helper = r.recoverer

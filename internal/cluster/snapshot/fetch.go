@@ -25,10 +25,19 @@ const (
 	stallTimeout = 15 * time.Second
 )
 
+// Space provides the disk space for a fetch. The meter of package diskspace implements it.
+type Space interface {
+	// BeforeFetch may free space for a checkpoint of the given bytes.
+	BeforeFetch(bytes int64)
+	// FetchFailed takes that space back.
+	FetchFailed()
+}
+
 // Fetcher downloads checkpoints of other nodes into the data directory, where [datadir.Dir.Install] finds them. One
 // goroutine uses it at a time.
 type Fetcher struct {
 	Dir    *datadir.Dir
+	Space  Space
 	Peers  *peer.Network
 	Logger *slog.Logger
 	// Applied returns the applied index of this node's state. A fetch stops when that reaches the checkpoint.
@@ -43,6 +52,14 @@ var ErrOvertaken = errors.New("the checkpoint isn't needed any more")
 // Fetch downloads and verifies a checkpoint, and resumes after a broken connection. If annotate is not nil, it
 // is called on each attempt before any file is fetched, and can store additional data with the checkpoint.
 func (r *Fetcher) Fetch(ctx context.Context, o *Offer, annotate func(*datadir.Fetch) error) error {
+	err := r.fetchWithRetries(ctx, o, annotate)
+	if err != nil {
+		r.Space.FetchFailed()
+	}
+	return err
+}
+
+func (r *Fetcher) fetchWithRetries(ctx context.Context, o *Offer, annotate func(*datadir.Fetch) error) error {
 	began := time.Now()
 	moved := time.Now()
 	have := int64(-1)
@@ -91,6 +108,9 @@ func (r *Fetcher) fetchMissing(ctx context.Context, o *Offer,
 	})
 	if err != nil {
 		return nil, err
+	}
+	if m, err := datadir.DecodeManifest(manifest); err == nil { // BeginFetch reports an invalid one
+		r.Space.BeforeFetch(m.Bytes())
 	}
 	f, err := r.Dir.BeginFetch(manifest)
 	if err != nil {

@@ -15,6 +15,8 @@ const (
 	ReserveFile = "RESERVE"
 	// StartReserveFile is released only while a node starts on a full disk, because opening the state writes files.
 	StartReserveFile = "RESERVE.start"
+	// CheckpointReserveFile is released only for a checkpoint that the node fetches.
+	CheckpointReserveFile = "RESERVE.checkpoint"
 )
 
 // Reserve is a file that holds disk space until it is needed. It is not safe for concurrent use.
@@ -49,6 +51,9 @@ func (r *Reserve) Hold(bytes int64) error {
 	r.held = true
 	return nil
 }
+
+// SyncName makes sure that the file still exists after a power loss, although it may then hold no space.
+func (r *Reserve) SyncName() error { return fsys.SyncDir(r.dir.fs, r.dir.path) }
 
 // Release removes the file.
 func (r *Reserve) Release() error {

@@ -63,7 +63,8 @@ func TestFullDisksRecoverRoundAfterRound(t *testing.T) {
 		for _, n := range sc.Nodes {
 			sc.Until(reclaimTime, fmt.Sprint("the space of node ", n.ID), func() bool {
 				space := sc.status(n).Capacity
-				return space.DiskReserveHeld && space.DiskTotal-space.DiskFree < space.DiskReserve+32<<20
+				reserves := space.DiskReserve + space.DiskReserve/4 // the second is that for a checkpoint
+				return space.DiskReserveHeld && space.DiskTotal-space.DiskFree < reserves+32<<20
 			})
 		}
 	})

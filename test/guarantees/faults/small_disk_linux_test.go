@@ -15,21 +15,8 @@ import (
 // Row 49.
 func TestNodeOnASmallDiskCatchesUpInAnIdleCluster(t *testing.T) {
 	testkit.LongOnly(t)
-	Need(t, "mount")
-	const smallNode, smallBytes, largeBytes, messageBytes = 3, 256 << 20, 1 << 30, 1 << 20
-	sc := New(t, Options{Disks: func(sc *Scenario, node int) Disk {
-		if node == smallNode {
-			return NewTinyDisk(smallBytes)(sc, node)
-		}
-		return NewTinyDisk(largeBytes)(sc, node)
-	}})
-	sc.ctx = t.Context() // the demo's workload does not run, because it would keep the cluster busy
-	small := sc.Nodes[smallNode-1]
+	sc, small := withFullNode(t, 1<<30)
 	large := sc.Others(small)
-	sc.store("kept", 10, 1000)
-	for !sc.awaitStatus(small).Capacity.Waiting {
-		sc.store("purged", 8, messageBytes)
-	}
 	sc.LeaderAmong(large, failover)
 	former := sc.Leader()
 	sc.Kill(former)
@@ -39,6 +26,55 @@ func TestNodeOnASmallDiskCatchesUpInAnIdleCluster(t *testing.T) {
 		t.Fatalf("the full node is %d entries behind", lag)
 	}
 
+	sc.recoversByAPurge(small)
+}
+
+// All disks are small. A backlog fills the smallest, and other programs fill the rest, so that the cluster may need the
+// node that is behind. It gives its last bytes to its log, or loses them too. Still, the purge is all that it needs.
+//
+// Row 49.
+func TestNodeWithNoByteLeftCatchesUpAfterAllDisksWereFull(t *testing.T) {
+	testkit.LongOnly(t)
+	sc, small := withFullNode(t, 384<<20)
+	sc.store("purged", 24, backlogMessageBytes) // more than the small node can still write
+	floor := sc.awaitStatus(small).Capacity.DiskFree
+	for _, n := range sc.Others(small) {
+		sc.Fill(n, 0)
+	}
+	sc.Until(reclaimTime, "the small node to use the space below its floor", func() bool {
+		return sc.awaitStatus(small).Capacity.DiskFree < floor-backlogMessageBytes
+	})
+	sc.Fill(small, 0)
+	sc.recoversByAPurge(small)
+}
+
+const backlogMessageBytes = 1 << 20
+
+// withFullNode starts three nodes, and sends a backlog until a write waits on the one with the smallest disk. The other
+// disks have largeBytes.
+func withFullNode(t *testing.T, largeBytes int) (sc *Scenario, small *cluster.Node) {
+	t.Helper()
+	Need(t, "mount")
+	const smallNode, smallBytes = 3, 256 << 20
+	sc = New(t, Options{Disks: func(sc *Scenario, node int) Disk {
+		if node == smallNode {
+			return NewTinyDisk(smallBytes)(sc, node)
+		}
+		return NewTinyDisk(largeBytes)(sc, node)
+	}})
+	sc.ctx = t.Context() // the demo's workload does not run, because it would keep the cluster busy
+	small = sc.Nodes[smallNode-1]
+	sc.store("kept", 10, 1000)
+	for !sc.awaitStatus(small).Capacity.Waiting {
+		sc.store("purged", 8, backlogMessageBytes)
+	}
+	return sc, small
+}
+
+// recoversByAPurge purges the backlog, and checks that the idle cluster gets back its full redundancy.
+func (sc *Scenario) recoversByAPurge(small *cluster.Node) {
+	sc.tb.Helper()
+	large := sc.Others(small)
 	sc.purge("purged")
 	purged := time.Now()
 	sc.CatchesUp(small, sc.Leader(), reclaimTime)
@@ -49,7 +85,7 @@ func TestNodeOnASmallDiskCatchesUpInAnIdleCluster(t *testing.T) {
 			return err != nil || st.AppliedIndex != goal || st.Capacity.Disk != "ok" || !st.Capacity.DiskReserveHeld
 		})
 	})
-	t.Logf("full redundancy %v after the purge", time.Since(purged).Round(100*time.Millisecond))
+	sc.tb.Logf("full redundancy %v after the purge", time.Since(purged).Round(100*time.Millisecond))
 
 	small.WaitReady()
 	sc.Kill(large[0])

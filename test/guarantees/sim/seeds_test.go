@@ -160,7 +160,7 @@ var found = []uint64{
 }
 
 // foundAsConfigured lists more such seeds, which need exactly the cluster that configOf gives them.
-var foundAsConfigured = []uint64{910044472, 803337024, 803339889, 803349472, 803362762, 519543205, 519577117}
+var foundAsConfigured = []uint64{910044472, 803337024, 803339889, 803349472, 803362762, 519543205, 519577117, 13}
 
 func TestSeedsThatOnceFailedPass(t *testing.T) {
 	var configs []sim.Config
@@ -219,6 +219,7 @@ func explain(t *testing.T, all *tally) {
 var mustHappenInLongRuns = []string{
 	"ordeal: wrecked again",
 	"full node is needed", "hand-over beside a slow node and a full one", "no space for a checkpoint", "free space taken",
+	"two disks are full", "last bytes taken",
 }
 
 // mustHappen lists the situations that a few hundred seeds must reach. Without them, a pass would prove little.
