@@ -61,7 +61,7 @@ func (a *api) backup(w http.ResponseWriter, r *http.Request) {
 	if err := snapshot.WriteTo(r.Context(), out, rate); err != nil {
 		panic(http.ErrAbortHandler) // the status has been sent, so only a broken stream can signal the error
 	}
-	a.Process.BackedUp()
+	a.Process.BackedUp(a.now())
 }
 
 // deadlineWriter sets a new deadline for each write, so that a long stream fails only if it stalls.

@@ -9,6 +9,7 @@ import (
 	"runtime/pprof"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/admin/events"
 )
@@ -19,8 +20,8 @@ type Process interface {
 	Settings() []Setting
 	// Reload rereads the settings. On error nothing has changed.
 	Reload() (Reloaded, error)
-	// BackedUp records that the node has sent a complete backup.
-	BackedUp()
+	// BackedUp records that the node has sent a complete backup, at a time by the cluster's clock.
+	BackedUp(at time.Time)
 	// Events returns the recent events, oldest first, in a new slice.
 	Events() []events.Event
 }

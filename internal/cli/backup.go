@@ -127,7 +127,7 @@ func createBackup(c *cobra.Command, f backupFlags, file string) error {
 		return err
 	}
 	if file == "" {
-		file = time.Now().Format(backupNameLayout)
+		file = nextBackupName(c, ".", time.Now())
 		if len(recipients) > 0 {
 			file += encryptedSuffix
 		}

@@ -105,7 +105,7 @@ func ShowSettings(values config.Values) (all []admin.Setting) {
 }
 
 // BackedUp implements admin.Process.
-func (p *process) BackedUp() { p.backedUp.Store(time.Now().Unix()) }
+func (p *process) BackedUp(at time.Time) { p.backedUp.Store(at.Unix()) }
 
 // Events implements admin.Process.
 func (p *process) Events() []events.Event { return p.log.Recent() }
