@@ -240,14 +240,26 @@ func (a *api) createAPIToken(w http.ResponseWriter, r *http.Request) {
 	s, _ := subjectOf(r)
 	text := NewToken(s.Name)
 	t := command.APIToken{Name: r.PathValue("id"), Hash: sha256.Sum256([]byte(text))}
+	level, ok := read(a, w, r, func(v *state.View) uint32 {
+		level, _ := v.Level()
+		return level
+	})
+	if !ok {
+		return
+	}
+	var expires int64
 	if lifetime > 0 {
-		t.Expires = a.now().Add(lifetime).UnixMilli()
+		expires = a.now().Add(lifetime).UnixMilli()
+		t.Expires = expires
+		if command.TokenLifetimes.In(level) {
+			t.Expires = -max(1, lifetime.Milliseconds())
+		}
 	}
 	if _, ok := a.editAccess(w, r, func(c *command.AccessPut) error {
 		c.Access.Tokens = append(withoutToken(c.Access.Tokens, t.Name), t)
 		return nil
 	}); ok {
-		writeJSON(w, http.StatusCreated, Token{t.Name, text, timeOf(t.Expires)})
+		writeJSON(w, http.StatusCreated, Token{t.Name, text, timeOf(expires)})
 	}
 }
 

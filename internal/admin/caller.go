@@ -70,7 +70,7 @@ func identify(v *state.View, token string, names []string, now time.Time) caller
 	access, _ := v.Access(command.Subject{Name: string(name)})
 	sum := sha256.Sum256([]byte(token))
 	if !slices.ContainsFunc(access.Tokens, func(t command.APIToken) bool {
-		return subtle.ConstantTimeCompare(t.Hash[:], sum[:]) == 1 && (t.Expires == 0 || t.Expires > now.UnixMilli())
+		return subtle.ConstantTimeCompare(t.Hash[:], sum[:]) == 1 && v.TokenIsValid(t, now.UnixMilli())
 	}) {
 		return caller{}
 	}

@@ -63,7 +63,7 @@ func (a *api) listUsers(w http.ResponseWriter, r *http.Request) {
 			u.Digest, u.Source = info.Keys.HasDigest(), sourceOf(info)
 			u.Usage = showUsage(v.Usage(info.Name, a.now().UnixMilli()), x.Limits.Quotas)
 			for _, t := range x.Tokens {
-				u.Tokens = append(u.Tokens, Token{Name: t.Name, Expires: timeOf(t.Expires)})
+				u.Tokens = append(u.Tokens, Token{Name: t.Name, Expires: timeOf(v.TokenExpiry(t))})
 			}
 			all = append(all, u)
 		}

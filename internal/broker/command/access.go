@@ -26,9 +26,12 @@ func (s Subject) String() string {
 // APIToken is the stored form of a user's admin API token. It suffices to verify the token, but not to recover
 // it.
 type APIToken struct {
-	Name    string
-	Hash    [32]byte // SHA-256 of the token's text
-	Expires int64    // wall-clock time in ms, or 0 for never
+	Name string
+	Hash [32]byte // SHA-256 of the token's text
+	// Expires is a wall-clock time in ms, or 0 for never. With TokenLifetimes it can be negative. It is then the negated
+	// lifetime of a token that the user does not have yet, and otherwise the negated steady time that the state has made
+	// of that.
+	Expires int64
 }
 
 // Access holds everything that was granted to a Subject. A role has only Grants. The slices must not be

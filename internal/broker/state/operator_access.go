@@ -11,9 +11,11 @@ import (
 // Other affected connections are sent their new permissions.
 func (op *operator) changeAccessPut(c *command.AccessPut, _ *plan) {
 	affected := op.connsAffectedBy(c.Subject)
+	granted := c.Access
+	granted.Tokens = op.access.startLifetimes(c.Subject, granted.Tokens)
 	e := command.Effect{Existed: op.access.dropAccess(c.Subject)}
 	if !c.Delete {
-		e.Number = op.access.grant(c.Subject, c.Access)
+		e.Number = op.access.grant(c.Subject, granted)
 	}
 	if !c.Subject.Role {
 		op.access.reviewQuotas(c.Subject.Name)
