@@ -62,6 +62,9 @@ func (a *adminNode) Status() admin.Status {
 	all = append(all, slow...)
 	all = append(all, a.service.node.memberAlarms()...)
 	all = append(all, clockAlarms(st.Clock)...)
+	if peers := a.service.node.peerTLS.peers; peers != nil && st.Leader == 0 {
+		all = append(all, peerDateAlarms(peers.OutOfDate(), time.Now())...)
+	}
 	certificates := a.certificates()
 	all = append(all, expiryAlarms(certificates, time.Now())...)
 	all = append(all, a.service.node.users.logins.Alarms()...)

@@ -110,6 +110,15 @@ func clockAlarms(c replica.ClockStatus) (list []string) {
 	return list
 }
 
+// peerDateAlarms explains why a node without a leader cannot even hear that its clock is wrong.
+func peerDateAlarms(nodes []uint64, now time.Time) (list []string) {
+	for _, node := range nodes {
+		list = append(list, fmt.Sprintf("by this node's clock, which shows %s, the certificate of node %d has expired or "+
+			"is not valid yet: check NTP, or else renew that certificate", now.UTC().Format(time.RFC3339), node))
+	}
+	return list
+}
+
 // overreachAlarm tells operators about a policy that an older release accepted and this one would refuse.
 func overreachAlarm(o *state.Overreach) string {
 	return fmt.Sprintf("the policy %q also applies to %q, although user %s may manage only the former: "+

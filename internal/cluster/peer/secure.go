@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -81,5 +82,17 @@ func secureError(err error) error {
 	if err == nil || lost || errors.Is(err, ErrRefused) || errors.Is(err, ErrFrame) || errors.Is(err, errNotBootstrapped) {
 		return err
 	}
+	if _, ok := errors.AsType[x509.CertificateInvalidError](err); ok {
+		return ownRefusalError{err}
+	}
 	return fmt.Errorf("%w: %w", ErrRefused, err)
 }
+
+// ownRefusalError is an ErrRefused in which this node is the one that refuses.
+type ownRefusalError struct{ cause error }
+
+func (e ownRefusalError) Error() string {
+	return "oncemq: this node refuses the peer's certificate: " + e.cause.Error()
+}
+
+func (e ownRefusalError) Unwrap() []error { return []error{ErrRefused, e.cause} }

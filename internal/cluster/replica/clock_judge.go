@@ -59,6 +59,9 @@ func (j *clockJudge) timer(v *raftView, l *logClock) {
 		v.logger.Error("this node's clock differs from the other nodes'; check NTP", "event", "clock.skewed",
 			"by", found.Skew)
 	}
+	if found.LogAhead != 0 && j.status.LogAhead == 0 {
+		v.logger.Error("the cluster's time is ahead of the nodes' clocks", "event", "clock.ahead", "by", found.LogAhead)
+	}
 	j.status = found
 }
 

@@ -4,9 +4,11 @@ import (
 	"crypto/ecdsa"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -30,6 +32,8 @@ type nodeKeys struct {
 type Peers struct {
 	id   Identity
 	keys *watched[*nodeKeys]
+
+	outOfDate sync.Map // the time at which each node's certificate was last refused for its dates, by node ID
 }
 
 // NewPeers reads a node's directory. Errors wrap ErrFiles, also if the certificate has expired or is for
@@ -39,7 +43,7 @@ func NewPeers(dir Directory, id Identity, logger *slog.Logger) (*Peers, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Peers{id, w}, nil
+	return &Peers{id: id, keys: w}, nil
 }
 
 // Expires returns the expiry time of this node's current certificate.
@@ -86,6 +90,7 @@ func (p *Peers) Client(node uint64) *tls.Config {
 	c.InsecureSkipVerify = true
 	c.VerifyConnection = func(st tls.ConnectionState) error {
 		id, _, err := verify(st.PeerCertificates, keys.roots, x509.ExtKeyUsageServerAuth)
+		p.noteDates(node, err)
 		switch {
 		case err != nil:
 			return err
@@ -95,6 +100,26 @@ func (p *Peers) Client(node uint64) *tls.Config {
 		return negotiated(st, PeerProtocol)
 	}
 	return c
+}
+
+func (p *Peers) noteDates(node uint64, err error) {
+	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
+		p.outOfDate.Store(node, time.Now())
+	} else {
+		p.outOfDate.Delete(node)
+	}
+}
+
+// OutOfDate returns the sorted IDs of the nodes that this one has dialled within a minute, and whose certificates had
+// expired or were not valid yet by its clock.
+func (p *Peers) OutOfDate() (nodes []uint64) {
+	for node, at := range p.outOfDate.Range {
+		if time.Since(at.(time.Time)) < time.Minute {
+			nodes = append(nodes, node.(uint64))
+		}
+	}
+	slices.Sort(nodes)
+	return nodes
 }
 
 // Node returns the ID in the peer's verified certificate, for a connection accepted with Server. It returns

@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -128,6 +129,20 @@ func expired(t *testing.T, first Directory, id Identity) tls.Certificate {
 	pair, err := keyPair(d.path(nodeCertName), d.path(nodeKeyName))
 	testkit.Must(t, err)
 	return pair
+}
+
+func TestPeersRememberWhoseCertificateWasOutOfDate(t *testing.T) {
+	first := bootstrapped(t, testCluster)
+	one, two := peersOf(t, first, Identity{testCluster, 1}), Identity{testCluster, 2}
+	valid := peersOf(t, signed(t, first, two, time.Now()), two)
+	old := valid.peerServer(valid.keys.value)
+	old.Certificates = []tls.Certificate{expired(t, first, two)}
+	if _, _, err := meet(t, old, one.Client(2)); err == nil || !slices.Equal(one.OutOfDate(), []uint64{2}) {
+		t.Errorf("with an expired certificate: %v, and nodes %v", err, one.OutOfDate())
+	}
+	if _, _, err := meet(t, valid.Server(), one.Client(2)); err != nil || len(one.OutOfDate()) > 0 {
+		t.Errorf("with a valid certificate: %v, and nodes %v", err, one.OutOfDate())
+	}
 }
 
 // The configurations between nodes require TLS 1.3, verify their peer, and never resume sessions.
