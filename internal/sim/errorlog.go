@@ -12,7 +12,7 @@ type errorLog struct{ n *node }
 // explained lists the prefixes of errors that the injected clock and disk faults can cause.
 var explained = []string{
 	"this node's clock", "this node's disk", "this node's state lags", "this node's followers",
-	"cannot create a checkpoint",
+	"cannot create a checkpoint", "the cluster's time is ahead",
 }
 
 // Enabled implements slog.Handler.
