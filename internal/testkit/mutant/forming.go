@@ -12,7 +12,7 @@ var (
 	UnrelatedRivalCounts = define("unrelated-rival-counts", "C17", byForming)
 	// UnrelatedClaimCounts does the same for a cluster with another secret.
 	UnrelatedClaimCounts = define("unrelated-claim-counts", "C17", byForming)
-	// ClaimsWeighedByAddresses counts standbys and spare voters when it compares clusters with different secrets.
+	// ClaimsWeighedByAddresses halts the main site for a cluster with another secret that has already halted.
 	ClaimsWeighedByAddresses = define("claims-weighed-by-addresses", "C17", byForming)
 	// StandbysBreakNoTie lets a cluster on the standby site's addresses outrank a main site with as many voters.
 	StandbysBreakNoTie = define("standbys-break-no-tie", "C17", byForming)
