@@ -84,7 +84,12 @@ func TestFullDisksHoldSendersButNotConsumers(t *testing.T) {
 			sc.Until(time.Minute, "all nodes to know that the disks are full",
 				func() bool { return sc.status(n).Capacity.Cluster == "full" })
 		}
-		sc.NoCommits(10*time.Second, 2*time.Second)
+		// The workers may first finish their backlog, which takes as long as the machine needs.
+		sc.Until(2*time.Minute, "the commits to stop", func() bool {
+			before := sc.checker.Counts().Committed
+			sc.For(5 * time.Second)
+			return sc.checker.Counts().Committed == before
+		})
 		short, stop := context.WithTimeout(ctx, 2*time.Second)
 		err := sender.Send(short, oncemq.NewMessage([]byte("refused")))
 		stop()
