@@ -130,6 +130,9 @@ func (f *formation) round(ctx context.Context, observe func() forming.View) form
 	v := observe()
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.tls.TakeDialled() {
+		f.machine.Dialled()
+	}
 	d := f.machine.Step(own, v, answers)
 	if d.Action != forming.Join {
 		f.reason = d.Reason

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"crypto/tls"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -12,9 +13,11 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cluster/forming"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/security/certs"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
@@ -110,6 +113,32 @@ func TestNodeThatAnOlderReleaseHasRestoredWaitsAndGivesWay(t *testing.T) {
 	startListed(t, n[1])
 	stale.awaitReadyz(t, "belongs to another cluster than mq0, mq1")
 	n[0].awaitReadyz(t, "status 200")
+}
+
+func TestClusterThatGrewWithATokenIsNotCreatedAgain(t *testing.T) {
+	t.Parallel()
+	n := listedNodes(t, 3)
+	first, second := n[0], n[1]
+	first.Members = first.Members[:1]
+	initCluster(t, first.Data)
+	startListed(t, first)
+	first.awaitReadyz(t, "status 200")
+	var made admin.JoinToken
+	answer := first.call(t, "POST", "/api/v1/cluster/tokens")
+	testkit.Must(t, json.Unmarshal([]byte(answer[len("status 201 "):]), &made))
+	token, err := certs.ParseToken(made.Token)
+	testkit.Must(t, err)
+	second.Forming = config.Forming{}
+	_, err = Join(t.Context(), JoinOptions{
+		Token: token, Data: second.Data, Name: second.Name, Peer: second.Peer, Logger: quiet,
+	})
+	testkit.Must(t, err)
+	startListed(t, second)
+	second.awaitReadyz(t, "status 200")
+
+	first.loseVolume(t)
+	startListed(t, first)
+	first.awaitReadyz(t, "a member of an existing cluster keeps connecting")
 }
 
 func TestClusterGrowsFromOneNodeOnceItsFileHasTheLongerList(t *testing.T) {

@@ -33,6 +33,10 @@ func (m *Machine) Heard(caller Status) {
 	}
 }
 
+// Dialled records that a member of some cluster has taken this empty node for one of its peers. A member that has
+// joined with a token needs neither a list nor the secret, so this is its only sign.
+func (m *Machine) Dialled() { m.dialled = listenRounds }
+
 // awaitOutsiders returns why an empty node must not create a cluster although all that it lists are empty, or "".
 func (m *Machine) awaitOutsiders() string {
 	switch {
@@ -41,6 +45,9 @@ func (m *Machine) awaitOutsiders() string {
 		return "this node is listed by a cluster with members that its own list lacks (" +
 			strings.Join(slices.Sorted(maps.Keys(m.outsiders)), ", ") +
 			"); restart it with their list, or stop them and restart it to create a new cluster"
+	case len(m.list) == 1 && m.dialled > 0:
+		return "a member of an existing cluster keeps connecting to this empty node's address; " +
+			"replace this node in that cluster, or stop its members to create a new one"
 	case len(m.list) == 1 && m.rounds < listenRounds:
 		return "this node is about to create a cluster, unless a member of an existing one asks for it"
 	}

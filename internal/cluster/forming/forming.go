@@ -140,6 +140,7 @@ type Machine struct {
 	claimants map[string]*claimant // by listed address
 	winners   map[string]Winner    // the rivals for which this node has halted, by address
 	compared  bool                 // the node has been live for a round as a Member, and has not halted since
+	dialled   int                  // for how many more rounds a call of Dialled counts
 	misplaced bool                 // as View.misplaced has reported in the last round
 
 	restored       bool // as given to SetRestored
@@ -250,6 +251,7 @@ func (m *Machine) Step(own Status, v View, answers []Answer) Decision {
 		m.last, m.rounds = answers, 0
 	}
 	m.rounds++
+	m.dialled = max(0, m.dialled-1)
 	switch {
 	case v.swapped() || own.State == Busy:
 		return Decision{Action: Exit}

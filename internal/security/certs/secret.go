@@ -9,6 +9,8 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"slices"
+	"sync/atomic"
 	"time"
 )
 
@@ -50,7 +52,10 @@ func (s *Secret) Proves(proof []byte, st tls.ConnectionState, server bool) bool 
 
 // Anonymous provides TLS for status requests, with a self-signed certificate. It verifies no certificates, because an
 // empty node has no CA yet: both sides must check a [Secret.Proof] instead.
-type Anonymous struct{ own tls.Certificate }
+type Anonymous struct {
+	own     tls.Certificate
+	dialled atomic.Bool
+}
 
 // NewAnonymous generates a key and its certificate.
 func NewAnonymous() (*Anonymous, error) {
@@ -59,11 +64,24 @@ func NewAnonymous() (*Anonymous, error) {
 		return nil, err
 	}
 	own, err := selfSigned(key, time.Now())
-	return &Anonymous{own}, err
+	return &Anonymous{own: own}, err
 }
 
 // Server returns the configuration of an empty node's peer listener.
-func (a *Anonymous) Server() *tls.Config { return joinServer(&nodeKeys{joining: a.own}) }
+func (a *Anonymous) Server() *tls.Config {
+	c := joinServer(&nodeKeys{joining: a.own})
+	c.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		if slices.Contains(hello.SupportedProtos, PeerProtocol) {
+			a.dialled.Store(true)
+		}
+		return c, nil
+	}
+	return c
+}
+
+// TakeDialled reports whether a member of some cluster has tried to connect since the last call. The caller is not
+// verified, so the result may only be a reason not to act.
+func (a *Anonymous) TakeDialled() bool { return a.dialled.Swap(false) }
 
 // Client returns the configuration for asking any node for its status.
 func (a *Anonymous) Client(uint64) *tls.Config {
