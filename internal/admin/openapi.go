@@ -24,6 +24,7 @@ var parameterDocs = map[string]string{
 	"xid":      "the XID as shown in the list of transactions",
 	"address":  "an address, with or without wildcards, or $cluster",
 	"rate":     "bytes per second; 0 means no limit",
+	"idle":     "only those that have been unused for this long, such as 1h (default 10m)",
 	"stale":    "true allows a node without a quorum",
 	"where":    "a field, one of = != < > ~ (regular expression), and a value, such as depth>0; may be repeated",
 	"sort":     "the field to sort by; prefix it with - for descending order",

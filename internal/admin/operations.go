@@ -165,6 +165,11 @@ func statusOperations() []operation {
 			manager, (*api).decideTransaction, nil, Outcome{}, "user xid"),
 		op("getOutcome", "GET /api/v1/outcomes/{id}", "Show the state of transaction token/n without deciding it",
 			viewer, (*api).showOutcome, nil, Outcome{}, ""),
+		op("listLeftovers", "GET /api/v1/leftovers", "List what each user's clients have left behind",
+			viewer, (*api).listLeftovers, nil, listOf{"leftovers", Leftovers{}}, ""),
+		op("removeLeftovers", "DELETE /api/v1/leftovers/{name}",
+			"Remove a batch of a user's leftovers; repeat it while more is true",
+			manager, (*api).removeLeftovers, nil, RemovedLeftovers{}, "idle"),
 	}
 }
 

@@ -27,7 +27,8 @@ type Outcome struct {
 
 // OutcomeRetention explains how long the outcome of a transaction is kept.
 const OutcomeRetention = "An outcome is kept until its client confirms that it has learned it, and at most 24 hours " +
-	"after its session has ended. A transaction token keeps its newest 1,000 outcomes until 24 hours after its last use."
+	"after its session has ended. A transaction token keeps its newest 1,000 outcomes until its client closes it, or " +
+	"until 24 hours after its last use."
 
 // WhyOpen is Outcome.Why for the state open.
 const WhyOpen = "The cluster has no record of it yet: it may be open on some node (see oncemq tx open), or may never " +
@@ -37,7 +38,7 @@ const WhyOpen = "The cluster has no record of it yet: it may be open on some nod
 // whyNoRecord has the values of Outcome.Why for the state expired.
 var whyNoRecord = map[state.NoRecord]string{
 	state.NoSession: "The cluster does not know its session: the client closed it after learning every outcome, it " +
-		"ended more than 24 hours ago, or the ID is mistyped or of another cluster.",
+		"ended more than 24 hours ago, it was removed as a leftover, or the ID is mistyped or of another cluster.",
 	state.OtherTimeline: "The ID is not of this timeline: it is from before a restore or a forced recovery, mistyped, " +
 		"or of another cluster.",
 	state.Acknowledged: "Its client has confirmed that it learned the outcome, so look in that application's log.",

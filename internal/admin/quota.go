@@ -18,10 +18,12 @@ type Usage struct {
 	Queues      int     `json:"queues"`
 	StoredBytes *uint64 `json:"stored-bytes,omitempty"`
 	SendRate    *uint64 `json:"send-rate,omitempty"`
+	// LeftoverBytes is the memory that the user's leftovers take.
+	LeftoverBytes uint64 `json:"leftover-bytes,omitempty"`
 }
 
 func showUsage(u state.Usage, q command.Quotas) Usage {
-	shown := Usage{Connections: u.Connections, Queues: u.Queues}
+	shown := Usage{Connections: u.Connections, Queues: u.Queues, LeftoverBytes: u.LeftoverBytes}
 	if q.StoredBytes != 0 {
 		shown.StoredBytes = &u.StoredBytes
 	}

@@ -70,7 +70,7 @@ func rootCommand(stdout io.Writer) *cobra.Command {
 		dlqCommand(), txCommand(), policyCommand(), routeCommand(), bridgeCommand(), defCommand(), migrateCommand())
 	group("Access", userCommand(), roleCommand(), grantCommand(), limitCommand(), tokenCommand())
 	group("Watch", statusCommand(), topCommand(), checkCommand(), eventsCommand(), connCommand(), sessionCommand(),
-		linkCommand(), consumerCommand(), traceCommand(), reportCommand())
+		linkCommand(), consumerCommand(), leftoverCommand(), traceCommand(), reportCommand())
 	backups := backupCommand()
 	backups.AddCommand(pruneBackupsCommand())
 	group("Data", backups, fsckCommand(), recoverCommand())

@@ -88,6 +88,8 @@ oncemq tx show sale-1
 oncemq tx commit sale-1
 oncemq tx rollback sale-2
 oncemq tx forget sale-2
+oncemq leftover ls --sort -bytes
+oncemq leftover rm anna --idle 1h
 oncemq queue ls
 oncemq queue ls '^orders' --where 'depth>0' --sort -depth --limit 10 -o wide
 oncemq queue info orders

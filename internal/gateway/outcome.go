@@ -89,6 +89,22 @@ func (c *Conn) NewToken(done func(Answer)) {
 	c.records.add(&open)
 }
 
+// CloseToken makes the state forget a transaction token and its outcomes (C2). done gets nil once the token is unknown,
+// even if it was before. It is called once, unless the connection ends first.
+func (c *Conn) CloseToken(token command.SessionID, done func(*Refusal)) {
+	if !c.mayAsk(AddressOutcome, func(a Answer) { done(a.Refusal) }) {
+		return
+	}
+	if r := c.Require(command.ClosedTokens, "closing a token"); r != nil {
+		done(r)
+		return
+	}
+	c.records.add(&command.TokenClose{
+		Conn: c.id, Token: token,
+		Request: c.expectFunc(command.EffectQueue, func(e *command.Effect) { done(e.Refusal) }),
+	})
+}
+
 // CheckXID refuses a name that a prepared transaction cannot have.
 func CheckXID(xid string) *Refusal {
 	if xid == "" || len(xid) > command.MaxXID {

@@ -28,6 +28,6 @@ func UnknownTx() *Refusal {
 }
 
 func clusterFull() *Refusal {
-	return refuse(command.CondLimit, "the cluster is out of disk space or memory: nothing is stored until messages are "+
-		"consumed, purged or deleted, or capacity is added")
+	return refuse(command.CondLimit, "the cluster is out of disk space or memory: nothing is stored until some is "+
+		"freed or added; oncemq status says what uses it")
 }

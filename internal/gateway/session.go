@@ -63,7 +63,11 @@ func (s *Session) onOpened(e *command.Effect) {
 	detail, ok := e.Detail.(*command.SessionOpened)
 	switch {
 	case s.over && ok:
-		s.c.records.add(&command.SessionEnd{Conn: s.c.id, Session: detail.Session})
+		end := command.SessionEnd{Conn: s.c.id, Session: detail.Session}
+		if !detail.Resumed { // it has had no transaction, so nothing can be in doubt
+			end.Known.Through = math.MaxUint64
+		}
+		s.c.records.add(&end)
 	case s.over:
 	case e.Refusal != nil || !ok:
 		s.over = true

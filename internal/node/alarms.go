@@ -52,8 +52,8 @@ func alarms(r replica.CapacityStatus, lag time.Duration, scrub replica.ScrubStat
 	case command.CapacityOK:
 	}
 	used := func(what string) {
-		add("the cluster's state uses %d bytes of memory, of the %d that the smallest node allows%s",
-			r.Cluster.Used, r.Cluster.Budget, what)
+		add("the cluster's state uses %d bytes of memory, of the %d that the smallest node allows%s%s",
+			r.Cluster.Used, r.Cluster.Budget, leftoverClause(r.Cluster.Leftovers), what)
 	}
 	switch r.Cluster.Memory {
 	case command.CapacityFull:
@@ -70,6 +70,15 @@ func alarms(r replica.CapacityStatus, lag time.Duration, scrub replica.ScrubStat
 			"it; a single node needs a backup (oncemq fsck shows what is lost)", scrub.Corruption)
 	}
 	return list
+}
+
+// leftoverClause names leftovers in the memory alarm, if they are a cause of it.
+func leftoverClause(c state.LeftoverCause) string {
+	if c.Bytes == 0 {
+		return ""
+	}
+	return fmt.Sprintf("; %d of them are sessions and transaction tokens that clients have left behind, and user %q has "+
+		`the most: see "oncemq leftover ls", and remove them with "oncemq leftover rm"`, c.Bytes, c.User)
 }
 
 // slowAlarms names the nodes that are much slower than the others.

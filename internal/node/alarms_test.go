@@ -39,6 +39,13 @@ func TestEachProblemRaisesItsOwnAlarm(t *testing.T) {
 			0,
 			[]string{`"orders" uses the most`},
 		},
+		{
+			replica.CapacityStatus{Cluster: state.CapacityInfo{
+				Memory: command.CapacityFull, Leftovers: state.LeftoverCause{Bytes: 7, User: "anna"},
+			}},
+			0,
+			[]string{`7 of them are sessions and transaction tokens that clients have left behind, and user "anna"`},
+		},
 	} {
 		got := alarms(tt.room, tt.lag, replica.ScrubStatus{})
 		ok := len(got) == len(tt.want)

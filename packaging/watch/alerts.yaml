@@ -47,7 +47,7 @@ groups:
         expr: oncemq_senders_blocked == 1
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "Disks or memory are full. Consume or purge messages, or add capacity."}
+        annotations: {summary: "Disks or memory are full. oncemq status says what uses them. Free that, or add capacity."}
       - alert: OncemqAlarm
         expr: oncemq_alarms > 0
         for: 2m

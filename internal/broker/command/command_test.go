@@ -132,6 +132,8 @@ func samples() []Command {
 		}},
 		&ConnClose{1, 2, true},
 		&LinkAbandon{Conn: conn, Session: session, Name: "in"},
+		&TokenClose{Conn: conn, Request: 8, Token: session},
+		&LeftoversRemove{Request: 8, User: "anna", IdleMillis: 600_000},
 	}
 }
 

@@ -237,4 +237,8 @@ const (
 	// AbandonedLinks ends a receiver that was closed during an outage when its session resumes, instead of after the
 	// grace period.
 	AbandonedLinks Feature = Level6
+	// ClosedTokens lets a client give a transaction token back.
+	ClosedTokens Feature = Level6
+	// LeftoverAllowance limits the memory of what a user's clients have left behind, and names it in refusals.
+	LeftoverAllowance Feature = Level6
 )

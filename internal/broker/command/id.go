@@ -71,6 +71,15 @@ func (s SessionID) Group() uint16 { return binary.BigEndian.Uint16(s[2:]) }
 // String returns 32 hex digits, which is how a transaction token is written.
 func (s SessionID) String() string { return hex.EncodeToString(s[:]) }
 
+// ParseToken is the inverse of SessionID.String.
+func ParseToken(text string) (s SessionID, ok bool) {
+	if len(text) != hex.EncodedLen(len(s)) {
+		return s, false
+	}
+	_, err := hex.Decode(s[:], []byte(text))
+	return s, err == nil
+}
+
 // TxID identifies a transaction, and is never reused (C1). It consists of a SessionID and a big-endian number
 // of 8 bytes, and also serves as the AMQP txn-id. The zero value means a transaction without an ID, whose
 // outcome cannot be queried.
@@ -108,8 +117,8 @@ func ParseTokenTx(text string) (tx TxID, operations int64, err error) {
 	if len(parts) < 2 || len(parts) > 3 || len(parts[0]) != 32 {
 		return TxID{}, -1, fmt.Errorf("%w: %.80q (want 32 hex digits, /, n and perhaps /operations)", ErrBadToken, text)
 	}
-	var s SessionID
-	if _, err := hex.Decode(s[:], []byte(parts[0])); err != nil {
+	s, ok := ParseToken(parts[0])
+	if !ok {
 		return TxID{}, -1, fmt.Errorf("%w: token %.80q isn't hex", ErrBadToken, parts[0])
 	}
 	n, err := strconv.ParseUint(parts[1], 10, 64)

@@ -192,11 +192,13 @@ type Usage struct {
 	// StoredBytes includes prepared sends. SendRate is the number of messages sent in the last full second.
 	// Each is measured only while the user has that quota.
 	StoredBytes, SendRate uint64
+	// LeftoverBytes is the memory cost of the user's leftovers.
+	LeftoverBytes uint64
 }
 
 // Usage returns a user's usage. now is the current wall-clock time in ms.
 func (v *View) Usage(user string, now int64) Usage {
-	u := Usage{Connections: int(v.clients.connsOf[user])}
+	u := Usage{Connections: int(v.clients.connsOf[user]), LeftoverBytes: v.totals.leftovers.bytesOf(user)}
 	if x := v.access.accounts.byName[user]; x != nil {
 		u.Queues = v.addresses.queuesOf(x)
 		u.SendRate = x.recent.lastSecond(v.cluster.second() + uint32(v.cluster.age(v.cluster.second(), now)))

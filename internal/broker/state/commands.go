@@ -10,6 +10,8 @@ func (m *Machine) addHandlers() {
 		on(m.sessions.checkSessionOpen, m.sessions.changeSessionOpen),
 		on(m.sessions.checkSessionEnd, m.sessions.changeSessionEnd),
 		on(m.sessions.checkTokenOpen, m.sessions.changeTokenOpen),
+		answered(m.entry, m.sessions.checkTokenClose, m.sessions.changeTokenClose),
+		answered(m.entry, neverRefused, m.sessions.changeLeftoversRemove),
 		answered(m.entry, neverRefused, m.sessions.changeFence),
 
 		// Transactions.

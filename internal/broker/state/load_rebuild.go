@@ -13,6 +13,9 @@ import (
 
 // complete rebuilds the state that is not stored. It runs after all records have been loaded.
 func (m *loader) complete() {
+	for _, s := range m.sessions.retain.Items {
+		m.sessions.recount(s) // now with its outcomes and streams
+	}
 	m.sessions.unlistRetired()
 	m.branches.reroute(func() {}) // they were loaded before the routes
 	for _, w := range m.duplicates.windows[1:] {

@@ -37,7 +37,7 @@ func (m *Machine) addBasics(group uint16) {
 		// This is a placeholder until ClusterInit or Load sets the cluster's feature level.
 		level: level{number: command.Level},
 	}
-	m.totals = &totals{cluster: m.cluster}
+	m.totals = &totals{cluster: m.cluster, leftovers: leftoverTotals{byUser: make(map[string]*leftovers)}}
 }
 
 // addTables creates the components that hold policies, users, connections, prepared transactions, addresses,
@@ -143,7 +143,8 @@ func (m *Machine) addControl() {
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, access: m.access, clients: m.clients,
 		branches: m.branches, addresses: m.addresses, dispatcher: m.dispatcher, senders: m.senders, jobs: m.jobs,
 		endpoints:  m.endpoints,
-		maxPerUser: maxUserSessions, retain: timers.Heap[*session]{Which: 1}, byID: make(map[command.SessionID]*session),
+		maxPerUser: maxUserSessions, retain: timers.Heap[*session]{Which: byRetention},
+		byID:        make(map[command.SessionID]*session),
 		ledgers:     make(map[[16]byte]*session),
 		countByUser: make(map[string]int),
 	}

@@ -40,7 +40,8 @@ type window struct {
 	// unwritten has a bit for each slot of ids that must be written to disk, and onDisk a bit for each slot
 	// that already has a key there.
 	unwritten, onDisk uint64
-	listed            bool // is in dirty.ids
+	listed            bool   // is in dirty.ids
+	leftoverBytes     uint64 // what it adds to its user's leftovers
 }
 
 // windowKey identifies a window within its client.
@@ -214,10 +215,16 @@ func (sn *senderTable) setLost(w *window, until int64) {
 	}
 }
 
-// reindexLost updates a window's position in the global and the per-user heap of lost windows.
+// reindexLost updates a window's position in the global and the per-user heap of lost windows, and what it adds to
+// its user's leftovers.
 func (sn *senderTable) reindexLost(w *window) {
 	sn.lost.Update(w, w.gone)
 	user := w.client.key.principal
+	var bytes uint64
+	if w.until != 0 && !w.gone {
+		bytes = windowCost + storedIDCost*uint64(len(w.ids))
+	}
+	sn.totals.leftovers.count(user, &w.leftoverBytes, bytes)
 	userLost := sn.lostOf[user]
 	if userLost == nil {
 		userLost = &timers.Heap[*window]{Which: 1}
@@ -312,6 +319,7 @@ func (m *loader) window(kind byte, k, v *varint.Reader) error {
 		w.ids = append(w.ids, storedID{hash: readID(v), attachment: v.Uint()})
 		w.onDisk |= 1 << at
 		m.totals.recordBytes += storedIDCost
+		m.senders.reindexLost(w)
 		return nil
 	}
 	w := &window{persistence: persistence{stored: true}, id: id}

@@ -80,7 +80,9 @@ type session struct {
 	// retainUntil is the steady time at which the session is forgotten, or 0 while it is on a connection. A
 	// token that has outcomes first ends at that time, and is forgotten one retention period later.
 	retainUntil int64
-	timer       [2]int // its index + 1 in sessionTable.grace and in sessionTable.retain
+	timer       [3]int // its index + 1 in each heap; see HeapKey
+	// leftoverBytes is what it adds to its user's leftovers.
+	leftoverBytes uint64
 
 	links   map[string]*link    // resumable consumer links, by name
 	streams map[string]*stream  // results of numbered sends, by link name
@@ -126,6 +128,7 @@ func (ss *sessionTable) changeSessionOpen(c *command.SessionOpen, p *plan) {
 	s := p.session
 	resumed := s != nil
 	if s == nil {
+		ss.dropExcessTokens(p.conn.client.key.principal)
 		s = &session{
 			id: command.NewSessionID(ss.cluster.timeline, ss.writer.group, ss.entry.index, ss.entry.position,
 				[4]byte(c.Nonce[:4])),
@@ -213,6 +216,7 @@ func (ss *sessionTable) setRetain(s *session, until int64) {
 	}
 	s.retainUntil = until
 	ss.retain.Update(s, s.gone)
+	ss.recount(s)
 	ss.markProgress(s)
 }
 
@@ -307,6 +311,7 @@ func (ss *sessionTable) finishSession(s *session) {
 	}
 	ss.setGrace(s, 0)
 	s.ended = true
+	ss.recount(s)
 	ss.markSession(s)
 	if s.knownThrough == math.MaxUint64 {
 		ss.forgetSession(s)
@@ -333,6 +338,7 @@ func (ss *sessionTable) forgetSession(s *session) {
 	ss.setGrace(s, 0)
 	s.gone = true
 	ss.retain.Update(s, s.gone)
+	ss.recount(s)
 	ss.markSession(s)
 	ss.markProgress(s)
 	ss.unlist(s)
@@ -356,6 +362,7 @@ func (ss *sessionTable) checkTokenOpen(_ *command.TokenOpen, p *plan) checkResul
 }
 
 func (ss *sessionTable) changeTokenOpen(c *command.TokenOpen, p *plan) {
+	ss.dropExcessTokens(p.conn.client.key.principal)
 	s := &session{
 		id:        command.NewSessionID(ss.cluster.timeline, ss.writer.group, ss.entry.index, ss.entry.position, c.Nonce),
 		principal: p.conn.client.key.principal, token: true,
@@ -377,7 +384,7 @@ const (
 // checkSessionLimit refuses a new session or token if the connection's user has too many.
 func (ss *sessionTable) checkSessionLimit(c *conn) *command.Refusal {
 	if ss.countByUser[c.client.key.principal] < ss.maxPerUser {
-		return nil
+		return ss.checkAllowance(c.client.key.principal)
 	}
 	return refusal(command.CondLimit, "this user has %d sessions and transaction tokens, which is the limit; "+
 		"those of disconnected clients expire after a day", ss.maxPerUser)
@@ -437,11 +444,21 @@ func (ss *sessionTable) flushSessions() {
 	d.outcomes = resetList(d.outcomes)
 }
 
-// HeapKey returns the end of the session's grace period for sessionTable.grace (which == 0), and the end of its
-// retention for sessionTable.retain.
+// The heaps in which a session can be.
+const (
+	byGrace     = iota // sessionTable.grace
+	byRetention        // sessionTable.retain
+	byLastUse          // leftovers.tokens or leftovers.sessions
+)
+
+// HeapKey returns the end of the session's grace period or of its retention. For byLastUse, it leaves out the second
+// retention period of a token that has ended.
 func (s *session) HeapKey(which int) int64 {
-	if which == 0 {
+	switch {
+	case which == byGrace:
 		return s.graceUntil
+	case which == byLastUse && s.token && s.ended:
+		return s.retainUntil - retention
 	}
 	return s.retainUntil
 }

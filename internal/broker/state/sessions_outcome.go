@@ -156,6 +156,7 @@ func (ss *sessionTable) decide(s *session, n uint64, outcome command.TxOutcome, 
 	}
 	s.outcomes = slices.Insert(s.outcomes, at, r)
 	ss.totals.recordBytes += s.outcomeBytes(&r)
+	ss.recount(s)
 	if n > s.last {
 		s.last = n
 		ss.markProgress(s)
@@ -222,6 +223,7 @@ func (ss *sessionTable) prune(s *session) {
 		keep = append(keep, *r)
 	}
 	s.outcomes = keep
+	ss.recount(s)
 }
 
 func (ss *sessionTable) deleteOutcome(s *session, r *outcomeRecord) {

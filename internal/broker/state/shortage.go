@@ -11,7 +11,8 @@ import "github.com/oncemq/oncemq/internal/broker/command"
 
 // Shortage rates the room of each address. It is immutable, and nil if the cluster has enough room.
 type Shortage struct {
-	// Heaviest names the address that uses the most of what is short. It is empty if no address has messages.
+	// Heaviest names the address that uses the most of what is short. It is empty if no address has messages, or if
+	// most of the memory holds leftovers.
 	Heaviest string
 
 	usual      command.Capacity
@@ -76,6 +77,9 @@ func (m *Machine) Shortage() *Shortage {
 		if weight := m.weightOf(a, onDisk); weight > most {
 			most, s.result.Heaviest = weight, a.name
 		}
+	}
+	if !onDisk && m.totals.leftovers.bytes > m.meter.memoryUsed()/2 {
+		s.result.Heaviest = ""
 	}
 	if room == command.CapacityFull {
 		m.findFlowing(s.result)

@@ -78,7 +78,7 @@ type Counters struct {
 	// Committed and RolledBack count decided transactions, including those without an ID.
 	Committed, RolledBack uint64
 	// Expired counts the sessions and transaction tokens that were forgotten at the end of their retention
-	// period.
+	// period, or earlier without their client's consent.
 	Expired uint64
 	// Resent counts messages that a client sent again after reconnecting, and that were recognised by their
 	// message-id and accepted without being stored again (C9).

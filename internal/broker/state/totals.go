@@ -19,6 +19,7 @@ type totals struct {
 	indexBytes  uint64   // memory cost of the indexes of messages for selectors, and of groups.passed
 	groupsKnown int      // number of stored message groups in all subscriptions
 	capacity    capacity // as of the end of the last entry
+	leftovers   leftoverTotals
 	// meter computes the memory in use, which depends on nearly all components. totals is below those
 	// components, so it reaches the meter through an interface. This is the only upward reference.
 	meter interface{ memoryUsed() uint64 }
@@ -102,10 +103,15 @@ func (tt *totals) checkCapacity() *command.Refusal {
 	switch {
 	case tt.capacity.disk == command.CapacityFull:
 		return tt.cluster.storedRefusal(command.CondLimit, textDisksFull)
-	case tt.memoryStatus() == command.CapacityFull:
-		return tt.cluster.storedRefusal(command.CondLimit, textMemoryFull)
+	case tt.memoryStatus() != command.CapacityFull:
+		return nil
+	case tt.cluster.has(command.LeftoverAllowance) && tt.blamesLeftovers():
+		// This text is stored, so it can change only with a feature level.
+		return refusal(command.CondLimit, "the cluster has reached its memory limit, and clients that did not close "+
+			"have left much of that behind: nothing is stored until an operator removes it (see oncemq leftover ls), "+
+			"or messages are consumed")
 	}
-	return nil
+	return tt.cluster.storedRefusal(command.CondLimit, textMemoryFull)
 }
 
 // CapacityInfo describes the cluster's capacity for the admin API.
@@ -114,6 +120,8 @@ type CapacityInfo struct {
 	Overall, Disk, Memory command.Capacity
 	// Used and Budget are in bytes of state. Budget is that of the smallest node, or 0 if it is not known.
 	Used, Budget uint64
+	// Leftovers is set while memory is short, if they are a cause of that.
+	Leftovers LeftoverCause
 }
 
 // NodeCapacity returns a node's last report of its disk space and memory. ok is false if the node has never
@@ -128,10 +136,14 @@ func (v *View) NodeCapacity(id command.NodeID) (r command.NodeRoom, ok bool) {
 
 // CapacityInfo returns the cluster's capacity in detail.
 func (v *View) CapacityInfo() CapacityInfo {
-	return CapacityInfo{
+	info := CapacityInfo{
 		Overall: v.Capacity(), Disk: v.totals.capacity.disk, Memory: v.totals.memoryStatus(), Used: v.meter.memoryUsed(),
 		Budget: v.totals.capacity.budget,
 	}
+	if info.Memory != command.CapacityOK {
+		info.Leftovers = v.totals.leftoverCause()
+	}
+	return info
 }
 
 // outcomeBytes returns the memory cost of one of a session's outcomes.

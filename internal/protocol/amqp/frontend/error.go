@@ -56,8 +56,12 @@ func (c *conn) rolledBack(why gateway.Cause) *amqp.Error {
 
 // alreadyDecided returns the error for a transaction that already has an outcome.
 func alreadyDecided(outcome command.TxOutcome, reason string) *amqp.Error {
+	description := "the transaction is decided already: " + outcome.String()
+	if outcome == command.TxExpired {
+		description = "the transaction's token or session has expired or was removed, so this request has changed nothing"
+	}
 	return &amqp.Error{
-		Condition: amqp.ErrCondTransactionDecided, Description: "the transaction is decided already: " + outcome.String(),
+		Condition: amqp.ErrCondTransactionDecided, Description: description,
 		Info: message.Map{{Key: amqp.InfoOutcome, Value: message.Symbol(outcome.String())}, {
 			Key: amqp.InfoReason, Value: reason,
 		}},

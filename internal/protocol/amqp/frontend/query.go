@@ -21,6 +21,11 @@ type query struct {
 // onQuery handles a request for an outcome or a transaction token (C3, C4), or about prepared transactions
 // (C15).
 func (p *sender) onQuery(d *engine.Delivery, address string, s *message.Sections, props *message.Properties) {
+	appProps, undecodable := message.DecodeApplicationProperties(s.ApplicationProperties, message.Limits{})
+	if token, ok := appProps.Lookup("close-token"); ok && undecodable == nil && address == gateway.AddressOutcome {
+		(&query{from: p, delivery: d}).closeToken(token)
+		return
+	}
 	name, _ := command.CutPrefix(props.ReplyTo)
 	if name == "" {
 		p.gw.Decline(d, refusalOf(refuse(amqp.ErrCondInvalidField, "a request must have a reply-to")))
@@ -32,14 +37,25 @@ func (p *sender) onQuery(d *engine.Delivery, address string, s *message.Sections
 		return
 	}
 	q := &query{from: p, delivery: d, replyTo: replyTo, correlation: message.CloneValue(props.MessageID)}
-	switch appProps, err := message.DecodeApplicationProperties(s.ApplicationProperties, message.Limits{}); {
-	case err != nil:
-		q.replyError(refuse(amqp.ErrCondDecodeError, err.Error()))
+	switch {
+	case undecodable != nil:
+		q.replyError(refuse(amqp.ErrCondDecodeError, undecodable.Error()))
 	case address == gateway.AddressPrepared:
 		q.handlePrepared(appProps)
 	default:
 		q.handleOutcome(appProps)
 	}
+}
+
+// closeToken handles a request that gives a token back. It has no reply, so a closing client needs no queue for one.
+func (q *query) closeToken(v any) {
+	text, _ := stringOf(v)
+	token, ok := command.ParseToken(text)
+	if !ok {
+		q.settle(refusalOf(refuse(amqp.ErrCondInvalidField, "close-token is not a string of 32 hex digits")))
+		return
+	}
+	q.from.c.gw.CloseToken(token, q.settle)
 }
 
 // handleOutcome handles a request to $oncemq.outcome.
@@ -110,11 +126,11 @@ func (q *query) reply(properties message.Map, body any) {
 	if body != nil {
 		m = message.AppendAMQPValue(m, body)
 	}
-	q.from.c.gw.Reply(q.replyTo, m, q.onReplied)
+	q.from.c.gw.Reply(q.replyTo, m, q.settle)
 }
 
-// onReplied accepts or rejects the request itself, depending on whether its reply was stored.
-func (q *query) onReplied(r *gateway.Refusal) {
+// settle accepts the request itself, or rejects it with r.
+func (q *query) settle(r *gateway.Refusal) {
 	switch {
 	case r != nil:
 		q.from.gw.Decline(q.delivery, r)

@@ -77,6 +77,28 @@ func (a *requester) outcome(tx any, decide bool) string {
 	return v
 }
 
+func TestClosingATokenNeedsNoReplyAddress(t *testing.T) {
+	r := newRig(t)
+	a := r.requester("app")
+	closeToken := func(token any) *engine.Delivery {
+		request := message.AppendApplicationProperties(nil, message.Map{{Key: "close-token", Value: token}})
+		d := a.p.send(a.to, engine.Transfer{Payload: [][]byte{request}})
+		r.pump()
+		return d
+	}
+	token := a.token()
+	for _, bad := range []any{true, token + "/1", token[:31] + "x"} {
+		_ = wantRejected(t, closeToken(bad), amqp.ErrCondInvalidField)
+	}
+	if got := a.outcome(token+"/1", false); got != "open" {
+		t.Fatalf("before the close: %s", got)
+	}
+	wantState[*amqp.Accepted](t, closeToken(token), true)
+	if got := a.outcome(token+"/1", true); got != "expired" {
+		t.Fatalf("after the close: %s", got)
+	}
+}
+
 // A generic client names its transactions with a token, and can then peek at their outcomes or decide them (C3,
 // C4, C5).
 func TestNamedTransactions(t *testing.T) {

@@ -24,6 +24,8 @@ type conn struct {
 	session *gateway.Session
 	// opening is set while CONNECT waits for its answer.
 	opening, wantsToken bool
+	// oldTokens are those that CONNECT gives back.
+	oldTokens []command.SessionID
 	// clientID is the client's own, or empty.
 	clientID string
 
@@ -91,7 +93,7 @@ func (c *conn) handle(f *stomp.Frame) {
 	case name == "UNSUBSCRIBE":
 		no = c.subs.onUnsubscribe(r, f)
 	case name == "DISCONNECT":
-		c.onDisconnect(r)
+		no = c.onDisconnect(r, f)
 	case f.IsConnect():
 		no = refusal(command.CondIllegalState, "the client is connected already")
 	default:
@@ -114,6 +116,10 @@ func (c *conn) onConnect(f *stomp.Frame) *gateway.Refusal {
 	if no := c.beats.negotiate(f, version); no != nil {
 		return no
 	}
+	var no *gateway.Refusal
+	if c.oldTokens, no = tokensToClose(f); no != nil {
+		return no
+	}
 	c.opening = true
 	c.wantsToken = f.Is(headerToken)
 	c.clientID = strings.Clone(f.Get("client-id"))
@@ -130,6 +136,7 @@ func (c *conn) randomName() string {
 }
 
 func (c *conn) Opened() {
+	c.txs.closeTokens(c.oldTokens)
 	if !c.wantsToken {
 		c.connected()
 		return
@@ -180,14 +187,20 @@ func (c *conn) Closed(no *gateway.Refusal, _ bool) {
 }
 
 // onDisconnect gives back what the client holds before the receipt, so that its next connection finds it in the queues.
-func (c *conn) onDisconnect(r *request) {
+func (c *conn) onDisconnect(r *request, f *stomp.Frame) *gateway.Refusal {
+	tokens, no := tokensToClose(f)
+	if no != nil {
+		return no
+	}
 	c.out.ending, r.last = true, true
 	c.gw.ExpectClose(true)
 	for _, k := range c.subs.all {
 		k.gw.Close(gateway.Leave)
 	}
 	c.gw.Abandon(func(*gateway.Tx) bool { return true })
+	c.txs.closeTokens(tokens)
 	c.gw.Sync(r.ok)
+	return nil
 }
 
 // ending reports whether the connection takes no more frames and delivers no more messages.

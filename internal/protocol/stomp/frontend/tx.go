@@ -18,7 +18,11 @@ const (
 	headerTx      = "oncemq-tx"
 	headerOutcome = "oncemq-outcome"
 	headerReason  = "oncemq-reason"
+	headerClose   = "oncemq-close-tokens"
 )
+
+// maxClosedTokens limits the tokens in one header oncemq-close-tokens.
+const maxClosedTokens = 16
 
 // tokenLife is how long a connection's token may go unused. The state ends a token after 24 hours (C2).
 const tokenLife = 23 * time.Hour
@@ -230,6 +234,31 @@ func (t *transactions) onQuestion(r *request, f *stomp.Frame) *gateway.Refusal {
 		r.finish(a.Refusal)
 	})
 	return nil
+}
+
+// tokensToClose returns the tokens that a CONNECT or DISCONNECT gives back.
+func tokensToClose(f *stomp.Frame) (tokens []command.SessionID, no *gateway.Refusal) {
+	list := f.Get(headerClose)
+	if list == "" {
+		return nil, nil
+	}
+	for text := range strings.SplitSeq(list, ",") {
+		token, ok := command.ParseToken(text)
+		if !ok || len(tokens) == maxClosedTokens {
+			return nil, refusal(command.CondInvalid, "the header %s needs up to %d tokens, separated by commas",
+				headerClose, maxClosedTokens)
+		}
+		tokens = append(tokens, token)
+	}
+	return tokens, nil
+}
+
+// closeTokens gives tokens back. A token that the state refuses to close just expires later, which is no reason to fail
+// the client's login or its goodbye.
+func (t *transactions) closeTokens(tokens []command.SessionID) {
+	for _, token := range tokens {
+		t.c.gw.CloseToken(token, func(*gateway.Refusal) {})
+	}
 }
 
 func (t *transactions) setToken(token command.SessionID) { t.token, t.tokenUsed = token, t.c.gw.Now() }

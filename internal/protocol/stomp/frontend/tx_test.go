@@ -113,6 +113,25 @@ func TestOutcomesAreFinalAndNeverGuessed(t *testing.T) {
 	b.Depth("in", 2)
 }
 
+func TestConnectAndDisconnectCloseTokensFromLevel6(t *testing.T) {
+	for level, want := range map[uint32]string{command.Level5: "rolled-back", command.Level6: "expired"} {
+		b := gatewaytest.NewBrokerAt(t, adapter, command.ProtocolSTOMP, level)
+		first, second, kept := connect(t, b), connect(t, b), connect(t, b)
+		third := connect(t, b, "oncemq-close-tokens:"+first.token+","+second.token)
+		third.ok("DISCONNECT", "oncemq-close-tokens:"+third.token)
+		kept.ok("DISCONNECT")
+		asker := connect(t, b)
+		for token, want := range map[string]string{
+			first.token: want, second.token: want, third.token: want, kept.token: "rolled-back",
+		} {
+			if got := asker.outcome(token + "/1"); got != want {
+				t.Errorf("level %d: %s/1 is %s, want %s", level, token, got, want)
+			}
+		}
+		asker.refused("separated by commas", "DISCONNECT", "oncemq-close-tokens:true")
+	}
+}
+
 func TestCommitWithABadNameIsRolledBack(t *testing.T) {
 	for name, want := range map[string]string{
 		"order-7": "not a transaction's name", "0123456789abcdef0123456789abcdef/1": "token is unknown",

@@ -141,6 +141,8 @@ json top --once
 json tx commit sale-1
 json tx rollback sale-2
 json tx forget sale-2
+newer=1 json leftover ls
+newer=1 json leftover rm shop
 json events '^audit.heuristic'
 json report report.zip
 json check node

@@ -1,0 +1,117 @@
+package state
+
+import (
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/timers"
+)
+
+// This file forgets leftovers (totals_leftovers.go) before their retention ends. That is safe because an ID is never
+// reused: a commit in an unknown session does not apply, and a question about it is answered with TxExpired (rule C5 in
+// docs/internals/rules.md).
+
+// minIdleToDrop is the time in ms for which a token is safe from dropExcessTokens after each use, so that its client
+// can still ask for an outcome after a failover.
+const minIdleToDrop = 60_000
+
+// recount updates what a session adds to its user's leftovers. It must follow each change to the session's retention,
+// outcomes or streams while it has no connection.
+func (ss *sessionTable) recount(s *session) {
+	var bytes uint64
+	if s.retainUntil != 0 && !s.gone {
+		bytes = sessionCost + uint64(len(s.outcomes))*outcomeCost + uint64(len(s.streams))*streamCost
+	}
+	switch l := ss.totals.leftovers.count(s.principal, &s.leftoverBytes, bytes); {
+	case l == nil:
+	case s.token:
+		l.tokens.Update(s, bytes == 0)
+	default:
+		l.sessions.Update(s, bytes == 0)
+	}
+}
+
+// idleKey returns the largest heap key of a leftover that has not been used for that many ms. Such keys are one
+// retention period after the last use.
+func (ss *sessionTable) idleKey(idle int64) int64 { return ss.cluster.wall.steady() + retention - idle }
+
+func (ss *sessionTable) checkTokenClose(c *command.TokenClose, p *plan) *command.Refusal {
+	p.session = ss.byID[c.Token]
+	switch s := p.session; {
+	case s == nil:
+	case s.principal != p.conn.client.key.principal:
+		return refusal(command.CondUnauthorized, "token %s belongs to another user", c.Token)
+	case !s.token:
+		return refusal(command.CondNotAllowed, "%s is a session and not a transaction token; end it instead", c.Token)
+	}
+	return nil
+}
+
+func (ss *sessionTable) changeTokenClose(_ *command.TokenClose, p *plan) command.Effect {
+	if p.session != nil {
+		ss.entry.steps++
+		ss.forgetSession(p.session)
+	}
+	return command.Effect{Existed: p.session != nil}
+}
+
+// changeLeftoversRemove removes at least one leftover if any is idle for long enough, so that repeating it ends.
+func (ss *sessionTable) changeLeftoversRemove(c *command.LeftoversRemove, _ *plan) (e command.Effect) {
+	l := ss.totals.leftovers.byUser[c.User]
+	if l == nil {
+		return e
+	}
+	windows := ss.senders.lostOf[c.User]
+	if windows == nil {
+		windows = new(timers.Heap[*window])
+	}
+	key := ss.idleKey(int64(min(c.IdleMillis, 3*retention))) // none is kept for that long
+	for ; min(l.tokens.Next(), l.sessions.Next(), windows.Next()) <= key; e.Number++ {
+		switch {
+		case e.Number > 0 && ss.entry.steps >= ss.entry.maxSteps:
+			e.Pending = true
+			return e
+		case l.tokens.Next() <= key:
+			ss.expireEarly(l.tokens.Items[0])
+		case l.sessions.Next() <= key:
+			ss.expireEarly(l.sessions.Items[0])
+		default:
+			ss.senders.dropWindow(windows.Items[0])
+		}
+	}
+	return e
+}
+
+func (ss *sessionTable) expireEarly(s *session) {
+	ss.entry.steps += 1 + len(s.streams) + len(s.results)
+	ss.totals.counters.Expired++
+	ss.forgetSession(s)
+}
+
+// hasExcessToken reports whether a user is over its allowance, and has a token that may be dropped for that. Sessions
+// are never dropped like this: some of their clients cannot be told "expired", and would guess.
+func (ss *sessionTable) hasExcessToken(user string) bool {
+	return ss.cluster.has(command.LeftoverAllowance) && ss.totals.overAllowance(user) &&
+		ss.totals.leftovers.byUser[user].tokens.Next() <= ss.idleKey(minIdleToDrop)
+}
+
+// dropExcessTokens makes room for a user's new session or token. It drops the longest unused tokens first.
+func (ss *sessionTable) dropExcessTokens(user string) {
+	limit := min(ss.entry.steps+ss.entry.minSteps, ss.entry.maxSteps)
+	for ss.hasExcessToken(user) {
+		ss.expireEarly(ss.totals.leftovers.byUser[user].tokens.Items[0])
+		if ss.entry.steps >= limit {
+			return
+		}
+	}
+}
+
+// checkAllowance refuses a new session or token that would take the state further beyond its memory budget, if the
+// user's leftovers are over their allowance and none can make room.
+func (ss *sessionTable) checkAllowance(user string) *command.Refusal {
+	if !ss.cluster.has(command.LeftoverAllowance) || !ss.totals.overAllowance(user) ||
+		ss.totals.memoryStatus() != command.CapacityFull || ss.hasExcessToken(user) {
+		return nil
+	}
+	return refusal(command.CondLimit, "the cluster has reached its memory limit, and the clients of user %+.300q have "+
+		"left %d bytes of sessions and transaction tokens: an operator can remove them with oncemq leftover rm",
+		user, ss.totals.leftovers.bytesOf(user))
+}

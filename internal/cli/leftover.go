@@ -1,0 +1,48 @@
+package cli
+
+import (
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/admin"
+)
+
+func leftoverCommand() *cobra.Command {
+	var idle time.Duration
+	remove := destructive(onCluster("rm USER", "Remove a user's leftovers", func(c *call) error {
+		return removeLeftovers(c, idle)
+	}))
+	remove.Flags().DurationVar(&idle, "idle", admin.DefaultLeftoverIdle, "remove only those unused for this long")
+	return noun("leftover", `List and remove what clients have left behind
+The cluster keeps the sessions, transaction tokens and resend windows of a client that did not
+close for up to two days, in case it comes back. Remove them only if their clients are gone: one
+that comes back can no longer learn its outcomes, and what it resends may be stored twice.`,
+		lister("leftovers", "List the leftovers of each user", "user tokens sessions resend_windows bytes idle_s"), remove)
+}
+
+func removeLeftovers(c *call, idle time.Duration) error {
+	user := c.args[0]
+	if c.is("dry-run") {
+		return c.printResult(object{"name": user, "dry_run": true},
+			"the leftovers of %s that have been unused for %s would be removed", user, idle)
+	}
+	err := c.confirm("Remove the leftovers of %s that have been unused for %s? "+
+		"Their clients can then no longer learn their outcomes.", user, idle)
+	if err != nil {
+		return err
+	}
+	path := admin.Path("leftovers", user) + "?" + url.Values{"idle": {idle.String()}}.Encode()
+	total := admin.RemovedLeftovers{User: user, More: true}
+	for total.More {
+		var batch admin.RemovedLeftovers
+		if err := c.do(http.MethodDelete, path, nil, &batch); err != nil {
+			return err
+		}
+		total.Removed += batch.Removed
+		total.More = batch.More
+	}
+	return c.printResult(total, "removed %s of %s, unused for at least %s", counted(total.Removed, "leftover"), user, idle)
+}
