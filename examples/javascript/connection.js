@@ -19,9 +19,10 @@ export class Refusal extends Error {
 export class Connection {
   /** @type {Error | undefined} Why the connection has ended. Calls that wait throw it. */
   error;
+  /** The token that names its transactions, once the node has accepted the login. */
+  token = "";
   /** @type {IMessage[]} */
   #messages = [];
-  #token = "";
   #transactions = 0;
   #requests = 0;
   #silentMs = 0;
@@ -32,24 +33,24 @@ export class Connection {
   /**
    * Starts to connect.
    * @param {string} url
-   * @param {StompHeaders} credentials
+   * @param {StompHeaders} login the credentials, and further headers of CONNECT
    * @param {number} silenceMs how long the node may send nothing
    */
-  constructor(url, credentials, silenceMs) {
+  constructor(url, login, silenceMs) {
     this.#socket = new WebSocket(url);
     this.#socket.addEventListener("message", () => {
       this.#silentMs = 0;
     });
     this.client = new Client({
       webSocketFactory: () => this.#socket,
-      connectHeaders: { ...credentials, "oncemq-token": "true" },
+      connectHeaders: { ...login, "oncemq-token": "true" },
       reconnectDelay: 0,
       heartbeatIncoming: HEARTBEAT_MS,
       // stompjs checks heart-beats by the clock, so it blames the node when a handler has blocked the event loop.
       // The watchdog counts its own ticks instead.
       heartbeatToleranceMultiplier: Infinity,
       onConnect: ({ headers }) => {
-        this.#token = headers["oncemq-token"];
+        this.token = headers["oncemq-token"];
         this.#wake();
       },
       onStompError: ({ headers }) => this.abandon(new Refusal(headers)),
@@ -65,7 +66,7 @@ export class Connection {
 
   /** Waits until the node has accepted the login. */
   async ready() {
-    await this.#until(() => this.#token);
+    await this.#until(() => this.token);
   }
 
   /**
@@ -108,7 +109,7 @@ export class Connection {
   /** Begins a transaction. Its id is a name under which every node can find its outcome. */
   begin() {
     this.#transactions++;
-    return this.client.begin(`${this.#token}/${this.#transactions}`);
+    return this.client.begin(`${this.token}/${this.#transactions}`);
   }
 
   /**
@@ -121,8 +122,12 @@ export class Connection {
     return answer["oncemq-outcome"].replace("-", " ");
   }
 
-  /** Disconnects in order, so that no failure is counted for a message that has arrived meanwhile. */
-  async close() {
+  /**
+   * Disconnects in order, so that no failure is counted for a message that has arrived meanwhile.
+   * @param {StompHeaders} headers of DISCONNECT
+   */
+  async close(headers) {
+    this.client.disconnectHeaders = headers;
     this.client.deactivate();
     await this.#until(() => this.error);
   }

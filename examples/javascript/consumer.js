@@ -57,6 +57,8 @@ export class Consumer {
   #connection;
   /** @type {{id: string, message: IMessage} | undefined} A commit whose outcome is not known yet. */
   #inDoubt;
+  /** @type {string[]} The tokens of its connections that the broker still keeps. */
+  #tokens = [];
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #grace;
   #graceOver = false;
@@ -81,7 +83,8 @@ export class Consumer {
       for (let attempt = 0; this.#hasWork(); attempt++) {
         await this.#pause(Math.floor(this.#reconnects / urls.length));
         if (!this.#hasWork()) break;
-        this.#connection = new Connection(urls[attempt % urls.length], { login, passcode }, silenceMs);
+        const headers = { login, passcode, ...this.#closeTokens() };
+        this.#connection = new Connection(urls[attempt % urls.length], headers, silenceMs);
         await this.#use(this.#connection);
         this.#reconnects++;
       }
@@ -118,6 +121,7 @@ export class Consumer {
     let subscribed = false;
     try {
       await connection.ready();
+      this.#tokens = [...this.#tokens.filter((token) => this.#isInDoubt(token)), connection.token];
       await this.#resolve(connection);
       while (this.#hasWork()) {
         await connection.subscribe(this.#options.destination, this.#options.headers);
@@ -131,8 +135,18 @@ export class Consumer {
       if (!subscribed && this.#isFinal(connection.error)) throw error;
       this.#options.onError(connection.error);
     } finally {
-      await connection.close();
+      await connection.close(this.#closeTokens());
     }
+  }
+
+  /** Returns the header that gives back the tokens whose outcomes are all known. Repeating it does no harm. */
+  #closeTokens() {
+    return { "oncemq-close-tokens": this.#tokens.filter((token) => !this.#isInDoubt(token)).join(",") };
+  }
+
+  /** @param {string} token */
+  #isInDoubt(token) {
+    return this.#inDoubt?.id.startsWith(token) ?? false;
   }
 
   /**

@@ -282,6 +282,11 @@ class Connection(Channel):
             raise refused(Condition(answer.properties["error"], answer.properties["description"]))
         return answer
 
+    def close_token(self, token: str, deadline: Deadline) -> bool:
+        """Give a transaction token back. Return False if the node refuses that, as an older one does."""
+        request = engine.transfer(self._questions, question("", {"close-token": token}))
+        return not isinstance(self._outcome(request, deadline), Condition)
+
     def stage(self, name: str, sends: list[Send], messages: Collection[Received], deadline: Deadline) -> bytes:
         """Transfer the name and work of the declared transaction. Return its encoded handle. Raises Refused."""
         links = self._attach_senders(sends, deadline)

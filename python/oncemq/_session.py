@@ -1,10 +1,10 @@
 """Failover between nodes, and the outcomes of transactions."""
 
+import contextlib
 import enum
 import itertools
 import logging
 import math
-import time
 import uuid
 from collections.abc import Callable
 from typing import TypeVar
@@ -23,9 +23,9 @@ from ._errors import (
 )
 from ._renewal import keep_renewed
 from ._settings import Node, Settings
+from ._transaction_token import TransactionToken
 
 _T = TypeVar("_T")
-_TOKEN_SECONDS = 12 * 3600  # the broker forgets a token 24 h after its last use
 
 
 class Outcome(enum.Enum):
@@ -45,7 +45,7 @@ class Session:
         """The node of the connection, for other threads, which must not hold the connection itself."""
         self.settings = settings
         self._identity, self._attempts = uuid.uuid4(), 0
-        self._token, self._number, self._token_used = "", 0, 0.0
+        self._token: TransactionToken | None = None
 
     def run(self, work: Callable[[Connection], _T], deadline: Deadline) -> _T:
         """Call work, which must be safe to repeat, on one node after the other until it returns.
@@ -109,8 +109,14 @@ class Session:
             self.close(wait=0)
 
     def close(self, wait: float = 1) -> None:
-        """Close the connection cleanly, and wait some seconds for the node's answer."""
+        """Close the connection cleanly, and wait some seconds for the node's answer.
+
+        If it may wait, it also gives the token back, unless that is in doubt.
+        """
         if self.connection:
+            if wait:
+                with contextlib.suppress(ConnectionLost):
+                    self._give_token_back(self.connection, Deadline(wait))
             self.connection.close(wait)
         self.connection = None
         self.node = None
@@ -127,17 +133,25 @@ class Session:
         """Send a heartbeat if one is due, and return the seconds until the next."""
         return self.connection.keep_alive() if self.connection else math.inf
 
-    def next_id(self, connection: Connection, deadline: Deadline) -> str:
-        """Return a transaction ID that has never been used."""
-        if not self._token or time.time() - self._token_used > _TOKEN_SECONDS:
-            self._token, self._number = str(connection.ask({"token": True}, deadline).body), 0
-        self._number += 1
-        self._token_used = time.time()  # the monotonic clock stands still while the machine sleeps
-        return f"{self._token}/{self._number}"
+    def token(self, connection: Connection, deadline: Deadline) -> TransactionToken:
+        """Return the token for the next transaction, and ask for one if necessary."""
+        if self._token and not self._token.spent():
+            return self._token
+        self._give_token_back(connection, deadline)
+        self._token = TransactionToken(str(connection.ask({"token": True}, deadline).body))
+        return self._token
+
+    def _give_token_back(self, connection: Connection, deadline: Deadline) -> None:
+        token = self._token
+        if not token or token.in_doubt():
+            return
+        self._token = None  # without an answer, it may be closed
+        if not connection.close_token(token.text, deadline):
+            self._token = token  # an older cluster keeps it anyway, so do not take one more
 
     def retire_token(self) -> None:
         """Use a new token from now on. The broker keeps the last 1,000 outcomes of the old one for 24 h."""
-        self._token = ""
+        self._token = None
 
     def resolve(self, id: str, deadline: Deadline) -> Outcome:
         """Return a transaction's outcome, and roll it back if it has none. Raises OutcomeUnknown and Refused."""

@@ -85,6 +85,7 @@ class TransactionCore:
             raise
         result = work.result
         self._reported = True
+        work.reported()
         if isinstance(result, Error):
             raise copy.copy(result)  # the original must not get a traceback, which would keep the lease alive
         if result is not Outcome.COMMITTED:

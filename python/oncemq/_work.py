@@ -21,6 +21,7 @@ from ._message import Message
 from ._pool import Call
 from ._sections import decode
 from ._session import Outcome, Session
+from ._transaction_token import TransactionToken
 
 _GRACE = 3.0  # seconds that a commit may still wait once its worker is stopping
 _DELIVERIES_LOST = "the connection was lost, and the received messages went back to their queues"
@@ -29,9 +30,9 @@ _DELIVERIES_LOST = "the connection was lost, and the received messages went back
 class Work:
     """The operations and the result of one transaction.
 
-    Other threads may read id and result, set ending, and call add and withdraw. The caller names each operation with a
-    ticket, which is any unique object. With it, an interrupted caller can undo the operation without knowing how far it
-    got.
+    Other threads may read id and result, set ending, and call add, withdraw and reported. The caller names each
+    operation with a ticket, which is any unique object. With it, an interrupted caller can undo the operation without
+    knowing how far it got.
     """
 
     def __init__(self, timeout: float, stopping: Callable[[], bool] = bool) -> None:
@@ -49,6 +50,8 @@ class Work:
         self._sends: dict[object, Send] = {}
         self._taken = False  # whether a commit has begun to take the sends
         self._received: dict[Received, object] = {}  # with their tickets
+        self._token: TransactionToken | None = None  # that of id
+        self._ticket = object()  # stands for this transaction in its token
 
     def ended(self) -> bool:
         """Return whether it is too late for more operations."""
@@ -58,6 +61,11 @@ class Work:
         """Return whether the result is final."""
         result = self.result
         return result is not None and not isinstance(result, OutcomeUnknown)
+
+    def reported(self) -> None:
+        """Note that nobody waits for the result any more. If it is final, the broker may then forget it."""
+        if self._token and self.decided():
+            self._token.reported(self._ticket)
 
     def add(self, ticket: object, send: Send) -> bool:
         """Add a message, unless it is too late. It saves a switch to the session's thread, and takes no lock."""
@@ -141,7 +149,8 @@ class Work:
             if self.reply_address and self.reply_address != connection.reply_address:
                 raise rolled_back("the connection was lost")
             connection.check()
-            id = session.next_id(connection, deadline)
+            self._token = session.token(connection, deadline)
+            id = self._token.next_id(self._ticket)
             return connection, id, connection.stage(id, sends, self._received, deadline)
 
         if not sends and not self._received:

@@ -136,6 +136,7 @@ class Worker:
         """Commit, and receive the next message in the same job, which saves two switches between threads."""
         # Only this commit asks for the next message, so that none waits behind a handler that commits by itself.
         work.commit(call, None, request=None if self._stopping() else self._source)
+        work.reported()  # now, because the next receive closes the session if the worker stops
         if work.result is Outcome.COMMITTED and not self._stopping() and not call.interrupted():
             self._ahead = self._receive(call)
 

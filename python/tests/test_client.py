@@ -9,7 +9,11 @@ from unittest import mock
 
 import nodes
 import oncemq
+from oncemq._connection import Connection
 from oncemq._deadline import Deadline
+from oncemq._transaction import TransactionCore
+from oncemq._waiting import block
+from oncemq._worker import Worker
 from proton.utils import BlockingConnection
 
 WAIT = 120
@@ -42,6 +46,62 @@ class ClientTest(unittest.TestCase):
 
         self.client.consume(self.queue, handle, **options)
         return seen
+
+    def outcome_after_close(self, id):
+        """Close the client, and return what the broker then knows of a transaction."""
+        self.client.close()
+        with oncemq.connect(cluster.urls) as other:
+            try:
+                return other.resolve(id)
+            except oncemq.OutcomeExpired:
+                return "expired"
+
+    def test_close_gives_the_token_back(self):
+        with self.client.transaction() as tx:
+            tx.send(self.queue, "m")
+        self.assertEqual(self.outcome_after_close(tx.id), "expired")
+
+    def test_close_keeps_an_outcome_that_the_application_has_missed(self):
+        commit = TransactionCore._commit
+
+        async def interrupted(core, timeout):
+            await commit(core, timeout)
+            raise KeyboardInterrupt
+
+        tx = self.client.transaction()
+        tx.send(self.queue, "m")
+        with mock.patch.object(TransactionCore, "_commit", interrupted), self.assertRaises(KeyboardInterrupt):
+            tx.commit()
+        self.client.send(self.queue, "a later one, whose outcome it learns")
+        self.assertIs(self.outcome_after_close(tx.id), oncemq.Outcome.COMMITTED)
+
+    def test_worker_that_stops_while_it_waits_gives_the_token_back(self):
+        self.client.send(self.queue, "m")
+        handled = []
+        receive = Worker._receive
+
+        def stop_and_receive(worker, call):
+            if handled:
+                self.client.stop()
+            return receive(worker, call)
+
+        with mock.patch.object(Worker, "_receive", stop_and_receive):
+            self.client.consume(self.queue, lambda tx, message: handled.append(tx))
+        self.assertEqual(self.outcome_after_close(handled[0].id), "expired")
+
+    def test_token_that_the_broker_does_not_take_back_is_used_again(self):
+        def unknown_request(connection, token, deadline):
+            return close_token(connection, "rejected, as by an older broker", Deadline(WAIT))
+
+        close_token = Connection.close_token
+        ids = []
+        with mock.patch.object(Connection, "close_token", unknown_request):
+            for _ in range(2):
+                with self.client.transaction() as tx:
+                    tx.send(self.queue, "m")
+                ids.append(tx.id)
+                block(self.client._core._run, lambda call: call.session.close())  # as the end of consume does
+        self.assertEqual(ids[0].split("/")[0], ids[1].split("/")[0])
 
     def test_every_field_arrives(self):
         properties = {"text": "ü", "n": -5, "x": 1.5, "yes": True, "raw": b"\0", "none": None, "id": uuid.uuid4()}

@@ -12,7 +12,13 @@ import (
 // built from the same sources, so only the long form repeats this for javax.jms, and with further URI options.
 func TestLayerBehavesLikeQpidJMS(t *testing.T) {
 	t.Parallel()
-	uri := cluster.Start(t, 1).URLs()
+	c := cluster.Start(t, 1)
+	uri := c.URLs()
+	defer func() {
+		if users := cluster.CLI(t, c.Nodes[0].Admin, "", "leftover", "ls", "--where", "tokens>0", "-o", "name"); users != "" {
+			t.Errorf("closed connections have left transaction tokens of %s", users)
+		}
+	}()
 	if !testkit.Long() {
 		java(t, "Differential", uri, "--defaults-only")
 		return

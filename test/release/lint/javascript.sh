@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Checks the console, its tests and these tools with ESLint, and their JSDoc types with tsc.
 # In the findings, web/ is internal/console/web, and tools/ has the console's tests and the files beside this one.
-# stomp/ has those of examples/javascript, test/clients/stomp and test/guarantees/workers.
+# stomp/ has those of examples/javascript, test/clients/stomp, test/clients/leftovers and test/guarantees/workers.
 set -euo pipefail
 
 root=$(git rev-parse --show-toplevel)
@@ -14,7 +14,7 @@ cp -r "$root/internal/console/web" web
 mkdir tools
 cp "$root"/test/operations/console/browser/*.js "$root"/test/release/lint/*.js tools/
 mkdir stomp
-cp "$root"/examples/javascript/{*.js,package.json} "$root"/test/{clients/stomp,guarantees/workers}/*.js stomp/
+cp "$root"/examples/javascript/{*.js,package.json} "$root"/test/{clients/stomp,clients/leftovers,guarantees/workers}/*.js stomp/
 ln -s "$root/.cache/stomp/node_modules" stomp/
 node tools/api-types.js "$root/docs/openapi.json" >api.d.ts
 

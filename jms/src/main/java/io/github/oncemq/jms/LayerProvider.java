@@ -40,11 +40,17 @@ final class LayerProvider extends ProviderWrapper<Provider> {
     private volatile Wire wire; // the latest, which may be lost; null before the first
     private volatile boolean ended;
     private volatile ProviderException failure;
+    private volatile Runnable beforeClose = () -> {};
 
     LayerProvider(Provider next, JmsConnectionInfo info, boolean localRecover) {
         super(next);
         this.info = info;
         this.localRecover = localRecover;
+    }
+
+    /** Sets a task for the thread that closes the JMS connection. It runs once the sessions have ended. */
+    void beforeClose(Runnable task) {
+        beforeClose = task;
     }
 
     /** Returns the current AMQP connection, or null if there is none. */
@@ -106,6 +112,9 @@ final class LayerProvider extends ProviderWrapper<Provider> {
 
     @Override
     public void destroy(JmsResource resource, AsyncResult request) throws ProviderException {
+        if (resource instanceof JmsConnectionInfo) {
+            beforeClose.run();
+        }
         forget(resource);
         next.destroy(resource, request);
     }

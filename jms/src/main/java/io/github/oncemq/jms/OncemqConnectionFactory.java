@@ -163,6 +163,7 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
             throw JmsExceptionSupport.create(e);
         }
         Outcomes outcomes = new Outcomes(this, username, password, provider);
+        provider.beforeClose(outcomes::closeSpareTokens);
         JmsConnection connection = kind.create(provider, outcomes);
         connection.setExceptionListener(getExceptionListener());
         connection.addConnectionListener(new Watch(provider, outcomes, addresses, listeners));

@@ -17,8 +17,11 @@ import org.apache.qpid.jms.JmsConnection;
 import org.apache.qpid.jms.exceptions.JmsExceptionSupport;
 import org.apache.qpid.jms.provider.ProviderException;
 import org.apache.qpid.jms.provider.exceptions.ProviderConnectionSecuritySaslException;
+import org.apache.qpid.jms.provider.exceptions.ProviderOperationTimedOutException;
 import org.apache.qpid.jms.util.PropertyUtil;
 import org.apache.qpid.jms.util.URISupport;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Asks the broker for tokens and outcomes on behalf of one user. It uses the application's connection, and waits for
@@ -26,6 +29,8 @@ import org.apache.qpid.jms.util.URISupport;
  * answered within half of the outcome time-out. Safe for use by several threads.
  */
 final class Outcomes {
+    private static final Logger LOG = LoggerFactory.getLogger(Outcomes.class);
+
     /** In ms: how long a node may take to connect and answer at first. It grows, since a node may only be slow. */
     private static final long FIRST_LIMIT = 5000;
     private static final long BETWEEN_ROUNDS = 200;
@@ -89,8 +94,40 @@ final class Outcomes {
         }
     }
 
-    void giveBack(Token token) {
+    /** Keeps a token with nothing in doubt for the next session. */
+    void spare(Token token) {
         spareTokens.add(token);
+    }
+
+    /**
+     * Gives the spare tokens back to the broker, just before the application's connection closes. Those that the broker
+     * does not take stay spare, so that an older cluster does not collect one for each connection.
+     */
+    void closeSpareTokens() {
+        Wire wire = own.wire();
+        long closeTimeout = own.info.getCloseTimeout();
+        long limit = closeTimeout > 0 ? Math.min(closeTimeout, FIRST_LIMIT) : FIRST_LIMIT;
+        for (int left = spareTokens.size(); wire != null && left > 0; left--) {
+            Token token = spareTokens.poll();
+            if (token == null || !close(token, new Question(wire, own.info.getId(), limit), wire)) {
+                return;
+            }
+        }
+    }
+
+    private boolean close(Token token, Question question, Wire wire) {
+        try {
+            question.closeToken(token);
+            return true;
+        } catch (ProviderException | JMSException e) {
+            LOG.debug("A transaction token was not closed", e);
+            boolean unanswered = e instanceof ProviderOperationTimedOutException || wire.isLost()
+                    || Thread.currentThread().isInterrupted();
+            if (!unanswered) { // otherwise it may be closed, and the next commit with it would fail
+                spareTokens.add(token);
+            }
+            return false;
+        }
     }
 
     /** Returns whether a transaction is committed. The broker first rolls back one that is undecided. */

@@ -23,6 +23,7 @@ import org.apache.qpid.jms.provider.ProviderException;
 final class Question {
     /** Counts down, because Qpid numbers the application's sessions from 1 up and uses -1 itself. */
     private static final AtomicLong IDS = new AtomicLong(-1);
+    private static final String ADDRESS = "$oncemq.outcome";
 
     private final Wire wire;
     private final long deadline;
@@ -46,7 +47,7 @@ final class Question {
 
     /** Sends a request with one property, and returns the reply. */
     Message ask(String property, Object value) throws ProviderException, JMSException {
-        ReservedSender sender = new ReservedSender(wire, session.getId(), "$oncemq.outcome", false);
+        ReservedSender sender = new ReservedSender(wire, session.getId(), ADDRESS, false);
         JmsConsumerInfo consumer = new JmsConsumerInfo(new JmsConsumerId(session.getId(), 1), new Reader());
         consumer.setDestination(replyTo);
         consumer.setAcknowledgementMode(Session.AUTO_ACKNOWLEDGE);
@@ -68,6 +69,21 @@ final class Question {
             wire.post(result -> wire.provider.destroy(consumer, result));
             wire.post(result -> wire.provider.destroy(session, result));
             wire.post(result -> wire.provider.destroy(replyTo, result));
+        }
+    }
+
+    /** Gives a token back. That has no reply, and an older broker rejects it for lack of a reply-to. */
+    void closeToken(Token token) throws ProviderException, JMSException {
+        ReservedSender sender = new ReservedSender(wire, session.getId(), ADDRESS, false);
+        try {
+            call(result -> wire.provider.create(session, result));
+            call(sender::open);
+            JmsMessage request = wire.provider.getMessageFactory().createMessage();
+            request.getFacade().setProperty("close-token", token.text); // JMS allows no hyphen in a name
+            call(sender.send(request));
+        } finally {
+            sender.close();
+            wire.post(result -> wire.provider.destroy(session, result));
         }
     }
 

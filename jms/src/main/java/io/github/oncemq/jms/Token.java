@@ -4,7 +4,7 @@ import java.util.concurrent.TimeUnit;
 
 /** What the broker has given to name transactions by (C4), and the last number. One session has it at a time. */
 final class Token {
-    private final String text;
+    final String text;
     private long number;
     private long used = System.currentTimeMillis(); // not nanoTime, which stands while a machine sleeps
 

@@ -283,7 +283,7 @@ final class Transactions implements JmsTransactionContext {
         doom(new JMSException("the session was closed"));
         coordinator.close();
         if (token != null) {
-            outcomes.giveBack(token);
+            outcomes.spare(token);
             token = null;
         }
     }
