@@ -185,10 +185,10 @@ func (c *Conn) CheckLinks(n int) *Refusal {
 
 // checkNewLink refuses one more producer or consumer above the user's limit.
 func (c *Conn) checkNewLink() *Refusal {
-	if c.access.limits().Links == 0 {
+	n := len(c.in.producers) + 1
+	if limit := int(c.access.limits().Links); limit == 0 || n+len(c.out.consumers) <= limit {
 		return nil
 	}
-	n := len(c.in.producers) + 1
 	for _, k := range c.out.consumers {
 		if !k.detached {
 			n++

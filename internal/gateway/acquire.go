@@ -24,9 +24,24 @@ func (k *Consumer) Acquire(t *Tx) *Refusal {
 	}
 	if k.acquires != t {
 		k.recall() // deliveries that have not started belong to the new transaction
-		k.acquires = t
+		k.acquireIn(t)
 	}
 	return nil
+}
+
+// acquireIn sets the transaction that the consumer's deliveries belong to, which may be nil.
+func (k *Consumer) acquireIn(t *Tx) {
+	if k.acquires != nil {
+		delete(k.acquires.acquirers, k.link)
+	}
+	k.acquires = t
+	if t == nil {
+		return
+	}
+	if t.acquirers == nil {
+		t.acquirers = make(map[uint32]*Consumer)
+	}
+	t.acquirers[k.link] = k
 }
 
 // Acquiring returns the transaction that the consumer's next delivery belongs to, or nil.
@@ -50,11 +65,9 @@ func (d *Delivery) forgetAcquired() {
 
 // stopAcquiring ends all acquisition in the transaction. The consumers keep their credit.
 func (t *Tx) stopAcquiring() {
-	for _, k := range inOrder(t.c.out.consumers) {
-		if k.acquires == t {
-			k.recall()
-			k.acquires = nil
-		}
+	for _, k := range inOrder(t.acquirers) {
+		k.recall()
+		k.acquireIn(nil)
 	}
 }
 

@@ -56,7 +56,7 @@ func (t *Tx) addressOf(s *command.TxSend) string {
 
 // keepAddress lets open transactions name the address of a producer that ends before they do.
 func (all *txTable) keepAddress(p *Producer) {
-	for _, t := range all.byID {
+	for t := range all.working {
 		if len(t.sends) == 0 || p.inc == 0 || len(t.closedAddresses) >= command.MaxTxOperations {
 			continue
 		}

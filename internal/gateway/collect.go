@@ -31,6 +31,7 @@ type txWork struct {
 	unanswered []pendingSend
 	pins       pins
 	exempt     exemptSends
+	acquirers  map[uint32]*Consumer // by link; those whose deliveries belong to the transaction
 }
 
 // count returns the number of operations: sends and distinct settled deliveries.
@@ -76,6 +77,9 @@ func (t *Tx) reserve(size int) bool {
 		return false
 	}
 	c.memory.read.bytes += operationCost // one short request can acknowledge many messages
+	if t.held == 0 {
+		all.working[t] = struct{}{}
+	}
 	all.held += more
 	t.held += more
 	t.bytes += size
@@ -98,6 +102,7 @@ func (t *Tx) release() {
 	c.txs.bytes, c.txs.lastBytes = c.txs.bytes-t.bytes, t.bytes
 	c.txs.held -= t.held
 	t.bytes, t.held = 0, 0
+	delete(c.txs.working, t)
 	for _, d := range t.deliveries {
 		d.tx = nil
 		d.setUnsettledInTx(false)
@@ -283,7 +288,7 @@ func (all *txTable) enlisted(k *Consumer) (refs []command.DeliveryRef) {
 			}
 		}
 	}
-	for _, t := range all.inOrder() {
+	for _, t := range all.workingInOrder() {
 		t.dropReenlisted()
 		add(t.deliveries)
 	}

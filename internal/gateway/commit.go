@@ -1,6 +1,9 @@
 package gateway
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
@@ -131,8 +134,16 @@ func (t *Tx) expectDecision() uint64 {
 
 // hasPartialSend reports whether one of the transaction's messages has arrived in part (T10).
 func (t *Tx) hasPartialSend() bool {
-	for _, p := range t.c.in.producers {
-		if id, ok := p.port.Partial(); ok && id == t.id {
+	return t.c.in.hasPartial(func(id command.TxID) bool { return id == t.id })
+}
+
+// hasPartial reports whether a message has arrived in part, and match is true for the ID of its transaction.
+func (in *inflow) hasPartial(match func(command.TxID) bool) bool {
+	if in.c.codec.Memory().Incomplete == 0 {
+		return false
+	}
+	for _, p := range in.producers {
+		if id, ok := p.port.Partial(); ok && match(id) {
 			return true
 		}
 	}
@@ -160,8 +171,8 @@ func onDecided(r request, e *command.Effect) {
 	// A prepared transaction's deliveries have left their consumers too.
 	committed := e.Refusal == nil && (e.Outcome == command.TxCommitted || e.Outcome == command.TxPrepared)
 	t.answerUnanswered(committed)
-	if committed && len(t.sends) > 0 && c.log.Holds(0) {
-		c.in.takeBack() // the commit may have filled an address
+	if committed && c.log.Holds(0) && slices.ContainsFunc(t.sends, c.mayHaveFilled) {
+		c.in.takeBack()
 	}
 	c.mobility.usesTxs = true
 	t.closeOut(committed)
@@ -169,6 +180,15 @@ func onDecided(r request, e *command.Effect) {
 	if c.stopping != "" && c.txs.deciding == 0 {
 		c.leave(c.stopping)
 	}
+}
+
+// mayHaveFilled reports whether the address of a committed send now holds its senders back. Only the state knows which
+// queue a qualified name stands for.
+func (c *Conn) mayHaveFilled(s command.TxSend) bool {
+	if s.Target != 0 {
+		return c.log.Holds(s.Target)
+	}
+	return c.log.HoldsAt(s.Address) || strings.Contains(s.Address, "::")
 }
 
 func (t *Tx) resultOf(e *command.Effect) Result {

@@ -161,6 +161,7 @@ func (s *Session) FindSubscription(name string, sub command.Subscription, port C
 func (s *Session) newConsumer(name string, port ConsumerPort) *Consumer {
 	k := &Consumer{c: s.c, s: s, port: port, name: name, link: s.c.nextLink()}
 	s.c.out.consumers[k.link] = k
+	s.consumers[k.link] = k
 	return k
 }
 
@@ -175,8 +176,7 @@ func (k *Consumer) onOpened(e *command.Effect) {
 	}
 	detail, ok := e.Detail.(*command.LinkOpened)
 	if e.Refusal != nil || !ok {
-		k.over = true
-		delete(k.c.out.consumers, k.link)
+		k.forget()
 		k.port.Refused(refusalOr(e, command.CondInternal, "the link can't be attached"))
 		return
 	}
@@ -297,6 +297,13 @@ func (k *Consumer) end(forGood bool) {
 	if c.out.suspended[k.name] == k {
 		delete(c.out.suspended, k.name)
 	}
+	k.forget()
+}
+
+// forget marks the consumer as over, and removes it from its connection, its session and its transaction.
+func (k *Consumer) forget() {
 	k.over = true
-	delete(c.out.consumers, k.link)
+	k.acquireIn(nil)
+	delete(k.c.out.consumers, k.link)
+	delete(k.s.consumers, k.link)
 }

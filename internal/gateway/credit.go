@@ -147,10 +147,11 @@ func (in *inflow) takeBack() {
 	if in.c.log.Room() < command.CapacityLow && !in.c.log.Holds(0) {
 		return
 	}
-	for _, p := range inOrder(in.producers) {
-		if p.open && !p.over && !p.credit.starved && p.lacksCapacity() && p.port.Credit() > 0 {
-			p.stop()
-		}
+	mustStop := func(p *Producer) bool {
+		return p.open && !p.over && !p.credit.starved && p.lacksCapacity() && p.port.Credit() > 0
+	}
+	for _, p := range in.matching(mustStop) {
+		p.stop()
 	}
 }
 

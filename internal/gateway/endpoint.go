@@ -64,7 +64,7 @@ func (n *Node) Accept(adapter Adapter, opts Options, now time.Time) *Endpoint {
 		c: c, consumers: make(map[uint32]*Consumer), suspended: make(map[string]*Consumer),
 		barriers: make(map[uint64]drainBarrier),
 	}
-	c.txs = txTable{c: c, byID: make(map[command.TxID]*Tx)}
+	c.txs = txTable{c: c, byID: make(map[command.TxID]*Tx), working: make(map[*Tx]struct{})}
 	c.codec = adapter(c)
 	return e
 }

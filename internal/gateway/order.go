@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"bytes"
+	"cmp"
 	"maps"
 	"slices"
 )
@@ -11,6 +12,9 @@ import (
 
 // inOrder returns a map's values by rising key.
 func inOrder[V any](m map[uint32]V) []V {
+	if len(m) == 0 { // sorting allocates, even without keys
+		return nil
+	}
 	list := make([]V, 0, len(m))
 	for _, n := range slices.Sorted(maps.Keys(m)) {
 		list = append(list, m[n])
@@ -18,7 +22,40 @@ func inOrder[V any](m map[uint32]V) []V {
 	return list
 }
 
-// inOrder returns the transactions by rising ID.
-func (all *txTable) inOrder() []*Tx {
-	return slices.SortedFunc(maps.Values(all.byID), func(a, b *Tx) int { return bytes.Compare(a.id[:], b.id[:]) })
+// matching returns the producers for which match is true, oldest first. It sorts only those.
+func (in *inflow) matching(match func(*Producer) bool) (list []*Producer) {
+	for _, p := range in.producers {
+		if match(p) {
+			list = append(list, p)
+		}
+	}
+	slices.SortFunc(list, func(a, b *Producer) int { return cmp.Compare(a.link, b.link) })
+	return list
 }
+
+// inOrder returns the transactions by rising ID.
+func (all *txTable) inOrder() []*Tx { return all.matching(func(*Tx) bool { return true }) }
+
+// matching is like inOrder, for the transactions for which match is true.
+func (all *txTable) matching(match func(*Tx) bool) (list []*Tx) {
+	for _, t := range all.byID {
+		if match(t) {
+			list = append(list, t)
+		}
+	}
+	slices.SortFunc(list, compareTxs)
+	return list
+}
+
+// workingInOrder is like inOrder, for the transactions that have a send or a delivery.
+func (all *txTable) workingInOrder() (list []*Tx) {
+	for t := range all.working {
+		if t.listed() {
+			list = append(list, t)
+		}
+	}
+	slices.SortFunc(list, compareTxs)
+	return list
+}
+
+func compareTxs(a, b *Tx) int { return bytes.Compare(a.id[:], b.id[:]) }

@@ -34,7 +34,7 @@ func (all *txTable) pinFor(p *Producer) {
 	if !p.autoDelete {
 		return
 	}
-	for _, t := range all.inOrder() {
+	for _, t := range all.workingInOrder() {
 		if slices.ContainsFunc(t.sends, func(s command.TxSend) bool { return s.Target == p.inc }) {
 			t.pin(p.address)
 		}

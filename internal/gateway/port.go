@@ -49,6 +49,9 @@ type Codec interface {
 type CodecMemory struct {
 	// Input is what it has consumed and not passed to the gateway, such as an incomplete message.
 	Input int
+	// Incomplete counts the messages that ProducerPort.Partial reports, and may count others. While it is 0, no producer
+	// is asked.
+	Incomplete int
 	// Queued is the part of Input that is complete, and waits for the broker.
 	Queued int
 	// Output is what it has read from a Listing and not put into its output.

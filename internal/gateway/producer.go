@@ -86,6 +86,7 @@ func (s *Session) AddProducer(o ProducerOptions, port ProducerPort) (*Producer, 
 		open.Session, open.Held = s.numbering(), slices.Sorted(slices.Values(o.Unanswered))
 	}
 	c.in.producers[p.link] = p
+	s.producers[p.link] = p
 	open.Request = c.expectFunc(command.EffectSenderOpened, p.onOpened)
 	c.records.add(&open)
 	return p, nil
@@ -111,8 +112,7 @@ func (p *Producer) onOpened(e *command.Effect) {
 	}
 	detail, ok := e.Detail.(*command.SenderOpened)
 	if e.Refusal != nil || !ok {
-		p.over = true
-		delete(p.c.in.producers, p.link)
+		p.forget()
 		p.port.Refused(refusalOr(e, command.CondInternal, "the link can't be attached"))
 		return
 	}
@@ -174,9 +174,8 @@ func (p *Producer) end(forGood bool) {
 	if p.over {
 		return
 	}
-	p.over = true
+	p.forget()
 	c := p.c
-	delete(c.in.producers, p.link)
 	p.returnRation()
 	c.txs.keepAddress(p)
 	c.txs.pinFor(p)
@@ -185,13 +184,18 @@ func (p *Producer) end(forGood bool) {
 	}
 }
 
+// forget marks the producer as over, and removes it from its connection and its session.
+func (p *Producer) forget() {
+	p.over = true
+	delete(p.c.in.producers, p.link)
+	delete(p.s.producers, p.link)
+}
+
 // onAddressDeleted ends the producers of a deleted address. Their stored messages have been answered already, because
 // effects come in the order of the log.
 func (in *inflow) onAddressDeleted(e *command.Effect) {
 	in.forgetLookups(func(x *lookup) bool { return x.inc == e.Incarnation })
-	for _, p := range inOrder(in.producers) {
-		if p.inc == e.Incarnation {
-			p.fail(refuse(command.CondDeleted, e.Reason))
-		}
+	for _, p := range in.matching(func(p *Producer) bool { return p.inc == e.Incarnation }) {
+		p.fail(refuse(command.CondDeleted, e.Reason))
 	}
 }

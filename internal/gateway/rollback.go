@@ -91,8 +91,8 @@ func (t *Tx) kill(reason string, why *Refusal) {
 // Abandon rolls back and forgets the matching transactions, because the client can no longer finish them (T7). It
 // leaves those that are being decided.
 func (c *Conn) Abandon(match func(*Tx) bool) {
-	for _, t := range c.txs.inOrder() {
-		if !match(t) || t.phase == txDeciding {
+	for _, t := range c.txs.matching(match) {
+		if t.phase == txDeciding {
 			continue
 		}
 		reason := command.ReasonClient

@@ -18,11 +18,14 @@ type Session struct {
 	deciding      int // its part of txTable.deciding
 	opening, over bool
 	worker        worker
+	// These are its parts of the connection's maps.
+	consumers map[uint32]*Consumer
+	producers map[uint32]*Producer
 }
 
 // NewSession starts a session, which can be used at once.
 func (c *Conn) NewSession(port SessionPort) *Session {
-	s := &Session{c: c, port: port}
+	s := &Session{c: c, port: port, consumers: make(map[uint32]*Consumer), producers: make(map[uint32]*Producer)}
 	c.sessions = append(c.sessions, s)
 	return s
 }
@@ -86,9 +89,7 @@ func (s *Session) ID() command.SessionID { return s.id }
 func (s *Session) Resumable() bool { return !s.id.IsZero() }
 
 // Consumers returns the session's consumers, oldest first.
-func (s *Session) Consumers() []*Consumer {
-	return slices.DeleteFunc(inOrder(s.c.out.consumers), func(k *Consumer) bool { return k.s != s })
-}
+func (s *Session) Consumers() []*Consumer { return inOrder(s.consumers) }
 
 // WindowOpened reports that ConsumerPort.Window has grown for the session's consumers.
 func (s *Session) WindowOpened() {
@@ -114,11 +115,9 @@ func (s *Session) End(how SessionEnding) {
 	for _, k := range s.Consumers() {
 		k.end(true)
 	}
-	for _, p := range inOrder(c.in.producers) {
-		if p.s == s {
-			p.aborted = how.Aborted
-			p.end(true)
-		}
+	for _, p := range inOrder(s.producers) {
+		p.aborted = how.Aborted
+		p.end(true)
 	}
 	if s.Resumable() {
 		end := command.SessionEnd{Conn: c.id, Session: s.id}
@@ -156,11 +155,10 @@ func (s *Session) temporaryKind(t Temporary) command.Dynamic {
 	if t.Kind != command.DynamicQueue || s.c.access.limits().Queues == 0 {
 		return t.Kind
 	}
-	for _, p := range inOrder(s.c.in.producers) {
-		if TakesQuestions(p.address) && !p.hasReplyQueue {
-			p.hasReplyQueue = true
-			return command.DynamicReplies
-		}
+	askers := s.c.in.matching(func(p *Producer) bool { return TakesQuestions(p.address) && !p.hasReplyQueue })
+	if len(askers) == 0 {
+		return t.Kind
 	}
-	return t.Kind
+	askers[0].hasReplyQueue = true
+	return command.DynamicReplies
 }

@@ -97,13 +97,17 @@ func (p *Producer) creditWhileShort() uint32 {
 // connection may have them.
 func (s *Session) consuming() bool {
 	c := s.c
-	for _, k := range c.out.consumers {
-		if (k.s == s || len(c.xa.branches) > 0) && k.open && k.inState() && k.port.Unsettled() > 0 {
+	consumers := s.consumers
+	if len(c.xa.branches) > 0 {
+		consumers = c.out.consumers
+	}
+	for _, k := range consumers {
+		if k.open && k.inState() && k.port.Unsettled() > 0 {
 			return true
 		}
 	}
-	for _, t := range c.txs.byID {
-		if len(t.deliveries) > 0 && (t.deliveries[0].k.s == s || t.XA()) {
+	for t := range c.txs.working {
+		if t.listed() && len(t.deliveries) > 0 && (t.deliveries[0].k.s == s || t.XA()) {
 			return true
 		}
 	}

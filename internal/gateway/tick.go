@@ -1,6 +1,10 @@
 package gateway
 
-import "time"
+import (
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
 
 const (
 	// heartbeatTime is the interval of heartbeats while an answer is due. With them, a client can tell a slow node from
@@ -132,12 +136,7 @@ func (c *Conn) startHeartbeats() {
 // noteArriving starts heartbeats when a request has arrived in part. A 64 MiB message takes a while, and the client
 // already waits for its answer.
 func (c *Conn) noteArriving(partial bool) {
-	for _, p := range c.in.producers {
-		if _, ok := p.port.Partial(); ok {
-			partial = true
-			break
-		}
-	}
+	partial = partial || c.in.hasPartial(func(command.TxID) bool { return true })
 	if partial && !c.timers.arriving && c.requests.due == 0 {
 		c.startHeartbeats()
 	}

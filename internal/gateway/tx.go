@@ -19,6 +19,9 @@ type txTable struct {
 	chained  bool  // see Hello.ChainsTxs
 	bytes    int   // of their messages
 	held     int64 // the bytes that they take of the node's budget
+	// working has those with a send or a delivery. An idle session often has an empty one, which the end of a link then
+	// need not visit.
+	working map[*Tx]struct{}
 	// lastBytes is the size of the messages of the transaction that ended last.
 	lastBytes int
 	// failed are those that were rolled back early, and in which the client may still work. An XA branch can be here

@@ -111,6 +111,7 @@ func (b *Branch) drop() {
 	b.shared, b.share = nil, nil
 	delete(b.x.branches, b.name)
 	delete(b.x.c.txs.byID, b.tx.id)
+	delete(b.x.c.txs.working, b.tx)
 	b.endLate()
 }
 

@@ -50,6 +50,7 @@ type Conn struct {
 	pending      pendingDisposition
 	frame        frameScratch
 
+	partials        int    // number of incomplete incoming deliveries
 	partialBytes    uint64 // total size of the incomplete incoming deliveries
 	lastIn, lastOut time.Time
 	peerIdle        time.Duration

@@ -100,6 +100,9 @@ func (s *Session) removeIfUnused(l *Link) {
 
 // dropPartial discards the incomplete incoming delivery, if there is one.
 func (l *Link) dropPartial() {
+	if l.partial != nil {
+		l.session.conn.partials--
+	}
 	l.session.conn.partialBytes -= uint64(l.buf.Len())
 	l.partial, l.buf = nil, message.Assembly{}
 }

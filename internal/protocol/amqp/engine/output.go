@@ -57,6 +57,9 @@ func (c *Conn) WritableBacklog() int {
 	return n
 }
 
+// Partials counts the incoming deliveries that are not complete. Some may have no bytes yet.
+func (c *Conn) Partials() int { return c.partials }
+
 // PartialBytes returns the size of the incoming deliveries that are not complete.
 func (c *Conn) PartialBytes() int { return int(c.partialBytes) }
 

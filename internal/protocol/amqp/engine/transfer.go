@@ -72,6 +72,9 @@ func (l *Link) peerTransfer(p *amqp.Transfer, payload []byte) {
 		return
 	}
 	if p.More {
+		if l.partial == nil {
+			l.session.conn.partials++
+		}
 		l.partial = d
 		l.appendPartial(payload)
 		return

@@ -91,7 +91,7 @@ func (c *conn) Flush()           { c.eng.Flush() }
 func (c *conn) Heartbeat()       { c.eng.Heartbeat() }
 
 func (c *conn) Memory() gateway.CodecMemory {
-	return gateway.CodecMemory{Input: c.eng.PartialBytes(), Spare: c.eng.OutputCapacity()}
+	return gateway.CodecMemory{Input: c.eng.PartialBytes(), Incomplete: c.eng.Partials(), Spare: c.eng.OutputCapacity()}
 }
 
 func (c *conn) Shed() { c.eng.ShedOutput() }
