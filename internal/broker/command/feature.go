@@ -241,4 +241,7 @@ const (
 	ClosedTokens Feature = Level6
 	// LeftoverAllowance limits the memory of what a user's clients have left behind, and names it in refusals.
 	LeftoverAllowance Feature = Level6
+	// DelaysStayUnread leaves a topic's delayed message unread until a subscription reaches it; before, the entry that
+	// stores it gives every subscription a delivery.
+	DelaysStayUnread Feature = Level6
 )

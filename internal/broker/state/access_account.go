@@ -198,7 +198,7 @@ type Usage struct {
 
 // Usage returns a user's usage. now is the current wall-clock time in ms.
 func (v *View) Usage(user string, now int64) Usage {
-	u := Usage{Connections: int(v.clients.connsOf[user]), LeftoverBytes: v.totals.leftovers.bytesOf(user)}
+	u := Usage{Connections: v.clients.countOf(user), LeftoverBytes: v.totals.leftovers.bytesOf(user)}
 	if x := v.access.accounts.byName[user]; x != nil {
 		u.Queues = v.addresses.queuesOf(x)
 		u.SendRate = x.recent.lastSecond(v.cluster.second() + uint32(v.cluster.age(v.cluster.second(), now)))

@@ -48,6 +48,9 @@ func (v *View) User(name string) (UserInfo, bool) {
 	return u.info(), true
 }
 
+// HasUsers reports whether there is a local or an external user.
+func (v *View) HasUsers() bool { return len(v.access.users) > 0 }
+
 // Users returns all local and external users, sorted by name.
 func (v *View) Users() []UserInfo {
 	all := make([]UserInfo, 0, len(v.access.users))

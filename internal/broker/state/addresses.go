@@ -30,6 +30,7 @@ type addressTable struct {
 	freeAddress []uint32                         // free slots of bySlot
 	byName      map[string]*address              // without deleted addresses
 	byInc       map[command.Incarnation]*address // includes deleted addresses until their messages are gone
+	order       addressOrder
 	wildcards   wildcards
 	absent      absentOwners
 	disposals   timers.Heap[*disposal] // those with a scheduled deletion
@@ -40,6 +41,7 @@ type addressTable struct {
 	named            map[subscriptionKey]*subscription // durable and shared subscriptions
 
 	throttled   []*address      // full addresses, whose senders get no credit
+	relieved    []*address      // those of throttled that the current entry may have made room in
 	throttleGen uint64          // incremented whenever throttled changes
 	cleanups    []*subscription // subscriptions with a deletion or purge in progress, sorted by ID
 	toDispatch  []*subscription // subscriptions that may have something to deliver
@@ -64,10 +66,12 @@ type dirtyAddresses struct {
 // one.
 type address struct {
 	persistence
-	slot     uint32
-	inc      command.Incarnation
-	name     string
-	position persistence // bookkeeping of a second stored record, which holds nextSeq and the queue's cursors
+	slot uint32
+	// throttledAt is its index in addressTable.throttled, if it is there.
+	throttledAt int32
+	inc         command.Incarnation
+	name        string
+	position    persistence // bookkeeping of a second stored record, which holds nextSeq and the queue's cursors
 	// nextSeq holds the next sequence number of each priority in use, highest priority first. The default
 	// priority is always present.
 	nextSeq []uint64
@@ -79,22 +83,20 @@ type address struct {
 	isDLQ    bool // the name starts with DeadLetterPrefix
 	topic    bool
 	routed   bool // it is in routeTable.sources; this spares the sends to other addresses a lookup
+	// These are true while the address is in addressTable.candidates, throttled and relieved.
+	candidate, throttled, relieved bool
 	// wildcard is true for a topic whose name is a pattern. It receives copies from the topics that match.
 	wildcard      bool
 	wildcardCache []*address // the wildcard addresses that match this topic
 	wildcardGen   uint64     // wildcards.generation when wildcardCache was filled
-	// candidate is true while the address is in addressTable.candidates.
-	candidate bool
 	// queue is a queue's only subscription. In a topic it has no links or deliveries, and only tracks the
 	// progress of the topic's deletion.
 	queue *subscription
 	topicAddress
-	rules    rules  // cached; read it through policyTable.rulesOf
-	rulesGen uint64 // policyTable.generation when rules was cached, or 0
-	sweep    *sweep // the job that applies changed policies to the stored messages, or nil
-	// throttled is true while the address is in addressTable.throttled.
-	throttled bool
-	allLinks  []*link // links of all its subscriptions, sorted by ID, including ended links that still hold deliveries
+	rules    rules   // cached; read it through policyTable.rulesOf
+	rulesGen uint64  // policyTable.generation when rules was cached, or 0
+	sweep    *sweep  // the job that applies changed policies to the stored messages, or nil
+	allLinks []*link // links of all its subscriptions, sorted by ID, including ended links that still hold deliveries
 	// temporary is non-nil for a temporary or auto-delete address, until the address is deleted.
 	temporary *temporary
 	creator   *account // the account whose quota of queues it counts against, or nil
@@ -175,7 +177,7 @@ func (ad *addressTable) addAddress(inc command.Incarnation, name string, routing
 	a := &address{inc: inc, name: name, topic: routing == command.Multicast, nextSeq: []uint64{1}}
 	a.queue = &subscription{id: uint64(inc), address: a, priorities: []priorityState{{cursor: 1}}}
 	ad.registerAddress(a)
-	ad.byName[name] = a
+	ad.list(a)
 	ad.policies.rulesOf(a) // fills the cache, which jobs.changeRules compares with the new rules
 	ad.throttleIfFull(a)   // prepared transactions may already have reserved its whole capacity
 	ad.markAddress(a)
@@ -197,15 +199,6 @@ func (ad *addressTable) registerAddress(a *address) {
 func (a *address) startDeletion() {
 	a.deleting = true
 	a.liveSubs = 0
-}
-
-// unlist makes the name of a deleted address available again.
-func (ad *addressTable) unlist(a *address) {
-	if a.wildcard {
-		ad.wildcards.remove(a)
-	}
-	delete(ad.byName, a.name)
-	ad.markAddress(a)
 }
 
 // forgetAddress removes a deleted address once its messages are gone.

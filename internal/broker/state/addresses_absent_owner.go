@@ -100,6 +100,7 @@ func (ad *addressTable) disown(a *address) {
 	ad.absent.remove(a)
 	if t := a.temporary; t.owner != nil {
 		t.owner.temporary = slices.DeleteFunc(t.owner.temporary, func(x *address) bool { return x == a })
+		t.owner.countCreated(a, -1)
 		t.owner = nil
 	}
 }
@@ -128,7 +129,7 @@ func (ad *addressTable) returnTemporaries(c *conn) {
 	for _, a := range slices.Clone(x.addresses) {
 		ad.disown(a)
 		a.temporary.owner = c
-		c.temporary = append(c.temporary, a)
+		c.addTemporary(a)
 		ad.markAddress(a)
 		ad.entry.steps++
 	}

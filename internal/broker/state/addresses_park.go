@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/compact"
 	"github.com/oncemq/oncemq/internal/broker/state/match"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 )
@@ -16,11 +17,20 @@ import (
 type parking struct {
 	parked match.Table[*subscription]
 	awake  []*subscription // in no particular order
+	// alert holds those of awake that have a selector or a link. A new message costs the others nothing. It is nil
+	// until there is a subscription.
+	alert *compact.Sorted[*subscription]
 }
 
 func (p *parking) addAwake(s *subscription) {
 	s.awakeAt = len(p.awake)
 	p.awake = append(p.awake, s)
+	if p.alert == nil {
+		p.alert = new(compact.Sorted[*subscription])
+	}
+	if s.filter != nil {
+		p.alert.Add(s)
+	}
 }
 
 func (p *parking) removeAwake(s *subscription) {
@@ -29,13 +39,27 @@ func (p *parking) removeAwake(s *subscription) {
 	p.awake[s.awakeAt] = p.awake[last]
 	p.awake[last] = nil
 	p.awake = p.awake[:last]
+	p.alert.Remove(s)
+}
+
+// noteLinks is called when a subscription has got its first link or lost its last. One with a selector is alert
+// whenever it is awake, and one without is never parked.
+func (s *subscription) noteLinks() {
+	switch {
+	case s.isQueue() || s.filter != nil:
+	case s.refs > 0:
+		s.address.alert.Add(s)
+	default:
+		s.address.alert.Remove(s)
+	}
 }
 
 func (pr *priorityState) parked() bool { return pr.cursor&seqnum.CounterMask == seqnum.CounterMask }
 
 func (s *subscription) parked() bool { return s.priorities[0].parked() }
 
-func compareSubscriptions(a, b *subscription) int { return cmp.Compare(a.id, b.id) }
+// Compare orders subscriptions by ID.
+func (s *subscription) Compare(other *subscription) int { return cmp.Compare(s.id, other.id) }
 
 // park parks s if it can. A no-local subscription stays awake, and so does one whose links have selectors of their
 // own, because both react to every message.

@@ -221,7 +221,9 @@ func (ad *addressTable) deleteIfUnused(s *subscription) {
 func (ad *addressTable) forgetSubscription(s *subscription) {
 	a := s.address
 	same := func(x *subscription) bool { return x == s }
-	a.subs = slices.DeleteFunc(a.subs, same)
+	if at, found := slices.BinarySearchFunc(a.subs, s, (*subscription).Compare); found {
+		a.subs = slices.Delete(a.subs, at, at+1)
+	}
 	if !s.parked() {
 		a.removeAwake(s)
 	}

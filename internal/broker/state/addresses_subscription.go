@@ -30,7 +30,7 @@ type subscription struct {
 	// their original order, before the unread messages of their priority (rule C11 in docs/internals/rules.md).
 	returned     seqnum.Set
 	staleReturns seqnum.Heap // only below feature level 5; see legacy_returned.go
-	// delayed holds the messages that are not due yet or in back-off, except purged ones.
+	// delayed holds the messages that are not due yet or in back-off, except purged and unread ones.
 	delayed seqnum.Set
 	// restricted holds, in delivery order, the returned messages that some link has settled as
 	// undeliverable-here. They are not in returned.
@@ -69,7 +69,8 @@ type restrictedMessage struct {
 
 func (p restrictedMessage) compare(seq uint64) int { return seqnum.Compare(p.seq, seq) }
 
-// waiting counts the messages that are ready for delivery, which excludes held, delayed and purged ones.
+// waiting counts the messages that are ready for delivery, which excludes held, delayed and purged ones. A topic's
+// delayed message counts until s has reached it.
 func (s *subscription) waiting() uint64 {
 	n := s.unread()
 	for i := range s.priorities {

@@ -135,7 +135,32 @@ func (ad *addressTable) addNamedTemporary(inc command.Incarnation, name string, 
 // own makes c the owner of the temporary address a.
 func (a *address) own(c *conn, creatorLink uint32, until command.Lifetime) {
 	a.temporary = &temporary{owner: c, creatorLink: creatorLink, lifetime: until}
+	c.addTemporary(a)
+}
+
+// addTemporary lists an address that c now owns.
+func (c *conn) addTemporary(a *address) {
 	c.temporary = append(c.temporary, a) // stays sorted, because incarnations rise
+	c.countCreated(a, 1)
+}
+
+// countCreated adds n to the count of the link that has created a.
+func (c *conn) countCreated(a *address, n int) {
+	if c.creators == nil {
+		c.creators = make(map[uint32]int)
+	}
+	link := a.temporary.creatorLink
+	if c.creators[link] += n; c.creators[link] == 0 {
+		delete(c.creators, link)
+	}
+}
+
+// forgetCreatorLink records that the link which created an owned address has ended.
+func (a *address) forgetCreatorLink() {
+	t := a.temporary
+	t.owner.countCreated(a, -1)
+	t.creatorLink = 0
+	t.owner.countCreated(a, 1)
 }
 
 func compareSenders(a, b *sender) int {

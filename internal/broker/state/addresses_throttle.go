@@ -28,18 +28,36 @@ func (ad *addressTable) throttleIfFull(a *address) {
 	if !a.throttled && ad.shouldThrottle(a, 5) {
 		a.throttled = true
 		ad.throttled = append(ad.throttled, a)
+		a.throttledAt = int32(len(ad.throttled) - 1)
 		ad.throttleGen++
+	}
+}
+
+// noteRelief makes the end of the entry check whether a is still full. Call it whenever a's usage falls, or its limits
+// may have changed. a may be nil.
+func (ad *addressTable) noteRelief(a *address) {
+	if a != nil && a.throttled && !a.relieved {
+		a.relieved = true
+		ad.relieved = append(ad.relieved, a)
 	}
 }
 
 // unthrottle stops throttling the addresses that have fallen below four fifths of their limits.
 func (ad *addressTable) unthrottle() {
-	ad.throttled = slices.DeleteFunc(ad.throttled, func(a *address) bool {
+	for _, name := range ad.branches.takeReleased() {
+		ad.noteRelief(ad.byName[name])
+	}
+	for _, a := range ad.relieved {
+		a.relieved = false
 		if a.throttled = ad.shouldThrottle(a, 4); !a.throttled {
+			last := len(ad.throttled) - 1
+			ad.throttled[last].throttledAt = a.throttledAt
+			ad.throttled[a.throttledAt] = ad.throttled[last]
+			ad.throttled = slices.Delete(ad.throttled, last, last+1)
 			ad.throttleGen++
 		}
-		return !a.throttled
-	})
+	}
+	ad.relieved = resetList(ad.relieved)
 }
 
 // ThrottleGeneration returns a number that rises whenever the result of Throttled changes.

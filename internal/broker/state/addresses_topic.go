@@ -1,6 +1,9 @@
 package state
 
-import "github.com/oncemq/oncemq/internal/broker/command"
+import (
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
+)
 
 // This file has the parts of an address and of a subscription that only topics use. backlog_topic.go explains how a
 // topic keeps its messages, and what a skip marker is.
@@ -18,6 +21,8 @@ type topicAddress struct {
 	// subscription derives its own size from it (subscription.bytes), so publishing need not visit the
 	// subscriptions.
 	publishedBytes uint64
+	// notDue holds the messages that have flagDelayed, and is nil until there is one. Only monitoring reads it.
+	notDue *seqnum.Set
 }
 
 // topicSubscription holds the fields of a subscription that only a topic's subscription uses.

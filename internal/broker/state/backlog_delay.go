@@ -34,39 +34,27 @@ func dueAt(head *msgcodec.Head, t *wallClock) int64 {
 	return due
 }
 
-// delay hides a newly stored message from all subscriptions until the message time at. Each subscription that
-// wants the message gets a delivery without a link, so that its cursor passes over the message. Once the
-// message is due, it waits among the returned messages.
+// delay hides a newly stored message until the message time at.
+//
+// In a topic it stays unread, so that storing it costs the same however many subscriptions there are. A subscription
+// that reaches it too early calls delayFor, within the steps that an entry has for dispatch. One that reaches it
+// after it is due treats it like any other message.
 func (bl *backlog) delay(a *address, mi uint32, at int64) {
 	bl.store.setDue(mi, at)
-	if !a.topic {
+	switch {
+	case !a.topic:
 		bl.delayFor(a.queue, mi)
-		return
-	}
-	seq := bl.store.messages.At(mi).seq
-	for _, s := range bl.audience(a, mi) {
-		switch {
-		// The subscription is gone or parked, or has already skipped the message.
-		case s.deleting || seq < s.priority(seq).cursor || bl.store.deliveryOf(s, mi) != 0:
-		case !bl.cluster.has(command.DelayHonoursSelectors) || bl.store.selects(s, mi):
-			bl.delayFor(s, mi)
-		default:
-			// The selector rejects the message. If no other subscription has it, skip frees it.
-			bl.skip(s, mi)
-			if bl.store.find(a, seq) == 0 {
-				return
-			}
-		}
+	case !bl.cluster.has(command.DelaysStayUnread):
+		bl.delayForAllLevel5(a, mi)
 	}
 }
 
-// delayFor takes an unread message out of the cursor's way, and gives it a delayed delivery in s.
+// delayFor gives s a delayed delivery of a message of which it has none, so that its cursor passes over the message.
+// Once the message is due, it waits among the returned messages.
 func (bl *backlog) delayFor(s *subscription, mi uint32) {
 	seq := bl.store.messages.At(mi).seq
-	if pr := s.priority(seq); pr.cursor == seq {
-		pr.cursor++
-	} else if !pr.parked() {
-		pr.taken++
+	if seq >= s.priority(seq).cursor {
+		bl.take(s, seq, mi)
 	}
 	di := bl.store.newDelivery(s, mi)
 	d := bl.store.deliveries.At(di)

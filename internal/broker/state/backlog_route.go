@@ -11,7 +11,7 @@ const alwaysRouted = 16
 // appendParked appends the parked subscriptions whose selectors may match a message, and sorts the result by ID.
 func (bl *backlog) appendParked(dst []*subscription, a *address, mi uint32) []*subscription {
 	dst = a.parked.AppendCandidates(dst, bl.store.keyFields(mi))
-	slices.SortFunc(dst, compareSubscriptions)
+	slices.SortFunc(dst, (*subscription).Compare)
 	return dst
 }
 

@@ -70,9 +70,14 @@ func (a *address) wants(from *clientKey) bool {
 func (bl *backlog) dispatchPublished() {
 	for _, a := range bl.published {
 		a.published = false
-		bounded := bl.policies.evicts(a)
-		for _, s := range a.awake {
-			if bounded || s.filter != nil || len(s.ready) > 0 {
+		if bl.policies.evicts(a) {
+			for _, s := range a.awake {
+				bl.addresses.requestDispatch(s)
+			}
+			continue
+		}
+		for s := range a.alert.From(0) {
+			if s.filter != nil || len(s.ready) > 0 {
 				bl.addresses.requestDispatch(s)
 			}
 		}
@@ -183,10 +188,12 @@ func (bl *backlog) advanceOne(s *subscription, pr *priorityState) (used int) {
 	case mi == 0 || bl.store.deliveryOf(s, mi) != 0:
 		bl.dropSkipMarker(s, mi)
 		pr.taken--
-	case seq >= pr.purgeTo && bl.store.matches(s.filter.selector, mi, 0):
-		bl.keepMatch(s, seq, mi)
-	default:
+	case seq < pr.purgeTo || !bl.store.matches(s.filter.selector, mi, 0):
 		bl.unref(s, mi)
+	case bl.store.unreadDelayed(s, mi):
+		bl.delayFor(s, mi)
+	default:
+		bl.keepMatch(s, seq, mi)
 	}
 	return 1 + len(bl.entry.headBuf)/headPerStep
 }

@@ -27,6 +27,7 @@ type branchTable struct {
 	byTx     map[command.TxID]*branch
 	retained timers.Heap[*branch] // decided branches, ordered by when they are forgotten
 	reserved reservations         // capacity for the sends of undecided branches
+	released []string             // the addresses in which the current entry has ended reservations
 
 	dirty dirtyBranches
 }

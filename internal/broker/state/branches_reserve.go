@@ -32,6 +32,15 @@ func (bt *branchTable) release(b *branch) {
 	b.copies = 0
 	bt.reserved.remove(arrivals)
 	bt.access.accounts.of(b.owner.principal).release(arrivals)
+	for i := range arrivals {
+		bt.released = append(bt.released, arrivals[i].Address)
+	}
+}
+
+// takeReleased returns and forgets the names of the addresses in which reservations have ended.
+func (bt *branchTable) takeReleased() (names []string) {
+	names, bt.released = bt.released, nil
+	return names
 }
 
 // reroute runs change, which may edit the routes, and moves the reservations accordingly.

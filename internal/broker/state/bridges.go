@@ -291,35 +291,44 @@ type BridgeInfo struct {
 // Bridges describes the bridges, sorted by name. now is the current wall-clock time in ms.
 func (v *View) Bridges(now int64) (all []BridgeInfo) {
 	for _, name := range sortedKeys(v.bridges.byName) {
-		b := v.bridges.byName[name]
-		x := BridgeInfo{
-			Bridge: b.Bridge, ClaimName: b.claimName, Generation: b.generation, Revision: b.revision, InDoubt: b.inDoubt,
-			State: v.bridges.stateOf(b), Node: b.node, Error: b.lastError, ErrorAt: b.errorAt,
-			Key: v.keyOfBridge(b), Peer: b.peer,
-		}
-		x.From.Hosts = slices.Clone(b.From.Hosts)
-		x.To.Hosts = slices.Clone(b.To.Hosts)
-		claimed := v.bridges.hasRemoteClaim(b)
-		x.RemoteEnd = claimed || b.peer.Kind == command.PeerForeign && b.From.Topic && !b.From.Local()
-		x.FixedUser = claimed && b.peer.Key.IsZero()
-		if b.timeline != v.cluster.timeline {
-			x.Error, x.ErrorAt = restoredHere, 0
-		}
-		if k := cmp.Or(v.bridges.claimOf(b, false), v.bridges.claimOf(b, true)); k != nil {
-			x.Moved = k.moved
-		}
-		if s := v.operator.sourceOf(b); s != nil {
-			var ages Ages
-			v.raiseAges(&ages, s, now)
-			x.Waiting, x.Oldest = s.waiting()+s.inFlight+s.delayed.Len(), ages.Waiting
-			if l := v.endpoints.claimedLink(v.bridges.claimOf(b, true)); l != nil && l.first != 0 {
-				arrival := v.store.messages.At(v.store.deliveries.At(l.first).message).arrival
-				x.Oldest = max(x.Oldest, v.cluster.age(arrival.second(), now))
-			}
-		}
+		x, _ := v.Bridge(name, now)
 		all = append(all, x)
 	}
 	return all
+}
+
+// Bridge is like Bridges, for the bridge with that name.
+func (v *View) Bridge(name string, now int64) (BridgeInfo, bool) {
+	b := v.bridges.byName[name]
+	if b == nil {
+		return BridgeInfo{}, false
+	}
+	x := BridgeInfo{
+		Bridge: b.Bridge, ClaimName: b.claimName, Generation: b.generation, Revision: b.revision, InDoubt: b.inDoubt,
+		State: v.bridges.stateOf(b), Node: b.node, Error: b.lastError, ErrorAt: b.errorAt,
+		Key: v.keyOfBridge(b), Peer: b.peer,
+	}
+	x.From.Hosts = slices.Clone(b.From.Hosts)
+	x.To.Hosts = slices.Clone(b.To.Hosts)
+	claimed := v.bridges.hasRemoteClaim(b)
+	x.RemoteEnd = claimed || b.peer.Kind == command.PeerForeign && b.From.Topic && !b.From.Local()
+	x.FixedUser = claimed && b.peer.Key.IsZero()
+	if b.timeline != v.cluster.timeline {
+		x.Error, x.ErrorAt = restoredHere, 0
+	}
+	if k := cmp.Or(v.bridges.claimOf(b, false), v.bridges.claimOf(b, true)); k != nil {
+		x.Moved = k.moved
+	}
+	if s := v.operator.sourceOf(b); s != nil {
+		var ages Ages
+		v.raiseAges(&ages, s, v.delaysOf(s.address), now)
+		x.Waiting, x.Oldest = s.waiting()+s.inFlight+s.delayed.Len(), ages.Waiting
+		if l := v.endpoints.claimedLink(v.bridges.claimOf(b, true)); l != nil && l.first != 0 {
+			arrival := v.store.messages.At(v.store.deliveries.At(l.first).message).arrival
+			x.Oldest = max(x.Oldest, v.cluster.age(arrival.second(), now))
+		}
+	}
+	return x, true
 }
 
 // keyOfBridge derives b's key from the cluster's secret seed. The first user changes that seed, so a key that the other

@@ -220,6 +220,7 @@ func (v *View) browsed(s *subscription, seq uint64, mi uint32) command.Browsed {
 		b.Delayed = d.flags&deliveryDelayed != 0
 	}
 	if v.store.scheduled(s, mi) {
+		b.Delayed = true
 		b.Due = v.cluster.wall.toWall(v.store.lifetimeOf(mi).due)
 	}
 	return b

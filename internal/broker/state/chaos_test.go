@@ -602,6 +602,9 @@ func (c *chaos) browses() {
 		return
 	}
 	got, want := uint64(len(slice.Messages)), s.waiting()+s.inFlight
+	for at := range s.priorities {
+		want -= min(want, c.m.unreadDelays(c.m.delaysOf(a), s, at))
+	}
 	if got > want || got < want && s.filter == nil && c.m.store.nextExpiry() > c.m.cluster.wall.now {
 		c.Fatalf("subscription %x shows %d messages, %d wait and %d are held", s.id, got, s.waiting(), s.inFlight)
 	}

@@ -1,10 +1,12 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/compact"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 )
 
@@ -20,10 +22,10 @@ type clientTable struct {
 	cluster *clusterState
 	access  *accessControl
 
-	conns   map[command.ConnID]*conn
-	byKey   map[clientKey]*client
-	connsOf map[string]uint32     // the number of connections, by principal
-	claims  map[clientKey][]*conn // the connections that have claimed a client ID, sorted by conn.id
+	conns  map[command.ConnID]*conn
+	byKey  map[clientKey]*client
+	byUser map[string]*compact.Sorted[*conn] // by principal; none is empty
+	claims map[clientKey][]*conn             // the connections that have claimed a client ID, sorted by conn.id
 
 	dirty dirtyClients
 }
@@ -74,6 +76,7 @@ type conn struct {
 	sessions []*session             // sorted by ID
 	// temporary lists the temporary addresses that the connection owns, oldest first.
 	temporary []*address
+	creators  map[uint32]int // counts temporary by temporary.creatorLink
 	// pinned lists the subscriptions that the connection keeps alive without consumers, sorted by ID.
 	pinned []*subscription
 	// fenced is the number of its latest FenceDone. It is not stored, so no command may depend on it.
@@ -104,7 +107,11 @@ func (ct *clientTable) addConn(c *conn) {
 	c.account = ct.access.accounts.of(c.client.key.principal)
 	c.identity = c.client.key
 	ct.conns[c.id] = c
-	ct.connsOf[c.client.key.principal]++
+	user := c.client.key.principal
+	if ct.byUser[user] == nil {
+		ct.byUser[user] = new(compact.Sorted[*conn])
+	}
+	ct.byUser[user].Add(c)
 	// sessionTable.supersede may have removed the client with its previous connection
 	ct.byKey[c.client.key] = c.client
 	c.client.conns = append(c.client.conns, c) // stays sorted, because IDs rise
@@ -161,8 +168,9 @@ func (ct *clientTable) removeConn(c *conn) {
 	delete(ct.conns, c.id)
 	ct.dropClaim(c)
 	cl := c.client
-	if ct.connsOf[cl.key.principal]--; ct.connsOf[cl.key.principal] == 0 {
-		delete(ct.connsOf, cl.key.principal)
+	ct.byUser[cl.key.principal].Remove(c)
+	if ct.countOf(cl.key.principal) == 0 {
+		delete(ct.byUser, cl.key.principal)
 	}
 	cl.conns = slices.DeleteFunc(cl.conns, func(x *conn) bool { return x == c })
 	ct.releaseClient(cl)
@@ -170,11 +178,34 @@ func (ct *clientTable) removeConn(c *conn) {
 	ct.markConn(c)
 }
 
+// Compare orders connections by ID.
+func (c *conn) Compare(other *conn) int { return cmp.Compare(c.id, other.id) }
+
+// countOf counts a user's connections.
+func (ct *clientTable) countOf(user string) int {
+	if all := ct.byUser[user]; all != nil {
+		return all.Len()
+	}
+	return 0
+}
+
+// connsOf returns a user's connections in a new slice, sorted by ID.
+func (ct *clientTable) connsOf(user string) []*conn { return slices.Collect(ct.byUser[user].From(0)) }
+
+// all returns all connections in a new slice, sorted by ID.
+func (ct *clientTable) all() []*conn {
+	all := make([]*conn, 0, len(ct.conns))
+	for _, id := range sortedKeys(ct.conns) {
+		all = append(all, ct.conns[id])
+	}
+	return all
+}
+
 // tooManyConns refuses a connection that would exceed its user's limit. A connection that replaces an earlier
 // connection of the same process does not add to the count.
 func (ct *clientTable) tooManyConns(c *command.ConnOpen) *command.Refusal {
 	a := ct.access.granted[c.Principal]
-	if a == nil || a.Limits.Connections == 0 || ct.connsOf[c.Principal] < a.Limits.Connections {
+	if a == nil || a.Limits.Connections == 0 || ct.countOf(c.Principal) < int(a.Limits.Connections) {
 		return nil
 	}
 	cl := ct.byKey[clientKey{c.Principal, c.ContainerID}]

@@ -263,11 +263,11 @@ var assigners = map[string]map[string]string{
 	"address": {
 		"policies": "rules rulesGen",
 		"access":   "charged creator",
-		"addresses": "awake candidate deleting inc isDLQ liveSubs name nextSeq noLocal parked pause persistence " +
-			"position queue routed slot subs temporary throttled topic traffic wildcard wildcardCache " +
-			"wildcardGen",
+		"addresses": "alert awake candidate deleting inc isDLQ liveSubs name nextSeq noLocal parked pause persistence " +
+			"position queue relieved routed slot subs temporary throttled throttledAt topic traffic wildcard " +
+			"wildcardCache wildcardGen",
 		"links":   "allLinks",
-		"store":   "bytes depth head indexes skipMarkers tail usedChunks",
+		"store":   "bytes depth head indexes notDue skipMarkers tail usedChunks",
 		"backlog": "nextSeq published publishedBytes",
 		"jobs":    "sweep",
 		"load": "deleting inc indexes name nextSeq parked pause persistence position queue routed skipMarkers " +
@@ -301,7 +301,8 @@ var assigners = map[string]map[string]string{
 
 // readers are the methods with pointer receivers that leave a field's value as it is. A call of any other such method
 // counts as an assignment.
-var readers = strings.Fields("All AppendCandidates Clone First FirstLike Has Len Named Next Top parked stored")
+var readers = strings.Fields(
+	"All AppendCandidates Blocks Clone First FirstLike From Has Len Named Next Top parked stored")
 
 // editors are the functions that change the elements of their first argument.
 var editors = regexp.MustCompile(`^(append|clear|copy|delete|slices\.(Compact|Delete|Insert|Replace|Reverse|Sort)\w*)$`)

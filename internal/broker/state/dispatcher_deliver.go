@@ -149,8 +149,7 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 		}
 		tried = 0
 		used++
-		if mi := dp.store.find(s.address, seq); mi != 0 && dp.store.expired(mi) {
-			dp.admission.expire(mi)
+		if dp.setAside(s, seq) {
 			continue
 		}
 		dp.dispatchTo(s, l, seq)
@@ -163,6 +162,21 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 		}
 	}
 	return used
+}
+
+// setAside takes a chosen message out of the way if it has expired or is not due yet, and reports whether it did.
+func (dp *dispatcher) setAside(s *subscription, seq uint64) bool {
+	switch mi := dp.store.find(s.address, seq); {
+	case mi == 0:
+		return false
+	case dp.store.expired(mi):
+		dp.admission.expire(mi)
+	case dp.store.unreadDelayed(s, mi):
+		dp.backlog.delayFor(s, mi)
+	default:
+		return false
+	}
+	return true
 }
 
 // readyFrom returns the index in s.ready of the first link whose ID is at least id.

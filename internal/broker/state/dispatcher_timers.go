@@ -7,7 +7,8 @@ import "github.com/oncemq/oncemq/internal/broker/command"
 // message's state in one subscription. A step is the unit in which the work of a log entry is limited, roughly the
 // cost of touching one message.
 
-// endDelay makes a delayed message available in all its subscriptions, because it is now due.
+// endDelay makes a delayed message available, because it is now due. In a topic, it need not visit the subscriptions
+// that have yet to reach the message.
 func (dp *dispatcher) endDelay(mi uint32) {
 	msg := dp.store.messages.At(mi)
 	a := dp.addresses.bySlot[msg.address]
@@ -23,7 +24,7 @@ func (dp *dispatcher) endDelay(mi uint32) {
 	dp.entry.steps += dp.cluster.readSteps()
 	// In a topic, msg.delivery counts the subscriptions that have the message. The message is freed if all of them
 	// drop it, so the loop must stop there. A subscription with a back-off timer of its own is left to that timer.
-	subs := dp.backlog.audience(a, mi)
+	subs := dp.store.withDelivery(mi)
 	for left, at := msg.delivery, 0; left > 0 && at < len(subs); at++ {
 		s := subs[at]
 		di := dp.store.deliveryOf(s, mi)

@@ -55,7 +55,7 @@
 // selectors and the messages that they look for. Package statetest runs a machine for the tests of other packages,
 // and reference tests it against a model that is written from the manual.
 //
-// Package compact has the containers for what stays in memory of messages that are paged out.
+// Package compact has the containers for what stays in memory of messages that are paged out, and a sorted set.
 //
 // # Components
 //

@@ -53,7 +53,9 @@ func (m *Machine) dump() string {
 			p("access %+v", of[name].AccessInfo)
 		}
 	}
-	p("connections %v", m.clients.connsOf)
+	for _, user := range sortedKeys(m.clients.byUser) {
+		p("%d connections of %q", m.clients.countOf(user), user)
+	}
 	for _, inc := range sortedKeys(m.addresses.byInc) {
 		if m.addresses.byInc[inc].pause != nil {
 			p("paused %x", inc)
@@ -407,6 +409,9 @@ func (m *Machine) verify() error {
 	}
 	if live := m.store.messages.Len(); live != total {
 		return fmt.Errorf("%d messages in the slab, %d in queues", live, total)
+	}
+	if err := m.verifyLookups(); err != nil {
+		return err
 	}
 	if err := m.verifyByteTotals(); err != nil {
 		return err

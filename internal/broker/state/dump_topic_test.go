@@ -84,6 +84,9 @@ func (m *Machine) verifyTopic(a *address) (total int, err error) {
 		if p.created() != 0 || p.seq != seq || p.address != a.slot {
 			return 0, fmt.Errorf("message %x: %+v", seq, *p)
 		}
+		if (a.notDue != nil && a.notDue.Has(seq)) != (p.size&flagDelayed != 0) {
+			return 0, fmt.Errorf("message %x: its topic disagrees on whether it is delayed", seq)
+		}
 		if !a.deleting && (p.delivery != pending[seq] || p.delivery == 0) {
 			return 0, fmt.Errorf("message %x is pending for %d, but the counter is %d", seq, pending[seq], p.delivery)
 		}
@@ -93,7 +96,30 @@ func (m *Machine) verifyTopic(a *address) (total int, err error) {
 			a.depth,
 			a.bytes, a.liveSubs)
 	}
-	return total, nil
+	return total, m.verifyDelays(a)
+}
+
+// verifyDelays compares monitoring's count of a topic's unread delayed messages with one that visits each message.
+func (m *Machine) verifyDelays(a *address) error {
+	if a.notDue == nil {
+		return nil
+	}
+	want := a.info().Delayed
+	for seq := range a.notDue.All() {
+		mi := m.store.find(a, seq)
+		if mi == 0 {
+			return fmt.Errorf("message %x is delayed and isn't there", seq)
+		}
+		for _, s := range a.subs {
+			if pr := s.priority(seq); !s.deleting && seq >= max(pr.cursor, pr.purgeTo) && m.store.unreadDelayed(s, mi) {
+				want++
+			}
+		}
+	}
+	if got := m.describe(a, m.delaysOf(a)).Delayed; got != want {
+		return fmt.Errorf("%d are delayed, but monitoring counts %d", want, got)
+	}
+	return nil
 }
 
 // verifySubscription checks a topic's subscription, and increments pending for each message that it refers to.

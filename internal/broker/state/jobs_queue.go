@@ -110,6 +110,7 @@ func (jb *jobs) changeQueuePurge(c *command.QueuePurge, p *plan) {
 func (jb *jobs) purge(s *subscription) uint64 {
 	a := s.address
 	removed := s.waiting() + s.delayed.Len()
+	jb.addresses.noteRelief(a)
 	if s.delayed.Len() > 0 {
 		jb.startSweep(a) // the sweep job drops the delayed messages; below feature level 3 they stay until they are due
 	}
@@ -157,13 +158,16 @@ func (jb *jobs) purge(s *subscription) uint64 {
 // address, that address is deleted, either now or once its lifetime policy allows. Deleting it also removes the
 // link, so the caller must check whether the link is gone.
 func (jb *jobs) endCreatorLink(c *conn, number uint32) {
+	if c.creators[number] == 0 {
+		return
+	}
 	for _, a := range slices.Clone(c.temporary) {
 		switch t := a.temporary; {
 		case t.creatorLink != number:
 		case t.lifetime == command.UntilClosed:
 			jb.removeAddress(a, func(other *conn, link uint32) bool { return other != c || link != number })
 		default:
-			t.creatorLink = 0
+			a.forgetCreatorLink()
 			jb.addresses.markAddress(a)
 			jb.addresses.considerDeletion(a)
 		}

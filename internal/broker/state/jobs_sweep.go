@@ -46,6 +46,7 @@ func (jb *jobs) changeRules() {
 	jb.policies.invalidateRules()
 	for _, inc := range sortedKeys(jb.addresses.byInc) {
 		a := jb.addresses.byInc[inc]
+		jb.addresses.noteRelief(a)
 		if before := a.rules.stored(); !a.deleting && jb.policies.rulesOf(a).stored() != before {
 			jb.startSweep(a)
 		}

@@ -151,9 +151,17 @@ func (s *subscription) forgetLinks() {
 }
 
 // retain counts a link of s, or one that is about to be opened. That keeps s from being deleted until release.
-func (s *subscription) retain() { s.refs++ }
+func (s *subscription) retain() {
+	if s.refs++; s.refs == 1 {
+		s.noteLinks()
+	}
+}
 
-func (s *subscription) release() { s.refs-- }
+func (s *subscription) release() {
+	if s.refs--; s.refs == 0 {
+		s.noteLinks()
+	}
+}
 
 func insertLink(in *[]*link, l *link) {
 	at, found := slices.BinarySearchFunc(*in, l.id, func(x *link, id uint64) int { return cmp.Compare(x.id, id) })

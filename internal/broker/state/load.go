@@ -342,7 +342,7 @@ func (m *loader) queueRecord(kind byte, k, v *varint.Reader) error {
 		a.queue = &subscription{id: uint64(inc), address: a, priorities: []priorityState{{cursor: 1}}}
 		m.addresses.registerAddress(a)
 		if !a.deleting {
-			m.addresses.byName[a.name] = a
+			m.addresses.list(a)
 		}
 		if flags&8 != 0 {
 			a.setCreator(m.access.accounts.of(v.Text()))

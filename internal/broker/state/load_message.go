@@ -36,6 +36,7 @@ func (m *loader) message(kind byte, k, v *varint.Reader) error {
 		mi := m.store.putMessage(a, seq, r.size)
 		m.store.messages.At(mi).arrival = r.arrival.or(m.cluster.second())
 		m.store.restore(mi, &r, v.Rest())
+		m.store.noteDelayed(m.store.messages.At(mi), r.due != 0)
 		m.store.addToIndexes(a, mi)
 		if r.payer != "" {
 			m.access.accounts.charge(m.access.accounts.of(r.payer), a, mi, r.size&sizeMask)

@@ -122,14 +122,14 @@ func (v *View) Queue(name string) (QueueInfo, bool) {
 	if a == nil {
 		return QueueInfo{}, false
 	}
-	return a.info(), true
+	return v.describe(a, v.delaysOf(a)), true
 }
 
 // Queues describes all queues and topics, sorted by name.
 func (v *View) Queues() []QueueInfo {
 	all := make([]QueueInfo, 0, len(v.addresses.byName))
-	for _, name := range sortedKeys(v.addresses.byName) {
-		all = append(all, v.addresses.byName[name].info())
+	for a := range v.addresses.order.all.From(0) {
+		all = append(all, v.describe(a, v.delaysOf(a)))
 	}
 	return all
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/compact"
 	"github.com/oncemq/oncemq/internal/broker/state/timers"
 )
 
@@ -55,8 +56,8 @@ func (m *Machine) addTables() {
 	}
 	m.clients = &clientTable{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, access: m.access,
-		conns: make(map[command.ConnID]*conn), byKey: make(map[clientKey]*client), connsOf: make(map[string]uint32),
-		claims: make(map[clientKey][]*conn),
+		conns: make(map[command.ConnID]*conn), byKey: make(map[clientKey]*client),
+		byUser: make(map[string]*compact.Sorted[*conn]), claims: make(map[clientKey][]*conn),
 	}
 	m.routes = &routeTable{writer: m.writer, access: m.access}
 	m.branches = &branchTable{

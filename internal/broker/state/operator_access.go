@@ -52,8 +52,11 @@ func (op *operator) connsAffectedBy(s command.Subject) (affected []affectedConn)
 	type credential struct{ user, roles string }
 	changes := make(map[credential]*permitChange)
 	users := op.access.usersOf(s)
-	for _, id := range sortedKeys(op.clients.conns) {
-		x := op.clients.conns[id]
+	conns := op.clients.connsOf(s.Name)
+	if s.Role {
+		conns = op.clients.all()
+	}
+	for _, x := range conns {
 		_, depends := slices.BinarySearch(users, x.client.key.principal)
 		if s.Role && len(x.roles) > 0 {
 			depends = slices.Contains(x.roles, s.Name)
@@ -94,9 +97,8 @@ func (op *operator) changeUserDelete(c *command.UserDelete, _ *plan) {
 // closeConnsOf closes a user's connections. Those with their own roles stay for as long as the user exists.
 func (op *operator) closeConnsOf(user string, why *command.Refusal) {
 	deleted := op.access.users[user] == nil
-	for _, id := range sortedKeys(op.clients.conns) {
-		x := op.clients.conns[id]
-		if x.client.key.principal == user && (deleted || len(x.roles) == 0) {
+	for _, x := range op.clients.connsOf(user) {
+		if deleted || len(x.roles) == 0 {
 			op.sessions.forceClose(x, why)
 		}
 	}

@@ -30,7 +30,7 @@ func (op *operator) checkExternalUserPut(c *command.ExternalUserPut, p *plan) *c
 func (op *operator) idlestExternalUser() (idlest *user) {
 	for _, name := range sortedKeys(op.access.users) {
 		u := op.access.users[name]
-		if u.external && op.clients.connsOf[name] == 0 && op.access.granted[name].Limits == (command.Limits{}) &&
+		if u.external && op.clients.countOf(name) == 0 && op.access.granted[name].Limits == (command.Limits{}) &&
 			(idlest == nil || u.changed < idlest.changed) {
 			idlest = u
 		}

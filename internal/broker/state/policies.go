@@ -26,7 +26,8 @@ type policyTable struct {
 	cluster *clusterState
 
 	list       []*policy // ordered by pattern, least specific first
-	generation uint64    // incremented when list changes, to invalidate cached rules; not stored
+	index      pattern.Index[*policy]
+	generation uint64 // incremented when list changes, to invalidate cached rules; not stored
 
 	dirty dirtyPolicies
 }
@@ -130,16 +131,20 @@ func (pt *policyTable) applies(p *policy, name string) bool {
 	return command.PolicyApplies(pt.cluster.level.number, p.pattern, name)
 }
 
+// applying returns the policies that apply to an address, least specific first.
+func (pt *policyTable) applying(name string) []*policy {
+	found := slices.DeleteFunc(pt.index.Matching(name), func(p *policy) bool { return !pt.applies(p, name) })
+	slices.SortFunc(found, func(a, b *policy) int { return pattern.Compare(a.pattern, b.pattern) })
+	return found
+}
+
 // rulesFor returns the rules for an address with that name, whether it exists or not.
 func (pt *policyTable) rulesFor(name string) rules {
 	r := defaultRules
 	if len(pt.list) == 0 {
 		return r
 	}
-	for _, p := range pt.list {
-		if !pt.applies(p, name) {
-			continue
-		}
+	for _, p := range pt.applying(name) {
 		for i := range p.values {
 			r.set(&p.values[i])
 		}
@@ -243,10 +248,20 @@ type PolicyInfo struct {
 func (v *View) Policies() []PolicyInfo {
 	all := make([]PolicyInfo, 0, len(v.policies.list))
 	for _, p := range v.policies.list {
-		all = append(all, PolicyInfo{p.pattern, slices.Clone(p.values), p.changed})
+		all = append(all, p.info())
 	}
 	return all
 }
+
+// Policy returns the policy with exactly that pattern.
+func (v *View) Policy(text string) (PolicyInfo, bool) {
+	if at, found := v.policies.findPolicy(text); found {
+		return v.policies.list[at].info(), true
+	}
+	return PolicyInfo{}, false
+}
+
+func (p *policy) info() PolicyInfo { return PolicyInfo{p.pattern, slices.Clone(p.values), p.changed} }
 
 // Origin is a setting that applies to an address, with the pattern of the policy that it comes from.
 type Origin struct {
@@ -258,10 +273,7 @@ type Origin struct {
 // address need not exist. Settings that are not listed have their defaults.
 func (v *View) PolicyOf(name string) []Origin {
 	var all []Origin
-	for _, p := range v.policies.list {
-		if !v.policies.applies(p, name) {
-			continue
-		}
+	for _, p := range v.policies.applying(name) {
 		for _, value := range p.values {
 			at, found := slices.BinarySearchFunc(all, value.Setting, func(o Origin, s command.Setting) int {
 				return int(o.Setting) - int(s)
@@ -297,6 +309,7 @@ func (m *loader) policy(k, v *varint.Reader) error {
 	}
 	at, _ := m.policies.findPolicy(p.pattern)
 	m.policies.list = slices.Insert(m.policies.list, at, p)
+	m.policies.index.Put(p.pattern, p)
 	return nil
 }
 
@@ -305,6 +318,7 @@ func (pt *policyTable) putPolicy(c *command.PolicyPut) bool {
 	at, found := pt.findPolicy(c.Pattern)
 	if !found {
 		pt.list = slices.Insert(pt.list, at, &policy{pattern: c.Pattern})
+		pt.index.Put(c.Pattern, pt.list[at])
 	}
 	x := pt.list[at]
 	x.values, x.changed = slices.Clone(c.Values), pt.cluster.wall.now
@@ -317,6 +331,7 @@ func (pt *policyTable) deletePolicy(c *command.PolicyDelete) {
 	at, _ := pt.findPolicy(c.Pattern)
 	x := pt.list[at]
 	pt.list = slices.Delete(pt.list, at, at+1)
+	pt.index.Delete(x.pattern)
 	x.gone = true
 	pt.markPolicy(x)
 }

@@ -444,7 +444,7 @@ func TestDelayedMessageInADeletedQueueIsCounted(t *testing.T) {
 			})
 		}
 		b.do(1, append(cs, &command.QueueDelete{Request: 1, Name: "q"})...)
-		if n := b.m.store.deliveries.Len(); n == 0 {
+		if n := b.m.store.messages.Len(); n == 0 {
 			t.Fatal("the job was done at once")
 		}
 		b.tick(1)

@@ -62,6 +62,14 @@ func (v *View) Routes() []RouteInfo {
 	return all
 }
 
+// Route returns the route with that name.
+func (v *View) Route(name string) (RouteInfo, bool) {
+	if r := v.routes.find(name); r != nil {
+		return r.RouteInfo, true
+	}
+	return RouteInfo{}, false
+}
+
 func (rt *routeTable) position(name string) (at int, found bool) {
 	return slices.BinarySearchFunc(rt.list, name, func(r *route, name string) int { return strings.Compare(r.Name, name) })
 }
@@ -108,6 +116,9 @@ func (rt *routeTable) permitted(r *command.Route) bool {
 
 // affectedBy reports whether the change that was just made to a user or role suspends or resumes a route.
 func (rt *routeTable) affectedBy(s command.Subject) bool {
+	if !s.Role && command.HasExternalPrefix(s.Name) { // it owns no route, and each of its logins gets here
+		return false
+	}
 	return slices.ContainsFunc(rt.list, func(r *route) bool {
 		return (s.Role || s.Name == r.Owner) && r.Suspended == rt.permitted(&r.Route)
 	})

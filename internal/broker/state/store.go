@@ -192,11 +192,15 @@ func (st *messageStore) forgetMessage(a *address, i uint32) {
 	ch := st.chunks.At(c)
 	st.removeFromIndexes(a, i)
 	st.forgetHead(msg)
+	if msg.size&flagDelayed != 0 {
+		st.noteDelayed(msg, false)
+	}
 	st.forgetTimer(msg)
 	st.forgetValue(i)
 	if a.charged > 0 {
 		st.access.accounts.refund(a, i, msg.size&sizeMask)
 	}
+	st.addresses.noteRelief(a)
 	a.depth--
 	a.bytes -= uint64(msg.size & sizeMask)
 	if a.depth == 0 {

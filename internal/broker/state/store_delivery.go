@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
@@ -33,13 +34,34 @@ func (st *messageStore) selects(s *subscription, mi uint32) bool {
 // back-off.
 func (st *messageStore) scheduled(s *subscription, mi uint32) bool {
 	di := st.deliveryOf(s, mi)
-	return di != 0 && st.deliveries.At(di).flags&deliveryDelayed != 0 && st.deliveries.At(di).attempt == 0
+	if di == 0 {
+		return st.unreadDelayed(s, mi)
+	}
+	return st.deliveries.At(di).flags&deliveryDelayed != 0 && st.deliveries.At(di).attempt == 0
+}
+
+// unreadDelayed reports whether a message that s has is a topic's delayed message that s has yet to reach.
+func (st *messageStore) unreadDelayed(s *subscription, mi uint32) bool {
+	return st.messages.At(mi).size&flagDelayed != 0 && s.ofTopic() && st.cluster.has(command.DelaysStayUnread) &&
+		st.deliveryOf(s, mi) == 0
+}
+
+// withDelivery returns the subscriptions that have a delivery of a topic's message, sorted by ID.
+func (st *messageStore) withDelivery(mi uint32) (subs []*subscription) {
+	msg := st.messages.At(mi)
+	for _, sh := range st.topicChunks.At(st.chunks.At(msg.chunk).topic).shares {
+		if sh.delivered.has(msg.seq) {
+			subs = append(subs, st.addresses.subscriptions[sh.subscription])
+		}
+	}
+	slices.SortFunc(subs, (*subscription).Compare)
+	return subs
 }
 
 // delivery is the state of one message in one subscription. It normally exists from the message's first
-// dispatch, while a link holds it and after it is returned. A delayed message has one too, and so does a
-// topic's message that the subscription must skip or that its selector has matched. It has no pointers, so the
-// garbage collector need not scan it.
+// dispatch, while a link holds it and after it is returned. A delayed message has one once the subscription has
+// reached it, and so does a topic's message that the subscription must skip or that its selector has matched. It has
+// no pointers, so the garbage collector need not scan it.
 type delivery struct {
 	message uint32 // slab index
 	// subscription is the index of a topic's subscription in addressTable.subscriptions, or 0 for a queue.

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -75,6 +76,22 @@ func (st *messageStore) setDue(mi uint32, due int64) {
 	l := st.lifetimeOf(mi)
 	l.due = due
 	st.schedule(mi, l, st.expiresAt(mi))
+	st.noteDelayed(st.messages.At(mi), due != 0)
+}
+
+// noteDelayed records in a message's topic whether the message is delayed. It does nothing in a queue.
+func (st *messageStore) noteDelayed(msg *message, delayed bool) {
+	a := st.addresses.bySlot[msg.address]
+	if a.topic && delayed && a.notDue == nil {
+		a.notDue = new(seqnum.Set)
+	}
+	switch {
+	case a.notDue == nil:
+	case delayed:
+		a.notDue.Add(msg.seq)
+	default:
+		a.notDue.Remove(msg.seq)
+	}
 }
 
 // schedule replaces a message's timer. If a delayed message expires before it is due, the timer ends the delay

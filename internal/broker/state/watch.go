@@ -37,8 +37,8 @@ type Ages struct {
 	Waiting, Unsettled uint64
 }
 
-// raiseAges raises the values in x to those of a subscription, if they are higher.
-func (v *View) raiseAges(x *Ages, s *subscription, now int64) {
+// raiseAges raises the values in x to those of a subscription, if they are higher. delays is that of its address.
+func (v *View) raiseAges(x *Ages, s *subscription, delays delayIndex, now int64) {
 	// look uses the first message from seq on in the same chunk of sequence numbers. If that is paged out of
 	// memory, it uses the chunk's summary, so that monitoring reads nothing from disk.
 	look := func(seq uint64) {
@@ -61,8 +61,11 @@ func (v *View) raiseAges(x *Ages, s *subscription, now int64) {
 		look(seq)
 	}
 	for at := range s.priorities {
-		if s.unreadIn(at) > 0 {
-			look(s.priorities[at].cursor)
+		if s.unreadIn(at) <= v.unreadDelays(delays, s, at) {
+			continue
+		}
+		if seq := delays.readyFrom(s.priorities[at].cursor); seq != 0 {
+			look(seq)
 		}
 	}
 	for _, l := range s.links {
@@ -86,18 +89,21 @@ type Watched struct {
 }
 
 func (v *View) watch(a *address, now int64) Watched {
-	w := Watched{QueueInfo: a.info(), Traffic: a.traffic, Paused: a.pause != nil, Full: a.throttled, Temporary: a.owned()}
+	delays := v.delaysOf(a)
+	w := Watched{
+		QueueInfo: v.describe(a, delays), Traffic: a.traffic, Paused: a.pause != nil, Full: a.throttled, Temporary: a.owned(),
+	}
 	w.Refusing = v.admission.refusing(a)
 	if short := v.survey.result; short != nil {
 		w.HeldBack = short.RoomAt(a.name) != command.CapacityOK
 		w.Heaviest = short.Heaviest == a.name
 	}
 	if !a.topic {
-		v.raiseAges(&w.Ages, a.queue, now)
+		v.raiseAges(&w.Ages, a.queue, nil, now)
 	}
 	for _, s := range a.subs {
 		if !s.deleting {
-			v.raiseAges(&w.Ages, s, now)
+			v.raiseAges(&w.Ages, s, delays, now)
 		}
 	}
 	return w
@@ -123,6 +129,20 @@ func (v *View) WatchAll(now int64) []Watched {
 	return all
 }
 
+// WatchPage is like Watch for at most limit addresses in the order of their names, after the first offset. routing
+// selects queues, topics or both, and total counts those that it selects.
+func (v *View) WatchPage(routing command.Routing, offset, limit int, now int64) (page []Watched, total int) {
+	selected := v.addresses.order.of(routing)
+	page = make([]Watched, 0, max(0, min(limit, selected.Len()-offset)))
+	for a := range selected.From(offset) {
+		if len(page) == limit {
+			break
+		}
+		page = append(page, v.watch(a, now))
+	}
+	return page, selected.Len()
+}
+
 // SubscriptionInfo describes a topic's subscription for the admin API.
 type SubscriptionInfo struct {
 	command.Subscription
@@ -139,8 +159,21 @@ type SubscriptionInfo struct {
 
 // Subscriptions describes the subscriptions of all topics, in no particular order. now is as for Watch.
 func (v *View) Subscriptions(now int64) (all []SubscriptionInfo) {
-	for _, s := range v.addresses.subscriptions {
-		if s == nil || s.unreachable() {
+	for a := range v.addresses.order.topics.From(0) {
+		all = append(all, v.SubscriptionsOf(a.name, now)...)
+	}
+	return all
+}
+
+// SubscriptionsOf is like Subscriptions, for one topic.
+func (v *View) SubscriptionsOf(topic string, now int64) (all []SubscriptionInfo) {
+	a := v.addresses.byName[topic]
+	if a == nil {
+		return nil
+	}
+	delays := v.delaysOf(a)
+	for _, s := range a.subs {
+		if s.deleting {
 			continue
 		}
 		x := SubscriptionInfo{
@@ -148,7 +181,7 @@ func (v *View) Subscriptions(now int64) (all []SubscriptionInfo) {
 			Depth: s.waiting() + s.inFlight + s.delayed.Len(), InFlight: s.inFlight, Links: s.attached(), Paused: s.paused(),
 			Selector: s.filter.info(),
 		}
-		v.raiseAges(&x.Ages, s, now)
+		v.raiseAges(&x.Ages, s, delays, now)
 		all = append(all, x)
 	}
 	return all
@@ -182,8 +215,20 @@ type LinkInfo struct {
 }
 
 // Links describes the consumers that have not ended, in no particular order. now is as for Watch.
-func (v *View) Links(now int64) (all []LinkInfo) {
-	for _, l := range v.links.bySlot {
+func (v *View) Links(now int64) []LinkInfo {
+	return v.describeLinks(v.links.bySlot, now)
+}
+
+// LinksOf is like Links, for the consumers of one address.
+func (v *View) LinksOf(address string, now int64) []LinkInfo {
+	if a := v.addresses.byName[address]; a != nil {
+		return v.describeLinks(a.allLinks, now)
+	}
+	return nil
+}
+
+func (v *View) describeLinks(links []*link, now int64) (all []LinkInfo) {
+	for _, l := range links {
 		if l == nil || l.ended || l.returnRule != 0 {
 			continue
 		}

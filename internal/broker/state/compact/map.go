@@ -1,5 +1,5 @@
 // Package compact has containers that take a few bytes for each element. The state machine uses them for what it must
-// know about millions of messages whose records are only on disk.
+// know about millions of messages whose records are only on disk, and to keep its objects in order.
 //
 // The zero value of each type is empty and ready for use. Nothing here is stored, or safe for concurrent use.
 package compact

@@ -76,6 +76,18 @@ func (s *Set) All() iter.Seq[uint64] {
 	}
 }
 
+// Blocks yields, in delivery order, the blocks of 64 numbers in which the set has any: the block's first number, and a
+// bit for each of its numbers. The set must not change meanwhile.
+func (s *Set) Blocks() iter.Seq2[uint64, uint64] {
+	return func(yield func(first, numbers uint64) bool) {
+		for key, block := range s.blocks.All() {
+			if !yield(lowest(key, 1), *block) {
+				return
+			}
+		}
+	}
+}
+
 // Clone returns an independent copy.
 func (s *Set) Clone() Set { return Set{blocks: s.blocks.Clone(), count: s.count} }
 

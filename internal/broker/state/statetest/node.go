@@ -75,7 +75,12 @@ func (n *Node) ApplyEntry(uptime int64, bodies ...[]byte) []command.Effect {
 
 // Report applies a report of the node's disk space and memory budget, and returns its effects.
 func (n *Node) Report(disk command.Capacity, memory uint64) []command.Effect {
-	return n.apply(n.Now-Start, command.Record{Body: encode(&command.NodeRoom{Node: 1, Disk: disk, Memory: memory})})
+	return n.ApplyAsLeader(&command.NodeRoom{Node: 1, Disk: disk, Memory: memory})
+}
+
+// ApplyAsLeader is Apply for the commands that only the leader may propose.
+func (n *Node) ApplyAsLeader(commands ...command.Command) []command.Effect {
+	return n.apply(n.Now-Start, command.Record{Body: encode(commands...)})
 }
 
 // Due reports whether the machine wants a tick now.
