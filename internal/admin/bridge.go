@@ -104,23 +104,27 @@ var explainBridge = map[command.BridgeState]string{
 
 func bridgesOf(v *state.View) (all []Bridge) {
 	for _, x := range v.Bridges(time.Now().UnixMilli()) {
-		b := Bridge{
-			Name: x.Name, BridgeSpec: ShowBridge(&x.Bridge), Password: x.Password != "", State: x.State.String(),
-			Why: strings.ReplaceAll(explainBridge[x.State], "%s", x.Name), Node: uint64(x.Node), Error: x.Error,
-			ErrorAt: timeOf(x.ErrorAt), Moved: x.Moved,
-		}
-		if x.RemoteEnd {
-			b.RemoteEnd = x.ClaimName
-		}
-		if x.RemoteEnd && x.State == command.BridgeHalted {
-			b.Why += fmt.Sprintf(" Removing it instead may leave its end %s on the other broker.", x.ClaimName)
-		}
-		if x.From.Local() {
-			b.Waiting, b.Oldest = &x.Waiting, &x.Oldest
-		}
-		all = append(all, b)
+		all = append(all, describeBridge(&x))
 	}
 	return all
+}
+
+func describeBridge(x *state.BridgeInfo) Bridge {
+	b := Bridge{
+		Name: x.Name, BridgeSpec: ShowBridge(&x.Bridge), Password: x.Password != "", State: x.State.String(),
+		Why: strings.ReplaceAll(explainBridge[x.State], "%s", x.Name), Node: uint64(x.Node), Error: x.Error,
+		ErrorAt: timeOf(x.ErrorAt), Moved: x.Moved,
+	}
+	if x.RemoteEnd {
+		b.RemoteEnd = x.ClaimName
+	}
+	if x.RemoteEnd && x.State == command.BridgeHalted {
+		b.Why += fmt.Sprintf(" Removing it instead may leave its end %s on the other broker.", x.ClaimName)
+	}
+	if x.From.Local() {
+		b.Waiting, b.Oldest = &x.Waiting, &x.Oldest
+	}
+	return b
 }
 
 func (a *api) listBridges(w http.ResponseWriter, r *http.Request) {
@@ -133,9 +137,8 @@ func (a *api) readBridge(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("name")
 	notFound := fmt.Errorf("there is no bridge %.300q; see oncemq bridge ls", name)
 	if b, ok := find(a, w, r, notFound, func(v *state.View) (Bridge, bool) {
-		all := bridgesOf(v)
-		if at := slices.IndexFunc(all, func(b Bridge) bool { return b.Name == name }); at >= 0 {
-			return all[at], true
+		if x, ok := v.Bridge(name, time.Now().UnixMilli()); ok {
+			return describeBridge(&x), true
 		}
 		return Bridge{}, false
 	}); ok {

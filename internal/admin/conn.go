@@ -116,7 +116,8 @@ func (a *api) awaitClosed(ctx context.Context, id command.ConnID) bool {
 }
 
 func (a *api) listConsumers(w http.ResponseWriter, r *http.Request) {
-	listVisible(a, w, r, "consumers", "address", (*state.View).Links, func(l *state.LinkInfo) (Consumer, string) {
+	of := narrowed(r, "address", (*state.View).Links, (*state.View).LinksOf)
+	listVisible(a, w, r, "consumers", "address", of, func(l *state.LinkInfo) (Consumer, string) {
 		text := selectorText(l.Selector)
 		if shared := selectorText(l.SubscriptionSelector); text == "" {
 			text = shared

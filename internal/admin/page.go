@@ -28,28 +28,62 @@ func writePage[T any](w http.ResponseWriter, r *http.Request, key, tiebreak stri
 
 // writePageWith is writePage with additional keys in the response.
 func writePageWith[T any](w http.ResponseWriter, r *http.Request, key, tiebreak string, all []T, more object) {
+	p, ok := pageOf(w, r)
+	if !ok {
+		return
+	}
+	order, err := arrange(reflect.ValueOf(all), r.URL.Query(), tiebreak)
+	if err != nil {
+		writeError(w, http.StatusBadRequest, err)
+		return
+	}
+	answer := p.answer(len(order))
+	maps.Copy(answer, more)
+	order = order[min(p.offset, len(order)):]
+	writeItems(w, r, answer, key, reflect.ValueOf(all), order[:min(p.limit, len(order))])
+}
+
+// pageRange is the part of a list that a request asks for.
+type pageRange struct{ offset, limit int }
+
+// pageOf reads a request's offset and limit. If they are invalid, it writes the response.
+func pageOf(w http.ResponseWriter, r *http.Request) (p pageRange, ok bool) {
 	query := r.URL.Query()
 	limit, err := strconv.Atoi(cmp.Or(query.Get("limit"), "1000"))
 	offset, err2 := strconv.Atoi(cmp.Or(query.Get("offset"), "0"))
 	if err != nil || err2 != nil || limit < 1 || limit > MaxPage || offset < 0 {
 		writeError(w, http.StatusBadRequest, fmt.Errorf("limit must be 1 to %d, and offset 0 or more", MaxPage))
-		return
+		return p, false
 	}
-	order, err := arrange(reflect.ValueOf(all), query, tiebreak)
-	if err != nil {
-		writeError(w, http.StatusBadRequest, err)
-		return
+	return pageRange{offset, limit}, true
+}
+
+// answer returns the keys of the response that place the page in a list of total items.
+func (p pageRange) answer(total int) object {
+	answer := object{"total": total}
+	if total-p.offset > p.limit {
+		answer["next"] = p.offset + p.limit
 	}
-	answer := object{"total": len(order)}
-	maps.Copy(answer, more)
-	if order = order[min(offset, len(order)):]; len(order) > limit {
-		order, answer["next"] = order[:limit], offset+limit
-	}
-	if answer[key], err = project(reflect.ValueOf(all), order, query.Get("fields")); err != nil {
+	return answer
+}
+
+// writeItems responds with answer, and under key with the request's fields of the items at the given indexes.
+func writeItems(w http.ResponseWriter, r *http.Request, answer object, key string, items reflect.Value, order []int) {
+	var err error
+	if answer[key], err = project(items, order, r.URL.Query().Get("fields")); err != nil {
 		writeError(w, http.StatusBadRequest, fmt.Errorf("fields: %w", err))
 		return
 	}
 	writeTagged(w, r, answer)
+}
+
+// indexes returns the numbers from 0 to n-1.
+func indexes(n int) []int {
+	all := make([]int, n)
+	for i := range all {
+		all[i] = i
+	}
+	return all
 }
 
 // project returns the items at the given indexes, with only the fields in the comma-separated list names. If
@@ -101,10 +135,7 @@ func field(items reflect.Value, name string) (reflect.StructField, error) {
 
 // arrange filters and sorts the items, and returns their indexes.
 func arrange(items reflect.Value, query url.Values, tiebreak string) ([]int, error) {
-	order := make([]int, items.Len())
-	for i := range order {
-		order[i] = i
-	}
+	order := indexes(items.Len())
 	for _, where := range query["where"] {
 		fits, err := condition(items, where)
 		if err != nil {

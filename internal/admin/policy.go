@@ -167,13 +167,11 @@ func (a *api) listPolicies(w http.ResponseWriter, r *http.Request) {
 
 func policyNamed(pattern string) func(*state.View) (Policy, bool) {
 	return func(v *state.View) (p Policy, ok bool) {
-		for _, x := range v.Policies() {
-			if x.Pattern == pattern {
-				p, _ = showPolicy(&x)
-				return p, true
-			}
+		x, ok := v.Policy(pattern)
+		if ok {
+			p, _ = showPolicy(&x)
 		}
-		return p, false
+		return p, ok
 	}
 }
 

@@ -95,10 +95,7 @@ func listVisible[S, T any](a *api, w http.ResponseWriter, r *http.Request, key, 
 	writePage(w, r, key, tiebreak, all)
 }
 
-func (a *api) listQueues(w http.ResponseWriter, r *http.Request) {
-	listVisible(a, w, r, "queues", "name", (*state.View).WatchAll,
-		func(q *state.Watched) (Queue, string) { return showQueue(q), q.Name })
-}
+func (a *api) listQueues(w http.ResponseWriter, r *http.Request) { listAddresses(a, w, r, showQueue) }
 
 func (a *api) readQueue(w http.ResponseWriter, r *http.Request) {
 	if q, ok := a.findAddress(w, r); ok {
@@ -183,7 +180,8 @@ func pathID(r *http.Request) uint64 {
 }
 
 func (a *api) listSubscriptions(w http.ResponseWriter, r *http.Request) {
-	listVisible(a, w, r, "subscriptions", "topic", (*state.View).Subscriptions,
+	of := narrowed(r, "topic", (*state.View).Subscriptions, (*state.View).SubscriptionsOf)
+	listVisible(a, w, r, "subscriptions", "topic", of,
 		func(s *state.SubscriptionInfo) (Subscription, string) {
 			return Subscription{
 				showID(s.ID), s.Topic, s.Name, s.Principal, s.ContainerID, s.Durable, s.Shared, s.Depth, s.InFlight, s.Links,

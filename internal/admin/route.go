@@ -111,10 +111,8 @@ func (a *api) readRoute(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("route")
 	notFound := fmt.Errorf("there is no route %.300q; see oncemq route ls", name)
 	found, ok := find(a, w, r, notFound, func(v *state.View) (Route, bool) {
-		for _, x := range v.Routes() {
-			if x.Name == name && callerOf(r).canView(x.From) {
-				return showRoute(&x), true
-			}
+		if x, ok := v.Route(name); ok && callerOf(r).canView(x.From) {
+			return showRoute(&x), true
 		}
 		return Route{}, false
 	})

@@ -58,8 +58,8 @@ func showSamples(a *api, w http.ResponseWriter, r *http.Request) {
 }
 
 func listQueueRates(a *api, w http.ResponseWriter, r *http.Request) {
-	listVisible(a, w, r, "queues", "name", (*state.View).WatchAll, func(q *state.Watched) (QueueRate, string) {
+	listAddresses(a, w, r, func(q *state.Watched) QueueRate {
 		stored, consumed := a.Monitor.Rates(q.Name)
-		return QueueRate{showQueue(q), stored, consumed}, q.Name
+		return QueueRate{showQueue(q), stored, consumed}
 	})
 }

@@ -50,8 +50,7 @@ func (u *users) FindUser(ctx context.Context, name string) (auth.User, error) {
 
 // AnyUser implements server.Users.
 func (u *users) AnyUser(ctx context.Context) (bool, error) {
-	all, err := u.all(ctx)
-	return len(all) > 0, err
+	return admin.Ask(ctx, u.replica.Read, (*state.View).HasUsers)
 }
 
 // all lists the users, after a read barrier.
@@ -135,9 +134,9 @@ func (u *users) DeleteUser(ctx context.Context, name string) (command.Effect, er
 
 // check returns ErrNoUser if a listener is exposed to other machines and there is no user.
 func (u *users) check(ctx context.Context, exposed bool) error {
-	all, err := u.all(ctx)
+	exists, err := u.AnyUser(ctx)
 	switch {
-	case err != nil || len(all) > 0 || u.logins.Settings().External():
+	case err != nil || exists || u.logins.Settings().External():
 		return err
 	case exposed:
 		return fmt.Errorf(`%w, so no client could log in on a listener that other machines can reach: `+

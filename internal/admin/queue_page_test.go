@@ -1,0 +1,46 @@
+package admin
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// The condition depth<9 holds for every address here, and makes the list look at each of them.
+func TestPageOfQueuesEqualsThatOfTheWholeList(t *testing.T) {
+	b := newBroker(t, command.Level, command.BuiltinRoles[command.RoleMonitor].Grants...)
+	for _, name := range []string{"e", "b", "DLQ.b", "gone", "a", "ä"} {
+		b.must(&command.QueueCreate{Name: name})
+	}
+	for _, name := range []string{"d", "c"} {
+		b.must(&command.QueueCreate{Name: name, Routing: command.Multicast})
+	}
+	b.must(&command.QueueDelete{Name: "gone"})
+	for _, query := range []string{
+		"", "limit=3", "limit=3&offset=3", "limit=4&offset=3", "offset=7", "offset=9223372036854775807", "limit=0",
+		"sort=name&limit=2", "sort=-name&limit=2", "where=kind=queue&limit=2&offset=1", "where=kind=topic",
+		"where=kind=queue&where=kind=topic", "where=", "search=b", "fields=name,kind&limit=2", "fields=none",
+	} {
+		status, got := b.request(http.MethodGet, "/api/v1/queues?"+query, nil)
+		wantStatus, want := b.request(http.MethodGet, "/api/v1/queues?where=depth<9&"+query, nil)
+		if status != wantStatus || got != want {
+			t.Errorf("%s: got %d %s, want %d %s", query, status, got, wantStatus, want)
+		}
+	}
+}
+
+func TestPageOfQueuesHasOnlyWhatTheCallerMayView(t *testing.T) {
+	for pattern, want := range map[string]string{
+		"b.#": `{"queues":[{"name":"b"}],"total":1}`,
+		"#":   `{"queues":[{"name":"a"},{"name":"b"}],"total":2}`,
+	} {
+		b := newBroker(t, command.Level, command.Grant{Pattern: pattern, Perms: command.PermView})
+		b.must(&command.QueueCreate{Name: "a"}, &command.QueueCreate{Name: "b"})
+		b.must(&command.Publish{Address: command.EventsPrefix + "node", Message: []byte("m")})
+		if _, got := b.request(http.MethodGet, "/api/v1/queues?fields=name", nil); strings.TrimSpace(got) != want {
+			t.Errorf("with view on %s: %s", pattern, got)
+		}
+	}
+}
