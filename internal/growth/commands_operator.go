@@ -1,0 +1,165 @@
+package growth
+
+import (
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// stocked returns a new queue with a message.
+func (b *broker) stocked() string {
+	name := b.newQueue()
+	b.must(b.send(name, withID("first")))
+	return name
+}
+
+func addressCommands() []operation {
+	return []operation{
+		entry("QueueCreate", 0, func(b *broker) command.Command { return &command.QueueCreate{Name: b.name("new")} }),
+		// It tells all connections, as AddressDelete does.
+		entry("QueueDelete", connections, func(b *broker) command.Command { return &command.QueueDelete{Name: b.stocked()} }),
+		entry("QueuePurge", 0, func(b *broker) command.Command { return &command.QueuePurge{Name: b.stocked()} }),
+		entry("QueuePause", 0, func(b *broker) command.Command {
+			return &command.QueuePause{Name: b.stocked(), Paused: true}
+		}),
+		entry("DuplicatesClear", 0, func(b *broker) command.Command {
+			return &command.DuplicatesClear{Address: b.stocked()}
+		}),
+		entry("Move", 0, func(b *broker) command.Command {
+			from, _ := b.Machine.Queue(b.stocked())
+			return &command.Move{From: from.Name, Incarnation: from.Incarnation, To: queue, Positions: []uint64{1}}
+		}),
+		entry("SubscriptionCreate", 0, func(b *broker) command.Command {
+			return &command.SubscriptionCreate{Topic: crowdedTopic, User: user, Name: b.name("subscription"), Shared: true}
+		}),
+		entry("SubscriptionChange", 0, func(b *broker) command.Command {
+			query := &command.SubscriptionQuery{Requester: b.requester(), SubscriptionName: b.subscribe(crowdedTopic)}
+			id := detail[command.SubscriptionInfo](b, b.must(query)).ID
+			return &command.SubscriptionChange{Topic: crowdedTopic, ID: id, Action: command.SubscriptionPurge}
+		}),
+	}
+}
+
+// settingsReach is what a change of policies or routes visits. It applies the settings again to all addresses and their
+// readers, looks for cycles, moves reservations, and tells all connections which addresses may hold them back.
+const settingsReach = addresses | subscriptions | consumers | connections | prepared | bridges
+
+func settingCommands() []operation {
+	return []operation{
+		entry("PolicyPut", settingsReach, func(b *broker) command.Command { return limit(b.newQueue()) }),
+		entry("PolicyDelete", settingsReach, func(b *broker) command.Command {
+			put := limit(b.newQueue())
+			b.must(put)
+			return &command.PolicyDelete{Pattern: put.Pattern}
+		}),
+		entry("UserPut", 0, func(b *broker) command.Command {
+			return &command.UserPut{Rule: command.UserNew, Name: b.name("user")}
+		}),
+		entry("UserDelete", 0, func(b *broker) command.Command { return &command.UserDelete{Name: b.connectedUser()} }),
+		entry("AccessPut", 0, func(b *broker) command.Command {
+			return putAccess(command.Subject{Name: b.connectedUser()}, grantOn(queue))
+		}),
+		// It looks for the users, credentials and owners of routes that have the role.
+		entry("AccessPut of a role", users|connections|routes, func(b *broker) command.Command {
+			return putAccess(command.Subject{Role: true, Name: b.name("role")}, grantOn(queue))
+		}),
+		entry("ExternalUserPut", 0, func(b *broker) command.Command {
+			return &command.ExternalUserPut{Name: b.name("ldap:user"), AsOf: b.Now, Roles: []string{command.RoleClient}}
+		}),
+		entry("RoutePut", settingsReach, func(b *broker) command.Command { return b.routePut() }),
+		entry("RouteDelete", settingsReach, func(b *broker) command.Command {
+			put := b.routePut()
+			b.must(put)
+			return &command.RouteDelete{Name: put.Route.Name}
+		}),
+		entry("BridgePut", 0, func(b *broker) command.Command { return b.bridgePut() }),
+		entry("BridgeChange", 0, func(b *broker) command.Command {
+			return &command.BridgeChange{Name: b.newBridge(), Action: command.BridgePause}
+		}),
+		entry("BridgeReport", 0, func(b *broker) command.Command {
+			report := &command.BridgeReport{Name: b.newBridge(), Run: 1, State: command.BridgeRunning}
+			for _, bridge := range b.Machine.Bridges(b.Now) {
+				if bridge.Name == report.Name {
+					report.Revision = bridge.Revision
+				}
+			}
+			return report
+		}),
+	}
+}
+
+// connectedUser returns a new user who has a connection.
+func (b *broker) connectedUser() string {
+	name := b.name("user")
+	b.addUser(name, command.RoleClient)
+	b.connect(name)
+	return name
+}
+
+func (b *broker) newBridge() string {
+	put := b.bridgePut()
+	b.must(put)
+	return put.Bridge.Name
+}
+
+func clusterCommands() []operation {
+	return []operation{
+		entry("Tick", 0, func(*broker) command.Command { return &command.Tick{} }),
+		entry("TokenPut", 0, func(b *broker) command.Command { return b.tokenPut() }),
+		entry("MemberAdd", 0, func(b *broker) command.Command { return b.memberAdd() }),
+		entry("MemberRemove", 0, func(b *broker) command.Command {
+			return &command.MemberRemove{Nodes: []command.NodeID{b.newMember()}}
+		}),
+		entry("MemberGone", 0, func(b *broker) command.Command {
+			id := b.newMember()
+			b.must(&command.MemberRemove{Nodes: []command.NodeID{id}})
+			return &command.MemberGone{Node: id}
+		}),
+		entry("NodeUp", 0, func(b *broker) command.Command { return b.nodeUp() }),
+		// It looks for the node's connections.
+		entry("NodeDown", connections, func(b *broker) command.Command {
+			up := b.nodeUp()
+			b.must(up)
+			epoch, _ := b.Machine.Epoch(up.Node)
+			b.check(epoch != 0, "the node is not up")
+			return &command.NodeDown{Node: up.Node, Epoch: epoch}
+		}),
+		entry("NodeRoom", 0, func(b *broker) command.Command { return &command.NodeRoom{Node: 1, Memory: 1<<40 + b.next()} }),
+		entry("Digest", 0, func(b *broker) command.Command { return &command.Digest{Node: 1, Index: b.next(), Sum: 1} }),
+		entry("SetTime", 0, func(b *broker) command.Command { return &command.SetTime{Wall: b.Now} }),
+		entry("Switchover", 0, func(*broker) command.Command { return &command.Switchover{Site: command.MainSite} }),
+		// A restore and an upgrade convert the whole state, so these two only repeat what has happened already.
+		entry("ClusterInit", 0, func(*broker) command.Command {
+			return &command.ClusterInit{Cluster: [16]byte{1}, Timeline: 1, Voters: []command.NodeID{1}, Level: command.Level}
+		}),
+		entry("Finalize", 0, func(*broker) command.Command { return &command.Finalize{Level: command.Level} }),
+	}
+}
+
+func (b *broker) hash() (hash [32]byte) {
+	nonce := b.nonce()
+	copy(hash[:], nonce[:])
+	return hash
+}
+
+func (b *broker) tokenPut() *command.TokenPut {
+	return &command.TokenPut{Hash: b.hash(), Expires: b.Now + 60_000}
+}
+
+// memberAdd removes all members but the first, and returns a command that adds one.
+func (b *broker) memberAdd() *command.MemberAdd {
+	for _, m := range b.Machine.Members()[1:] {
+		b.must(&command.MemberRemove{Nodes: []command.NodeID{m.ID}})
+		b.must(&command.MemberGone{Node: m.ID})
+	}
+	token := b.tokenPut()
+	b.must(token)
+	return &command.MemberAdd{Token: token.Hash, Key: b.hash(), Addresses: command.Addresses{Peer: "peer.invalid:1"}}
+}
+
+func (b *broker) newMember() command.NodeID {
+	b.must(b.memberAdd())
+	return b.Machine.Members()[1].ID
+}
+
+func (b *broker) nodeUp() *command.NodeUp {
+	return &command.NodeUp{Node: b.newMember(), Nonce: b.nonce(), Announcement: command.Announcement{Level: command.Level}}
+}

@@ -1,0 +1,140 @@
+package growth
+
+import (
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+)
+
+// A dimension is a kind of object of which a broker has many, or a set of such kinds. Whatever belongs to a connection
+// is on the connections that do the operations.
+type dimension uint32
+
+const (
+	users dimension = 1 << iota // local and external ones, and roles
+	policies
+	routes // each with two queues
+	bridges
+	queues
+	fullQueues
+	temporaryQueues
+	subscriptions // of one topic
+	wildcards     // each with a subscription
+	connections
+	sessions // with an open and empty transaction
+	consumers
+	producers
+	tokens
+	prepared
+	groups
+	messages // of one queue, with duplicate IDs
+
+	allDimensions = messages<<1 - 1
+	// addresses are the dimensions that have an address for each object.
+	addresses = routes | queues | fullQueues | temporaryQueues | wildcards
+	// ownLinks are the sessions and links of the connection that does an operation.
+	ownLinks = sessions | consumers | producers
+)
+
+// The addresses that have the objects of a dimension.
+const (
+	crowdedTopic = "news"
+	idleQueue    = "quiet"
+	groupedQueue = "grouped"
+	deepQueue    = "backlog"
+)
+
+// add adds one object to a dimension.
+func (b *broker) add(d dimension) {
+	switch d {
+	case users:
+		role := b.name("role")
+		b.must(putAccess(command.Subject{Role: true, Name: role}, grantOn(role)))
+		b.addUser(b.name("user"), role)
+		b.must(&command.ExternalUserPut{Name: b.name("ldap:user"), AsOf: b.Now, Roles: []string{role}})
+	case policies:
+		b.must(limit(b.name("policy") + ".#"))
+	case routes:
+		b.must(b.routePut())
+	case bridges:
+		b.must(b.bridgePut())
+	case queues:
+		b.must(b.send(b.name("queue"), withID("first")))
+	case fullQueues:
+		b.addFullQueue()
+	case temporaryQueues:
+		b.must(b.temporaryCreate())
+	case subscriptions:
+		b.subscribe(crowdedTopic)
+	case wildcards:
+		b.subscribe(b.name("wildcard") + ".#")
+	case connections:
+		b.connect(command.Anonymous)
+	case sessions:
+		b.session(b.conn)
+		b.client.begin(b.client.conn.NewSession(sessionPort{}))
+	case consumers:
+		b.consume(b.linkOpen(idleQueue))
+		b.client.consumer(b.client.idle, gateway.Source{Address: idleQueue})
+	case producers:
+		b.must(b.senderOpen(idleQueue))
+		b.client.producer(b.client.idle, idleQueue)
+	case tokens:
+		b.must(b.tokenOpen())
+	case prepared:
+		b.must(&command.Prepare{Commit: *b.commit(deepQueue), XID: b.name("xid")})
+	case groups:
+		b.addGroup()
+	case messages:
+		b.must(b.send(deepQueue, withID(b.name("id"))))
+	default:
+		panic("a dimension has no objects")
+	}
+}
+
+func grantOn(pattern string) command.Access {
+	return command.Access{Grants: []command.Grant{{Pattern: pattern, Perms: command.PermSend}}}
+}
+
+// limit returns a policy under which a queue holds its senders back once it has a message.
+func limit(pattern string) *command.PolicyPut {
+	return &command.PolicyPut{Pattern: pattern, Values: []command.PolicyValue{
+		{Setting: command.MaxMessages, Number: 1}, {Setting: command.WhenFull, Number: command.FullHold},
+	}}
+}
+
+func (b *broker) addFullQueue() {
+	if !b.Holds(0) {
+		b.must(limit("full.#"))
+	}
+	b.must(b.send(b.name("full"), plain()))
+}
+
+// addGroup sends a message of a new group to a queue with two consumers.
+func (b *broker) addGroup() {
+	for q, _ := b.Machine.Queue(groupedQueue); q.Links < 2; q.Links++ {
+		b.consume(b.linkOpen(groupedQueue))
+	}
+	b.receive(groupedQueue, inGroup(b.name("group")))
+}
+
+func (b *broker) routePut() *command.RoutePut {
+	return &command.RoutePut{Route: command.Route{Name: b.name("route"), From: b.newQueue(), To: b.newQueue()}}
+}
+
+func (b *broker) bridgePut() *command.BridgePut {
+	return &command.BridgePut{Bridge: command.Bridge{
+		Name: b.name("bridge"), From: command.BridgeEnd{Hosts: []string{"remote.invalid:5672"}, Address: b.name("out")},
+		To: command.BridgeEnd{Address: idleQueue},
+	}}
+}
+
+func (b *broker) temporaryCreate() *command.TemporaryCreate {
+	return &command.TemporaryCreate{
+		Requester: b.requester(), Address: command.TemporaryAddress(command.Anycast, b.name("reply")),
+	}
+}
+
+func (b *broker) tokenOpen() *command.TokenOpen {
+	nonce := b.nonce()
+	return &command.TokenOpen{Conn: b.conn, Request: 1, Nonce: [4]byte(nonce[:])}
+}
