@@ -43,6 +43,14 @@ func sessionCommands() []operation {
 			return &command.SessionEnd{Conn: b.conn, Session: b.session(b.conn)}
 		}),
 		entry("TokenOpen", 0, func(b *broker) command.Command { return b.tokenOpen() }),
+		entry("TokenClose", 0, func(b *broker) command.Command {
+			return &command.TokenClose{Conn: b.conn, Request: 1, Token: b.token(b.conn)}
+		}),
+		entry("LeftoversRemove", 0, func(b *broker) command.Command {
+			name := b.connectedUser()
+			b.token(b.connect(name))
+			return &command.LeftoversRemove{User: name}
+		}),
 		entry("Fence", 0, func(b *broker) command.Command {
 			return &command.Fence{Request: 1, Session: b.session(b.connect(user)), Step: command.FenceAsk}
 		}),
@@ -66,6 +74,12 @@ func sessionCommands() []operation {
 			return &command.Outcome{Conn: b.conn, Request: 1, Tx: command.NewTxID(b.session(b.conn), 1), Decide: true}
 		}),
 	}
+}
+
+func (b *broker) token(conn command.ConnID) command.SessionID {
+	open := b.tokenOpen()
+	open.Conn = conn
+	return b.must(open).Tx.Session()
 }
 
 // held opens a consumer of a new queue, and gives it a message.

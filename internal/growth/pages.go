@@ -50,6 +50,7 @@ func pages() []operation {
 		page("listPreparedTransactions", prepared, "transactions?limit=5"),
 		page("listPolicies", policies, "policies?limit=5"),
 		page("listUsers", users, "users?limit=5"),
+		page("listLeftovers", users, "leftovers?limit=5"),
 		page("listRoles", users, "roles?limit=5"),
 		page("listRoutes", routes, "routes?limit=5"),
 		page("explainQueue", routes, "queues/{stocked}/why"),

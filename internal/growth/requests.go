@@ -172,6 +172,10 @@ func txRequests() []operation {
 			}
 		}),
 		call("get a token", 0, func(c *client) { c.conn.NewToken(c.answered) }),
+		request("give a token back", 0, func(c *client) func() {
+			token := c.b.token(c.conn.ID())
+			return func() { c.conn.CloseToken(token, c.ok) }
+		}),
 		call("ask for an outcome", 0, func(c *client) {
 			c.conn.AskOutcome(command.NewTxID(c.session.ID(), 1), false, c.answered)
 		}),
