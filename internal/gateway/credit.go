@@ -24,6 +24,8 @@ const (
 type inflow struct {
 	c         *Conn
 	producers map[uint32]*Producer
+	// waiting has those of producers that have credit.waiting.
+	waiting   map[uint32]*Producer
 	unapplied int           // bytes of sends in the log
 	starved   []*Producer   // credit is withheld from them
 	relieved  bool          // a starved producer may be able to continue
@@ -92,6 +94,7 @@ func (p *Producer) topUp(limit uint32) {
 
 func (p *Producer) grant(n uint32) {
 	p.credit.waiting, p.credit.given = false, n
+	delete(p.c.in.waiting, p.link)
 	p.port.SetCredit(n)
 }
 
@@ -117,6 +120,9 @@ func (p *Producer) starve() {
 		c.stats.Starved++
 	}
 	p.credit.starved, p.credit.waiting = true, true
+	if !p.over {
+		c.in.waiting[p.link] = p
+	}
 	c.wakeBy(c.now.Add(c.in.starvedTick()))
 	c.in.starved = append(c.in.starved, p)
 }

@@ -59,7 +59,7 @@ func (n *Node) Accept(adapter Adapter, opts Options, now time.Time) *Endpoint {
 	c.xa.c = c
 	c.ledger.c = c
 	c.memory.init(c)
-	c.in = inflow{c: c, producers: make(map[uint32]*Producer)}
+	c.in = inflow{c: c, producers: make(map[uint32]*Producer), waiting: make(map[uint32]*Producer)}
 	c.out = outflow{
 		c: c, consumers: make(map[uint32]*Consumer), suspended: make(map[string]*Consumer),
 		barriers: make(map[uint64]drainBarrier),

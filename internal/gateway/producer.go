@@ -188,6 +188,7 @@ func (p *Producer) end(forGood bool) {
 func (p *Producer) forget() {
 	p.over = true
 	delete(p.c.in.producers, p.link)
+	delete(p.c.in.waiting, p.link)
 	delete(p.s.producers, p.link)
 }
 

@@ -73,12 +73,8 @@ func openTooLong(limit time.Duration) *Refusal {
 // arriving, its connection waits for memory, or a producer of its session is denied credit. Only the total time-out
 // applies then.
 func (t *Tx) waitsForBroker() bool {
-	producers := t.c.in.producers
-	if !t.XA() {
-		producers = t.s.producers
-	}
-	for _, p := range producers {
-		if p.credit.waiting && p.port.Credit() == 0 {
+	for _, p := range t.c.in.waiting {
+		if (p.s == t.s || t.XA()) && p.port.Credit() == 0 {
 			return true
 		}
 	}
