@@ -24,6 +24,7 @@ type routeTable struct {
 	// index derives these from list.
 	sources map[string]*routeSource // the addresses that have an active route
 	ends    map[string]*route       // for each source or target, one of its routes
+	owners  map[string]bool         // the users who own a route
 	bytes   uint64                  // memory cost
 
 	dirty []*route
@@ -116,7 +117,7 @@ func (rt *routeTable) permitted(r *command.Route) bool {
 
 // affectedBy reports whether the change that was just made to a user or role suspends or resumes a route.
 func (rt *routeTable) affectedBy(s command.Subject) bool {
-	if !s.Role && command.HasExternalPrefix(s.Name) { // it owns no route, and each of its logins gets here
+	if !s.Role && !rt.owners[s.Name] {
 		return false
 	}
 	return slices.ContainsFunc(rt.list, func(r *route) bool {

@@ -21,8 +21,10 @@ type routeSource struct {
 func (rt *routeTable) index() {
 	rt.sources = map[string]*routeSource{}
 	rt.ends = map[string]*route{}
+	rt.owners = map[string]bool{}
 	rt.bytes = 0
 	for _, r := range rt.list {
+		rt.owners[r.Owner] = true
 		rt.ends[r.From] = r
 		rt.ends[r.To] = r
 		rt.bytes += routeCost + selectorByteCost*uint64(len(r.Selector))
