@@ -102,6 +102,10 @@ func (c *Conn) MayExpand(size int) bool {
 	return true
 }
 
+// MayExpandQueued is MayExpand for a message that the codec has queued, and may be called outside Codec.Input. If it
+// returns false, the codec must be Held and report CodecMemory.Waiting, and must ask again in each TakeOutput and Tick.
+func (c *Conn) MayExpandQueued(size int) bool { return c.memory.mayGrow(size) }
+
 // expanding reports whether the codec has to repeat a call of MayExpand.
 func (m *connMemory) expanding() bool { return m.asked+m.granted > 0 }
 
@@ -123,7 +127,17 @@ func (m *connMemory) awaitsLog() bool {
 
 // mayRead reports whether the codec may have more input. If not, call it again in each turn, or call stopReading.
 func (m *connMemory) mayRead() bool {
-	c, bytes := m.c, m.countInput()+int64(m.asked)
+	if !m.mayGrow(m.asked) {
+		return false
+	}
+	m.granted += m.asked
+	m.asked = 0
+	return true
+}
+
+// mayGrow reserves more bytes of input, or puts the connection in line for them.
+func (m *connMemory) mayGrow(more int) bool {
+	c, bytes := m.c, m.countInput()+int64(more)
 	// The log also has the messages of connections that have closed, which no hold covers.
 	if bytes > shareBytes && int64(c.log.Backlog()) > max(2*MaxBacklog, c.node.cfg.Budget.Limits().Input) {
 		m.paused = true
@@ -135,14 +149,14 @@ func (m *connMemory) mayRead() bool {
 	if m.paused || m.input.Overdrawn() {
 		c.wakeBy(c.now.Add(shortTick))
 	}
-	if !m.paused {
-		m.granted += m.asked
-		m.asked = 0
-	}
 	return !m.paused
 }
 
+// stopReading gives up the connection's place in line, unless the codec waits there by itself.
 func (m *connMemory) stopReading() {
+	if m.paused && m.c.codec.Memory().Waiting {
+		return
+	}
 	m.paused = false
 	m.input.Cancel()
 }

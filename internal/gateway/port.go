@@ -58,6 +58,8 @@ type CodecMemory struct {
 	Output int
 	// Spare is the capacity of the buffers that it keeps for reuse.
 	Spare int
+	// Waiting is set while Conn.MayExpandQueued has refused a message.
+	Waiting bool
 }
 
 // SessionPort is a protocol's side of a Session.

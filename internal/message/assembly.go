@@ -2,6 +2,7 @@ package message
 
 import (
 	"bytes"
+	"io"
 )
 
 // maxPiece is the size in bytes up to which the pieces of an Assembly grow.
@@ -30,6 +31,15 @@ func (a *Assembly) Add(b []byte) {
 		piece := make([]byte, 0, max(len(b), min(before/4, maxPiece)))
 		a.pieces = append(a.pieces, append(piece, b...))
 	}
+}
+
+// Reader reads what Join would return, and leaves the assembly as it is.
+func (a *Assembly) Reader(last []byte) io.Reader {
+	var readers []io.Reader
+	for _, piece := range a.pieces {
+		readers = append(readers, bytes.NewReader(piece))
+	}
+	return io.MultiReader(append(readers, bytes.NewReader(last))...)
 }
 
 // Join returns all added bytes and then last in a new slice, and empties the assembly.

@@ -1,8 +1,12 @@
 package gatewaytest
 
 import (
+	"bytes"
+	"compress/zlib"
+	"errors"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -31,6 +35,33 @@ func (n *node) waitFor(use budget.Use, want int) {
 	if got := n.gateway.Budget().Usage()[use]; got.Waiting != want || got.Bytes > 2*share+mostOnWire {
 		n.t.Fatalf("%+v, want %d waiting", got, want)
 	}
+}
+
+// Deflated returns a small zlib stream whose content needs more than the whole share for input after LimitMemory.
+func Deflated(tb testing.TB) []byte {
+	var stream bytes.Buffer
+	w := zlib.NewWriter(&stream)
+	_, err := w.Write(make([]byte, large))
+	if err = errors.Join(err, w.Close()); err != nil {
+		tb.Fatal(err)
+	}
+	return stream.Bytes()
+}
+
+// ExpandInTurns checks that messages which each expand beyond the share for input reach the log one at a time.
+// Each function sends one, without waiting, through a connection of its own. Call LimitMemory first.
+func (b *Broker) ExpandInTurns(sends ...func()) {
+	b.n.t.Helper()
+	b.Stall(true)
+	for i, send := range sends {
+		before := b.Records()
+		send()
+		if proposed := b.Records() > before; proposed != (i == 0) {
+			b.n.t.Errorf("client %d has proposed its message: %t", i, proposed)
+		}
+	}
+	b.n.waitFor(budget.Input, len(sends)-1)
+	b.Stall(false)
 }
 
 // stalledSender leaves a client in the middle of a large message.

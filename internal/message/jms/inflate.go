@@ -11,6 +11,17 @@ import (
 // ErrTooLarge means that a message or a part of it exceeds a limit.
 var ErrTooLarge = errors.New("the message is too large")
 
+// InflatedSize returns the bytes of a zlib stream's content, up to limit, without keeping them. Of a corrupt stream, it
+// counts those before the fault.
+func InflatedSize(stream io.Reader, limit int) int {
+	r, err := zlib.NewReader(stream)
+	if err != nil {
+		return 0
+	}
+	size, _ := io.CopyN(io.Discard, r, int64(limit)) // Inflate reports a fault
+	return int(size)
+}
+
 // Inflate appends the content of a zlib stream. It returns ErrTooLarge if that exceeds limit bytes, and never inflates
 // much more than that. After an error it returns dst unchanged.
 func Inflate(dst, stream []byte, limit int) ([]byte, error) {

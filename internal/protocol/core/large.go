@@ -2,6 +2,7 @@ package core
 
 import (
 	"bytes"
+	"io"
 
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/jms"
@@ -44,6 +45,9 @@ func (l *Large) Header() *Header {
 
 // Len returns the number of body bytes that are held.
 func (l *Large) Len() int { return l.body.Len() }
+
+// Body reads the body that the message would have with last as its last chunk.
+func (l *Large) Body(last *SendChunk) io.Reader { return l.body.Reader(last.Chunk) }
 
 // Add takes the next chunk, and returns nothing before the last one. Then it returns the message, which the caller
 // owns. It returns an *Exception instead if the body has more than limit bytes, or if no message has begun.

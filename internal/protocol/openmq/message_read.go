@@ -123,6 +123,14 @@ func (p *Packet) readProperties(m *jms.Message, java *javaReader) (err error) {
 	return nil
 }
 
+// InflatedSize returns the bytes of a compressed message's body, up to limit. It returns 0 for any other packet.
+func (p *Packet) InflatedSize(limit int) int {
+	if !p.Type.IsMessage() || p.Flags&FlagCompressed == 0 {
+		return 0
+	}
+	return jms.InflatedSize(bytes.NewReader(p.Body), limit)
+}
+
 func (p *Packet) readBody(m *jms.Message, java *javaReader, limit int) error {
 	body := p.Body
 	if len(body) > limit {

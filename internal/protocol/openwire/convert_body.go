@@ -41,9 +41,7 @@ func (p *Message) InflatedSize(limit int) int {
 	case p.Kind == BodyBytes:
 		size = int64(binary.BigEndian.Uint32(p.Content))
 	default:
-		if r, err := zlib.NewReader(bytes.NewReader(p.Content)); err == nil {
-			size, _ = io.CopyN(io.Discard, r, int64(limit)) // the conversion reports a corrupt stream
-		}
+		return jms.InflatedSize(bytes.NewReader(p.Content), limit)
 	}
 	return int(min(size, int64(limit)))
 }

@@ -30,6 +30,8 @@ type conn struct {
 	sessions map[int64]*session
 	// runnable are sessions that got credit while a send waited. They continue outside the gateway's call.
 	runnable []*session
+	// awaitsMemory is set if one of them has to ask again for the memory to inflate a message.
+	awaitsMemory bool
 	// postponed are the consumers whose forced delivery may be waiting for credit.
 	postponed []*consumer
 	catalog   catalog
@@ -133,7 +135,7 @@ func (c *conn) notice(what string, e *core.Exception) {
 }
 
 func (c *conn) Held() bool {
-	return c.opener.first != nil || c.backlog > maxBacklog || c.OutputFull()
+	return c.opener.first != nil || c.backlog > maxBacklog || c.awaitsMemory || c.OutputFull()
 }
 
 func (c *conn) OutputFull() bool { return c.out.Len() > maxUnread }
@@ -147,6 +149,7 @@ func (c *conn) TakeOutput(spare []byte, _ time.Time) []byte {
 func (c *conn) run() {
 	list := c.runnable
 	c.runnable = nil
+	c.awaitsMemory = false
 	for _, s := range list {
 		s.resume()
 	}
@@ -161,7 +164,9 @@ func (c *conn) Heartbeat()       { c.ping() }
 func (c *conn) maxBody() int { return maxBody / gateway.MaxMessageSize * c.gw.MaxMessageSize() }
 
 func (c *conn) Memory() gateway.CodecMemory {
-	return gateway.CodecMemory{Input: c.backlog + c.assembling, Queued: c.backlog, Spare: c.out.Cap() + cap(c.stored)}
+	return gateway.CodecMemory{
+		Input: c.backlog + c.assembling, Queued: c.backlog, Spare: c.out.Cap() + cap(c.stored), Waiting: c.awaitsMemory,
+	}
 }
 
 func (c *conn) Shed() {

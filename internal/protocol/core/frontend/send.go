@@ -49,6 +49,8 @@ type sender struct {
 	assembling     int // its part of conn.assembling
 	// largeCredited is set if large began with credit. It then does not wait again, which would tie up its memory.
 	largeCredited bool
+	// inflated is the size of the compressed message that waits for memory, or 0.
+	inflated int
 }
 
 // open proposes the producer.
@@ -63,8 +65,8 @@ func (p *sender) open() (r *gateway.Refusal) {
 func (p *sender) numbered() bool { return p.s.mode.autoSends && p.s.gw.Resumable() }
 func (p *sender) starved() bool  { return !p.starvedSince.IsZero() }
 
-// ready reports whether a packet can be handled now. If it begins or ends a message that lacks credit or a known
-// destination, ready pauses the session until it is worth asking again.
+// ready reports whether a packet can be handled now. If it begins or ends a message that lacks credit, memory or a
+// known destination, ready pauses the session until it is worth asking again.
 func (p *sender) ready(packet core.Packet) bool {
 	var address string
 	var credited bool
@@ -96,7 +98,7 @@ func (p *sender) ready(packet core.Packet) bool {
 	}
 	if p.credit > 0 || p.refusal != nil || p.timedOut {
 		p.starvedSince = time.Time{}
-		return true
+		return p.credit == 0 || p.mayInflate(packet) // without credit, a compressed message is refused
 	}
 	s.pause()
 	if !p.starved() {
@@ -194,7 +196,7 @@ func (p *sender) send(m *core.Message, o core.SendOptions, problem *core.Excepti
 	if c.gw.Done() {
 		return
 	}
-	if p.credit == 0 && (o.WantsReply || tx != nil || compressed(m)) {
+	if p.credit == 0 && (o.WantsReply || tx != nil || compressed(&m.Header)) {
 		// A send whose refusal cannot be reported to the client is let through, unless the backlog does not
 		// limit its size.
 		problem = exception(core.CodeAddressFull, "the broker has accepted no message from this session for %v: "+
@@ -224,12 +226,6 @@ func (p *sender) send(m *core.Message, o core.SendOptions, problem *core.Excepti
 	if cap(c.stored) > maxScratch {
 		c.stored = nil
 	}
-}
-
-func compressed(m *core.Message) bool {
-	_, artemis := m.Properties.Get("_AMQ_LARGE_COMPRESSED")
-	_, hornetQ := m.Properties.Get("_HQ_LARGE_COMPRESSED")
-	return artemis || hornetQ
 }
 
 // prepare sets a message's destination and stored form.

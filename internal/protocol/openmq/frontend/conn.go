@@ -118,7 +118,7 @@ func (c *conn) nextID() int64 {
 func (c *conn) Input(b []byte, _ time.Time) (consumed int) {
 	c.pinged = false
 	for !c.Held() && !c.leaving && !c.gw.Done() {
-		n, complete, err := c.in.next(b[consumed:])
+		n, complete, err := c.nextPacket(b[consumed:])
 		if err != nil {
 			c.fault(err.Error())
 			break
@@ -148,7 +148,7 @@ func (c *conn) Pending() int     { return c.out.Len() }
 
 func (c *conn) Memory() gateway.CodecMemory {
 	return gateway.CodecMemory{
-		Input: c.in.large.Len(), Output: c.browsers.readAhead(), Spare: c.out.Cap() + cap(c.converter.stored),
+		Input: c.in.held(), Output: c.browsers.readAhead(), Spare: c.out.Cap() + cap(c.converter.stored),
 	}
 }
 

@@ -30,6 +30,34 @@ type input struct {
 
 	large   message.Assembly // the kept bytes of a large packet; it grows only as they arrive
 	missing int              // how many of its bytes have not arrived
+
+	// inflated is the size of packet's compressed body while it waits for memory, and 0 otherwise.
+	inflated int
+}
+
+// nextPacket is input.next, except that it withholds a compressed message until the node has memory to inflate it.
+func (c *conn) nextPacket(b []byte) (consumed int, complete bool, err error) {
+	in := &c.in
+	if in.inflated == 0 {
+		consumed, complete, err = in.next(b)
+		if !complete || err != nil || in.oversize {
+			return consumed, complete, err
+		}
+		in.inflated = in.packet.InflatedSize(in.maxMessage)
+	}
+	if in.inflated > smallPacket && !c.gw.MayExpand(in.inflated) {
+		return consumed, false, nil
+	}
+	in.inflated = 0
+	return consumed, true, nil
+}
+
+// held returns the bytes that it has consumed and not passed on.
+func (in *input) held() int {
+	if in.inflated > 0 {
+		return in.size
+	}
+	return in.large.Len()
 }
 
 // next consumes bytes up to the end of the next packet. If complete is set, the packet is valid until the next call,

@@ -1,8 +1,6 @@
 package frontend_test
 
 import (
-	"bytes"
-	"compress/zlib"
 	"errors"
 	"fmt"
 	"testing"
@@ -15,15 +13,9 @@ import (
 
 // Each message has a small frame, and needs more than the node's whole share for input.
 func TestExpandingMessagesTakeTurns(t *testing.T) {
-	var deflated bytes.Buffer
-	w := zlib.NewWriter(&deflated)
-	_, err := w.Write(make([]byte, 600<<10))
-	if err = errors.Join(err, w.Close()); err != nil {
-		t.Fatal(err)
-	}
 	for name, m := range map[string]openwire.Message{
 		"compressed": {
-			Kind: openwire.BodyObject, Destination: wiretest.Queue("a"), Content: deflated.Bytes(), Compressed: true,
+			Kind: openwire.BodyObject, Destination: wiretest.Queue("a"), Content: gatewaytest.Deflated(t), Compressed: true,
 		},
 		"composite": *wiretest.Bytes(wiretest.Queue("a,b,c,d,e,f,g,h,i,j"), make([]byte, 60<<10)),
 	} {
@@ -31,25 +23,20 @@ func TestExpandingMessagesTakeTurns(t *testing.T) {
 			driver := clientMode{version: openwire.MaxVersion}.driver()
 			b := gatewaytest.NewBroker(t, driver.Adapter)
 			b.LimitMemory()
-			var clients []*suiteClient
+			var sends []func()
 			for i := range 3 {
 				c, err := driver.Dial(b.Connect(gateway.Anonymous), fmt.Sprint(i))
 				if err = errors.Join(err, c.Send("first", "opens the producer")); err != nil {
 					t.Fatal(err)
 				}
-				clients = append(clients, c.(*suiteClient))
+				sends = append(sends, func() {
+					client := c.(*suiteClient)
+					if err := client.tell(client.session.Stamp(new(m))); err != nil {
+						t.Fatal(err)
+					}
+				})
 			}
-			b.Stall(true)
-			for i, c := range clients {
-				before := b.Records()
-				if err := c.tell(c.session.Stamp(new(m))); err != nil {
-					t.Fatal(err)
-				}
-				if proposed := b.Records() > before; proposed != (i == 0) {
-					t.Errorf("client %d has proposed its message: %t", i, proposed)
-				}
-			}
-			b.Stall(false)
+			b.ExpandInTurns(sends...)
 			b.Depth("a", 3)
 		})
 	}
