@@ -159,6 +159,7 @@ func checkConfig(c *call) error {
 	}
 	doubts, err := node.Check(c.Context(), cfg, quietLogger(c.Command))
 	warnings := append([]string{}, slices.Concat(values.Warnings(), ignoredSettings(values, &cfg, false))...)
+	warnings = append(warnings, node.MemoryWarnings(cfg.Sizes)...)
 	for _, text := range doubts {
 		warnings = append(warnings, withoutPrefixes(text))
 	}

@@ -75,6 +75,9 @@ func serve(c *cobra.Command, _ []string) error {
 	for _, text := range ignoredSettings(values, &cfg, true) {
 		logger.Warn("a setting has no effect", "event", "config.ignored", "detail", text)
 	}
+	for _, text := range node.MemoryWarnings(cfg.Sizes) {
+		logger.Warn("large messages can make this node exceed its memory limit", "event", "config.memory", "detail", text)
+	}
 	err = node.Serve(c.Context(), node.Options{
 		Values: values, Sources: sources, Reload: reload, NotifySocket: os.Getenv("NOTIFY_SOCKET"),
 		Config: cfg, Version: versionText(), Ready: c.OutOrStdout(), Logger: logger, DevRoutes: bench.Routes,

@@ -147,6 +147,9 @@ func (f *ServeFlags) nodeSettings() []Setting {
 		{"flush-log", "", Hidden | Numeric, &f.FlushLog, "`BYTES` of log after which the state is flushed"},
 		{"memory", "", Numeric, &f.Memory, "memory limit, in `BYTES` or as a percentage of the machine's, " +
 			"such as 4GiB or 25%; messages may use half of the smallest node's limit (default: 50%)"},
+		{"max-message-size", "", Numeric, &f.MaxMessage, "`BYTES` that one message may have, from 8MiB to 64MiB; " +
+			"with more than an eighth of --memory, the node can exceed its memory limit " +
+			"(default: that eighth, or 64MiB with the default of --memory)"},
 		{"disk-reserve", "", Numeric, &f.DiskReserve, "`BYTES` of disk reserved so that consuming and purging " +
 			"still work when the disk is full (default: 1/18 of the disk, from 27MiB to 256MiB)"},
 	}

@@ -10,7 +10,7 @@ import (
 
 // SizeFlags is the unparsed form of Sizes, with values such as 2GiB. An empty value selects the default.
 type SizeFlags struct {
-	RetainLog, SnapshotRate, LogSegment, FlushLog, DiskReserve, ScrubRate string
+	RetainLog, SnapshotRate, LogSegment, FlushLog, DiskReserve, ScrubRate, MaxMessage string
 	// Memory may also be a percentage of the machine's memory, such as 50%.
 	Memory string
 }
@@ -28,6 +28,8 @@ type Sizes struct {
 	ScrubRate int64
 	// DiskReserve is the disk space that is set aside for operations that free space.
 	DiskReserve int64
+	// MaxMessage is the size of the largest message that the node takes from a client.
+	MaxMessage int64
 	// Memory is the node's memory limit. If it is 0, MemoryPercent gives the limit as a percentage of the
 	// machine's memory.
 	Memory        int64
@@ -47,6 +49,7 @@ func (s *Sizes) parse(f SizeFlags) (faults []error) {
 		{"log-segment", f.LogSegment, 16 << 10, 1 << 30, &s.LogSegment, "16KiB to 1GiB"},
 		{"disk-reserve", f.DiskReserve, 1 << 20, math.MaxInt64 / 4, &s.DiskReserve, "1MiB or more, such as 256MiB"},
 		{"memory", f.Memory, 64 << 20, math.MaxInt64 / 4, &s.Memory, "64MiB or more, such as 4GiB, or 1% to 90% of the machine's"},
+		{"max-message-size", f.MaxMessage, 8 << 20, 64 << 20, &s.MaxMessage, "8MiB to 64MiB"},
 		{"flush-log", f.FlushLog, 1, math.MaxInt64 / 4, &s.FlushLog, "a number of bytes such as 256MiB"},
 	} {
 		if size.text == "" {

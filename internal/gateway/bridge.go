@@ -18,8 +18,9 @@ type Claimed struct {
 	Keyed bool
 }
 
-// ClaimTarget makes an open producer the target of a bridge, so that its messages can have a Step. done is called
-// once, unless the producer ends first.
+// ClaimTarget makes an open producer the target of a bridge, so that its messages can have a Step. They may have
+// MaxMessageSize on any node, since their senders were told that they are stored. done is called once, unless the
+// producer ends first.
 func (p *Producer) ClaimTarget(claim command.BridgeClaim, done func(Claimed)) {
 	p.credit.wide, claim.Link = true, 0
 	p.c.claim(&claim, &p.over, done)

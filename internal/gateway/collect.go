@@ -73,7 +73,7 @@ func (t *Tx) reserve(size int) bool {
 			reason = command.ReasonTooLarge
 		}
 		t.kill(reason, refuse(command.CondLimit, fmt.Sprintf(
-			"the open transactions of one connection may have %d bytes on this node, an eighth of its setting memory", limit)))
+			"the open transactions of one connection may have %d bytes on this node: raise its setting memory", limit)))
 		return false
 	}
 	c.memory.read.bytes += operationCost // one short request can acknowledge many messages

@@ -82,7 +82,7 @@ func (c *Conn) MaxMessageSize() int { return c.node.maxMessage }
 func (c *Conn) TooLarge() *Refusal {
 	text := fmt.Sprintf("a message may have %d bytes", c.node.maxMessage)
 	if c.node.maxMessage < MaxMessageSize {
-		text += " on this node: raise its setting memory to eight times the size of the message"
+		text += " on this node: raise its setting max-message-size, whose default is an eighth of memory"
 	}
 	return refuse(command.CondTooLarge, text)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/budget"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // unknownMemory is assumed if the machine's memory size is unknown.
@@ -63,12 +64,30 @@ func PlanMemory(s config.Sizes) Memory {
 		// The default must refuse nothing on a small machine, and leaves half of it for a peak.
 		clients.Message, clients.Connections = gateway.MaxMessageSize, maxClients
 	}
+	if s.MaxMessage != 0 {
+		clients.Message = s.MaxMessage
+		clients.Input = max(clients.Input, s.MaxMessage+budget.Grain) // so that it also fits into a transaction
+	}
 	return Memory{
 		Total: total, Heap: heap, State: total / 2,
 		Cache: min(max(total/128, 8<<20), 16<<20), MemTable: min(max(total/64, 4<<20), 16<<20),
 		Clients: clients,
 	}
 }
+
+// MemoryWarnings says what it costs if the settings allow larger messages than the memory limit has room for.
+func MemoryWarnings(s config.Sizes) []string {
+	total := PlanMemory(s).Total
+	if s.MaxMessage <= budget.Plan(total).Message {
+		return nil
+	}
+	return []string{fmt.Sprintf("max-message-size is more than an eighth of memory: with messages of %s, a node can use "+
+		"up to %s more than its limit of %s", input.FormatSize(s.MaxMessage), input.FormatSize(messageCopies*s.MaxMessage),
+		input.FormatSize(total))}
+}
+
+// messageCopies is how many times its size a message can occupy on its way through a node.
+const messageCopies = 6
 
 // residentMemory returns the bytes of memory that the process occupies. Without /proc, it counts only Go's own.
 func residentMemory() uint64 {

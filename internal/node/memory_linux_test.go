@@ -42,3 +42,15 @@ func TestPlanMemory(t *testing.T) {
 		t.Errorf("%+v, %+v of %d", half, tenth, machineMemory())
 	}
 }
+
+func TestMessagesAboveAnEighthOfMemoryAreAllowedWithAWarning(t *testing.T) {
+	for size, warns := range map[int64]bool{8 << 20: false, 16 << 20: false, 18 << 20: true} {
+		sizes := config.Sizes{Memory: 128 << 20, MaxMessage: size}
+		if clients := PlanMemory(sizes).Clients; clients.Message != size || clients.Input <= size {
+			t.Errorf("for %d bytes: %+v", size, clients)
+		}
+		if warnings := MemoryWarnings(sizes); len(warnings) > 0 != warns {
+			t.Errorf("for %d bytes: %q", size, warnings)
+		}
+	}
+}

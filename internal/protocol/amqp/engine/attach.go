@@ -107,8 +107,10 @@ func (l *Link) sendAttach(a *amqp.Attach) error {
 		l.hasTerminus = a.Target != nil || a.Coordinator != nil
 		l.mode = a.SenderSettleMode
 	} else {
-		if a.MaxMessageSize == 0 {
-			a.MaxMessageSize = l.session.conn.cfg.MaxMessageSize
+		if cfg := &l.session.conn.cfg; a.MaxMessageSize == 0 {
+			a.MaxMessageSize = cfg.MaxMessageSize
+		} else if a.MaxMessageSize > cfg.MaxMessageSize {
+			cfg.MaxPartialBytes = max(cfg.MaxPartialBytes, a.MaxMessageSize)
 		}
 		l.maxReceive = a.MaxMessageSize
 		l.hasTerminus = a.Source != nil

@@ -32,7 +32,8 @@ type Config struct {
 
 	// MaxMessageSize limits the payload of an incoming delivery, in bytes, on links that set no
 	// max-message-size of their own (default 64 MiB). MaxPartialBytes limits the total size of the connection's
-	// incomplete incoming deliveries (default twice MaxMessageSize).
+	// incomplete incoming deliveries (default twice MaxMessageSize). A link that takes larger messages raises it to
+	// their size.
 	MaxMessageSize  uint64
 	MaxPartialBytes uint64
 
