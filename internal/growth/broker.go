@@ -120,7 +120,7 @@ func (b *broker) connect(principal string) command.ConnID {
 }
 
 func detail[T any](b *broker, e command.Effect) *T {
-	d, ok := any(e.Detail).(*T)
+	d, ok := e.Detail.(*T)
 	b.check(ok, e)
 	return d
 }
