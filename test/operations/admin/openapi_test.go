@@ -55,6 +55,12 @@ func fillLists(t *testing.T, c *cluster.Cluster) {
 	c.Check(err)
 	_, err = r.Receive(ctx)
 	c.Check(err)
+	replies, err := s.NewReceiver(ctx, "", &oncemq.ReceiverOptions{Temporary: true})
+	c.Check(err)
+	forToken := &oncemq.Message{ReplyTo: replies.Address(), Properties: map[string]any{"token": true}}
+	c.Check(newSender(t, s, "$oncemq.outcome").Send(ctx, forToken))
+	_, err = replies.Receive(ctx)
+	c.Check(err)
 	q := newSender(t, s, "q")
 	for _, prepare := range []bool{true, false} {
 		tx, err := s.Begin(ctx)
