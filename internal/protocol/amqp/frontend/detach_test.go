@@ -75,6 +75,27 @@ func TestUnsubscribedIsInTheLog(t *testing.T) {
 	}
 }
 
+func TestResumableSessionLearnsOfADetachOnlyOnceItIsInTheLog(t *testing.T) {
+	for _, closed := range []bool{true, false} {
+		r := newRig(t)
+		r.fill("q", "1")
+		c := r.resumableSession()
+		l := c.p.receiver(c.s, "q", 1, second)
+		c.p.want("1")
+		r.log.held = true
+		_ = l.Detach(closed, nil)
+		r.pump()
+		if l.Detached() {
+			t.Errorf("closed %t: answered before the log has it", closed)
+		}
+		r.log.held = false
+		r.pump()
+		if !l.Detached() {
+			t.Errorf("closed %t: no answer", closed)
+		}
+	}
+}
+
 // The broker detaches a link before the client learns that its outcome was applied, and then the connection is
 // lost. The resume reports that outcome, and the client keeps its other delivery [3.3].
 func TestResultsOutliveADetach(t *testing.T) {

@@ -213,12 +213,20 @@ func (k *receiver) abort() { k.gw.Abort() }
 
 // detached ends the consumer. If the link is not closed, its deliveries can still be settled (conformance.md
 // row 69). Closing it without an error deletes a durable subscription (AMQP 2.6.4).
+//
+// In a resumable session, the answer waits for the log. Otherwise a crash could bring back a link that the client has
+// forgotten, and its deliveries would stay reserved for the grace period.
 func (k *receiver) detached(closed bool, err *engine.Error) (wait bool) {
-	switch {
-	case !closed:
-		return k.gw.Close(gateway.Suspend)
-	case err != nil:
-		return k.gw.Close(gateway.Leave)
+	mode := gateway.Unsubscribe
+	if !closed {
+		mode = gateway.Suspend
+	} else if err != nil {
+		mode = gateway.Leave
 	}
-	return k.gw.Close(gateway.Unsubscribe)
+	wait = k.gw.Close(mode)
+	if wait || err != nil || k.browses || !k.s.gw.Resumable() {
+		return wait
+	}
+	k.c.gw.Sync(func() { _ = k.eng.Detach(closed, nil) })
+	return true
 }
