@@ -59,7 +59,7 @@ func (v *View) misplaced(own Status, list List) bool {
 			return item.Site == "" && (item.Name == x.Name || item.Peer == x.Addresses.Peer)
 		})
 	}
-	return len(v.status.Configuration.Voters) > 1 && !slices.ContainsFunc(v.Members, atMainSite)
+	return len(v.Members) > 1 && !slices.ContainsFunc(v.Members, atMainSite)
 }
 
 func (v *View) connected(id command.NodeID) bool {
