@@ -7,6 +7,8 @@ import (
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // progressOf returns Raft's progress record for a peer of this leader.
@@ -25,8 +27,9 @@ func TestAnswerToAnEarlierTermIsIgnored(t *testing.T) {
 	w := newStepped(t, 1)
 	w.ready()
 	old := w.leader()
-	third := w.nodes[old.id%3].id
-	old.Transfer(0)
+	next := w.nodes[old.id%3].id
+	third := w.nodes[next%3].id
+	old.Transfer(command.NodeID(next))
 	var leader *steppedNode
 	w.until("another leads, and has not heard of the third", func() bool {
 		w.wire = slices.DeleteFunc(w.wire, func(f wireFrame) bool { return f.from == third || f.to == third })
