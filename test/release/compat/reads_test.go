@@ -43,7 +43,7 @@ var moreArguments = map[string]string{
 var notReads = regexp.MustCompile(`^(bench|context|serve|config (check|show|diff)|msg (import|recv)|check probe)`)
 
 // laterFeatures are the commands for features that the first releases lack.
-var laterFeatures = regexp.MustCompile(`^(bridge|route|check standby|cluster promote)`)
+var laterFeatures = regexp.MustCompile(`^(bridge|route|leftover|check standby|cluster promote)`)
 
 // TestTodaysReadCommandsWorkWithReleasedNodes finds the read commands by trying all commands on today's node: they
 // are those that send no request that changes something. During an upgrade, each must work with a released node too.
