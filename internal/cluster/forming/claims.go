@@ -101,6 +101,7 @@ func (m *Machine) compareClaims(own Status, verified map[string]Status) (faults 
 		c, yields := m.claimant(x.Peer), false
 		switch {
 		case sizes[id] < sizes[ownID], sizes[id] == sizes[ownID] && m.winsTie(x):
+			c.live = 0 // it halts for this cluster, so only a later request may count if this one shrinks
 		case !own.Live, staysHalted && (c.cluster == "" || c.upholds > 0):
 			continue
 		case c.live > 0:
