@@ -162,7 +162,7 @@ func succeeded(w http.ResponseWriter, e command.Effect, err error, advice string
 	switch {
 	case errors.Is(err, auth.ErrName), errors.Is(err, auth.ErrPassword):
 		writeError(w, http.StatusBadRequest, err)
-	case errors.Is(err, ErrNoJoining):
+	case errors.Is(err, ErrNoJoining), errors.Is(err, ErrListOfOne):
 		writeError(w, http.StatusConflict, err)
 	case err != nil:
 		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("%w; %s", err, advice))

@@ -17,7 +17,7 @@ type Members interface {
 	// Cluster describes the members according to the replicated state, after a read barrier.
 	Cluster(ctx context.Context) (Cluster, error)
 	// Token creates a join token that is valid once, within lifetime. If replace is not 0, that member is
-	// removed once the new node has caught up. The error is ErrNoJoining if this node has no peer certificates.
+	// removed once the new node has caught up. The error is ErrNoJoining or ErrListOfOne if no node may join.
 	// site is as in command.TokenPut.
 	Token(ctx context.Context, lifetime time.Duration, replace uint64, site string) (JoinToken, command.Effect, error)
 	// Remove starts the removal of members, all in one configuration change.
@@ -51,6 +51,9 @@ var (
 	// ErrNoJoining means that this node has no peer certificates, so no node can join it.
 	ErrNoJoining = errors.New(
 		`oncemq: this cluster was not created with "oncemq cluster init", so its nodes have no peer certificates`)
+	// ErrListOfOne means that the cluster must not grow while this node's setting members names only itself.
+	ErrListOfOne = errors.New("oncemq: this node lists only itself, so it could create a second cluster after losing " +
+		"its volume; give it the whole list of members first, or none")
 	// ErrNotMoved means that the leader has not changed.
 	ErrNotMoved = errors.New("oncemq: leadership has not moved")
 )
@@ -115,8 +118,6 @@ type OpenToken struct {
 type JoinToken struct {
 	Token   string    `json:"token"`
 	Expires time.Time `json:"expires"`
-	// Warning names a setting that the operator should change before a node joins.
-	Warning string `json:"warning,omitempty"`
 }
 
 // Quorum is the response to GET /api/v1/node/quorum.

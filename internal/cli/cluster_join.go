@@ -130,9 +130,6 @@ that the new node can verify the cluster. The cluster stores only its hash.`,
 			if err := callAPI(c, http.MethodPost, "/api/v1/cluster/tokens", want, &t); err != nil {
 				return err
 			}
-			if t.Warning != "" {
-				c.PrintErrln("warning:", t.Warning)
-			}
 			return printResult(c, t, "%s", t.Token)
 		},
 	}

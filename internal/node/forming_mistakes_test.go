@@ -119,7 +119,9 @@ func TestClusterThatGrewWithATokenIsNotCreatedAgain(t *testing.T) {
 	t.Parallel()
 	n := listedNodes(t, 3)
 	first, second := n[0], n[1]
-	first.Members = first.Members[:1]
+	listOfOne := first.Forming
+	listOfOne.Members = listOfOne.Members[:1]
+	first.Forming = config.Forming{}
 	initCluster(t, first.Data)
 	startListed(t, first)
 	first.awaitReadyz(t, "status 200")
@@ -137,6 +139,7 @@ func TestClusterThatGrewWithATokenIsNotCreatedAgain(t *testing.T) {
 	second.awaitReadyz(t, "status 200")
 
 	first.loseVolume(t)
+	first.Forming = listOfOne
 	startListed(t, first)
 	first.awaitReadyz(t, "a member of an existing cluster keeps connecting")
 }
@@ -154,8 +157,9 @@ func TestClusterGrowsFromOneNodeOnceItsFileHasTheLongerList(t *testing.T) {
 	startListed(t, n...)
 	n[1].awaitReadyz(t, "mq0 lists only itself")
 	first.awaitReadyz(t, "status 200")
-	if got := first.call(t, "POST", "/api/v1/cluster/tokens"); !strings.Contains(got, "mq0 lists only itself") {
-		t.Error("a join token comes without a warning")
+	answer := first.call(t, "POST", "/api/v1/cluster/tokens")
+	if !strings.HasPrefix(answer, "status 409") || !strings.Contains(answer, "lists only itself") {
+		t.Errorf("a join token is not refused: %.12s", answer)
 	}
 	testkit.Must(t, os.Rename(settings(whole), first.sources.File))
 	for _, x := range n {

@@ -90,6 +90,9 @@ func (m *members) Token(ctx context.Context, lifetime time.Duration, replace uin
 	if n.peerTLS.peers == nil {
 		return admin.JoinToken{}, command.Effect{}, admin.ErrNoJoining
 	}
+	if len(n.opts.formation.list()) == 1 && replace == 0 {
+		return admin.JoinToken{}, command.Effect{}, admin.ErrListOfOne
+	}
 	addresses, err := m.addresses(ctx)
 	if err != nil {
 		return admin.JoinToken{}, command.Effect{}, err
@@ -104,12 +107,7 @@ func (m *members) Token(ctx context.Context, lifetime time.Duration, replace uin
 	}
 	n.opts.Logger.Info("a join token was created", "event", "audit.member", "expires", expires, "replace", replace,
 		"site", site)
-	token := admin.JoinToken{Token: t.Text(), Expires: expires.UTC().Truncate(time.Second)}
-	if list := n.opts.formation.list(); len(list) == 1 && replace == 0 {
-		token.Warning = list[0].Name + " lists only itself, so it would create a second cluster after losing its volume: " +
-			"give it the whole list of members, or none"
-	}
-	return token, eff, nil
+	return admin.JoinToken{Token: t.Text(), Expires: expires.UTC().Truncate(time.Second)}, eff, nil
 }
 
 // addresses returns the members' peer addresses, this node's first.

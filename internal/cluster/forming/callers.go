@@ -12,7 +12,7 @@ const (
 	// maxCallers limits the statuses that Heard keeps for one round, and the outsiders that it remembers.
 	maxCallers = 32
 	// listenRounds is how many rounds a node that lists only itself waits before it creates a cluster. If it has had
-	// one that has grown, the other members ask within that time. A restored node waits as long for silent members.
+	// one that has grown, the other members ask within that time.
 	listenRounds = 25
 )
 

@@ -142,9 +142,7 @@ type Machine struct {
 	compared  bool                 // the node has been live for a round as a Member, and has not halted since
 	dialled   int                  // for how many more rounds a call of Dialled counts
 	misplaced bool                 // as View.misplaced has reported in the last round
-
-	restored       bool // as given to SetRestored
-	restoredRounds int  // for how many rounds a restored node has looked for the old cluster
+	restored  bool                 // as given to SetRestored
 }
 
 // New returns the machine of the node with that name, and keeps list. Only a node with data may be missing from it.

@@ -65,7 +65,7 @@ func (m *Machine) Recall(h Halt) {
 // HaltReason tells the operator of a halted node what to do.
 func (m *Machine) HaltReason() string {
 	if m.misplaced {
-		return "this node's list puts it at a standby site, but its cluster was created without the listed main site, " +
+		return "this node's list puts it at a standby site, but its cluster has no member at the listed main site, " +
 			"so it serves no clients; restart it with the list of its own cluster, " +
 			"or move its data directory away to let it join the listed one"
 	}

@@ -12,25 +12,23 @@ func TestRestoredNodeWaitsWhileTheOldClusterMayHaveAMajority(t *testing.T) {
 	halted := old
 	halted.Halted = true
 	for name, c := range map[string]struct {
-		b, c         Answer
-		early, later bool // whether it serves
-		fault        string
+		b, c   Answer
+		serves bool
 	}{
-		"both are silent":         {silent, silent, false, true, "gets no status from b, c"},
-		"one is empty":            {empty, silent, true, true, ""},
-		"an old voter waits":      {old, silent, false, false, "may still have a majority (b, c)"},
-		"an old voter is alone":   {old, empty, true, true, ""},
-		"an old voter has halted": {halted, silent, true, true, ""},
+		"both are silent":         {silent, silent, false},
+		"one is empty":            {empty, silent, true},
+		"an old voter waits":      {old, silent, false},
+		"an old voter is alone":   {old, empty, true},
+		"an old voter has halted": {halted, silent, true},
 	} {
 		m := New("a", parseList(three))
 		m.Become(Member, "1")
 		m.SetRestored(true)
 		own := Status{Name: "a", List: three, State: Member, Cluster: "y/1", Voters: 1, Live: true, Replaces: ReplacesNothing}
 		c.b.Name, c.c.Name = "b", "c"
-		for round := 1; round <= 2*listenRounds; round++ {
+		for round := range 100 {
 			reason := m.Step(own, View{}, []Answer{{Status: own}, c.b, c.c}).Reason
-			serves := c.early || c.later && round >= listenRounds
-			if m.Serves() != serves || !strings.Contains(reason, c.fault) || c.early == strings.Contains(reason, "backup") {
+			if m.Serves() != c.serves || c.serves == strings.Contains(reason, "may still have a majority (b, c)") {
 				t.Fatalf("%s, round %d: serves is %v: %s", name, round, m.Serves(), reason)
 			}
 		}

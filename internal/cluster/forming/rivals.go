@@ -50,11 +50,11 @@ func (m *Machine) stepMember(own Status, others map[string]Status) Decision {
 	}
 	claims, undecided := m.compareClaims(own, others)
 	faults = append(faults, claims...)
-	doubt, waits := m.awaitOldMajority(own)
-	if doubt != "" {
+	if doubt := m.awaitOldMajority(own); doubt != "" {
 		faults = append(faults, doubt)
+		undecided = true
 	}
-	m.compared = (m.compared || own.Live && (allyServes || !undecided && !waits)) && !m.Halted()
+	m.compared = (m.compared || own.Live && (allyServes || !undecided)) && !m.Halted()
 	if m.Halted() {
 		return Decision{Reason: m.HaltReason()}
 	}

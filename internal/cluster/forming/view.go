@@ -46,20 +46,28 @@ func (v *View) votes() bool {
 }
 
 // misplaced reports whether the node's list describes another cluster than its own, as in a drill with a copy of the
-// real list. A listed cluster is created at the main site, and admits this node with its site. Only a new timeline can
-// begin elsewhere. The node needs no word from the main site for this, which it might be unable to verify.
+// real list. The listed cluster would have admitted this node with its site, which a promotion does not change. The
+// node needs no word from the main site for this, which it might be unable to verify.
 func (v *View) misplaced(own Status, list List) bool {
-	self := v.member(v.status.Node)
-	_, timeline := own.lineage()
-	if list.named(own.Name).Site == "" || timeline > 0 || self.Site != command.MainSite {
+	if list.named(own.Name).Site == "" || v.member(v.status.Node).Site != command.MainSite {
 		return false
 	}
-	atMainSite := func(x state.MemberInfo) bool {
-		return slices.ContainsFunc(list, func(item Item) bool {
+	atMainSite := 0
+	for _, x := range v.Members {
+		listed := func(item Item) bool {
 			return item.Site == "" && (item.Name == x.Name || item.Peer == x.Addresses.Peer)
-		})
+		}
+		if slices.ContainsFunc(list, listed) {
+			return false
+		}
+		if x.Site == command.MainSite {
+			atMainSite++
+		}
 	}
-	return len(v.Members) > 1 && !slices.ContainsFunc(v.Members, atMainSite)
+	if _, timeline := own.lineage(); timeline > 0 {
+		return atMainSite > 1 // a restore after a disaster may begin on any one node, which the standbys then join
+	}
+	return len(v.Members) > 1
 }
 
 func (v *View) connected(id command.NodeID) bool {

@@ -30,6 +30,12 @@ func (p *process) observe() (v forming.View) {
 		v = forming.Observe(p.replica)
 	}
 	v.Swapped = p.host.volume != p.opened
+	if p.host.ignoresSites {
+		v.Members = slices.Clone(v.Members)
+		for i := range v.Members {
+			v.Members[i].Site = ""
+		}
+	}
 	return v
 }
 

@@ -79,19 +79,23 @@ func (w *world) checkProtected() {
 	}
 }
 
-// restoreOneNode gives one node stale data after a power cut: a backup, or the volume of an unrelated cluster that has
-// been recovered. The other nodes start before it, with it, or after it has begun to serve.
+// makeStale gives a host a backup, or the volume of an unrelated cluster that has been recovered.
+func (w *world) makeStale(h *host, backup *image) {
+	w.note(h, "is restored beside a majority")
+	w.restoreAnew(h, backup)
+	if w.oneIn(3) {
+		h.volume.replaces = w.newCluster(0, 1).hex()
+		h.volume.restored = false
+	}
+}
+
+// restoreOneNode gives one node stale data after a power cut. The other nodes start before it, with it, or later.
 func (w *world) restoreOneNode() {
 	w.form()
 	stale, backup := w.anyHost(), w.listed[0].process.copyState()
 	others := without(w.listed, stale)
 	w.stopAll()
-	w.note(stale, "is restored beside a majority")
-	w.restoreAnew(stale, backup)
-	if w.oneIn(4) {
-		stale.volume.replaces = w.newCluster(0, 1).hex()
-		stale.volume.restored = false
-	}
+	w.makeStale(stale, backup)
 	switch w.rng.IntN(6) {
 	case 0, 1:
 		stale.secret = 1
@@ -114,14 +118,13 @@ func (w *world) restoreOneNode() {
 	w.configure(stale)
 }
 
-// restoreOnlyStandby restores a backup on the standby of a single voter, while that voter is down.
+// restoreOnlyStandby gives stale data to the standby of a single voter, while that voter is down.
 func (w *world) restoreOnlyStandby() {
 	w.formAnew(1, 1)
 	main, stale := w.listed[0], w.listed[1]
 	backup := main.process.copyState()
 	w.stopAll()
-	w.note(stale, "is restored beside a majority")
-	w.restoreAnew(stale, backup)
+	w.makeStale(stale, backup)
 	stale.secret = w.rng.IntN(2)
 	w.startLate(stale, []*host{main})
 	w.await("the voter serves", main.serves)
@@ -175,11 +178,16 @@ func (w *world) startSlowly(stale, voter *host) {
 	}
 }
 
-// startLate lets the stale node serve alone, and then starts the others one by one.
+// startLate leaves the stale node alone, and then starts the others one by one. It must wait for them if it knows that
+// it was restored.
 func (w *world) startLate(stale *host, others []*host) {
 	w.protected = others
 	w.configure(stale)
-	w.await("the restored node serves", stale.serves)
+	if stale.volume.restored {
+		w.forbid("the restored node serves while the old cluster is silent", stale.serves)
+	} else {
+		w.await("the stale node serves", stale.serves)
+	}
 	for _, h := range others {
 		w.configure(h)
 		w.pass(w.upTo(2 * time.Second))
@@ -237,14 +245,15 @@ func (w *world) lendStandbySite() {
 	w.pass(w.upTo(settleLimit))
 	w.await("the main site serves", all(main, (*host).serves))
 	switch {
-	case backup == nil && w.oneIn(2):
-		w.copyListToNewDrill(main, drill)
-	case backup != nil && len(w.site("")) == 3:
-		w.copyListToRestoredDrill(main, drill)
+	case backup != nil && len(w.site("")) == 3 && !w.oneIn(3):
+		w.copyListToReleasedDrill(main, drill)
+	case backup != nil || w.oneIn(2):
+		w.copyListToDrill(main, drill)
 	}
 	for _, h := range drill {
 		h.wipe()
 		h.secret = 0
+		h.ignoresSites = false
 	}
 	w.configure(w.listed...)
 }
@@ -267,9 +276,9 @@ func (w *world) startDrill(drill []*host, secret int, backup *image) {
 	w.await("the drill is ready", all(drill, (*host).ready))
 }
 
-// copyListToNewDrill gives the main site's list to a drill that was created empty. It halts, whatever is left of the
-// main site, until it has its own list again.
-func (w *world) copyListToNewDrill(main, drill []*host) {
+// copyListToDrill gives the main site's list to a drill. It halts, whatever is left of the main site, until it has its
+// own list again.
+func (w *world) copyListToDrill(main, drill []*host) {
 	own := drill[0].list
 	w.note(drill[0], "lists the main site in a drill")
 	w.configure(drill...)
@@ -282,11 +291,14 @@ func (w *world) copyListToNewDrill(main, drill []*host) {
 	}
 }
 
-// copyListToRestoredDrill gives the main site's list to a drill that looks like a restore after a disaster. It halts
+// copyListToReleasedDrill gives the main site's list to a drill that, like v0.5.0, does not halt by itself. It halts
 // once the main site is complete, and until one of the two no longer lists the other.
-func (w *world) copyListToRestoredDrill(main, drill []*host) {
+func (w *world) copyListToReleasedDrill(main, drill []*host) {
 	own := drill[0].list
-	w.note(drill[0], "lists the main site in a restored drill")
+	w.note(drill[0], "lists the main site in a drill of an older release")
+	for _, h := range drill {
+		h.ignoresSites = true
+	}
 	if drill[0].secret != 0 {
 		w.protected = nil // without a common secret, two nodes cannot prove that they outrank three
 	}

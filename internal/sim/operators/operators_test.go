@@ -77,7 +77,7 @@ func TestThereIsOneClusterWhateverTheOperatorDoes(t *testing.T) {
 		"is promoted", "is restored", "is replaced", "installs a checkpoint",
 		"is restored beside a majority", "is restored on purpose", "is lent to a drill", "lists the main site in a drill",
 		"loses the volume from which a cluster grew", "gets another member's volume", "starts before the old cluster",
-		"lists the main site in a restored drill",
+		"lists the main site in a drill of an older release",
 	} {
 		if counts[event] == 0 && *seeds >= 300 {
 			t.Errorf("in no seed a node %s", event)

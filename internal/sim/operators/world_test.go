@@ -55,6 +55,8 @@ type host struct {
 	enabled  bool
 	cutUntil time.Duration // until then, it reaches no other host
 	copied   bool          // its settings are meant for another cluster
+
+	ignoresSites bool // like v0.5.0, it does not compare its members' sites with its list
 }
 
 // violation ends a run, as the value of a panic.
