@@ -58,8 +58,8 @@ func TestNodeWithFullDiskWaitsAndResumes(t *testing.T) {
 	})
 }
 
-// All disks are full. Senders are held back, but consumers can drain their queues, using the reserve. When
-// space is free, work resumes without a restart.
+// All disks are full. The senders of a backlog are held back, but workers go on and consumers can drain it, using the
+// reserve. When space is free, all senders resume without a restart.
 //
 // Row 50.
 func TestFullDisksHoldSendersButNotConsumers(t *testing.T) {
@@ -84,12 +84,7 @@ func TestFullDisksHoldSendersButNotConsumers(t *testing.T) {
 			sc.Until(time.Minute, "all nodes to know that the disks are full",
 				func() bool { return sc.status(n).Capacity.Cluster == "full" })
 		}
-		// The workers may first finish their backlog, which takes as long as the machine needs.
-		sc.Until(2*time.Minute, "the commits to stop", func() bool {
-			before := sc.checker.Counts().Committed
-			sc.For(5 * time.Second)
-			return sc.checker.Counts().Committed == before
-		})
+		sc.Commits(100, time.Minute) // their queues have consumers, and are within the allowance
 		short, stop := context.WithTimeout(ctx, 2*time.Second)
 		err := sender.Send(short, oncemq.NewMessage([]byte("refused")))
 		stop()
@@ -117,6 +112,7 @@ func TestFullDisksHoldSendersButNotConsumers(t *testing.T) {
 		for _, n := range sc.Nodes {
 			sc.Until(time.Minute, "free space", func() bool { return sc.status(n).Capacity.Cluster == "ok" })
 		}
+		testkit.Must(t, sender.Send(ctx, oncemq.NewMessage([]byte("accepted"))))
 		sc.Commits(100, 2*failover)
 		for _, n := range sc.Nodes {
 			if n.PID() != pids[n.ID] {
