@@ -13,6 +13,7 @@ type Index[V any] struct {
 type node[V any] struct {
 	next    map[string]*node[V]
 	value   V
+	pattern string // the one that ends here
 	ends    bool   // a pattern ends here, and value is set
 	many    bool   // the last word was #, which can take further words
 	visited uint64 // the last step that reached this node
@@ -33,6 +34,7 @@ func (x *Index[V]) Put(p string, value V) {
 		n = next
 	}
 	n.value, n.ends = value, true
+	n.pattern = p
 }
 
 // Delete removes a pattern if it is present.
@@ -81,4 +83,37 @@ func (n *node[V]) reach(list []*node[V], step uint64) []*node[V] {
 		list = append(list, n)
 	}
 	return list
+}
+
+// CountOverlapping counts the patterns for which [Overlaps] with p is true. It tests only those that agree with p up to
+// the first # of either.
+func (x *Index[V]) CountOverlapping(p string) int {
+	return x.root.countOverlapping(p, strings.Split(p, "."))
+}
+
+// countOverlapping counts at n and below it. rest holds the words of p that the path to n has not used up.
+func (n *node[V]) countOverlapping(p string, rest []string) (count int) {
+	if n == nil {
+		return 0
+	}
+	if n.ends && Overlaps(p, n.pattern) {
+		count++
+	}
+	switch {
+	case n.many || len(rest) > 0 && rest[0] == Many:
+		rest = []string{Many}
+	case len(rest) == 0:
+		return count + n.next[Many].countOverlapping(p, nil)
+	case rest[0] == One:
+		rest = rest[1:]
+	default:
+		for _, word := range []string{rest[0], One, Many} {
+			count += n.next[word].countOverlapping(p, rest[1:])
+		}
+		return count
+	}
+	for _, next := range n.next {
+		count += next.countOverlapping(p, rest)
+	}
+	return count
 }

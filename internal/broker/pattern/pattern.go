@@ -36,6 +36,18 @@ func HasWildcard(p string) bool {
 	return false
 }
 
+// Prefix returns the words of p before its first wildcard. Every name that p matches or covers starts with them.
+func Prefix(p string) string {
+	for at := 0; at <= len(p); {
+		word, next := wordAt(p, at)
+		if word == One || word == Many {
+			return p[:max(0, at-1)]
+		}
+		at = next
+	}
+	return p
+}
+
 // Match reports whether p matches an address. Every word of the address is literal, even * and #, so a name that
 // may itself be a pattern needs [Covers] instead. Match does not allocate.
 func Match(p, address string) bool { return walk(p, address, true) }

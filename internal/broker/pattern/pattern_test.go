@@ -98,7 +98,7 @@ func TestIndexFindsWhatMatches(t *testing.T) {
 	patterns, names := allNames(4, "a", "", One, Many), allNames(5, "a", "b", "")
 	var index Index[string]
 	var present []string
-	for range 2000 {
+	for i := range 2000 {
 		p := patterns[r.IntN(len(patterns))]
 		if at, found := slices.BinarySearch(present, p); found {
 			index.Delete(p)
@@ -111,6 +111,14 @@ func TestIndexFindsWhatMatches(t *testing.T) {
 		want := slices.DeleteFunc(slices.Clone(present), func(p string) bool { return !Match(p, name) })
 		if got := slices.Sorted(slices.Values(index.Matching(name))); !slices.Equal(got, want) {
 			t.Fatalf("%q matches %q, want %q", name, got, want)
+		}
+		if i%10 != 0 { // Overlaps is slow
+			continue
+		}
+		q := patterns[r.IntN(len(patterns))]
+		want = slices.DeleteFunc(slices.Clone(present), func(p string) bool { return !Overlaps(q, p) })
+		if got := index.CountOverlapping(q); got != len(want) {
+			t.Fatalf("%q overlaps with %d patterns, want %d", q, got, len(want))
 		}
 	}
 	for _, p := range present {
