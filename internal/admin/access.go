@@ -185,13 +185,16 @@ func rolesOf(v *state.View, names []string) (all []state.AccessInfo) {
 }
 
 func (a *api) listRoles(w http.ResponseWriter, r *http.Request) {
-	listVisible(a, w, r, "roles", "", func(v *state.View,
-		_ int64,
-	) []state.AccessInfo {
-		return rolesOf(v, v.Roles())
-	}, func(x *state.AccessInfo) (Role, string) {
-		return Role{x.Subject.Name, x.Revision == 0, ShowAccess(&x.Access)}, toCluster
-	})
+	stateList[state.AccessInfo, Role]{
+		key: "roles",
+		page: func(v *state.View, p state.Page, now int64) ([]state.AccessInfo, int) {
+			names, total := v.RolesPage(p, now)
+			return rolesOf(v, names), total
+		},
+		show: func(x *state.AccessInfo) (Role, string) {
+			return Role{x.Subject.Name, x.Revision == 0, ShowAccess(&x.Access)}, toCluster
+		},
+	}.write(a, w, r)
 }
 
 func (a *api) listGrants(w http.ResponseWriter, r *http.Request) {

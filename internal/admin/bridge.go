@@ -102,13 +102,6 @@ var explainBridge = map[command.BridgeState]string{
 		`"oncemq bridge reset %s".`,
 }
 
-func bridgesOf(v *state.View) (all []Bridge) {
-	for _, x := range v.Bridges(time.Now().UnixMilli()) {
-		all = append(all, describeBridge(&x))
-	}
-	return all
-}
-
 func describeBridge(x *state.BridgeInfo) Bridge {
 	b := Bridge{
 		Name: x.Name, BridgeSpec: ShowBridge(&x.Bridge), Password: x.Password != "", State: x.State.String(),
@@ -128,9 +121,10 @@ func describeBridge(x *state.BridgeInfo) Bridge {
 }
 
 func (a *api) listBridges(w http.ResponseWriter, r *http.Request) {
-	if all, ok := read(a, w, r, bridgesOf); ok {
-		writePage(w, r, "bridges", "", all)
-	}
+	stateList[state.BridgeInfo, Bridge]{
+		key: "bridges", page: (*state.View).BridgesPage,
+		show: func(x *state.BridgeInfo) (Bridge, string) { return describeBridge(x), toCluster },
+	}.write(a, w, r)
 }
 
 func (a *api) readBridge(w http.ResponseWriter, r *http.Request) {
@@ -198,16 +192,14 @@ func (a *api) putBridge(w http.ResponseWriter, r *http.Request) {
 
 // checkBridgeEdit returns why put must not change the existing bridge of its name, or nil.
 func checkBridgeEdit(v *state.View, put *command.BridgePut, evenIfRemoving bool) error {
-	for _, b := range v.Bridges(0) {
-		switch {
-		case b.Name != put.Bridge.Name || put.OnlyNew:
-		case b.State == command.BridgeRemoving && !evenIfRemoving:
-			return fmt.Errorf("bridge %q exists, and is removing", b.Name)
-		case b.FixedUser && b.User != put.Bridge.User:
-			return fmt.Errorf("bridge %q would lose its place with another user, because it has not connected since "+
-				"both clusters reached feature level 5: finalize both, then pause and resume it; or remove it and add "+
-				"it again", b.Name)
-		}
+	switch b, exists := v.Bridge(put.Bridge.Name, 0); {
+	case !exists || put.OnlyNew:
+	case b.State == command.BridgeRemoving && !evenIfRemoving:
+		return fmt.Errorf("bridge %q exists, and is removing", b.Name)
+	case b.FixedUser && b.User != put.Bridge.User:
+		return fmt.Errorf("bridge %q would lose its place with another user, because it has not connected since "+
+			"both clusters reached feature level 5: finalize both, then pause and resume it; or remove it and add "+
+			"it again", b.Name)
 	}
 	return nil
 }

@@ -116,20 +116,24 @@ func (a *api) awaitClosed(ctx context.Context, id command.ConnID) bool {
 }
 
 func (a *api) listConsumers(w http.ResponseWriter, r *http.Request) {
-	of := narrowed(r, "address", (*state.View).Links, (*state.View).LinksOf)
-	listVisible(a, w, r, "consumers", "address", of, func(l *state.LinkInfo) (Consumer, string) {
-		text := selectorText(l.Selector)
-		if shared := selectorText(l.SubscriptionSelector); text == "" {
-			text = shared
-		} else if shared != "" {
-			text = "(" + shared + ") AND (" + text + ")"
-		}
-		return Consumer{
-			Address: l.Address, Link: l.Name, Connection: showID(l.Conn.Conn), User: l.Conn.Principal,
-			Client: l.Conn.ContainerID, Selector: text != "", SelectorText: text, Credit: l.Credit, Held: l.Held,
-			Unsettled: l.Unsettled,
-		}, l.Address
-	})
+	stateList[state.LinkInfo, Consumer]{
+		key: "consumers", tiebreak: "address", page: (*state.View).LinksPage,
+		narrow: byAddress((*state.View).LinksOf, "address"), show: showConsumer,
+	}.write(a, w, r)
+}
+
+func showConsumer(l *state.LinkInfo) (shown Consumer, address string) {
+	text := selectorText(l.Selector)
+	if shared := selectorText(l.SubscriptionSelector); text == "" {
+		text = shared
+	} else if shared != "" {
+		text = "(" + shared + ") AND (" + text + ")"
+	}
+	return Consumer{
+		Address: l.Address, Link: l.Name, Connection: showID(l.Conn.Conn), User: l.Conn.Principal,
+		Client: l.Conn.ContainerID, Selector: text != "", SelectorText: text, Credit: l.Credit, Held: l.Held,
+		Unsettled: l.Unsettled,
+	}, l.Address
 }
 
 // selectorText returns a selector as text, or "" if there is none.

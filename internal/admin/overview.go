@@ -58,7 +58,7 @@ const InDoubtAfter = time.Minute
 
 func totalsOf(v *state.View) (t Totals) {
 	now := time.Now().UnixMilli()
-	all := v.WatchAll(now)
+	all := v.Queues()
 	for i := range all {
 		q := &all[i]
 		t.Messages = t.Messages + q.Depth

@@ -161,8 +161,7 @@ func showPolicy(p *state.PolicyInfo) (shown Policy, pattern string) {
 }
 
 func (a *api) listPolicies(w http.ResponseWriter, r *http.Request) {
-	listVisible(a, w, r, "policies", "", func(v *state.View, _ int64) []state.PolicyInfo { return v.Policies() },
-		showPolicy)
+	stateList[state.PolicyInfo, Policy]{key: "policies", page: (*state.View).PoliciesPage, show: showPolicy}.write(a, w, r)
 }
 
 func policyNamed(pattern string) func(*state.View) (Policy, bool) {

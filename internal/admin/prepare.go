@@ -93,18 +93,21 @@ func parseXID(shown string) (xid string, ok bool) {
 }
 
 func (a *api) listTransactions(w http.ResponseWriter, r *http.Request) {
-	listVisible(a, w, r, "transactions", "", func(v *state.View, _ int64) []state.BranchInfo { return v.Branches() },
-		func(b *state.BranchInfo) (Transaction, string) {
-			x := Transaction{
-				XID: ShowXID(b.XID), User: b.Principal, Client: b.ContainerID, State: b.Outcome.String(),
-				PreparedAt: timeOf(b.Prepared), DecidedAt: timeOf(b.Decided),
-				Age: max(0, a.now().UnixMilli()-b.Prepared) / 1000, Heuristic: b.Decided != 0, Sends: b.Sends, Holds: b.Holds,
-			}
-			if !b.Tx.IsZero() {
-				x.ID = b.Tx.String()
-			}
-			return x, toCluster
-		})
+	stateList[state.BranchInfo, Transaction]{
+		key: "transactions", page: (*state.View).BranchesPage, show: a.showTransaction,
+	}.write(a, w, r)
+}
+
+func (a *api) showTransaction(b *state.BranchInfo) (shown Transaction, address string) {
+	x := Transaction{
+		XID: ShowXID(b.XID), User: b.Principal, Client: b.ContainerID, State: b.Outcome.String(),
+		PreparedAt: timeOf(b.Prepared), DecidedAt: timeOf(b.Decided),
+		Age: max(0, a.now().UnixMilli()-b.Prepared) / 1000, Heuristic: b.Decided != 0, Sends: b.Sends, Holds: b.Holds,
+	}
+	if !b.Tx.IsZero() {
+		x.ID = b.Tx.String()
+	}
+	return x, toCluster
 }
 
 func (a *api) showOutcome(w http.ResponseWriter, r *http.Request) {

@@ -180,14 +180,17 @@ func pathID(r *http.Request) uint64 {
 }
 
 func (a *api) listSubscriptions(w http.ResponseWriter, r *http.Request) {
-	of := narrowed(r, "topic", (*state.View).Subscriptions, (*state.View).SubscriptionsOf)
-	listVisible(a, w, r, "subscriptions", "topic", of,
-		func(s *state.SubscriptionInfo) (Subscription, string) {
-			return Subscription{
-				showID(s.ID), s.Topic, s.Name, s.Principal, s.ContainerID, s.Durable, s.Shared, s.Depth, s.InFlight, s.Links,
-				s.Paused, selectorText(s.Selector), Ages(s.Ages),
-			}, s.Topic
-		})
+	stateList[state.SubscriptionInfo, Subscription]{
+		key: "subscriptions", tiebreak: "topic", page: (*state.View).SubscriptionsPage,
+		narrow: byAddress((*state.View).SubscriptionsOf, "topic"), show: showSubscription,
+	}.write(a, w, r)
+}
+
+func showSubscription(s *state.SubscriptionInfo) (shown Subscription, topic string) {
+	return Subscription{
+		showID(s.ID), s.Topic, s.Name, s.Principal, s.ContainerID, s.Durable, s.Shared, s.Depth, s.InFlight, s.Links,
+		s.Paused, selectorText(s.Selector), Ages(s.Ages),
+	}, s.Topic
 }
 
 func changeSubscription(action command.SubscriptionAction, done string) func(*api, http.ResponseWriter, *http.Request) {

@@ -102,9 +102,11 @@ func showRoute(r *state.RouteInfo) Route {
 }
 
 func (a *api) listRoutes(w http.ResponseWriter, r *http.Request) {
-	listVisible(a, w, r, "routes", "name",
-		func(v *state.View, _ int64) []state.RouteInfo { return v.Routes() },
-		func(x *state.RouteInfo) (Route, string) { return showRoute(x), x.From })
+	at := func(v *state.View, address string, _ int64) []state.RouteInfo { return v.RoutesAt(address) }
+	stateList[state.RouteInfo, Route]{
+		key: "routes", tiebreak: "name", page: (*state.View).RoutesPage, narrow: byAddress(at, "from", "to"),
+		show: func(x *state.RouteInfo) (Route, string) { return showRoute(x), x.From },
+	}.write(a, w, r)
 }
 
 func (a *api) readRoute(w http.ResponseWriter, r *http.Request) {

@@ -56,21 +56,24 @@ type passwordBody struct {
 }
 
 func (a *api) listUsers(w http.ResponseWriter, r *http.Request) {
-	if all, ok := read(a, w, r, func(v *state.View) (all []User) {
-		for _, info := range v.Users() {
-			x, _ := v.Access(command.Subject{Name: info.Name})
-			u := User{Name: info.Name, Password: !info.Keys.None(), Changed: timeOf(info.Changed), Access: ShowAccess(&x.Access)}
-			u.Digest, u.Source = info.Keys.HasDigest(), sourceOf(info)
-			u.Usage = showUsage(v.Usage(info.Name, a.now().UnixMilli()), x.Limits.Quotas)
-			for _, t := range x.Tokens {
-				u.Tokens = append(u.Tokens, Token{Name: t.Name, Expires: timeOf(v.TokenExpiry(t))})
-			}
-			all = append(all, u)
+	stateList[User, User]{
+		key: "users", page: usersPage, show: func(u *User) (User, string) { return *u, toCluster },
+	}.write(a, w, r)
+}
+
+func usersPage(v *state.View, p state.Page, now int64) (users []User, total int) {
+	infos, total := v.UsersPage(p, now)
+	for _, info := range infos {
+		x, _ := v.Access(command.Subject{Name: info.Name})
+		u := User{Name: info.Name, Password: !info.Keys.None(), Changed: timeOf(info.Changed), Access: ShowAccess(&x.Access)}
+		u.Digest, u.Source = info.Keys.HasDigest(), sourceOf(info)
+		u.Usage = showUsage(v.Usage(info.Name, now), x.Limits.Quotas)
+		for _, t := range x.Tokens {
+			u.Tokens = append(u.Tokens, Token{Name: t.Name, Expires: timeOf(v.TokenExpiry(t))})
 		}
-		return all
-	}); ok {
-		writePage(w, r, "users", "", all)
+		users = append(users, u)
 	}
+	return users, total
 }
 
 func (a *api) putUser(w http.ResponseWriter, r *http.Request) { a.setPassword(w, r, command.UserNew) }

@@ -84,7 +84,7 @@ func (t *Tx) decide() {
 	}
 	if !t.numbered && !t.named && d.XID == "" && t.count() == 0 && t.cause.Reason == "" {
 		t.closeOut(!d.Rollback) // there is nothing to decide, and the outcome cannot be queried
-		delete(c.txs.byID, t.id)
+		c.txs.remove(t.id)
 		t.port.Finished(d.Receipt, Result{})
 		return
 	}
@@ -159,7 +159,7 @@ func onDecided(r request, e *command.Effect) {
 	if tell := c.node.cfg.Decided; tell != nil {
 		tell(c.now.Sub(t.began), c.now.Sub(t.used))
 	}
-	delete(c.txs.byID, t.id)
+	c.txs.remove(t.id)
 	if t.numbered {
 		t.s.lastDecided = max(t.s.lastDecided, t.id.Number())
 	}

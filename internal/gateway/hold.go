@@ -132,7 +132,7 @@ func (in *inflow) reviewPaced() {
 	in.paced = in.paced[:0]
 }
 
-// onPolicies applies a change of policies to the producers that are already open.
+// onPolicies applies a change of policies or routes to the producers that are already open.
 func (in *inflow) onPolicies(e *command.Effect) {
 	policies, ok := e.Detail.(*command.Policies)
 	if !ok {
@@ -143,7 +143,9 @@ func (in *inflow) onPolicies(e *command.Effect) {
 		if !p.open || p.reserved() {
 			continue
 		}
-		p.pacing.window = policies.Windows[p.pacing.holder]
+		if window, changed := policies.Windows[p.pacing.holder]; changed || !policies.Holds {
+			p.pacing.window = window
+		}
 		if p.anonymous() && policies.Holds {
 			p.pacing.window = atMost(p.pacing.window, anonymousWindow.Messages)
 		}

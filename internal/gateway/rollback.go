@@ -90,8 +90,10 @@ func (t *Tx) kill(reason string, why *Refusal) {
 
 // Abandon rolls back and forgets the matching transactions, because the client can no longer finish them (T7). It
 // leaves those that are being decided.
-func (c *Conn) Abandon(match func(*Tx) bool) {
-	for _, t := range c.txs.matching(match) {
+func (c *Conn) Abandon(match func(*Tx) bool) { c.abandon(c.txs.matching(match)) }
+
+func (c *Conn) abandon(txs []*Tx) {
+	for _, t := range txs {
 		if t.phase == txDeciding {
 			continue
 		}
@@ -101,6 +103,6 @@ func (c *Conn) Abandon(match func(*Tx) bool) {
 		}
 		t.kill(reason, nil)
 		t.endLate()
-		delete(c.txs.byID, t.id)
+		c.txs.remove(t.id)
 	}
 }

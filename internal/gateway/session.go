@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -18,14 +19,19 @@ type Session struct {
 	deciding      int // its part of txTable.deciding
 	opening, over bool
 	worker        worker
+	number        uint64 // orders Conn.sessions
 	// These are its parts of the connection's maps.
 	consumers map[uint32]*Consumer
 	producers map[uint32]*Producer
+	txs       []*Tx // in no particular order
 }
 
 // NewSession starts a session, which can be used at once.
 func (c *Conn) NewSession(port SessionPort) *Session {
 	s := &Session{c: c, port: port, consumers: make(map[uint32]*Consumer), producers: make(map[uint32]*Producer)}
+	if n := len(c.sessions); n > 0 {
+		s.number = c.sessions[n-1].number + 1
+	}
 	c.sessions = append(c.sessions, s)
 	return s
 }
@@ -111,7 +117,7 @@ type SessionEnding struct {
 func (s *Session) End(how SessionEnding) {
 	c := s.c
 	s.over = true
-	c.Abandon(func(t *Tx) bool { return t.s == s })
+	c.abandon(slices.SortedFunc(slices.Values(s.txs), compareTxs))
 	for _, k := range s.Consumers() {
 		k.end(true)
 	}
@@ -130,7 +136,11 @@ func (s *Session) End(how SessionEnding) {
 }
 
 func (s *Session) forget() {
-	s.c.sessions = slices.DeleteFunc(s.c.sessions, func(other *Session) bool { return other == s })
+	all := s.c.sessions
+	at, found := slices.BinarySearchFunc(all, s, func(a, b *Session) int { return cmp.Compare(a.number, b.number) })
+	if found && all[at] == s {
+		s.c.sessions = slices.Delete(all, at, at+1)
+	}
 }
 
 func (s *Session) checkUsable() *Refusal {

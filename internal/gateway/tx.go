@@ -29,6 +29,26 @@ type txTable struct {
 	failed []*Tx
 }
 
+// add lists a transaction whose ID is not in use.
+func (all *txTable) add(t *Tx) {
+	all.byID[t.id] = t
+	t.place = len(t.s.txs)
+	t.s.txs = append(t.s.txs, t)
+}
+
+// remove undoes add for the transaction with an ID, if there is one.
+func (all *txTable) remove(id command.TxID) {
+	t := all.byID[id]
+	if t == nil {
+		return
+	}
+	delete(all.byID, id)
+	own, last := t.s.txs, len(t.s.txs)-1
+	own[t.place] = own[last]
+	own[t.place].place = t.place
+	t.s.txs = slices.Delete(own, last, last+1)
+}
+
 // onlyAwaitDecisions reports whether none of the transactions can get more work before a decision is answered.
 func (all *txTable) onlyAwaitDecisions() bool {
 	open := len(all.byID) - all.deciding
@@ -60,6 +80,7 @@ type Tx struct {
 	port  TxPort
 	id    command.TxID
 	phase txPhase
+	place int // its index in s.txs, while it is listed
 	// If numbered is set, id also identifies the transaction in the log. If named is set, name does. Otherwise
 	// its outcome cannot be queried.
 	numbered, named bool
@@ -147,8 +168,9 @@ func (s *Session) newTx(id command.TxID, numbered bool, port TxPort) *Tx {
 	t := &Tx{c: c, s: s, port: port, id: id, numbered: numbered, operations: -1, began: c.now, used: c.now}
 	if dead := c.txs.byID[id]; dead != nil {
 		dead.endLate()
+		c.txs.remove(id)
 	}
-	c.txs.byID[id] = t
+	c.txs.add(t)
 	c.wakeBy(c.now.Add(watchTick))
 	return t
 }
@@ -194,7 +216,7 @@ func onNumberChecked(r request, e *command.Effect) {
 	}
 	t.closeOut(false)
 	t.endLate()
-	delete(t.c.txs.byID, t.id)
+	t.c.txs.remove(t.id)
 	t.port.Finished(r.receipt, result)
 	if t.postponed {
 		t.port.Finished(t.decision.Receipt, result)

@@ -110,7 +110,7 @@ func (x *XA) adopt(b *Branch) {
 func (b *Branch) drop() {
 	b.shared, b.share = nil, nil
 	delete(b.x.branches, b.name)
-	delete(b.x.c.txs.byID, b.tx.id)
+	b.x.c.txs.remove(b.tx.id)
 	delete(b.x.c.txs.working, b.tx)
 	b.endLate()
 }

@@ -38,9 +38,13 @@ func sessionCommands() []operation {
 		entry("SessionOpen", 0, func(b *broker) command.Command {
 			return &command.SessionOpen{Conn: b.conn, Nonce: b.nonce()}
 		}),
-		// It searches its connection for the session and its links.
-		entry("SessionEnd", ownLinks, func(b *broker) command.Command {
-			return &command.SessionEnd{Conn: b.conn, Session: b.session(b.conn)}
+		entry("SessionEnd", 0, func(b *broker) command.Command {
+			consumer, sender := b.linkOpen(b.newQueue()), b.senderOpen(queue)
+			consumer.Session = b.session(b.conn)
+			sender.Session, sender.Numbered = consumer.Session, true
+			b.consume(consumer)
+			b.must(sender)
+			return &command.SessionEnd{Conn: b.conn, Session: consumer.Session}
 		}),
 		entry("TokenOpen", 0, func(b *broker) command.Command { return b.tokenOpen() }),
 		entry("TokenClose", 0, func(b *broker) command.Command {
@@ -119,6 +123,11 @@ func linkCommands() []operation {
 			link, _ := b.held()
 			return &command.LinkEnd{Conn: b.conn, Link: link, Closed: true, Received: 1}
 		}),
+		entry("LinkEnd of a temporary queue", 0, func(b *broker) command.Command {
+			open := b.linkOpen("")
+			open.Create, open.Dynamic = false, command.DynamicQueue
+			return &command.LinkEnd{Conn: b.conn, Link: b.consume(open), Closed: true}
+		}),
 		entry("LinkEnd at a crowded topic", 0, func(b *broker) command.Command {
 			return &command.LinkEnd{Conn: b.conn, Link: b.consume(b.linkOpen(crowdedTopic)), Closed: true}
 		}),
@@ -178,6 +187,11 @@ func sendCommands() []operation {
 	return []operation{
 		entry("SenderOpen", 0, func(b *broker) command.Command { return b.senderOpen(queue) }),
 		entry("SenderOpen without an address", 0, func(b *broker) command.Command { return b.senderOpen("") }),
+		entry("SenderOpen with numbers", 0, func(b *broker) command.Command {
+			open := b.senderOpen(queue)
+			open.Session, open.Numbered = b.session(b.conn), true
+			return open
+		}),
 		entry("SenderEnd", 0, func(b *broker) command.Command {
 			return &command.SenderEnd{Conn: b.conn, Link: b.numberedSender(), Closed: true}
 		}),
@@ -222,11 +236,10 @@ func catalogCommands() []operation {
 			return &command.ClientIDClaim{Requester: command.Requester{Conn: b.connect(user), Request: 1}, ID: b.name("id")}
 		}),
 		entry("TemporaryCreate", 0, func(b *broker) command.Command { return b.temporaryCreate() }),
-		// The state does not know which connections send to an address, so it tells them all of a deletion.
-		entry("AddressDelete", connections, func(b *broker) command.Command {
+		entry("AddressDelete", 0, func(b *broker) command.Command {
 			return &command.AddressDelete{Requester: b.requester(), Address: b.newQueue()}
 		}),
-		entry("AddressDelete of a temporary queue", connections|temporaryQueues, func(b *broker) command.Command {
+		entry("AddressDelete of a temporary queue", 0, func(b *broker) command.Command {
 			create := b.temporaryCreate()
 			b.must(create)
 			return &command.AddressDelete{Requester: b.requester(), Address: create.Address}
@@ -235,8 +248,7 @@ func catalogCommands() []operation {
 			return &command.AddressQuery{Requester: b.requester(), Name: queue}
 		}),
 		entry("SubscriptionDeclare", 0, func(b *broker) command.Command { return b.declare(crowdedTopic) }),
-		// It counts the patterns that overlap with the new one.
-		entry("SubscriptionDeclare of a wildcard", wildcards, func(b *broker) command.Command {
+		entry("SubscriptionDeclare of a wildcard", 0, func(b *broker) command.Command {
 			return b.declare(b.name("wildcard") + ".#")
 		}),
 		entry("SubscriptionDrop", 0, func(b *broker) command.Command {

@@ -14,8 +14,7 @@ func (b *broker) stocked() string {
 func addressCommands() []operation {
 	return []operation{
 		entry("QueueCreate", 0, func(b *broker) command.Command { return &command.QueueCreate{Name: b.name("new")} }),
-		// It tells all connections, as AddressDelete does.
-		entry("QueueDelete", connections, func(b *broker) command.Command { return &command.QueueDelete{Name: b.stocked()} }),
+		entry("QueueDelete", 0, func(b *broker) command.Command { return &command.QueueDelete{Name: b.stocked()} }),
 		entry("QueuePurge", 0, func(b *broker) command.Command { return &command.QueuePurge{Name: b.stocked()} }),
 		entry("QueuePause", 0, func(b *broker) command.Command {
 			return &command.QueuePause{Name: b.stocked(), Paused: true}
@@ -38,14 +37,14 @@ func addressCommands() []operation {
 	}
 }
 
-// settingsReach is what a change of policies or routes visits. It applies the settings again to all addresses and their
-// readers, looks for cycles, moves reservations, and tells all connections which addresses may hold them back.
-const settingsReach = addresses | subscriptions | consumers | connections | prepared | bridges
+// A change of a policy or a route has relays among the objects that it visits. It tells them, because their next message
+// may go to an address that now holds its senders back.
 
 func settingCommands() []operation {
 	return []operation{
-		entry("PolicyPut", settingsReach, func(b *broker) command.Command { return limit(b.newQueue()) }),
-		entry("PolicyDelete", settingsReach, func(b *broker) command.Command {
+		entry("PolicyPut", relays, func(b *broker) command.Command { return limit(b.newQueue()) }),
+		entry("PolicyPut with a wildcard", relays, func(b *broker) command.Command { return limit(b.newQueue() + ".#") }),
+		entry("PolicyDelete", relays, func(b *broker) command.Command {
 			put := limit(b.newQueue())
 			b.must(put)
 			return &command.PolicyDelete{Pattern: put.Pattern}
@@ -57,20 +56,24 @@ func settingCommands() []operation {
 		entry("AccessPut", 0, func(b *broker) command.Command {
 			return putAccess(command.Subject{Name: b.connectedUser()}, grantOn(queue))
 		}),
-		// It looks for the users, credentials and owners of routes that have the role.
-		entry("AccessPut of a role", users|connections|routes, func(b *broker) command.Command {
-			return putAccess(command.Subject{Role: true, Name: b.name("role")}, grantOn(queue))
+		entry("AccessPut of a role", 0, func(b *broker) command.Command {
+			role, name := command.Subject{Role: true, Name: b.name("role")}, b.name("user")
+			b.must(putAccess(role, command.Access{}))
+			b.addUser(name, role.Name)
+			b.connect(name)
+			return putAccess(role, grantOn(queue))
 		}),
 		entry("ExternalUserPut", 0, func(b *broker) command.Command {
 			return &command.ExternalUserPut{Name: b.name("ldap:user"), AsOf: b.Now, Roles: []string{command.RoleClient}}
 		}),
-		entry("RoutePut", settingsReach, func(b *broker) command.Command { return b.routePut() }),
-		entry("RouteDelete", settingsReach, func(b *broker) command.Command {
+		entry("RoutePut", relays, func(b *broker) command.Command { return b.routePut() }),
+		entry("RouteDelete", relays, func(b *broker) command.Command {
 			put := b.routePut()
 			b.must(put)
 			return &command.RouteDelete{Name: put.Route.Name}
 		}),
 		entry("BridgePut", 0, func(b *broker) command.Command { return b.bridgePut() }),
+		entry("BridgePut with local ends", 0, func(b *broker) command.Command { return b.localBridgePut() }),
 		entry("BridgeChange", 0, func(b *broker) command.Command {
 			return &command.BridgeChange{Name: b.newBridge(), Action: command.BridgePause}
 		}),
@@ -114,8 +117,7 @@ func clusterCommands() []operation {
 			return &command.MemberGone{Node: id}
 		}),
 		entry("NodeUp", 0, func(b *broker) command.Command { return b.nodeUp() }),
-		// It looks for the node's connections.
-		entry("NodeDown", connections, func(b *broker) command.Command {
+		entry("NodeDown", 0, func(b *broker) command.Command {
 			up := b.nodeUp()
 			b.must(up)
 			epoch, _ := b.Machine.Epoch(up.Node)

@@ -12,17 +12,18 @@ type dimension uint32
 const (
 	users dimension = 1 << iota // local and external ones, and roles
 	policies
-	routes // each with two queues
-	bridges
+	routes  // each with two queues
+	bridges // remote and local ones
 	queues
 	fullQueues
 	temporaryQueues
 	subscriptions // of one topic
 	wildcards     // each with a subscription
-	connections
-	sessions // with an open and empty transaction
+	connections   // each with a sender
+	relays        // connections with a sender that has no address
+	sessions      // with an open and empty transaction
 	consumers
-	producers
+	producers // plain and numbered ones
 	tokens
 	prepared
 	groups
@@ -30,9 +31,7 @@ const (
 
 	allDimensions = messages<<1 - 1
 	// addresses are the dimensions that have an address for each object.
-	addresses = routes | queues | fullQueues | temporaryQueues | wildcards
-	// ownLinks are the sessions and links of the connection that does an operation.
-	ownLinks = sessions | consumers | producers
+	addresses = routes | bridges | queues | fullQueues | temporaryQueues | wildcards
 )
 
 // The addresses that have the objects of a dimension.
@@ -57,6 +56,7 @@ func (b *broker) add(d dimension) {
 		b.must(b.routePut())
 	case bridges:
 		b.must(b.bridgePut())
+		b.must(b.localBridgePut())
 	case queues:
 		b.must(b.send(b.name("queue"), withID("first")))
 	case fullQueues:
@@ -68,7 +68,9 @@ func (b *broker) add(d dimension) {
 	case wildcards:
 		b.subscribe(b.name("wildcard") + ".#")
 	case connections:
-		b.connect(command.Anonymous)
+		b.connectSender(idleQueue)
+	case relays:
+		b.connectSender("")
 	case sessions:
 		b.session(b.conn)
 		b.client.begin(b.client.conn.NewSession(sessionPort{}))
@@ -77,6 +79,7 @@ func (b *broker) add(d dimension) {
 		b.client.consumer(b.client.idle, gateway.Source{Address: idleQueue})
 	case producers:
 		b.must(b.senderOpen(idleQueue))
+		b.numberedSender()
 		b.client.producer(b.client.idle, idleQueue)
 	case tokens:
 		b.must(b.tokenOpen())
@@ -89,6 +92,13 @@ func (b *broker) add(d dimension) {
 	default:
 		panic("a dimension has no objects")
 	}
+}
+
+// connectSender opens a connection with a sender.
+func (b *broker) connectSender(address string) {
+	open := b.senderOpen(address)
+	open.Conn = b.connect(command.Anonymous)
+	b.must(open)
 }
 
 func grantOn(pattern string) command.Access {
@@ -125,6 +135,12 @@ func (b *broker) bridgePut() *command.BridgePut {
 	return &command.BridgePut{Bridge: command.Bridge{
 		Name: b.name("bridge"), From: command.BridgeEnd{Hosts: []string{"remote.invalid:5672"}, Address: b.name("out")},
 		To: command.BridgeEnd{Address: idleQueue},
+	}}
+}
+
+func (b *broker) localBridgePut() *command.BridgePut {
+	return &command.BridgePut{Bridge: command.Bridge{
+		Name: b.name("bridge"), From: command.BridgeEnd{Address: b.newQueue()}, To: command.BridgeEnd{Address: b.newQueue()},
 	}}
 }
 

@@ -26,8 +26,8 @@ func TestAllocationsDoNotGrowWithOtherObjects(t *testing.T) {
 
 // counted are the packages whose statements count. The program must be among them, or it cannot read the counters.
 var counted = []string{
-	"./statements", "../broker/state", "../broker/state/compact", "../broker/state/match", "../broker/state/seqnum",
-	"../broker/state/timers", "../gateway", "../admin", "../admin/diagnose",
+	"./statements", "../broker/pattern", "../broker/state", "../broker/state/compact", "../broker/state/match",
+	"../broker/state/seqnum", "../broker/state/timers", "../gateway", "../admin", "../admin/diagnose",
 }
 
 func TestStatementsDoNotGrowWithOtherObjects(t *testing.T) {

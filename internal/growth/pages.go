@@ -40,21 +40,25 @@ func pages() []operation {
 		page("listConsumers of a queue", 0, "consumers?where=address%3D"+groupedQueue),
 		page("listSubscriptions of a topic", 0, "subscriptions?where=topic%3D"+topic),
 		page("listBridgeEnds", 0, "bridge-ends?limit=1"),
+		page("listQueues that start with a name", 0, "queues?where=kind%3Dqueue&where=name~%5E"+queue),
+		page("listSubscriptions", 0, "subscriptions?limit=5&offset=5"),
+		page("listConsumers", 0, "consumers?limit=5&offset=5"),
+		page("listPreparedTransactions", 0, "transactions?limit=5"),
+		page("listPolicies", 0, "policies?limit=5"),
+		page("listUsers", 0, "users?limit=5"),
+		page("listRoles", 0, "roles?limit=5"),
+		page("listRoutes", 0, "routes?limit=5"),
+		page("listBridges", 0, "bridges?limit=5"),
+		page("explainQueue", 0, "queues/{stocked}/why"),
 
-		// These filter, sort or sum all objects of their kind.
-		page("listQueues by depth", addresses|subscriptions|consumers|prepared, "queues?limit=5&sort=-depth"),
+		// The answers of these depend on every object of some kinds.
+		page("listQueues by depth", addresses|subscriptions|consumers, "queues?limit=5&sort=-depth"),
+		page("listQueues that contain a text", addresses|subscriptions|consumers, "queues?limit=5&search=order"),
 		page("getOverview", addresses|subscriptions|consumers|prepared, "overview"),
-		page("listSubscriptions", subscriptions|wildcards, "subscriptions?limit=5"),
-		page("listConsumers", consumers, "consumers?limit=5"),
-		page("listConnections", connections, "connections?limit=5"),
-		page("listPreparedTransactions", prepared, "transactions?limit=5"),
-		page("listPolicies", policies, "policies?limit=5"),
-		page("listUsers", users, "users?limit=5"),
+
+		// These read their whole list, although they show only a page of it.
+		page("listConnections", connections|relays, "connections?limit=5"),
 		page("listLeftovers", users, "leftovers?limit=5"),
-		page("listRoles", users, "roles?limit=5"),
-		page("listRoutes", routes, "routes?limit=5"),
-		page("explainQueue", routes, "queues/{stocked}/why"),
-		page("listBridges", bridges, "bridges?limit=5"),
 	}
 }
 

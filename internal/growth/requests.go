@@ -37,8 +37,7 @@ func sessionRequests() []operation {
 			o := gateway.SessionOptions{Nonce: c.b.nonce(), Closed: []string{"link"}}
 			c.conn.NewSession(sessionPort{}).Open(o)
 		}),
-		// It searches its connection for the session and its transactions.
-		request("end a session", ownLinks, func(c *client) func() {
+		request("end a session", 0, func(c *client) func() {
 			s := c.openSession()
 			c.consumer(s, gateway.Source{Address: idleQueue})
 			c.producer(s, queue)

@@ -4,14 +4,16 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/oncemq/oncemq/internal/admin"
 )
 
 // routeReasons describes the routes from and to an address, and the addresses after it that stop or drop its messages.
 func routeReasons(ctx context.Context, from admin.Source, name string) (reasons []string, err error) {
-	routes, _, err := admin.List[admin.Route](ctx, from, admin.Path("routes"), "routes", nil)
+	routes, err := routesAround(ctx, from, name)
 	if err != nil && admin.StatusOf(err) != http.StatusNotFound { // an older node has no routes
 		return nil, err
 	}
@@ -35,6 +37,33 @@ func routeReasons(ctx context.Context, from admin.Source, name string) (reasons 
 		}
 	}
 	return reasons, nil
+}
+
+// routesAround returns the routes to an address, and those from all addresses that it leads to, sorted by name.
+func routesAround(ctx context.Context, from admin.Source, name string) ([]admin.Route, error) {
+	list := func(where string) ([]admin.Route, error) {
+		routes, _, err := admin.List[admin.Route](ctx, from, admin.Path("routes"), "routes", url.Values{"where": {where}})
+		return routes, err
+	}
+	all, err := list("to=" + name)
+	if err != nil {
+		return nil, err
+	}
+	sources := []string{name}
+	for i := 0; i < len(sources); i++ {
+		routes, err := list("from=" + sources[i])
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, routes...)
+		for _, r := range routes {
+			if !slices.Contains(sources, r.To) {
+				sources = append(sources, r.To)
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b admin.Route) int { return strings.Compare(a.Name, b.Name) })
+	return all, nil
 }
 
 func describeRoute(r *admin.Route) string {

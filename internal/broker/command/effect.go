@@ -79,10 +79,11 @@ const (
 	// EffectApplied tells a node that its records up to Number were applied. There is at most one per entry and
 	// node.
 	EffectApplied
-	// EffectAddressDeleted tells every connection that an operator deleted the address Incarnation. Reason is
-	// the error text for the senders attached to it.
+	// EffectAddressDeleted tells the connections that may send to the address Incarnation that it was deleted on
+	// request. Reason is the error text for the senders attached to it.
 	EffectAddressDeleted
-	// EffectPolicies tells every connection that a policy changed. Detail is *Policies.
+	// EffectPolicies tells a connection that a change of a policy or a route may concern its senders. Detail is
+	// *Policies.
 	EffectPolicies
 	// EffectDigestDiffers tells a node that its digest at index Number differs from the others' [7.2]. Count is
 	// the number of other nodes that agree on another digest. If it is 0, no two nodes agree, and it is unknown

@@ -244,4 +244,10 @@ const (
 	// DelaysStayUnread leaves a topic's delayed message unread until a subscription reaches it; before, the entry that
 	// stores it gives every subscription a delivery.
 	DelaysStayUnread Feature = Level6
+	// SettingsStayLocal makes a change of a policy or a route visit only the addresses that it concerns; before, any
+	// change of a policy also restarts every settle-timeout.
+	SettingsStayLocal Feature = Level6
+	// TimersTakeTurns spreads the expiry of a topic's message, or the end of its delay, over several entries if many
+	// subscriptions have it.
+	TimersTakeTurns Feature = Level6
 )

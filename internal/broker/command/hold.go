@@ -9,7 +9,7 @@ type HoldWindow struct {
 
 // Policies is the detail of EffectPolicies. It is shared by all connections and never changed.
 type Policies struct {
-	// Windows has an entry for each existing address that holds its senders when it is full.
+	// Windows has an entry for each address whose window may have changed. It is zero if the address holds no senders.
 	Windows map[Incarnation]HoldWindow
 	// Holds is true if any policy has when-full=hold.
 	Holds bool

@@ -2,8 +2,10 @@ package state
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/compact"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/varint"
 )
@@ -24,6 +26,9 @@ type accessControl struct {
 	offersPlain    bool               // the first user was created at level 4 or later; see View.OffersPlain
 	externals      int                // how many of users are external
 	accounts       accounts
+	holders        compact.Groups[string, *access] // the records of granted, by each of their roles
+	userOrder      compact.Sorted[*user]           // those of users
+	roleOrder      compact.Sorted[*access]         // those of roles
 
 	dirty dirtyAccess
 }
@@ -43,6 +48,11 @@ const maxRoles = 1000
 type access struct {
 	persistence
 	AccessInfo
+}
+
+// Compare orders the records of one table by name.
+func (a *access) Compare(other *access) int {
+	return strings.Compare(a.Subject.Name, other.Subject.Name)
 }
 
 // AccessInfo describes the grants, roles, tokens and limits of a user or role.
@@ -88,9 +98,7 @@ func (ac *accessControl) subjectInfo(s command.Subject) (info AccessInfo, ok boo
 }
 
 // Roles returns the names of all roles, the built-in ones first.
-func (v *View) Roles() []string {
-	return append(sortedKeys(command.BuiltinRoles), sortedKeys(v.access.roles)...)
-}
+func (v *View) Roles() []string { return whole(v.RolesPage(WholeList, 0)) }
 
 // Permit returns a user's effective permissions, including those of its roles, or nil if the user does not
 // exist.
@@ -203,9 +211,22 @@ func (ac *accessControl) usersOf(s command.Subject) []string {
 	if !s.Role {
 		return []string{s.Name}
 	}
-	return slices.DeleteFunc(sortedKeys(ac.granted), func(name string) bool {
-		return !slices.Contains(ac.granted[name].Roles, s.Name)
-	})
+	var names []string
+	for a := range ac.holders.Of(s.Name).From(0) {
+		names = append(names, a.Subject.Name)
+	}
+	return names
+}
+
+// addAccess registers a new or loaded access record. Only that of a user can have roles.
+func (ac *accessControl) addAccess(a *access) {
+	ac.accessOf(a.Subject.Role)[a.Subject.Name] = a
+	if a.Subject.Role {
+		ac.roleOrder.Add(a)
+	}
+	for _, role := range a.Roles {
+		ac.holders.Add(role, a)
+	}
 }
 
 // grant stores the access record of a subject that has none. It returns the record's revision, which is the log
@@ -217,7 +238,7 @@ func (ac *accessControl) grant(s command.Subject, granted command.Access) uint64
 			command.IndexPosition(ac.entry.index, min(ac.entry.position, command.MaxPosition)),
 		},
 	}
-	ac.accessOf(s.Role)[s.Name] = a
+	ac.addAccess(a)
 	ac.dirty.access = append(ac.dirty.access, a)
 	return a.Revision
 }
@@ -229,6 +250,12 @@ func (ac *accessControl) dropAccess(s command.Subject) bool {
 		return false
 	}
 	delete(ac.accessOf(s.Role), s.Name)
+	if s.Role {
+		ac.roleOrder.Remove(a)
+	}
+	for _, role := range a.Roles {
+		ac.holders.Remove(role, a)
+	}
 	a.gone = true
 	markDirty(&ac.dirty.access, a, &a.persistence)
 	return true
@@ -252,7 +279,7 @@ func (m *loader) accessRecord(k, v *varint.Reader) (err error) {
 	if a.Access, err = command.DecodeAccess(v.Rest()); err != nil {
 		return stateError(err)
 	}
-	m.access.accessOf(a.Subject.Role)[a.Subject.Name] = a
+	m.access.addAccess(a)
 	if q := a.Limits.Quotas; q != (command.Quotas{}) {
 		m.access.accounts.of(a.Subject.Name).quotas = q
 	}

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"strings"
 	"unicode/utf8"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -52,13 +53,7 @@ func (v *View) User(name string) (UserInfo, bool) {
 func (v *View) HasUsers() bool { return len(v.access.users) > 0 }
 
 // Users returns all local and external users, sorted by name.
-func (v *View) Users() []UserInfo {
-	all := make([]UserInfo, 0, len(v.access.users))
-	for _, name := range sortedKeys(v.access.users) {
-		all = append(all, v.access.users[name].info())
-	}
-	return all
-}
+func (v *View) Users() []UserInfo { return whole(v.UsersPage(WholeList, 0)) }
 
 // UserSeed returns the secret from which fake SCRAM salts are derived, so that a login attempt does not reveal
 // whether a user exists. It is random and equal on all nodes, and must not be disclosed. It is zero until the
@@ -112,7 +107,7 @@ func (ac *accessControl) changeUserPut(c *command.UserPut, _ *plan) {
 	u := ac.users[c.Name]
 	if u == nil {
 		u = &user{name: c.Name}
-		ac.users[c.Name] = u
+		ac.addUser(u)
 	}
 	u.keys, u.changed = c.Keys, ac.cluster.wall.now
 	ac.markUser(u)
@@ -171,13 +166,23 @@ func (m *loader) user(k, v *varint.Reader) error {
 		return stateError(err)
 	}
 	u.keys = scram
-	m.access.users[u.name] = u
+	m.access.addUser(u)
 	return nil
+}
+
+// Compare orders users by name.
+func (u *user) Compare(other *user) int { return strings.Compare(u.name, other.name) }
+
+// addUser registers a new or loaded user.
+func (ac *accessControl) addUser(u *user) {
+	ac.users[u.name] = u
+	ac.userOrder.Add(u)
 }
 
 // deleteUser deletes a user with its permissions and quotas. The caller ends its connections.
 func (ac *accessControl) deleteUser(u *user) {
 	delete(ac.users, u.name)
+	ac.userOrder.Remove(u)
 	if u.external {
 		ac.externals--
 	}

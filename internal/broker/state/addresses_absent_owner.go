@@ -88,7 +88,7 @@ func (t *absentOwners) remove(a *address) {
 		return
 	}
 	a.temporary.absent = nil
-	x.addresses = slices.DeleteFunc(x.addresses, func(other *address) bool { return other == a })
+	x.addresses = deleteSorted(x.addresses, a, compareAddresses)
 	if len(x.addresses) == 0 {
 		delete(t.byKey, x.key)
 		t.due.Update(x, true)
@@ -99,8 +99,7 @@ func (t *absentOwners) remove(a *address) {
 func (ad *addressTable) disown(a *address) {
 	ad.absent.remove(a)
 	if t := a.temporary; t.owner != nil {
-		t.owner.temporary = slices.DeleteFunc(t.owner.temporary, func(x *address) bool { return x == a })
-		t.owner.countCreated(a, -1)
+		t.owner.removeTemporary(a)
 		t.owner = nil
 	}
 }

@@ -11,6 +11,7 @@ import (
 // more than its length.
 type addressOrder struct {
 	all, queues, topics compact.Sorted[*address]
+	subscriptions       compact.Sorted[listedSubscription] // those of topics that are not being deleted
 }
 
 // Compare orders addresses by name.
@@ -44,5 +45,8 @@ func (ad *addressTable) unlist(a *address) {
 	ad.noteRelief(a)
 	ad.order.all.Remove(a)
 	ad.order.of(a.routing()).Remove(a)
+	for _, s := range a.subs {
+		ad.order.subscriptions.Remove(listedSubscription{s})
+	}
 	ad.markAddress(a)
 }

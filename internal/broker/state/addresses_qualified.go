@@ -65,7 +65,7 @@ func (ad *addressTable) otherQueue(a *address, name string) *address {
 	if command.IsTemporary(a.name) || command.IsTemporary(name) {
 		return nil
 	}
-	if a.topic && !slices.ContainsFunc(ad.routes.list, func(r *route) bool { return r.From == a.name && r.To == name }) {
+	if a.topic && !slices.ContainsFunc(ad.routes.from.AppendTo(nil, a.name), func(r *route) bool { return r.To == name }) {
 		return nil
 	}
 	return q

@@ -2,6 +2,7 @@ package state
 
 import (
 	"iter"
+	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
@@ -105,17 +106,43 @@ func (ad *addressTable) describeTarget(e *command.Effect, c *command.Send, a *ad
 	}
 }
 
-// changeRoutes runs change, which may edit the routes, and puts the result into effect.
-func (ad *addressTable) changeRoutes(change func()) {
-	formerEnds := sortedKeys(ad.routes.ends)
-	ad.branches.reroute(change)
+// feeding returns some addresses, and those from which routes lead to them.
+func (ad *addressTable) feeding(addresses []*address) []*address {
+	var names []string
+	for _, a := range addresses {
+		names = append(names, a.name)
+	}
+	return ad.allNamed(ad.routes.upstream(names))
+}
+
+// allNamed returns the addresses with some names, which must exist.
+func (ad *addressTable) allNamed(names []string) (all []*address) {
+	for _, name := range names {
+		all = append(all, ad.byName[name])
+	}
+	return all
+}
+
+// changeRoutes runs change, which may add, remove, suspend or resume the given routes, and puts the result into
+// effect. It returns their sources.
+func (ad *addressTable) changeRoutes(routes []command.Route, change func()) []*address {
+	var sources, ends []string
+	for _, r := range routes {
+		sources = append(sources, r.From)
+		ends = append(ends, r.From, r.To)
+	}
+	slices.Sort(ends)
+	if !ad.cluster.has(command.SettingsStayLocal) {
+		ends = append(ad.routes.allEnds(), ends...)
+	}
+	ad.branches.reroute(sources, change)
 	ad.throttleGen++
-	for _, name := range append(formerEnds, sortedKeys(ad.routes.ends)...) {
-		a := ad.byName[name]
-		a.routed = ad.routes.sources[name] != nil
+	for _, a := range ad.allNamed(append(ends, ad.routes.reachOf(sources)...)) {
+		a.routed = ad.routes.sources[a.name] != nil
 		ad.throttleIfFull(a)
 		if a.autoDeletes() {
 			ad.considerDeletion(a)
 		}
 	}
+	return ad.allNamed(sources)
 }

@@ -151,6 +151,7 @@ func (ad *addressTable) addSubscription(s *subscription) {
 		return
 	}
 	a.liveSubs++
+	ad.order.subscriptions.Add(listedSubscription{s})
 	ad.access.accounts.of(s.key.principal).queues++
 	if s.options.Named() && !s.ending {
 		ad.named[s.key] = s
@@ -192,6 +193,7 @@ func (ad *addressTable) deleteIfUnused(s *subscription) {
 	}
 	a := s.address
 	a.liveSubs--
+	ad.order.subscriptions.Remove(listedSubscription{s})
 	if s.parked() {
 		a.parked.Remove(s.filter.key, s)
 	}

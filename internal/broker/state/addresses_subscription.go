@@ -176,7 +176,7 @@ func (s *subscription) pin(c *conn, lasting bool) {
 // unpin undoes pin, if s is pinned. The caller deletes the subscription if it is now unused.
 func (ad *addressTable) unpin(s *subscription) {
 	if c := s.pinnedBy; c != nil {
-		c.pinned = slices.DeleteFunc(c.pinned, func(x *subscription) bool { return x == s })
+		c.pinned = deleteSorted(c.pinned, s, (*subscription).Compare)
 		s.pinnedBy, s.pinUntilClose = nil, false
 		ad.markSubscription(s)
 	}

@@ -141,26 +141,35 @@ func (a *address) own(c *conn, creatorLink uint32, until command.Lifetime) {
 // addTemporary lists an address that c now owns.
 func (c *conn) addTemporary(a *address) {
 	c.temporary = append(c.temporary, a) // stays sorted, because incarnations rise
-	c.countCreated(a, 1)
+	if link := a.temporary.creatorLink; link != 0 {
+		if c.created == nil {
+			c.created = make(map[uint32][]*address)
+		}
+		c.created[link] = append(c.created[link], a)
+	}
 }
 
-// countCreated adds n to the count of the link that has created a.
-func (c *conn) countCreated(a *address, n int) {
-	if c.creators == nil {
-		c.creators = make(map[uint32]int)
-	}
+// removeTemporary undoes addTemporary.
+func (c *conn) removeTemporary(a *address) {
+	c.temporary = deleteSorted(c.temporary, a, compareAddresses)
+	c.forgetCreated(a)
+}
+
+// forgetCreated removes a from c.created.
+func (c *conn) forgetCreated(a *address) {
 	link := a.temporary.creatorLink
-	if c.creators[link] += n; c.creators[link] == 0 {
-		delete(c.creators, link)
+	if rest := deleteSorted(c.created[link], a, compareAddresses); rest != nil {
+		c.created[link] = rest
+	} else {
+		delete(c.created, link)
 	}
 }
 
 // forgetCreatorLink records that the link which created an owned address has ended.
 func (a *address) forgetCreatorLink() {
 	t := a.temporary
-	t.owner.countCreated(a, -1)
+	t.owner.forgetCreated(a)
 	t.creatorLink = 0
-	t.owner.countCreated(a, 1)
 }
 
 func compareSenders(a, b *sender) int {
@@ -224,7 +233,7 @@ func (t *temporary) lifetimeEnded(a *address) bool {
 func (ad *addressTable) shouldDelete(a *address) bool {
 	t := a.temporary
 	switch {
-	case a.deleting, ad.routes.ends[a.name] != nil:
+	case a.deleting, ad.routes.uses(a.name):
 		return false
 	case a.wildcard:
 		return len(a.subs) == 0

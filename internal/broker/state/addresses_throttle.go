@@ -65,13 +65,8 @@ func (v *View) ThrottleGeneration() uint64 { return v.addresses.throttleGen }
 
 // Throttled returns the addresses whose senders currently get no credit, in ascending order.
 func (v *View) Throttled() (all []command.Incarnation) {
-	for _, a := range v.addresses.throttled {
-		if !a.routed {
-			all = append(all, a.inc)
-		}
-	}
-	for _, name := range sortedKeys(v.routes.sources) {
-		if a := v.addresses.byName[name]; v.addresses.holdsSenders(a) {
+	for _, a := range v.addresses.feeding(v.addresses.throttled) {
+		if v.addresses.holdsSenders(a) {
 			all = append(all, a.inc)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 // A wildcard address is created with its first subscription and deleted with its last.
 
 const (
-	// maxWildcards limits the number of wildcard addresses, because a new one is compared with all others.
+	// maxWildcards limits the number of wildcard addresses, because a new one may be compared with all others.
 	maxWildcards = 10_000
 	// maxOverlap limits how many existing patterns a new one may overlap. That bounds the work of a send, which
 	// adds its message to every matching wildcard address at once.
@@ -27,7 +27,7 @@ const (
 // wildcards finds the wildcard addresses that match a topic's name. It is rebuilt on load, and not stored.
 type wildcards struct {
 	index pattern.Index[*address]
-	all   []*address // sorted by incarnation, which is the address's ID
+	count int
 	// generation rises whenever a wildcard address is added or removed. That invalidates the matches that
 	// topics have cached.
 	generation uint64
@@ -36,17 +36,14 @@ type wildcards struct {
 // add registers a wildcard address.
 func (w *wildcards) add(a *address) {
 	w.index.Put(a.name, a)
-	at, _ := slices.BinarySearchFunc(w.all, a, compareAddresses)
-	w.all = slices.Insert(w.all, at, a)
+	w.count++
 	w.generation++
 }
 
 // remove undoes add.
 func (w *wildcards) remove(a *address) {
 	w.index.Delete(a.name)
-	if at, found := slices.BinarySearchFunc(w.all, a, compareAddresses); found {
-		w.all = slices.Delete(w.all, at, at+1)
-	}
+	w.count--
 	w.generation++
 }
 
@@ -69,7 +66,7 @@ func (ad *addressTable) checkWildcard(c *command.LinkOpen) *command.Refusal {
 	case c.Routing != command.Multicast:
 		return refusal(command.CondNotAllowed, "%.300q has wildcards, which only topics support: a consumer reads one queue",
 			c.Address)
-	case len(ad.wildcards.all) >= maxWildcards:
+	case ad.wildcards.count >= maxWildcards:
 		return refusal(command.CondLimit,
 			"%d wildcard names have subscriptions, which is the limit; delete some subscriptions", maxWildcards)
 	}
@@ -77,13 +74,7 @@ func (ad *addressTable) checkWildcard(c *command.LinkOpen) *command.Refusal {
 	if len(words) > pattern.MaxWords {
 		return refusal(command.CondInvalid, "a wildcard name can have at most %d words, not %d", pattern.MaxWords, len(words))
 	}
-	common := 0
-	for _, a := range ad.wildcards.all {
-		if pattern.Overlaps(c.Address, a.name) {
-			common++
-		}
-	}
-	if common >= maxOverlap {
+	if common := ad.wildcards.index.CountOverlapping(c.Address); common >= maxOverlap {
 		return refusal(command.CondLimit, "%d other subscribed wildcard names overlap with %.300q: "+
 			"delete some subscriptions, or use one name with selectors", common, c.Address)
 	}
@@ -101,7 +92,7 @@ func (ad *addressTable) refuseWildcard(name string) *command.Refusal {
 // wildcardTargets returns the wildcard addresses that also receive the messages sent to a.
 func (ad *addressTable) wildcardTargets(a *address) []*address {
 	w := &ad.wildcards
-	if len(w.all) == 0 || !a.topic || a.wildcard || a.owned() {
+	if w.count == 0 || !a.topic || a.wildcard || a.owned() {
 		return nil
 	}
 	// Filling the cache is not charged to the entry's work budget. All nodes must count the same work, and a

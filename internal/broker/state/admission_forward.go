@@ -143,7 +143,8 @@ func (am *admission) evict(s *subscription, budget int) (used int) {
 }
 
 // expire removes an expired message from every subscription in which it is waiting. A link that holds it may
-// still settle it; if the link returns it, it expires then.
+// still settle it; if the link returns it, it expires then. If too many subscriptions have it for one turn, its timer
+// stays due.
 func (am *admission) expire(mi uint32) {
 	msg := am.store.messages.At(mi)
 	a := am.addresses.bySlot[msg.address]
@@ -159,12 +160,18 @@ func (am *admission) expire(mi uint32) {
 	// In a topic, msg.delivery counts the subscriptions that still have the message. The message is freed with the
 	// last of them, so the loop must stop there.
 	count, seq := msg.delivery, msg.seq
+	turn := am.store.timerTurn()
 	for _, s := range am.backlog.audience(a, mi) {
 		di := am.store.deliveryOf(s, mi)
 		switch {
 		case s.deleting: // its deletion job releases the message
 		case di != 0 && (am.store.deliveries.At(di).link != 0 || am.store.deliveries.At(di).flags&deliverySkipped != 0):
 		case di != 0 || seq >= s.priority(seq).cursor:
+			if turn == 0 {
+				am.store.rearm(mi)
+				return
+			}
+			turn--
 			am.entry.steps++
 			am.expireIn(s, mi)
 			if count--; count == 0 {

@@ -1,7 +1,10 @@
 package state
 
 import (
+	"cmp"
+
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/compact"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/broker/state/timers"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
@@ -25,9 +28,10 @@ type branchTable struct {
 
 	byUser   map[string]*userBranches // by principal
 	byTx     map[command.TxID]*branch
-	retained timers.Heap[*branch] // decided branches, ordered by when they are forgotten
-	reserved reservations         // capacity for the sends of undecided branches
-	released []string             // the addresses in which the current entry has ended reservations
+	waiting  compact.Sorted[*branch] // those in userBranches.waiting of all users
+	retained timers.Heap[*branch]    // decided branches, ordered by when they are forgotten
+	reserved reservations            // capacity for the sends of undecided branches
+	released []string                // the addresses in which the current entry has ended reservations
 
 	dirty dirtyBranches
 }
@@ -86,6 +90,11 @@ type userBranches struct {
 func (b *branch) HeapKey(int) int64         { return b.retainUntil }
 func (b *branch) Before(other *branch) bool { return b.id < other.id }
 func (b *branch) HeapIndex(which int) *int  { return &b.timer[which] }
+
+// Compare orders branches by user and xid.
+func (b *branch) Compare(other *branch) int {
+	return cmp.Or(cmp.Compare(b.owner.principal, other.owner.principal), cmp.Compare(b.xid, other.xid))
+}
 
 // bytes returns the branch's memory cost.
 func (b *branch) bytes() uint64 {
@@ -161,8 +170,10 @@ func (bt *branchTable) reindex(b *branch) {
 	user.retained.Update(b, b.gone)
 	if b.retainUntil == 0 && !b.gone {
 		user.waiting[b.xid] = b
+		bt.waiting.Add(b)
 	} else {
 		delete(user.waiting, b.xid)
+		bt.waiting.Remove(b)
 	}
 }
 
@@ -295,15 +306,7 @@ type BranchInfo struct {
 
 // Branches lists the prepared transactions and the heuristic outcomes that their owners have not been told yet
 // (C7). The list is sorted by principal and xid.
-func (v *View) Branches() (all []BranchInfo) {
-	for _, principal := range sortedKeys(v.branches.byUser) {
-		user := v.branches.byUser[principal]
-		for _, xid := range sortedKeys(user.waiting) {
-			all = append(all, v.branchInfo(user.waiting[xid]))
-		}
-	}
-	return all
-}
+func (v *View) Branches() []BranchInfo { return whole(v.BranchesPage(WholeList, 0)) }
 
 func (v *View) branchInfo(b *branch) BranchInfo {
 	info := BranchInfo{

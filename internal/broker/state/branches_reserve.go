@@ -1,6 +1,10 @@
 package state
 
-import "github.com/oncemq/oncemq/internal/broker/command"
+import (
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
 
 // The commit of a prepared transaction cannot be refused, so the transaction reserves capacity and quota for its
 // messages. They take the routes that exist at the commit, and the reservations move whenever the routes change.
@@ -43,21 +47,25 @@ func (bt *branchTable) takeReleased() (names []string) {
 	return names
 }
 
-// reroute runs change, which may edit the routes, and moves the reservations accordingly.
-func (bt *branchTable) reroute(change func()) {
+// reroute runs change, which may edit the routes from some sources, and moves the reservations accordingly.
+func (bt *branchTable) reroute(sources []string, change func()) {
 	var waiting []*branch
-	for _, principal := range sortedKeys(bt.byUser) {
-		byXID := bt.byUser[principal].waiting
-		for _, xid := range sortedKeys(byXID) {
-			waiting = append(waiting, byXID[xid])
-		}
+	// A prepared message that passes one of the sources has a reservation within its reach.
+	if slices.ContainsFunc(bt.routes.reachOf(sources), bt.reserved.has) {
+		waiting = slices.Collect(bt.waiting.From(0))
 	}
 	for _, b := range waiting {
 		bt.release(b)
 	}
 	change()
-	bt.routes.index()
+	bt.routes.index(sources)
 	for _, b := range waiting {
 		bt.reserve(b)
 	}
+}
+
+// has reports whether anything is reserved in the address with that name.
+func (rs reservations) has(name string) bool {
+	_, ok := rs[name]
+	return ok
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/compact"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/varint"
 )
@@ -21,8 +22,11 @@ type bridgeTable struct {
 	cluster *clusterState
 
 	byName  map[string]*bridge
+	order   compact.Sorted[*bridge] // those of byName
 	claims  map[claimKey]*bridgeClaim
 	targets map[command.ConnID]*bridgeClaim // by the connection that may send, which can have ended
+	// localTo holds the bridges with both ends in this cluster, by their target.
+	localTo compact.Groups[string, *bridge]
 
 	dirty dirtyBridges
 }
@@ -50,6 +54,9 @@ type bridge struct {
 	errorAt   int64 // wall-clock time in ms
 	peer      command.BridgePeer
 }
+
+// Compare orders bridges by name.
+func (b *bridge) Compare(other *bridge) int { return strings.Compare(b.Name, other.Name) }
 
 // claimKey identifies one end of a bridge.
 type claimKey struct {
@@ -152,10 +159,16 @@ func (bt *bridgeTable) claiming(claimName string) *bridge {
 
 func (bt *bridgeTable) addBridge(b *bridge) {
 	bt.byName[b.Name] = b
+	bt.order.Add(b)
+	if b.From.Local() && b.To.Local() {
+		bt.localTo.Add(b.To.Address, b)
+	}
 }
 
 func (bt *bridgeTable) dropBridge(b *bridge) {
 	delete(bt.byName, b.Name)
+	bt.order.Remove(b)
+	bt.localTo.Remove(b.To.Address, b)
 	b.gone = true
 	bt.markBridge(b)
 }
@@ -289,13 +302,7 @@ type BridgeInfo struct {
 }
 
 // Bridges describes the bridges, sorted by name. now is the current wall-clock time in ms.
-func (v *View) Bridges(now int64) (all []BridgeInfo) {
-	for _, name := range sortedKeys(v.bridges.byName) {
-		x, _ := v.Bridge(name, now)
-		all = append(all, x)
-	}
-	return all
-}
+func (v *View) Bridges(now int64) []BridgeInfo { return whole(v.BridgesPage(WholeList, now)) }
 
 // Bridge is like Bridges, for the bridge with that name.
 func (v *View) Bridge(name string, now int64) (BridgeInfo, bool) {

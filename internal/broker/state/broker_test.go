@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"fmt"
 	"iter"
-	"reflect"
 	"slices"
 	"sort"
 	"testing"
@@ -291,7 +290,7 @@ func (b *testBroker) run(apply func(*Machine, Changes) ([]command.Effect, error)
 		if !slices.Equal(b.disk.log, before.log) {
 			b.Fatalf("entry %d: changes differ:\n%v\n%v", b.index, b.disk.log, before.log)
 		}
-		if !reflect.DeepEqual(effects, again) {
+		if !sameEffects(effects, again) {
 			b.Fatalf("entry %d: effects differ:\n%+v\n%+v", b.index, effects, again)
 		}
 		b.same("the loaded machine, an entry later", b.m.dump(), twin.dump())

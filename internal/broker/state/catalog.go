@@ -100,7 +100,7 @@ func (cg *catalog) checkAddressDelete(c *command.AddressDelete, p *plan) *comman
 }
 
 func (cg *catalog) deleteAddress(a *address) {
-	if a.owned() { // a temporary address knows its senders, so there is no need to notify every connection
+	if a.owned() { // a temporary address knows its senders, and removeAddress notifies them
 		cg.jobs.removeAddress(a, func(*conn, uint32) bool { return true })
 		return
 	}

@@ -2,7 +2,6 @@ package state
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -24,8 +23,11 @@ type clientTable struct {
 
 	conns  map[command.ConnID]*conn
 	byKey  map[clientKey]*client
-	byUser map[string]*compact.Sorted[*conn] // by principal; none is empty
-	claims map[clientKey][]*conn             // the connections that have claimed a client ID, sorted by conn.id
+	byUser compact.Groups[string, *conn] // by principal
+	byRole compact.Groups[string, *conn] // by each of conn.roles
+	byNode compact.Groups[command.NodeID, *conn]
+	claims map[clientKey][]*conn // the connections that have claimed a client ID, sorted by conn.id
+	senderIndex
 
 	dirty dirtyClients
 }
@@ -76,7 +78,8 @@ type conn struct {
 	sessions []*session             // sorted by ID
 	// temporary lists the temporary addresses that the connection owns, oldest first.
 	temporary []*address
-	creators  map[uint32]int // counts temporary by temporary.creatorLink
+	created   map[uint32][]*address // those of temporary whose creatorLink is set, by that number
+	targets   []command.Incarnation // its keys in senderIndex.byTarget
 	// pinned lists the subscriptions that the connection keeps alive without consumers, sorted by ID.
 	pinned []*subscription
 	// fenced is the number of its latest FenceDone. It is not stored, so no command may depend on it.
@@ -107,14 +110,19 @@ func (ct *clientTable) addConn(c *conn) {
 	c.account = ct.access.accounts.of(c.client.key.principal)
 	c.identity = c.client.key
 	ct.conns[c.id] = c
-	user := c.client.key.principal
-	if ct.byUser[user] == nil {
-		ct.byUser[user] = new(compact.Sorted[*conn])
-	}
-	ct.byUser[user].Add(c)
+	ct.byUser.Add(c.client.key.principal, c)
+	ct.byNode.Add(c.node, c)
+	ct.indexRoles(c)
 	// sessionTable.supersede may have removed the client with its previous connection
 	ct.byKey[c.client.key] = c.client
 	c.client.conns = append(c.client.conns, c) // stays sorted, because IDs rise
+}
+
+// indexRoles lists c under its own roles.
+func (ct *clientTable) indexRoles(c *conn) {
+	for _, role := range c.roles {
+		ct.byRole.Add(role, c)
+	}
 }
 
 // endCause is the way in which a connection ended. It determines the grace period, and whether the connection's
@@ -168,10 +176,12 @@ func (ct *clientTable) removeConn(c *conn) {
 	delete(ct.conns, c.id)
 	ct.dropClaim(c)
 	cl := c.client
-	ct.byUser[cl.key.principal].Remove(c)
-	if ct.countOf(cl.key.principal) == 0 {
-		delete(ct.byUser, cl.key.principal)
+	ct.byUser.Remove(cl.key.principal, c)
+	ct.byNode.Remove(c.node, c)
+	for _, role := range c.roles {
+		ct.byRole.Remove(role, c)
 	}
+	ct.forgetSenders(c)
 	cl.conns = slices.DeleteFunc(cl.conns, func(x *conn) bool { return x == c })
 	ct.releaseClient(cl)
 	c.gone = true
@@ -182,24 +192,10 @@ func (ct *clientTable) removeConn(c *conn) {
 func (c *conn) Compare(other *conn) int { return cmp.Compare(c.id, other.id) }
 
 // countOf counts a user's connections.
-func (ct *clientTable) countOf(user string) int {
-	if all := ct.byUser[user]; all != nil {
-		return all.Len()
-	}
-	return 0
-}
+func (ct *clientTable) countOf(user string) int { return ct.byUser.Of(user).Len() }
 
 // connsOf returns a user's connections in a new slice, sorted by ID.
-func (ct *clientTable) connsOf(user string) []*conn { return slices.Collect(ct.byUser[user].From(0)) }
-
-// all returns all connections in a new slice, sorted by ID.
-func (ct *clientTable) all() []*conn {
-	all := make([]*conn, 0, len(ct.conns))
-	for _, id := range sortedKeys(ct.conns) {
-		all = append(all, ct.conns[id])
-	}
-	return all
-}
+func (ct *clientTable) connsOf(user string) []*conn { return ct.byUser.AppendTo(nil, user) }
 
 // tooManyConns refuses a connection that would exceed its user's limit. A connection that replaces an earlier
 // connection of the same process does not add to the count.
@@ -226,16 +222,6 @@ func (ct *clientTable) flushConns() {
 		ct.writer.write(&c.persistence, ct.writer.idKey(keys.Conn, uint64(c.id)), c.encode)
 	}
 	d.conns = resetList(d.conns)
-}
-
-// notifyDeleted tells all connections that a was deleted on request. The state does not track ordinary sender
-// links, so it cannot tell which connections use a.
-func (ct *clientTable) notifyDeleted(a *address) {
-	why := fmt.Sprintf("the %s %q was deleted", a.routing(), a.name)
-	for _, id := range sortedKeys(ct.conns) {
-		e := ct.entry.emit(ct.conns[id], command.EffectAddressDeleted)
-		e.Incarnation, e.Reason = a.inc, why
-	}
 }
 
 // linkOf returns the consumer link that a transaction's settlement refers to, or nil. c is the connection that

@@ -45,7 +45,7 @@ var uses = map[string]string{
 	"dispatcher":   "policies bridges addresses links store backlog duplicates admission",
 	"senders":      "access clients bridges addresses duplicates admission",
 	"jobs":         "policies access clients addresses links store backlog duplicates dispatcher senders",
-	"endpoints":    "policies access bridges addresses links store backlog dispatcher senders jobs",
+	"endpoints":    "policies access clients bridges addresses links store backlog dispatcher senders jobs",
 	"catalog":      "access clients routes addresses jobs",
 	"sessions":     "access clients branches addresses dispatcher senders jobs endpoints",
 	"transactions": "access clients branches addresses links store duplicates admission dispatcher sessions",

@@ -125,3 +125,35 @@ func TestDelayedMessagesOfBothLevelsArriveInOrderAfterAnUpgrade(t *testing.T) {
 	p.allow(2, 10)
 	wantAll()
 }
+
+func TestOneMessageComesDueAndExpiresOverSeveralEntries(t *testing.T) {
+	const subscriptions, steps = 30, 4
+	b := newBroker(t)
+	p := b.connect(1, "p")
+	p.subscribeMany(subscriptions, 1)
+	p.send("t", delayedFor(1000, 1)...)
+	b.wantDelayed("t", subscriptions)
+	b.m.LimitSteps(steps)
+	// wantTurns applies entries at a later time, until left has come down to 0 by at most one turn in each.
+	wantTurns := func(ms int64, left func() uint64) {
+		t.Helper()
+		b.wall += ms
+		b.uptime += ms
+		for before := left(); before > 0; before = left() {
+			b.do(1, &command.QueueCreate{Name: "other"})
+			if done := before - left(); done == 0 || done > steps {
+				t.Fatalf("an entry of %d steps has served %d of %d subscriptions", steps, done, before)
+			}
+		}
+	}
+	wantTurns(1000, func() uint64 {
+		q, _ := b.m.Queue("t")
+		return q.Delayed
+	})
+	b.m.LimitSteps(maxSteps)
+	b.tick(0)
+	b.policy("t", number(command.DefaultTTL, 1000))
+	p.send("t", "finds no credit")
+	b.m.LimitSteps(steps)
+	wantTurns(1000, func() uint64 { return subscriptions - b.m.Counters().ExpiredMessages })
+}

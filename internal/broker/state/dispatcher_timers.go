@@ -12,7 +12,7 @@ import "github.com/oncemq/oncemq/internal/broker/command"
 func (dp *dispatcher) endDelay(mi uint32) {
 	msg := dp.store.messages.At(mi)
 	a := dp.addresses.bySlot[msg.address]
-	if a.deleting {
+	if a.deleting || a.topic && dp.endDelayInPart(mi) {
 		return
 	}
 	dp.store.setDue(mi, 0)
@@ -35,6 +35,31 @@ func (dp *dispatcher) endDelay(mi uint32) {
 			left--
 		}
 	}
+}
+
+// endDelayInPart handles a topic's message that is delayed in too many subscriptions for one turn. It makes the message
+// available in the first of them, and leaves its timer due. For any other message it does nothing and returns false.
+func (dp *dispatcher) endDelayInPart(mi uint32) bool {
+	turn, msg := dp.store.timerTurn(), dp.store.messages.At(mi)
+	if int(msg.delivery) <= turn {
+		return false
+	}
+	var delayed []*subscription
+	for _, s := range dp.store.withDelivery(mi) {
+		if s.deleting || !s.delayed.Has(msg.seq) || dp.store.backoffs[dp.store.deliveryOf(s, mi)] != 0 {
+			continue
+		}
+		if len(delayed) < turn {
+			delayed = append(delayed, s)
+			continue
+		}
+		for _, first := range delayed {
+			dp.makeAvailable(first, mi) // s still has the message, so this cannot free it
+		}
+		dp.store.rearm(mi)
+		return true
+	}
+	return false
 }
 
 // makeAvailable ends the delay or back-off of a message in s. It returns false if the message left s instead,

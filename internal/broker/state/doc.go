@@ -15,7 +15,8 @@
 // # Invariants
 //
 //   - Equal entries at equal indexes give equal changes and effects on every node. Nothing reads a clock, uses
-//     randomness or depends on map order. Nodes compare their [View.Digest] to verify this.
+//     randomness or depends on map order. Nodes compare their [View.Digest] to verify this. The exception is that a
+//     machine may tell more connections of a change than it concerns (clients_notify.go).
 //   - [Load] rebuilds from the stored keys a machine that behaves exactly like the one that wrote them.
 //   - A command runs in two steps. The check step only reads, and may refuse. The change step cannot fail. A panic
 //     in the check step becomes a refusal, and a panic in the change step stops the node.

@@ -53,9 +53,7 @@ func (m *Machine) dump() string {
 			p("access %+v", of[name].AccessInfo)
 		}
 	}
-	for _, user := range sortedKeys(m.clients.byUser) {
-		p("%d connections of %q", m.clients.countOf(user), user)
-	}
+	p("%d users have connections", m.clients.byUser.Len())
 	for _, inc := range sortedKeys(m.addresses.byInc) {
 		if m.addresses.byInc[inc].pause != nil {
 			p("paused %x", inc)
@@ -120,8 +118,12 @@ func (m *Machine) dump() string {
 		p("sweep %x since %d ends %x left %d", w.address.inc, w.since, w.ends, w.left)
 	}
 	p("reserved %v", m.branches.reserved)
+	p("%d sources of routes, %d policies hold", len(m.routes.sources), m.policies.holding)
 	for _, r := range m.routes.list {
 		p("route %x suspended %v", r.encode(nil), r.Suspended)
+		if s := m.routes.sources[r.From]; s != nil {
+			p("  among %d moves and %d copies that reach %q", len(s.moves), len(s.copies), s.reach)
+		}
 	}
 	for _, name := range sortedKeys(m.bridges.byName) {
 		p("bridge %x", m.bridges.byName[name].encode(nil))

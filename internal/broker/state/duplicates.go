@@ -3,8 +3,10 @@ package state
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/compact"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/broker/state/slab"
 	"github.com/oncemq/oncemq/internal/broker/state/timers"
@@ -30,16 +32,17 @@ type duplicateTable struct {
 	store     *messageStore
 
 	ids        slab.Slab[duplicateID]
-	newest     map[idHash]uint32             // index in ids of the newest ID with each hash
-	windows    []*duplicateWindow            // by slot; slot 0 is unused, and free slots are nil
-	free       []uint32                      // free slots of windows
-	byName     map[string]*duplicateWindow   // by address name, without cleared windows
-	lastID     uint64                        // ID of the newest window, which is also the number of windows ever created
-	due        timers.Heap[*duplicateWindow] // windows, ordered by when their oldest ID must be forgotten
-	idle       timers.Heap[*duplicateWindow] // windows, ordered by when they last stored an ID
-	maxWindows int                           // limit on the number of addresses that remember IDs
-	checked    []checkedID                   // scratch
-	head       []byte                        // scratch
+	newest     map[idHash]uint32                // index in ids of the newest ID with each hash
+	windows    []*duplicateWindow               // by slot; slot 0 is unused, and free slots are nil
+	free       []uint32                         // free slots of windows
+	byName     map[string]*duplicateWindow      // by address name, without cleared windows
+	order      compact.Sorted[*duplicateWindow] // those of byName
+	lastID     uint64                           // ID of the newest window, which is also the number of windows ever created
+	due        timers.Heap[*duplicateWindow]    // windows, ordered by when their oldest ID must be forgotten
+	idle       timers.Heap[*duplicateWindow]    // windows, ordered by when they last stored an ID
+	maxWindows int                              // limit on the number of addresses that remember IDs
+	checked    []checkedID                      // scratch
+	head       []byte                           // scratch
 
 	dirty dirtyDuplicates
 }
@@ -156,6 +159,7 @@ func (dt *duplicateTable) addDuplicates(w *duplicateWindow) {
 	w.slot = takeSlot(&dt.windows, &dt.free, w)
 	if !w.deleting {
 		dt.byName[w.name] = w
+		dt.order.Add(w)
 		dt.applyRules(w)
 	}
 }
@@ -171,15 +175,24 @@ func (dt *duplicateTable) applyRules(w *duplicateWindow) {
 	w.maxIDs, w.retention = r.duplicates, int64(r.duplicateRetention)
 }
 
-// applyRulesToAll updates all windows after a policy change. IDs beyond the new limits are forgotten over the
-// following entries.
-func (dt *duplicateTable) applyRulesToAll() {
-	for _, w := range dt.windows {
-		if w != nil && !w.deleting {
-			dt.applyRules(w)
-			dt.reindex(w)
-		}
+// changeRules updates windows after a policy change. IDs beyond the new limits are forgotten over the following
+// entries.
+func (dt *duplicateTable) changeRules(windows []*duplicateWindow) {
+	for _, w := range windows {
+		dt.applyRules(w)
+		dt.reindex(w)
 	}
+}
+
+// Compare orders windows by name.
+func (w *duplicateWindow) Compare(other *duplicateWindow) int {
+	return strings.Compare(w.name, other.name)
+}
+
+// unlist makes the name of a window available again.
+func (dt *duplicateTable) unlist(w *duplicateWindow) {
+	delete(dt.byName, w.name)
+	dt.order.Remove(w)
 }
 
 // appendID adds an ID to the end of its window.
@@ -206,7 +219,7 @@ func (dt *duplicateTable) reindex(w *duplicateWindow) {
 	}
 	w.gone = true
 	if dt.byName[w.name] == w {
-		delete(dt.byName, w.name)
+		dt.unlist(w)
 	}
 	dt.windows[w.slot] = nil
 	dt.free = append(dt.free, w.slot)
@@ -219,7 +232,7 @@ func (dt *duplicateTable) clearDuplicates(name string) uint64 {
 	if w == nil {
 		return 0
 	}
-	delete(dt.byName, name)
+	dt.unlist(w)
 	w.deleting = true
 	w.maxIDs = 0
 	w.retention = 0

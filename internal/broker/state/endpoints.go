@@ -21,6 +21,7 @@ type endpoints struct {
 	cluster    *clusterState
 	policies   *policyTable
 	access     *accessControl
+	clients    *clientTable
 	bridges    *bridgeTable
 	addresses  *addressTable
 	links      *linkTable
@@ -225,7 +226,7 @@ func (ep *endpoints) splitEnlisted(l *link, refs []command.DeliveryRef) {
 	c := l.conn
 	ep.links.unlinkConn(l)
 	stub.conn = c
-	c.links[stub.number] = stub
+	stub.joinConn()
 	if s := l.session; s != nil && s.links[l.name] == l {
 		s.links[l.name] = stub
 	}

@@ -186,7 +186,7 @@ func (ep *endpoints) reattach(l *link, c *conn, number uint32) {
 	l.number = number
 	l.graceRule = 0
 	l.announced = 0
-	c.links[number] = l
+	l.joinConn()
 	ep.links.resetSettleTimer(l)
 	ep.links.markCredit(l)
 }

@@ -55,6 +55,7 @@ func (ep *endpoints) changeSenderOpen(c *command.SenderOpen, p *plan) {
 	case a == nil && c.Address != "":
 		a = ep.addresses.autoCreate(command.Incarnation(id), c.Address, c.Routing, 0, p.conn.account)
 	}
+	ep.clients.noteSender(p.conn, a)
 	detail := &command.SenderOpened{}
 	if a != nil {
 		detail.Incarnation = a.inc
@@ -71,12 +72,10 @@ func (ep *endpoints) changeSenderOpen(c *command.SenderOpen, p *plan) {
 			st = ep.senders.addStream(id, p.session, c.Name)
 		}
 		// The new link replaces any link that uses the same stream.
-		for _, number := range sortedKeys(p.conn.senders) {
-			if old := p.conn.senders[number]; old.stream == st {
-				ep.entry.emitStolen(p.conn, number)
-				ep.jobs.endCreatorLink(p.conn, number)
-				ep.senders.dropSender(p.conn, old)
-			}
+		if old := st.sender; old != nil {
+			ep.entry.emitStolen(p.conn, old.number)
+			ep.jobs.endCreatorLink(p.conn, old.number)
+			ep.senders.dropSender(p.conn, old)
 		}
 		detail.LastNumber, detail.LastStored = st.last, st.last != 0 && st.outcome(st.last).Stored
 		for _, n := range c.Held {
@@ -88,7 +87,7 @@ func (ep *endpoints) changeSenderOpen(c *command.SenderOpen, p *plan) {
 	}
 	if temporary := a != nil && a.temporary != nil; st != nil || temporary {
 		s := &sender{conn: p.conn, number: c.Link, stream: st}
-		p.conn.senders[c.Link] = s
+		s.joinConn()
 		if temporary {
 			s.joinTemporary(a)
 		}

@@ -22,7 +22,7 @@ func (jb *jobs) changeQueueDelete(c *command.QueueDelete, p *plan) {
 	e.Number = removed
 }
 
-// deleteAddress deletes an address on request. Unlike removeAddress, it also tells all connections and clears
+// deleteAddress deletes an address on request. Unlike removeAddress, it also tells ordinary senders and clears
 // the duplicate IDs.
 func (jb *jobs) deleteAddress(a *address) {
 	jb.removeAddress(a, func(*conn, uint32) bool { return true })
@@ -158,19 +158,14 @@ func (jb *jobs) purge(s *subscription) uint64 {
 // address, that address is deleted, either now or once its lifetime policy allows. Deleting it also removes the
 // link, so the caller must check whether the link is gone.
 func (jb *jobs) endCreatorLink(c *conn, number uint32) {
-	if c.creators[number] == 0 {
-		return
-	}
-	for _, a := range slices.Clone(c.temporary) {
-		switch t := a.temporary; {
-		case t.creatorLink != number:
-		case t.lifetime == command.UntilClosed:
+	for _, a := range slices.Clone(c.created[number]) {
+		if a.temporary.lifetime == command.UntilClosed {
 			jb.removeAddress(a, func(other *conn, link uint32) bool { return other != c || link != number })
-		default:
-			a.forgetCreatorLink()
-			jb.addresses.markAddress(a)
-			jb.addresses.considerDeletion(a)
+			continue
 		}
+		a.forgetCreatorLink()
+		jb.addresses.markAddress(a)
+		jb.addresses.considerDeletion(a)
 	}
 }
 

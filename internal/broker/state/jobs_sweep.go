@@ -39,17 +39,12 @@ func (r *rules) stored() storedRules {
 	return storedRules{r.defaultTTL, r.maxTTL, r.expiryAddress, r.lastValue, r.redelivery}
 }
 
-// changeRules makes every address look up its rules again, and sweeps the addresses whose stored messages are
-// affected. It compares the new rules with the cached ones, which is why that cache is filled as soon as an
-// address is created or loaded.
-func (jb *jobs) changeRules() {
-	jb.policies.invalidateRules()
-	for _, inc := range sortedKeys(jb.addresses.byInc) {
-		a := jb.addresses.byInc[inc]
-		jb.addresses.noteRelief(a)
-		if before := a.rules.stored(); !a.deleting && jb.policies.rulesOf(a).stored() != before {
-			jb.startSweep(a)
-		}
+// changeRules makes an address look up its rules again, and sweeps it if its stored messages are affected. It compares
+// the new rules with the cached ones, which is why that cache is filled as soon as an address is created or loaded.
+func (jb *jobs) changeRules(a *address) {
+	jb.addresses.noteRelief(a)
+	if before := a.rules.stored(); jb.policies.rulesOf(a).stored() != before {
+		jb.startSweep(a)
 	}
 }
 

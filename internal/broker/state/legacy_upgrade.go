@@ -16,7 +16,7 @@ func (op *operator) upgradeTo(level uint32) {
 		op.access.grantClientRole()
 	}
 	if command.PolicyWithinGrant.NewIn(level) {
-		op.applyPolicies()
+		op.applyAllPolicies(op.policies.anyHold())
 	}
 	if command.PoliciesSweep.NewIn(level) {
 		op.jobs.sweepAll()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/oncemq/oncemq/internal/broker/state/compact"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/broker/state/timers"
 )
@@ -22,8 +23,9 @@ type linkTable struct {
 	bySlot    []*link // slot 0 is unused, and free slots are nil
 	freeLink  []uint32
 	byID      map[uint64]*link
-	unsettled timers.Heap[*link] // links that have a settle-timeout running, ordered by its deadline
-	returning []*link            // ended links whose deliveries a job is returning, sorted by ID
+	live      compact.Sorted[*link] // those that have not ended; only monitoring reads it
+	unsettled timers.Heap[*link]    // links that have a settle-timeout running, ordered by its deadline
+	returning []*link               // ended links whose deliveries a job is returning, sorted by ID
 
 	dirty dirtyLinks
 }
@@ -110,13 +112,22 @@ func (lt *linkTable) addLink(l *link) {
 		lt.joinSubscription(l)
 	}
 	if l.conn != nil {
-		l.conn.links[l.number] = l
+		l.joinConn()
+	}
+}
+
+// joinConn lists a link under its number on l.conn.
+func (l *link) joinConn() {
+	l.conn.links[l.number] = l
+	if s := l.session; s != nil {
+		s.attached = insertSorted(s.attached, l.number, cmp.Compare)
 	}
 }
 
 // joinSubscription adds a link to its subscription's live links.
 func (lt *linkTable) joinSubscription(l *link) {
 	insertLink(&l.sub.links, l)
+	lt.live.Add(l)
 	if l.filter != nil {
 		lt.addresses.wake(l.sub, 0)
 		insertLink(&l.sub.filtered, l)
@@ -132,6 +143,7 @@ func (lt *linkTable) leaveSubscription(l *link) bool {
 		l.filter.again = nil
 		l.filter.scan, l.filter.matched = nil, nil
 	}
+	lt.live.Remove(l)
 	return removeLink(&l.sub.links, l)
 }
 
@@ -182,6 +194,9 @@ func removeLink(in *[]*link, l *link) bool {
 func (lt *linkTable) unlinkConn(l *link) {
 	if l.conn != nil && l.conn.links[l.number] == l {
 		delete(l.conn.links, l.number)
+		if s := l.session; s != nil {
+			s.attached = deleteSorted(s.attached, l.number, cmp.Compare)
+		}
 	}
 	l.conn = nil
 }
@@ -196,6 +211,7 @@ func (lt *linkTable) dropLink(l *link) {
 	lt.bySlot[l.slot] = nil
 	lt.freeLink = append(lt.freeLink, l.slot)
 	delete(lt.byID, l.id)
+	lt.live.Remove(l)
 	removeLink(&l.sub.address.allLinks, l)
 	lt.addresses.considerDeletion(l.sub.address)
 	lt.markLink(l)

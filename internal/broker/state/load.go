@@ -57,7 +57,7 @@ func LoadPaged(group uint16, records iter.Seq2[[]byte, []byte], paging Paging) (
 	if len(ld.awaiting) > 0 {
 		return nil, missing("the temporary queue of a sender link")
 	}
-	if ExceedsFanOut(ld.routes.definitions("")) {
+	if ExceedsFanOut(ld.routes.definitions()) {
 		return nil, fmt.Errorf("%w: the routes have a cycle, or too many paths", ErrState)
 	}
 	ld.complete()
@@ -231,6 +231,7 @@ func (m *loader) conn(k, v *varint.Reader) {
 	flags := v.Byte()
 	c.sole = flags&1 != 0
 	m.clients.addConn(c)
+	m.clients.untrack(c)
 	if flags&2 != 0 {
 		how := claim(v.Byte())
 		m.clients.addClaim(c, v.Text(), how)
@@ -240,6 +241,7 @@ func (m *loader) conn(k, v *varint.Reader) {
 	}
 	if flags&8 != 0 {
 		c.roles = command.ReadRoles(v)
+		m.clients.indexRoles(c)
 	}
 }
 

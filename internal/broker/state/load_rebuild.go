@@ -17,7 +17,7 @@ func (m *loader) complete() {
 		m.sessions.recount(s) // now with its outcomes and streams
 	}
 	m.sessions.unlistRetired()
-	m.branches.reroute(func() {}) // they were loaded before the routes
+	m.branches.reroute(m.routes.allEnds(), func() {}) // they were loaded before the routes
 	for _, w := range m.duplicates.windows[1:] {
 		m.duplicates.reindex(w)
 	}

@@ -57,8 +57,8 @@ func (mb *membership) endEpoch(n *node) {
 	if n.epoch == 0 {
 		return
 	}
-	for _, id := range sortedKeys(mb.clients.conns) {
-		if c := mb.clients.conns[id]; c.node == n.id && !mutant.On(mutant.ConnOutlivesEpoch) {
+	for _, c := range mb.clients.byNode.AppendTo(nil, n.id) {
+		if !mutant.On(mutant.ConnOutlivesEpoch) {
 			mb.sessions.endConn(c, endNodeLost)
 		}
 	}

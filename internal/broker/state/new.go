@@ -4,7 +4,6 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/broker/state/compact"
 	"github.com/oncemq/oncemq/internal/broker/state/timers"
 )
 
@@ -57,9 +56,9 @@ func (m *Machine) addTables() {
 	m.clients = &clientTable{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, access: m.access,
 		conns: make(map[command.ConnID]*conn), byKey: make(map[clientKey]*client),
-		byUser: make(map[string]*compact.Sorted[*conn]), claims: make(map[clientKey][]*conn),
+		claims: make(map[clientKey][]*conn),
 	}
-	m.routes = &routeTable{writer: m.writer, access: m.access}
+	m.routes = &routeTable{writer: m.writer, access: m.access, sources: make(map[string]*routeSource)}
 	m.branches = &branchTable{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, access: m.access, routes: m.routes,
 		reserved: reservations{}, byUser: make(map[string]*userBranches), byTx: make(map[command.TxID]*branch),
@@ -135,7 +134,7 @@ func (m *Machine) addControl() {
 	m.endpoints = &endpoints{
 		entry: m.entry, cluster: m.cluster, policies: m.policies, access: m.access, addresses: m.addresses,
 		links: m.links, store: m.store, backlog: m.backlog, dispatcher: m.dispatcher, senders: m.senders,
-		jobs: m.jobs, bridges: m.bridges,
+		jobs: m.jobs, bridges: m.bridges, clients: m.clients,
 	}
 	m.catalog = &catalog{
 		entry: m.entry, access: m.access, clients: m.clients, routes: m.routes, addresses: m.addresses, jobs: m.jobs,

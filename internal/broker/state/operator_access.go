@@ -51,19 +51,15 @@ type affectedConn struct {
 func (op *operator) connsAffectedBy(s command.Subject) (affected []affectedConn) {
 	type credential struct{ user, roles string }
 	changes := make(map[credential]*permitChange)
-	users := op.access.usersOf(s)
-	conns := op.clients.connsOf(s.Name)
-	if s.Role {
-		conns = op.clients.all()
+	var conns []*conn
+	for _, user := range op.access.usersOf(s) {
+		conns = op.clients.byUser.AppendTo(conns, user)
 	}
-	for _, x := range conns {
-		_, depends := slices.BinarySearch(users, x.client.key.principal)
-		if s.Role && len(x.roles) > 0 {
-			depends = slices.Contains(x.roles, s.Name)
-		}
-		if !depends {
-			continue
-		}
+	if s.Role { // the roles of a credential replace those of its user
+		conns = slices.DeleteFunc(conns, func(x *conn) bool { return len(x.roles) > 0 })
+		conns = op.clients.byRole.AppendTo(conns, s.Name)
+	}
+	for _, x := range sortedOnce(conns) {
 		key := credential{x.client.key.principal, string(command.AppendRoles(nil, x.roles))}
 		if changes[key] == nil {
 			changes[key] = &permitChange{before: op.access.permitOf(x)}

@@ -28,9 +28,8 @@ func (op *operator) checkExternalUserPut(c *command.ExternalUserPut, p *plan) *c
 // idlestExternalUser returns the external user with the oldest roles among those without connections and limits, or
 // nil. Forgetting it loses nothing, because its next login creates it again.
 func (op *operator) idlestExternalUser() (idlest *user) {
-	for _, name := range sortedKeys(op.access.users) {
-		u := op.access.users[name]
-		if u.external && op.clients.countOf(name) == 0 && op.access.granted[name].Limits == (command.Limits{}) &&
+	for u := range op.access.userOrder.From(0) {
+		if u.external && op.clients.countOf(u.name) == 0 && op.access.granted[u.name].Limits == (command.Limits{}) &&
 			(idlest == nil || u.changed < idlest.changed) {
 			idlest = u
 		}
@@ -46,7 +45,7 @@ func (op *operator) changeExternalUserPut(c *command.ExternalUserPut, p *plan) {
 	u := ac.users[c.Name]
 	if u == nil {
 		u = &user{name: c.Name, external: true}
-		ac.users[c.Name] = u
+		ac.addUser(u)
 		ac.externals++
 	} else if c.AsOf < u.changed {
 		op.entry.emitReply(nil, command.EffectUser).Request = c.Request

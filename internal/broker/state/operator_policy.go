@@ -7,61 +7,66 @@ import (
 )
 
 func (op *operator) changePolicyPut(c *command.PolicyPut, _ *plan) {
+	held := op.policies.anyHold()
 	found := op.policies.putPolicy(c)
-	op.applyPolicies()
+	op.applyPolicy(c.Pattern, held)
 	e := op.entry.emitReply(nil, command.EffectPolicy)
 	e.Request, e.Existed = c.Request, found
 }
 
 func (op *operator) changePolicyDelete(c *command.PolicyDelete, _ *plan) {
+	held := op.policies.anyHold()
 	op.policies.deletePolicy(c)
-	op.applyPolicies()
+	op.applyPolicy(c.Pattern, held)
 	op.entry.emitReply(nil, command.EffectPolicy).Request = c.Request
 }
 
-// applyPolicies brings everything that depends on policies up to date: cached rules, duplicate IDs,
-// settle-timeouts, throttling, auto-deletion, dispatch and eviction.
-func (op *operator) applyPolicies() {
-	op.jobs.changeRules()
-	op.duplicates.applyRulesToAll()
-	for _, id := range sortedKeys(op.links.byID) {
-		op.links.resetSettleTimer(op.links.byID[id])
-	}
-	for _, a := range op.addresses.bySlot {
-		if a == nil || a.deleting {
-			continue
-		}
-		op.addresses.throttleIfFull(a)
-		if t := a.temporary; t != nil && t.creatorLink != neverUsed {
-			op.addresses.considerDeletion(a) // it may have to be deleted now
-		}
-		op.addresses.requestDispatchAll(a)
-	}
-	op.notifyPolicies()
-}
-
-// The state does not track ordinary sender links, so a change that concerns senders is sent to every
-// connection, which knows its own links. These notifications change no state and use none of the entry's work
-// budget, so they need no feature level.
-
-// notifyPolicies tells all connections that a policy has changed, and which addresses now have when-full=hold.
-// Such an address withholds credit from its senders when it is full.
-func (op *operator) notifyPolicies() {
-	if len(op.clients.conns) == 0 {
+// applyPolicy brings everything up to date that depends on the policy with a pattern: cached rules, settle-timeouts,
+// throttling, auto-deletion, dispatch, eviction and duplicate IDs. held is true if some policy had when-full=hold before
+// the change.
+func (op *operator) applyPolicy(pattern string, held bool) {
+	if !op.cluster.has(command.SettingsStayLocal) {
+		op.applyAllPolicies(held)
 		return
 	}
+	op.policies.invalidateRules()
+	reached := reachedBy(pattern, op.cluster.level.number, &op.addresses.order.all)
+	for _, a := range reached {
+		timeout := a.rules.settleTimeout
+		op.jobs.changeRules(a)
+		if a.rules.settleTimeout != timeout {
+			for _, l := range a.allLinks {
+				op.links.resetSettleTimer(l)
+			}
+		}
+		op.followRules(a)
+	}
+	op.duplicates.changeRules(reachedBy(pattern, op.cluster.level.number, &op.duplicates.order))
+	op.notifyWindows(reached, held)
+}
+
+// followRules starts whatever the new rules of a may demand: throttling, auto-deletion, dispatch or eviction.
+func (op *operator) followRules(a *address) {
+	op.addresses.throttleIfFull(a)
+	if t := a.temporary; t != nil && t.creatorLink != neverUsed {
+		op.addresses.considerDeletion(a)
+	}
+	op.addresses.requestDispatchAll(a)
+}
+
+// notifyWindows tells the senders whose messages can reach one of the changed addresses about their hold windows. There
+// are none to tell unless some policy has when-full=hold, or had it before the change, which held specifies. The
+// notifications change no state and use none of the entry's work budget, so they need no feature level.
+func (op *operator) notifyWindows(changed []*address, held bool) {
 	now := &command.Policies{Holds: op.policies.anyHold(), Windows: map[command.Incarnation]command.HoldWindow{}}
-	for _, a := range op.addresses.bySlot {
-		if !now.Holds || a == nil || a.deleting {
-			continue
-		}
-		if w := op.addresses.holdWindow(a); w != (command.HoldWindow{}) {
-			now.Windows[a.inc] = w
-		}
+	if !now.Holds && !held {
+		return
 	}
-	for _, id := range sortedKeys(op.clients.conns) {
-		op.entry.emit(op.clients.conns[id], command.EffectPolicies).Detail = now
+	feeding := op.addresses.feeding(changed)
+	for _, a := range feeding {
+		now.Windows[a.inc] = op.addresses.holdWindow(a)
 	}
+	op.clients.notifyWindows(now, feeding)
 }
 
 // holdWindow returns a fifth of each of the address's limits, or zero unless it has when-full=hold. Throttled

@@ -21,11 +21,10 @@ func (op *operator) checkRoutePut(c *command.RoutePut, p *plan) *command.Refusal
 	if p.filter, err = newFilter(c.Filter); err != nil {
 		return refusal(command.CondInvalid, "this version cannot read the route's selector")
 	}
-	others := op.routes.definitions(want.Name)
-	if refused := checkRouteCycle(slices.Concat(others, op.localBridges()), *want); refused != nil {
+	if refused := checkRouteCycle(op.leadingTo(want.From), *want); refused != nil {
 		return refused
 	}
-	if ExceedsFanOut(append(others, *want)) {
+	if ExceedsFanOut(op.routes.around(*want)) {
 		return refusal(command.CondLimit,
 			"one message could pass more than %d routes, which is the limit: use a topic with subscriptions", maxFanOut)
 	}
@@ -49,8 +48,8 @@ func (op *operator) checkRouteSparesCluster(c *command.RoutePut) *command.Refusa
 	if c.By == "" || c.Route.Copy {
 		return nil
 	}
-	for _, r := range op.routes.list {
-		if r.From == c.Route.From && r.Copy && r.Owner == "" {
+	for r := range op.routes.from.Of(c.Route.From).From(0) {
+		if r.Copy && r.Owner == "" {
 			return refusal(command.CondUnauthorized, "moved messages would skip route %s, which belongs to the cluster: "+
 				"user %s lacks the manage permission on %q", r.Name, c.By, command.ClusterAddress)
 		}
@@ -106,13 +105,19 @@ func checkRouteCycle(others []command.Route, r command.Route) *command.Refusal {
 	return nil
 }
 
-// localBridges returns the bridges with both ends in this cluster, as routes without names.
-func (op *operator) localBridges() (all []command.Route) {
-	for _, name := range sortedKeys(op.bridges.byName) {
-		if b := op.bridges.byName[name]; b.From.Local() && b.To.Local() {
-			all = append(all, command.Route{From: b.From.Address, To: b.To.Address})
+// leadingTo returns the routes and local bridges on all paths to an address. A bridge is a route without a name.
+func (op *operator) leadingTo(address string) (all []command.Route) {
+	closure([]string{address}, func(name string) (sources []string) {
+		for r := range op.routes.to.Of(name).From(0) {
+			all = append(all, r.Route)
+			sources = append(sources, r.From)
 		}
-	}
+		for b := range op.bridges.localTo.Of(name).From(0) {
+			all = append(all, command.Route{From: b.From.Address, To: name})
+			sources = append(sources, b.From.Address)
+		}
+		return sources
+	})
 	return all
 }
 
@@ -121,40 +126,34 @@ func (op *operator) checkBridgeCycle(b *command.Bridge) *command.Refusal {
 	if !b.From.Local() || !b.To.Local() {
 		return nil
 	}
-	added := command.Route{From: b.From.Address, To: b.To.Address}
-	all := append(op.routes.definitions(""), op.localBridges()...)
-	all = append(all, added)
-	ahead := reachable(all, added.To, func(r *command.Route) (string, string) { return r.From, r.To })
-	behind := reachable(all, added.From, func(r *command.Route) (string, string) { return r.To, r.From })
-	for _, r := range op.routes.list {
-		if ahead[r.From] && behind[r.To] {
-			return checkRouteCycle(all, r.Route)
-		}
+	all := append(op.leadingTo(b.From.Address), command.Route{From: b.From.Address, To: b.To.Address})
+	targets := make(map[string][]string)
+	for _, r := range all {
+		targets[r.From] = append(targets[r.From], r.To)
 	}
-	return nil
-}
-
-// reachable returns start and the addresses to which routes lead from there, in the direction that ends gives them.
-func reachable(all []command.Route, start string, ends func(*command.Route) (from, to string)) map[string]bool {
-	found := map[string]bool{start: true}
-	for pending := []string{start}; len(pending) > 0; pending = pending[1:] {
-		for i := range all {
-			if from, to := ends(&all[i]); from == pending[0] && !found[to] {
-				found[to] = true
-				pending = append(pending, to)
-			}
-		}
+	// Everything in all leads to the bridge, so a route is in a cycle if the bridge also leads to it.
+	ahead := closure([]string{b.To.Address}, func(name string) []string { return targets[name] })
+	inCycle := slices.DeleteFunc(slices.Clone(all), func(r command.Route) bool {
+		return r.Name == "" || !slices.Contains(ahead, r.From)
+	})
+	if len(inCycle) == 0 {
+		return nil
 	}
-	return found
+	first := slices.MinFunc(inCycle, func(a, b command.Route) int { return strings.Compare(a.Name, b.Name) })
+	return checkRouteCycle(all, first)
 }
 
 func (op *operator) changeRoutePut(c *command.RoutePut, p *plan) command.Effect {
-	existed := op.routes.find(c.Route.Name) != nil
+	changed := []command.Route{c.Route}
+	old := op.routes.find(c.Route.Name)
+	if old != nil {
+		changed = append(changed, old.Route)
+	}
 	for _, name := range []string{c.Route.From, c.Route.To} {
 		op.addresses.dropDisposal(op.addresses.byName[name].queue) // the route relies on it from now on
 	}
-	op.changeRoutes(func() { op.routes.markRoute(op.routes.define(c.Route, p.filter)) })
-	return command.Effect{Existed: existed}
+	op.changeRoutes(changed, func() { op.routes.markRoute(op.routes.define(c.Route, p.filter)) })
+	return command.Effect{Existed: old != nil}
 }
 
 func (op *operator) checkRouteDelete(c *command.RouteDelete, _ *plan) *command.Refusal {
@@ -166,19 +165,18 @@ func (op *operator) checkRouteDelete(c *command.RouteDelete, _ *plan) *command.R
 }
 
 func (op *operator) changeRouteDelete(c *command.RouteDelete, _ *plan) command.Effect {
-	op.changeRoutes(func() { op.routes.remove(c.Name) })
+	op.changeRoutes([]command.Route{op.routes.find(c.Name).Route}, func() { op.routes.remove(c.Name) })
 	return command.Effect{}
 }
 
 // reviewRoutes suspends and resumes routes after a change to a user or role.
 func (op *operator) reviewRoutes(changed command.Subject) {
-	if op.routes.affectedBy(changed) {
-		op.changeRoutes(func() {})
+	if affected := op.routes.affectedBy(changed); len(affected) > 0 {
+		op.changeRoutes(affected, func() {})
 	}
 }
 
-// changeRoutes also tells the connections, whose senders may now feed an address with when-full=hold.
-func (op *operator) changeRoutes(change func()) {
-	op.addresses.changeRoutes(change)
-	op.notifyPolicies()
+// changeRoutes also tells the senders that may now feed an address with when-full=hold, or no longer do.
+func (op *operator) changeRoutes(routes []command.Route, change func()) {
+	op.notifyWindows(op.addresses.changeRoutes(routes, change), op.policies.anyHold())
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"reflect"
 	"slices"
 	"testing"
 
@@ -47,7 +46,7 @@ func (w *pagingTwin) follow(b *testBroker, apply func(*Machine, Changes) ([]comm
 	show := func(m *Machine) string {
 		return fmt.Sprintf("digest %x, %d steps, %d bytes, %+v", m.Digest(), m.entry.steps, m.meter.memoryUsed(), m.Queues())
 	}
-	if show(w.m) != show(b.m) || !reflect.DeepEqual(effects, want) {
+	if show(w.m) != show(b.m) || !sameEffects(want, effects) {
 		b.Fatalf("entry %d\nwith paging: %s\n%+v\nwithout: %s\n%+v", b.index, show(w.m), effects, show(b.m), want)
 	}
 }

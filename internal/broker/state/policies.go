@@ -28,6 +28,7 @@ type policyTable struct {
 	list       []*policy // ordered by pattern, least specific first
 	index      pattern.Index[*policy]
 	generation uint64 // incremented when list changes, to invalidate cached rules; not stored
+	holding    int    // how many of list set when-full=hold
 
 	dirty dirtyPolicies
 }
@@ -37,7 +38,7 @@ type dirtyPolicies struct {
 	policies []*policy
 }
 
-// maxPolicies limits the number of policies, because computing an address's rules examines all of them.
+// maxPolicies limits the number of policies, because all of them may apply to one address.
 const maxPolicies = 1000
 
 // policy holds the settings for the addresses that match a pattern (command.PolicyPut).
@@ -245,13 +246,7 @@ type PolicyInfo struct {
 }
 
 // Policies returns all policies, least specific first.
-func (v *View) Policies() []PolicyInfo {
-	all := make([]PolicyInfo, 0, len(v.policies.list))
-	for _, p := range v.policies.list {
-		all = append(all, p.info())
-	}
-	return all
-}
+func (v *View) Policies() []PolicyInfo { return whole(v.PoliciesPage(WholeList, 0)) }
 
 // Policy returns the policy with exactly that pattern.
 func (v *View) Policy(text string) (PolicyInfo, bool) {
@@ -310,6 +305,7 @@ func (m *loader) policy(k, v *varint.Reader) error {
 	at, _ := m.policies.findPolicy(p.pattern)
 	m.policies.list = slices.Insert(m.policies.list, at, p)
 	m.policies.index.Put(p.pattern, p)
+	m.policies.countHolding(p, 1)
 	return nil
 }
 
@@ -321,7 +317,9 @@ func (pt *policyTable) putPolicy(c *command.PolicyPut) bool {
 		pt.index.Put(c.Pattern, pt.list[at])
 	}
 	x := pt.list[at]
+	pt.countHolding(x, -1)
 	x.values, x.changed = slices.Clone(c.Values), pt.cluster.wall.now
+	pt.countHolding(x, 1)
 	pt.markPolicy(x)
 	return found
 }
@@ -332,6 +330,7 @@ func (pt *policyTable) deletePolicy(c *command.PolicyDelete) {
 	x := pt.list[at]
 	pt.list = slices.Delete(pt.list, at, at+1)
 	pt.index.Delete(x.pattern)
+	pt.countHolding(x, -1)
 	x.gone = true
 	pt.markPolicy(x)
 }
@@ -440,15 +439,14 @@ func (pt *policyTable) ttlApplies(a *address, overlay []byte) bool {
 }
 
 // anyHold reports whether some policy sets when-full=hold.
-func (pt *policyTable) anyHold() bool {
-	for _, p := range pt.list {
-		for i := range p.values {
-			if v := &p.values[i]; v.Setting == command.WhenFull && v.Number == command.FullHold {
-				return true
-			}
-		}
+func (pt *policyTable) anyHold() bool { return pt.holding > 0 }
+
+// countHolding adds n to pt.holding if p sets when-full=hold.
+func (pt *policyTable) countHolding(p *policy, n int) {
+	holds := func(v command.PolicyValue) bool { return v.Setting == command.WhenFull && v.Number == command.FullHold }
+	if slices.ContainsFunc(p.values, holds) {
+		pt.holding += n
 	}
-	return false
 }
 
 // settleTimeout returns how many ms a link has to settle its oldest delivery. It returns 0 if there is no such

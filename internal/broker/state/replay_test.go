@@ -75,7 +75,7 @@ func record(t testing.TB) *recording {
 	for _, scenario := range []func(*testBroker){
 		bridgeSourceScenario, bridgeLifeScenario, siteAndLoginScenario, routeScenario,
 		bridgeTakeoverScenario, bridgePeerScenario, qualifiedSendScenario, ledgerScenario, skippedSendsScenario,
-		abandonedLinkScenario, closedTokenScenario, removedLeftoversScenario,
+		abandonedLinkScenario, closedTokenScenario, removedLeftoversScenario, sendersToldScenario,
 	} {
 		rec.add(itemBegin, 0, nil)
 		scenario(newRecordedBroker(t, rec))

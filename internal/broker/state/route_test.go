@@ -122,7 +122,8 @@ func TestTargetThatHoldsStopsTheSendersOfTheSource(t *testing.T) {
 	before := p.m.ThrottleGeneration()
 	p.do(1, &command.RouteDelete{Name: "b-c"})
 	windows := p.one(command.EffectPolicies).Detail.(*command.Policies).Windows
-	if len(windows) != 1 || len(p.m.Throttled()) != 1 || p.m.ThrottleGeneration() == before {
+	if window, told := windows[opened.Incarnation]; !told || window.Messages != 0 || len(p.m.Throttled()) != 1 ||
+		p.m.ThrottleGeneration() == before {
 		t.Fatalf("without the route: windows %v, throttled %v", windows, p.m.Throttled())
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/compact"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
@@ -21,11 +22,11 @@ type routeTable struct {
 
 	list []*route // sorted by name
 
-	// index derives these from list.
-	sources map[string]*routeSource // the addresses that have an active route
-	ends    map[string]*route       // for each source or target, one of its routes
-	owners  map[string]bool         // the users who own a route
-	bytes   uint64                  // memory cost
+	from, to compact.Groups[string, *route] // by the name of that end
+	byOwner  compact.Groups[string, *route]
+	bytes    uint64 // memory cost
+	// sources holds the addresses that have an active route. It follows the others only in a call of index.
+	sources map[string]*routeSource
 
 	dirty []*route
 }
@@ -45,6 +46,11 @@ type route struct {
 	overlay []byte  // the annotations that it adds; shared by its messages
 }
 
+// Compare orders routes by name.
+func (r *route) Compare(other *route) int { return strings.Compare(r.Name, other.Name) }
+
+func (r *route) cost() uint64 { return routeCost + selectorByteCost*uint64(len(r.Selector)) }
+
 // RouteInfo describes a route.
 type RouteInfo struct {
 	command.Route
@@ -55,10 +61,12 @@ type RouteInfo struct {
 }
 
 // Routes describes all routes, sorted by name.
-func (v *View) Routes() []RouteInfo {
-	all := make([]RouteInfo, len(v.routes.list))
-	for i, r := range v.routes.list {
-		all[i] = r.RouteInfo
+func (v *View) Routes() []RouteInfo { return whole(v.RoutesPage(WholeList, 0)) }
+
+// RoutesAt describes the routes from or to an address, sorted by name.
+func (v *View) RoutesAt(address string) (all []RouteInfo) {
+	for _, r := range v.routes.at(address) {
+		all = append(all, r.RouteInfo)
 	}
 	return all
 }
@@ -88,6 +96,8 @@ func (rt *routeTable) define(want command.Route, f *filter) *route {
 	at, found := rt.position(want.Name)
 	if !found {
 		rt.list = slices.Insert(rt.list, at, &route{})
+	} else {
+		rt.unlink(rt.list[at])
 	}
 	var overlay msgcodec.MapBuilder
 	overlay.Text(forward.OriginalAddress, want.From)
@@ -95,12 +105,33 @@ func (rt *routeTable) define(want command.Route, f *filter) *route {
 	r.Route = want
 	r.filter = f
 	r.overlay = slices.Clip(overlay.Bytes())
+	rt.from.Add(r.From, r)
+	rt.to.Add(r.To, r)
+	rt.byOwner.Add(r.Owner, r)
+	rt.bytes += r.cost()
 	return r
 }
+
+// unlink takes a route out of the lists by end and by owner.
+func (rt *routeTable) unlink(r *route) {
+	rt.from.Remove(r.From, r)
+	rt.to.Remove(r.To, r)
+	rt.byOwner.Remove(r.Owner, r)
+	rt.bytes -= r.cost()
+}
+
+// at returns the routes from or to an address, sorted by name.
+func (rt *routeTable) at(name string) []*route {
+	return sortedOnce(rt.to.AppendTo(rt.from.AppendTo(nil, name), name))
+}
+
+// uses reports whether an address is the source or the target of a route.
+func (rt *routeTable) uses(name string) bool { return rt.from.Of(name) != nil || rt.to.Of(name) != nil }
 
 // remove deletes a route that exists. The caller must call index afterwards.
 func (rt *routeTable) remove(name string) {
 	at, _ := rt.position(name)
+	rt.unlink(rt.list[at])
 	rt.list[at].gone = true
 	rt.markRoute(rt.list[at])
 	rt.list = slices.Delete(rt.list, at, at+1)
@@ -115,20 +146,22 @@ func (rt *routeTable) permitted(r *command.Route) bool {
 	return permit.Allows(command.RouteSourcePerms, r.From) && permit.Allows(command.PermSend, r.To)
 }
 
-// affectedBy reports whether the change that was just made to a user or role suspends or resumes a route.
-func (rt *routeTable) affectedBy(s command.Subject) bool {
-	if !s.Role && !rt.owners[s.Name] {
-		return false
+// affectedBy returns the routes that the change that was just made to a user or role suspends or resumes.
+func (rt *routeTable) affectedBy(s command.Subject) (affected []command.Route) {
+	for _, user := range rt.access.usersOf(s) {
+		for r := range rt.byOwner.Of(user).From(0) {
+			if r.Suspended == rt.permitted(&r.Route) {
+				affected = append(affected, r.Route)
+			}
+		}
 	}
-	return slices.ContainsFunc(rt.list, func(r *route) bool {
-		return (s.Role || s.Name == r.Owner) && r.Suspended == rt.permitted(&r.Route)
-	})
+	return affected
 }
 
 // checkUnused refuses the deletion of an address that a route uses.
 func (rt *routeTable) checkUnused(name string) *command.Refusal {
-	if r := rt.ends[name]; r != nil {
-		return refusal(command.CondLocked, "route %s uses %q: remove the route first", r.Name, name)
+	if all := rt.at(name); len(all) > 0 {
+		return refusal(command.CondLocked, "route %s uses %q: remove the route first", all[len(all)-1].Name, name)
 	}
 	return nil
 }

@@ -16,36 +16,70 @@ type routeSource struct {
 	reach []string
 }
 
-// index puts the list of routes and their owners' permissions into effect. Prepared transactions reserve capacity by
-// its result, so only branchTable.reroute may call it.
-func (rt *routeTable) index() {
-	rt.sources = map[string]*routeSource{}
-	rt.ends = map[string]*route{}
-	rt.owners = map[string]bool{}
-	rt.bytes = 0
-	for _, r := range rt.list {
-		rt.owners[r.Owner] = true
-		rt.ends[r.From] = r
-		rt.ends[r.To] = r
-		rt.bytes += routeCost + selectorByteCost*uint64(len(r.Selector))
+// index puts the routes from some addresses into effect, with their owners' permissions. Prepared transactions reserve
+// capacity by its result, so only branchTable.reroute may call it.
+func (rt *routeTable) index(changed []string) {
+	stale := rt.upstream(changed)
+	for _, name := range stale {
+		rt.indexSource(name)
+	}
+	for _, name := range stale {
+		rt.fillReach(name)
+	}
+}
+
+// indexSource lists the active routes of one address, and leaves its reach empty.
+func (rt *routeTable) indexSource(name string) {
+	s := &routeSource{}
+	delete(rt.sources, name)
+	for r := range rt.from.Of(name).From(0) {
 		r.Suspended = !rt.permitted(&r.Route)
 		if r.Suspended {
 			continue
 		}
-		s := rt.sources[r.From]
-		if s == nil {
-			s = &routeSource{}
-			rt.sources[r.From] = s
-		}
+		rt.sources[name] = s
 		if r.Copy {
 			s.copies = append(s.copies, r)
 		} else {
 			s.moves = append(s.moves, r)
 		}
 	}
-	for _, r := range rt.list {
-		rt.fillReach(r.From)
+}
+
+// closure returns names, followed by all others to which next leads from them in any number of steps. It has no repeats.
+func closure(names []string, next func(name string) []string) (all []string) {
+	seen := make(map[string]bool)
+	add := func(names []string) {
+		for _, name := range names {
+			if !seen[name] {
+				seen[name] = true
+				all = append(all, name)
+			}
+		}
 	}
+	add(names)
+	for i := 0; i < len(all); i++ {
+		add(next(all[i]))
+	}
+	return all
+}
+
+// upstream returns names, and the addresses from which routes lead to them.
+func (rt *routeTable) upstream(names []string) []string {
+	return closure(names, func(name string) (sources []string) {
+		for r := range rt.to.Of(name).From(0) {
+			sources = append(sources, r.From)
+		}
+		return sources
+	})
+}
+
+// reachOf returns the addresses in which a message can arrive that is sent to one of names. It may repeat them.
+func (rt *routeTable) reachOf(names []string) (reach []string) {
+	for _, name := range names {
+		reach = append(reach, rt.fillReach(name)...)
+	}
+	return reach
 }
 
 func (rt *routeTable) fillReach(name string) []string {
@@ -70,13 +104,26 @@ func (rt *routeTable) fillReach(name string) []string {
 	return s.reach
 }
 
-// definitions returns all routes but the one with the name except.
-func (rt *routeTable) definitions(except string) (all []command.Route) {
+// definitions returns all routes.
+func (rt *routeTable) definitions() (all []command.Route) {
 	for _, r := range rt.list {
-		if r.Name != except {
-			all = append(all, r.Route)
-		}
+		all = append(all, r.Route)
 	}
+	return all
+}
+
+// around returns want, and the other routes on all paths from the addresses that lead to it.
+func (rt *routeTable) around(want command.Route) []command.Route {
+	all := []command.Route{want}
+	closure(append(rt.upstream([]string{want.From}), want.To), func(name string) (targets []string) {
+		for r := range rt.from.Of(name).From(0) {
+			if r.Name != want.Name {
+				all = append(all, r.Route)
+				targets = append(targets, r.To)
+			}
+		}
+		return targets
+	})
 	return all
 }
 
@@ -166,4 +213,14 @@ func (way *routing) matches(r *route) bool {
 		}
 	}
 	return r.filter.selector.Match(way.fields)
+}
+
+// allEnds returns the names of the sources and targets of all routes, sorted.
+func (rt *routeTable) allEnds() []string {
+	var names []string
+	for _, r := range rt.list {
+		names = append(names, r.From, r.To)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }

@@ -56,6 +56,7 @@ type stream struct {
 	persistence
 	id      uint64 // log position of the command that created it
 	session *session
+	sender  *sender       // the link that uses it, or nil
 	name    string        // name of the link
 	last    uint64        // highest send number that has arrived
 	refused []refusedSend // sorted by number; all other numbers up to last count as accepted
@@ -103,7 +104,29 @@ func (s *stream) outcome(n uint64) command.SendOutcome {
 	return o
 }
 
+// joinConn lists a new or loaded sender on its connection, and as the link of its stream.
+func (x *sender) joinConn() {
+	x.conn.senders[x.number] = x
+	if x.stream != nil {
+		x.stream.sender = x
+	}
+}
+
+// numberedSenders returns the links that use the streams of s, sorted by number.
+func (s *session) numberedSenders() (all []*sender) {
+	for _, name := range sortedKeys(s.streams) {
+		if x := s.streams[name].sender; x != nil {
+			all = append(all, x)
+		}
+	}
+	slices.SortFunc(all, compareSenders)
+	return all
+}
+
 func (sn *senderTable) dropSender(c *conn, s *sender) {
+	if s.stream != nil {
+		s.stream.sender = nil
+	}
 	sn.addresses.leaveTemporary(s)
 	delete(c.senders, s.number)
 	s.gone = true
@@ -112,12 +135,8 @@ func (sn *senderTable) dropSender(c *conn, s *sender) {
 
 // dropStream deletes a stream, with its refusals and any sender link that uses it.
 func (sn *senderTable) dropStream(st *stream) {
-	if c := st.session.conn; c != nil {
-		for _, number := range sortedKeys(c.senders) {
-			if s := c.senders[number]; s.stream == st {
-				sn.dropSender(c, s)
-			}
-		}
+	if s := st.sender; s != nil {
+		sn.dropSender(s.conn, s)
 	}
 	delete(st.session.streams, st.name)
 	delete(sn.streams, st.id)
@@ -295,7 +314,7 @@ func (m *loader) senderLink(id command.ConnID, k, v *varint.Reader) error {
 	if s.conn == nil || stream != 0 && s.stream == nil {
 		return missing("the connection or sender link")
 	}
-	s.conn.senders[s.number] = s
+	s.joinConn()
 	if inc != 0 {
 		// Addresses are loaded later, and loader.temporary then attaches the link.
 		m.awaiting[inc] = append(m.awaiting[inc], s)

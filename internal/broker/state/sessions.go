@@ -87,6 +87,8 @@ type session struct {
 	links   map[string]*link    // resumable consumer links, by name
 	streams map[string]*stream  // results of numbered sends, by link name
 	results map[string]*results // results of settlements, by link name
+	// attached holds the sorted numbers of its links on conn, including those that have lost their names.
+	attached []uint32
 
 	// the client knows the outcomes of all transactions up to this number, except for unknown
 	knownThrough uint64
@@ -172,8 +174,7 @@ func (ss *sessionTable) attachSession(s *session, c *conn) {
 		panic("state: a session is open on two connections")
 	}
 	s.conn = c
-	at, _ := slices.BinarySearchFunc(c.sessions, s, compareSessions)
-	c.sessions = slices.Insert(c.sessions, at, s)
+	c.sessions = insertSorted(c.sessions, s, compareSessions)
 	if len(s.links) > 0 {
 		ss.setGrace(s, ss.cluster.uptime+graceLost)
 	}
@@ -184,7 +185,7 @@ func (ss *sessionTable) attachSession(s *session, c *conn) {
 // leaveConn takes a session off its connection.
 func (ss *sessionTable) leaveConn(s *session) {
 	c := s.conn
-	c.sessions = slices.DeleteFunc(c.sessions, func(x *session) bool { return x == s })
+	c.sessions = deleteSorted(c.sessions, s, compareSessions)
 	s.conn = nil
 	ss.markSession(s)
 }
@@ -195,14 +196,12 @@ func (ss *sessionTable) setGrace(s *session, until int64) {
 	if s.graceUntil == until {
 		return
 	}
-	if s.client != nil {
-		at, found := slices.BinarySearchFunc(s.client.grace, s, compareSessions)
-		switch {
-		case until == 0 && found:
-			s.client.grace = slices.Delete(s.client.grace, at, at+1)
-		case until != 0 && !found:
-			s.client.grace = slices.Insert(s.client.grace, at, s)
-		}
+	switch {
+	case s.client == nil:
+	case until == 0:
+		s.client.grace = deleteSorted(s.client.grace, s, compareSessions)
+	default:
+		s.client.grace = insertSorted(s.client.grace, s, compareSessions)
 	}
 	s.graceUntil = until
 	ss.grace.Update(s, s.gone)
@@ -274,8 +273,8 @@ func (ss *sessionTable) checkSessionEnd(c *command.SessionEnd, p *plan) checkRes
 func (ss *sessionTable) changeSessionEnd(c *command.SessionEnd, p *plan) {
 	s := p.session
 	ss.acknowledge(s, &c.Known)
-	for _, number := range sortedKeys(s.conn.links) {
-		if l := s.conn.links[number]; l != nil && l.session == s {
+	for _, number := range slices.Clone(s.attached) {
+		if l := s.conn.links[number]; l != nil {
 			// l is nil if the link was removed with a temporary queue that an earlier link had created.
 			ss.jobs.endCreatorLink(s.conn, number)
 			if !l.gone {
@@ -283,13 +282,9 @@ func (ss *sessionTable) changeSessionEnd(c *command.SessionEnd, p *plan) {
 			}
 		}
 	}
-	for _, number := range sortedKeys(s.conn.senders) {
-		if x := s.conn.senders[number]; x != nil && x.stream != nil && x.stream.session == s {
-			ss.jobs.endCreatorLink(s.conn, number)
-			if !x.gone {
-				ss.senders.dropSender(s.conn, x)
-			}
-		}
+	for _, x := range s.numberedSenders() {
+		ss.jobs.endCreatorLink(s.conn, x.number)
+		ss.senders.dropSender(s.conn, x)
 	}
 	ss.leaveConn(s)
 	ss.finishSession(s)

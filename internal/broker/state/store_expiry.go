@@ -2,7 +2,9 @@ package state
 
 import (
 	"cmp"
+	"math"
 
+	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
@@ -119,7 +121,16 @@ func (st *messageStore) nextExpiry() int64 {
 	return next
 }
 
-// rearm puts the timer of a returned message back in its heap, if it fired while the message was held.
+// timerTurn returns in how many subscriptions a message's timer may act each time that it fires.
+func (st *messageStore) timerTurn() int {
+	if !st.cluster.has(command.TimersTakeTurns) {
+		return math.MaxInt
+	}
+	return max(1, st.entry.minSteps)
+}
+
+// rearm puts a message's timer back in its heap, if it has fired without finishing: the message was held, or too many
+// subscriptions had it.
 func (st *messageStore) rearm(mi uint32) {
 	if t := st.messages.At(mi).timer; t != 0 && st.timers.At(t).heapIndex == 0 {
 		st.heapOf(st.timers.At(t).at).push(st, t)

@@ -51,7 +51,7 @@ func (b *testBroker) tryToChangeThroughView() {
 func (b *testBroker) argument(typ reflect.Type, name string) reflect.Value {
 	_, isRole := b.m.Access(command.Subject{Role: true, Name: name})
 	for _, candidate := range []any{
-		name, b.wall, command.MaxBrowsed, command.NodeID(1),
+		name, b.wall, command.MaxBrowsed, command.NodeID(1), WholeList,
 		command.Subject{Role: isRole, Name: name},
 		&Browser{Browse: command.Browse{Queue: name, Limit: command.MaxBrowsed}},
 	} {

@@ -129,20 +129,6 @@ func (v *View) WatchAll(now int64) []Watched {
 	return all
 }
 
-// WatchPage is like Watch for at most limit addresses in the order of their names, after the first offset. routing
-// selects queues, topics or both, and total counts those that it selects.
-func (v *View) WatchPage(routing command.Routing, offset, limit int, now int64) (page []Watched, total int) {
-	selected := v.addresses.order.of(routing)
-	page = make([]Watched, 0, max(0, min(limit, selected.Len()-offset)))
-	for a := range selected.From(offset) {
-		if len(page) == limit {
-			break
-		}
-		page = append(page, v.watch(a, now))
-	}
-	return page, selected.Len()
-}
-
 // SubscriptionInfo describes a topic's subscription for the admin API.
 type SubscriptionInfo struct {
 	command.Subscription
@@ -157,12 +143,9 @@ type SubscriptionInfo struct {
 	Selector SelectorInfo
 }
 
-// Subscriptions describes the subscriptions of all topics, in no particular order. now is as for Watch.
-func (v *View) Subscriptions(now int64) (all []SubscriptionInfo) {
-	for a := range v.addresses.order.topics.From(0) {
-		all = append(all, v.SubscriptionsOf(a.name, now)...)
-	}
-	return all
+// Subscriptions describes the subscriptions of all topics, by topic and ID. now is as for Watch.
+func (v *View) Subscriptions(now int64) []SubscriptionInfo {
+	return whole(v.SubscriptionsPage(WholeList, now))
 }
 
 // SubscriptionsOf is like Subscriptions, for one topic.
@@ -173,18 +156,22 @@ func (v *View) SubscriptionsOf(topic string, now int64) (all []SubscriptionInfo)
 	}
 	delays := v.delaysOf(a)
 	for _, s := range a.subs {
-		if s.deleting {
-			continue
+		if !s.deleting {
+			all = append(all, v.describeSubscription(s, delays, now))
 		}
-		x := SubscriptionInfo{
-			Subscription: s.options, ID: s.id, Topic: s.address.name, Principal: s.key.principal, ContainerID: s.key.container,
-			Depth: s.waiting() + s.inFlight + s.delayed.Len(), InFlight: s.inFlight, Links: s.attached(), Paused: s.paused(),
-			Selector: s.filter.info(),
-		}
-		v.raiseAges(&x.Ages, s, delays, now)
-		all = append(all, x)
 	}
 	return all
+}
+
+// describeSubscription describes s. delays is that of its topic.
+func (v *View) describeSubscription(s *subscription, delays delayIndex, now int64) SubscriptionInfo {
+	x := SubscriptionInfo{
+		Subscription: s.options, ID: s.id, Topic: s.address.name, Principal: s.key.principal, ContainerID: s.key.container,
+		Depth: s.waiting() + s.inFlight + s.delayed.Len(), InFlight: s.inFlight, Links: s.attached(), Paused: s.paused(),
+		Selector: s.filter.info(),
+	}
+	v.raiseAges(&x.Ages, s, delays, now)
+	return x
 }
 
 // SelectorInfo describes a selector. The zero value means that there is none.
@@ -214,34 +201,29 @@ type LinkInfo struct {
 	Unsettled    uint64
 }
 
-// Links describes the consumers that have not ended, in no particular order. now is as for Watch.
-func (v *View) Links(now int64) []LinkInfo {
-	return v.describeLinks(v.links.bySlot, now)
-}
+// Links describes the consumers that have not ended, by address and ID. now is as for Watch.
+func (v *View) Links(now int64) []LinkInfo { return whole(v.LinksPage(WholeList, now)) }
 
 // LinksOf is like Links, for the consumers of one address.
-func (v *View) LinksOf(address string, now int64) []LinkInfo {
-	if a := v.addresses.byName[address]; a != nil {
-		return v.describeLinks(a.allLinks, now)
-	}
-	return nil
-}
-
-func (v *View) describeLinks(links []*link, now int64) (all []LinkInfo) {
-	for _, l := range links {
-		if l == nil || l.ended || l.returnRule != 0 {
-			continue
+func (v *View) LinksOf(address string, now int64) (all []LinkInfo) {
+	for l := range v.links.live.Seek(func(l *link) bool { return l.sub.address.name >= address }) {
+		if l.sub.address.name != address {
+			break
 		}
-		x := LinkInfo{
-			Name: l.name, Address: l.sub.address.name, Selector: l.filter.info(), SubscriptionSelector: l.sub.filter.info(),
-			Credit: l.credit, Held: l.held, Unsettled: v.cluster.unsettledFor(l, now),
-		}
-		if l.conn != nil {
-			x.Conn = l.conn.info()
-		}
-		all = append(all, x)
+		all = append(all, v.describeLink(l, now))
 	}
 	return all
+}
+
+func (v *View) describeLink(l *link, now int64) LinkInfo {
+	x := LinkInfo{
+		Name: l.name, Address: l.sub.address.name, Selector: l.filter.info(), SubscriptionSelector: l.sub.filter.info(),
+		Credit: l.credit, Held: l.held, Unsettled: v.cluster.unsettledFor(l, now),
+	}
+	if l.conn != nil {
+		x.Conn = l.conn.info()
+	}
+	return x
 }
 
 func (c *conn) info() ConnInfo {

@@ -110,7 +110,7 @@ func TestWildcardSubscriptionsOutliveTheirTopic(t *testing.T) {
 	b.wantDepth("DLQ.a.*", 1, 0)
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 2, Closed: true, Terminus: true})
 	b.tick(1)
-	if _, ok := b.m.Queue("a.*"); ok || len(b.m.addresses.wildcards.all) != 1 {
+	if _, ok := b.m.Queue("a.*"); ok || b.m.addresses.wildcards.count != 1 {
 		t.Fatal("a.* still exists without subscriptions")
 	}
 	b.wantBodies(2)

@@ -15,8 +15,13 @@ type Sorted[T Ordered[T]] struct {
 	count  int
 }
 
-// Len returns the number of elements.
-func (s *Sorted[T]) Len() int { return s.count }
+// Len returns the number of elements. The set may be nil.
+func (s *Sorted[T]) Len() int {
+	if s == nil {
+		return 0
+	}
+	return s.count
+}
 
 // search returns the place at which x is or belongs. The set must not be empty.
 func (s *Sorted[T]) search(x T) (leaf, at int, found bool) {
@@ -80,5 +85,59 @@ func (s *Sorted[T]) From(skip int) iter.Seq[T] {
 				}
 			}
 		}
+	}
+}
+
+// Seek is like From, but starts at the first element for which reached is true. reached must also be true for all
+// later elements.
+func (s *Sorted[T]) Seek(reached func(T) bool) iter.Seq[T] {
+	return func(yield func(T) bool) {
+		first := sort.Search(len(s.leaves), func(i int) bool { return reached(s.leaves[i][len(s.leaves[i])-1]) })
+		for _, leaf := range s.leaves[first:] {
+			for _, x := range leaf[sort.Search(len(leaf), func(i int) bool { return reached(leaf[i]) }):] {
+				if !yield(x) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Groups holds a sorted set for each key. The zero value is empty.
+type Groups[K comparable, T Ordered[T]] struct {
+	byKey map[K]*Sorted[T] // none is empty
+}
+
+// Of returns the set of a key, or nil if that is empty. The caller must not change it.
+func (g *Groups[K, T]) Of(key K) *Sorted[T] { return g.byKey[key] }
+
+// AppendTo appends the elements of a key in ascending order.
+func (g *Groups[K, T]) AppendTo(dst []T, key K) []T {
+	return slices.AppendSeq(dst, g.byKey[key].From(0))
+}
+
+// Len returns the number of keys that have elements.
+func (g *Groups[K, T]) Len() int { return len(g.byKey) }
+
+// Add adds x to the set of a key.
+func (g *Groups[K, T]) Add(key K, x T) {
+	if g.byKey == nil {
+		g.byKey = make(map[K]*Sorted[T])
+	}
+	if g.byKey[key] == nil {
+		g.byKey[key] = new(Sorted[T])
+	}
+	g.byKey[key].Add(x)
+}
+
+// Remove removes x from the set of a key, if it is there.
+func (g *Groups[K, T]) Remove(key K, x T) {
+	set := g.byKey[key]
+	if set == nil {
+		return
+	}
+	set.Remove(x)
+	if set.count == 0 {
+		delete(g.byKey, key)
 	}
 }

@@ -32,6 +32,10 @@ func TestSortedAgreesWithAMap(t *testing.T) {
 			if s.Len() != len(want) || !slices.Equal(got, want[min(skip, len(want)):]) {
 				t.Fatalf("from %d of %d: got %d elements of %d", skip, len(want), len(got), s.Len())
 			}
+			sought := slices.Collect(s.Seek(func(n number) bool { return len(got) > 0 && n >= got[0] }))
+			if !slices.Equal(sought, got) {
+				t.Fatalf("seeking element %d of %d: got %d elements", skip, len(want), len(sought))
+			}
 		}
 	}
 }

@@ -280,7 +280,11 @@ func (m *model) setPolicy(o *op) string {
 	}
 	m.forgetDuplicates()
 	for slot := range m.consumers {
-		m.consumers[slot].since = m.now
+		c := &m.consumers[slot]
+		if q, held := m.heldBy(c); len(held) > 0 &&
+			m.number(q.address, "settle-timeout") != before.number(q.address, "settle-timeout") {
+			c.since = m.now
+		}
 	}
 	for _, q := range m.queues {
 		for _, e := range q.entries {
