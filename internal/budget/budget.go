@@ -19,17 +19,23 @@ const (
 	Output
 	// Buffers is empty buffers that connections keep for reuse.
 	Buffers
+	// Queued is requests that wait for credit, in protocols whose clients send without it.
+	Queued
+	// Bridges is messages that this node's bridges have taken from their sources.
+	Bridges
 
 	uses
 )
 
 // String returns the name of the use in metrics.
-func (u Use) String() string { return [uses]string{"input", "output", "buffers"}[u] }
+func (u Use) String() string {
+	return [uses]string{"input", "output", "buffers", "queued", "bridges"}[u]
+}
 
 // Limits are the sizes of a Budget.
 type Limits struct {
-	// Input, Output and Buffers are the shares in bytes. Input also limits the transactions of one connection.
-	Input, Output, Buffers int64
+	// These are the shares in bytes. Input also limits the transactions of one connection.
+	Input, Output, Buffers, Queued, Bridges int64
 	// Message is the size in bytes of the largest message that the node has memory for.
 	Message int64
 	// Connections is how many clients it has memory for.
@@ -42,8 +48,8 @@ const connectionBytes = 100 << 10
 // Plan returns the limits for a node with a memory limit in bytes.
 func Plan(memory int64) Limits {
 	return Limits{
-		Input: memory / 8, Output: memory / 16, Buffers: memory / 32, Message: memory / 8,
-		Connections: int(memory / connectionBytes),
+		Input: memory / 8, Output: memory / 16, Buffers: memory / 32, Queued: memory / 16, Bridges: memory / 16,
+		Message: memory / 8, Connections: int(memory / connectionBytes),
 	}
 }
 
@@ -59,6 +65,8 @@ func New(limits Limits) *Budget {
 	b.shares[Input].limit = limits.Input
 	b.shares[Output].limit = limits.Output
 	b.shares[Buffers].limit = limits.Buffers
+	b.shares[Queued].limit = limits.Queued
+	b.shares[Bridges].limit = limits.Bridges
 	return b
 }
 

@@ -51,14 +51,21 @@ func (h *Hold) Set(bytes int64) {
 }
 
 // Try grows the hold to bytes if they fit into the share, and reports whether they do.
-func (h *Hold) Try(bytes int64) bool {
+func (h *Hold) Try(bytes int64) bool { return h.try(bytes, h.admit) }
+
+// TryHalf is Try for a client that must leave half of the share to more important ones.
+func (h *Hold) TryHalf(bytes int64) bool {
+	return h.try(bytes, func(bytes int64) bool { return h.share.used-h.bytes+bytes <= h.share.limit/2 })
+}
+
+func (h *Hold) try(bytes int64, admit func(bytes int64) bool) bool {
 	bytes &^= Grain - 1
 	if bytes <= h.bytes {
 		return true
 	}
 	h.share.mu.Lock()
 	defer h.share.mu.Unlock()
-	fits := h.admit(bytes)
+	fits := admit(bytes)
 	if fits {
 		h.resize(bytes)
 	}
@@ -121,17 +128,6 @@ func (h *Hold) Yield() (blocks bool) {
 	defer h.share.mu.Unlock()
 	h.yield()
 	return h.overdrawn && h.share.queue.Len() > 0
-}
-
-// Pass ends an overdraft in any case. The bytes still count, so the holder must wait for another turn to grow.
-func (h *Hold) Pass() {
-	s := h.share
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if h.overdrawn {
-		h.overdrawn, s.overdrawn = false, nil
-		s.wakeFirst()
-	}
 }
 
 func (h *Hold) first() bool { return h.share.queue.Front() == h.place }

@@ -87,3 +87,10 @@ func TestHeavyHoldersCannotTakeTheRoomOfLightOnes(t *testing.T) {
 		}
 	}
 }
+
+func TestTryHalfLeavesHalfOfTheShareToOthers(t *testing.T) {
+	b := New(Limits{Queued: limit})
+	if !b.Hold(Queued, nil).TryHalf(limit/2) || b.Hold(Queued, nil).TryHalf(Grain) || !b.Hold(Queued, nil).Try(limit/2) {
+		t.Errorf("%+v", b.Usage()[Queued])
+	}
+}

@@ -18,12 +18,17 @@ type Claimed struct {
 	Keyed bool
 }
 
-// ClaimTarget makes an open producer the target of a bridge, so that its messages can have a Step. They may have
-// MaxMessageSize on any node, since their senders were told that they are stored. done is called once, unless the
-// producer ends first.
+// ClaimTarget makes an open producer the target of a bridge, so that its messages can have a Step. done is called
+// once, unless the producer ends first.
 func (p *Producer) ClaimTarget(claim command.BridgeClaim, done func(Claimed)) {
 	p.credit.wide, claim.Link = true, 0
 	p.c.claim(&claim, &p.over, done)
+}
+
+// bridgesAnySize reports whether a bridge on this connection may exceed the node's limit on messages to an address.
+// That can take the node beyond its memory, and any sender can claim to be a bridge, so an operator must have meant it.
+func (c *Conn) bridgesAnySize(address string) bool {
+	return c.opts.Principal == command.BridgePrincipal || address != "" && c.access.has(command.PermManage, address)
 }
 
 // bridgeSource is what the gateway knows of a consumer that is the source of a bridge.

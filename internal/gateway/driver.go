@@ -65,8 +65,13 @@ func (d *Driver) Discard() {
 }
 
 func (d *Driver) feed(now time.Time) {
-	d.used += d.Input(d.input[d.used:], now)
-	if !d.Held() && !d.c.memory.expanding() {
+	if d.holding {
+		d.used += d.Input(d.input[d.used:], now)
+	} else {
+		d.c.codec.Input(nil, now) // it repeats a call of MayExpand
+	}
+	d.c.memory.granted = 0
+	if d.holding && !d.Held() && !d.c.memory.expanding() {
 		d.release(d.used)
 	}
 }
@@ -78,7 +83,7 @@ func (d *Driver) release(n int) {
 
 func (d *Driver) canFeed(now time.Time) bool {
 	memory := &d.at(now).memory
-	if !d.holding || d.Held() || d.Busy() {
+	if !d.holding && !memory.expanding() || d.Held() || d.Busy() {
 		memory.stopReading()
 		return false
 	}
@@ -138,7 +143,11 @@ func (d *Driver) Wrote() {
 func (d *Driver) Finish() (last []byte) {
 	d.output = nil // a write in progress still uses it
 	for d.take() {
-		last = append(last, d.output...)
+		if last == nil {
+			last, d.output = d.output, nil // it can be too large to copy
+		} else {
+			last = append(last, d.output...)
+		}
 	}
 	d.Flush(d.socket.Now())
 	return last

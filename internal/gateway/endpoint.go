@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/budget"
 )
 
 // Peer describes an authenticated client.
@@ -35,6 +36,9 @@ type Options struct {
 	Refused func(reason string)
 	// Unanswered does the same for Ledger.LogUnanswered.
 	Unanswered func(transactions []string)
+	// Output is for a host whose socket outlives the connection, and may be nil. It is a hold on budget.Output
+	// that wakes the connection. The gateway charges it until the connection is Done, and leaves it to the host then.
+	Output *budget.Hold
 }
 
 // Adapter creates a protocol's codec for a new connection.

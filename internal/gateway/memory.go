@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -17,17 +18,19 @@ const (
 	minProgress = 64 << 10
 	inputStall  = 10 * time.Second
 	outputStall = time.Minute
+	// maxQueued limits CodecMemory.Queued, and so does a quarter of the budget's share.
+	maxQueued = 4 << 20
 )
 
 // connMemory is a connection's part of the node's budget.
 type connMemory struct {
-	c                      *Conn
-	input, output, buffers *budget.Hold
-	again                  func() // Socket.Again, or nil without a Driver
+	c                              *Conn
+	input, output, buffers, queued *budget.Hold
+	again                          func() // Socket.Again, or nil without a Driver
 
 	unconsumed int  // bytes of an incomplete request that the host keeps
 	paused     bool // input waits for memory
-	// The bytes of a refused Conn.MayExpand are asked until the budget has them, and then granted until it is repeated.
+	// The bytes of a refused Conn.MayExpand are asked until the budget has them, and then granted for one Input.
 	asked, granted int
 
 	// sending is the size of the deliveries in the codec, and prepared is CodecMemory.Output.
@@ -58,8 +61,9 @@ func (m *connMemory) init(c *Conn) {
 	b := c.node.cfg.Budget
 	m.c = c
 	m.input = b.Hold(budget.Input, m.wake)
-	m.output = b.Hold(budget.Output, m.wake)
+	m.output = cmp.Or(c.opts.Output, b.Hold(budget.Output, m.wake))
 	m.buffers = b.Hold(budget.Buffers, nil)
+	m.queued = b.Hold(budget.Queued, nil)
 }
 
 func (m *connMemory) wake() {
@@ -71,8 +75,12 @@ func (m *connMemory) wake() {
 func (m *connMemory) close() {
 	m.asked, m.granted = 0, 0
 	m.input.Close()
-	m.output.Close()
 	m.buffers.Close()
+	m.queued.Close()
+	m.output.Cancel()
+	if m.c.opts.Output == nil {
+		m.output.Close()
+	}
 }
 
 // MaxMessageSize returns the size in bytes of the largest message that this node takes.
@@ -87,13 +95,13 @@ func (c *Conn) TooLarge() *Refusal {
 	return refuse(command.CondTooLarge, text)
 }
 
-// MayExpand reserves size bytes, which must be more than 0, for a message that is larger than its input. Call it within
-// Codec.Input, directly before converting the message. If it returns false, Input must return. Its bytes then stay
-// valid, and it is called again, perhaps without new ones, to repeat this call.
+// MayExpand reserves size bytes, which must be more than 0, for a message that is larger than its input. Call it
+// directly before converting the message. If it returns false, Codec.Input must consume nothing more, and the bytes of
+// its current call stay valid. Input is called again, perhaps without new bytes, to repeat this call.
 func (c *Conn) MayExpand(size int) bool {
 	m := &c.memory
-	if m.granted == 0 {
-		m.asked = size
+	if m.granted < size {
+		m.asked, m.granted = size, 0
 		if !m.mayRead() {
 			return false
 		}
@@ -102,9 +110,20 @@ func (c *Conn) MayExpand(size int) bool {
 	return true
 }
 
-// MayExpandQueued is MayExpand for a message that the codec has queued, and may be called outside Codec.Input. If it
-// returns false, the codec must be Held and report CodecMemory.Waiting, and must ask again in each TakeOutput and Tick.
-func (c *Conn) MayExpandQueued(size int) bool { return c.memory.mayGrow(size) }
+// MayQueue reports whether CodecMemory.Queued may grow to total bytes, and reserves them until the codec is next asked.
+// If not, the codec must leave the request in the socket and be Held, until it has credit or this returns true.
+func (c *Conn) MayQueue(total int) bool {
+	switch bytes := int64(total); {
+	case bytes < budget.Grain, c.phase == phaseOver:
+		return true
+	case bytes > min(maxQueued, c.node.cfg.Budget.Limits().Queued/4):
+		return false
+	case len(c.out.consumers) == 0: // a connection with consumers may be the only one that can empty the full queue
+		return c.memory.queued.TryHalf(bytes)
+	default:
+		return c.memory.queued.Try(bytes)
+	}
+}
 
 // expanding reports whether the codec has to repeat a call of MayExpand.
 func (m *connMemory) expanding() bool { return m.asked+m.granted > 0 }
@@ -115,7 +134,9 @@ func (m *connMemory) countInput() int64 {
 	if c.phase == phaseOver {
 		return 0
 	}
-	bytes := int64(m.unconsumed+m.granted+c.codec.Memory().Input+c.in.unapplied) + c.txs.held
+	codec := c.codec.Memory()
+	m.queued.Set(int64(codec.Queued))
+	bytes := int64(m.unconsumed+m.granted+codec.Input+c.in.unapplied) + c.txs.held
 	m.input.Set(bytes)
 	return bytes
 }
@@ -127,17 +148,7 @@ func (m *connMemory) awaitsLog() bool {
 
 // mayRead reports whether the codec may have more input. If not, call it again in each turn, or call stopReading.
 func (m *connMemory) mayRead() bool {
-	if !m.mayGrow(m.asked) {
-		return false
-	}
-	m.granted += m.asked
-	m.asked = 0
-	return true
-}
-
-// mayGrow reserves more bytes of input, or puts the connection in line for them.
-func (m *connMemory) mayGrow(more int) bool {
-	c, bytes := m.c, m.countInput()+int64(more)
+	c, bytes := m.c, m.countInput()+int64(m.asked)
 	// The log also has the messages of connections that have closed, which no hold covers.
 	if bytes > shareBytes && int64(c.log.Backlog()) > max(2*MaxBacklog, c.node.cfg.Budget.Limits().Input) {
 		m.paused = true
@@ -149,14 +160,15 @@ func (m *connMemory) mayGrow(more int) bool {
 	if m.paused || m.input.Overdrawn() {
 		c.wakeBy(c.now.Add(shortTick))
 	}
+	if !m.paused {
+		m.granted += m.asked
+		m.asked = 0
+	}
 	return !m.paused
 }
 
-// stopReading gives up the connection's place in line, unless the codec waits there by itself.
+// stopReading gives up the connection's place in line.
 func (m *connMemory) stopReading() {
-	if m.paused && m.c.codec.Memory().Waiting {
-		return
-	}
 	m.paused = false
 	m.input.Cancel()
 }
@@ -262,10 +274,10 @@ func (m *connMemory) takeInputBack() {
 			m.countInput()
 		}
 	}
-	switch {
+	switch codec, ok := c.codec.(WaitEnder); {
 	case !m.input.Yield():
-	case c.codec.Memory().Queued > 0: // the client is held back, and a close would lose its sends
-		m.input.Pass()
+	case ok && codec.EndWaits():
+		m.read = progress{}
 	default:
 		c.Force(why)
 	}

@@ -52,14 +52,19 @@ type CodecMemory struct {
 	// Incomplete counts the messages that ProducerPort.Partial reports, and may count others. While it is 0, no producer
 	// is asked.
 	Incomplete int
-	// Queued is the part of Input that is complete, and waits for the broker.
+	// Queued is what Conn.MayQueue has allowed. It is no part of Input.
 	Queued int
 	// Output is what it has read from a Listing and not put into its output.
 	Output int
 	// Spare is the capacity of the buffers that it keeps for reuse.
 	Spare int
-	// Waiting is set while Conn.MayExpandQueued has refused a message.
-	Waiting bool
+}
+
+// WaitEnder is a Codec whose sends can wait for credit with their bytes in CodecMemory.Input.
+type WaitEnder interface {
+	// EndWaits treats those sends as timed out, because other connections need their memory. It returns false if no
+	// request waits for the broker, so that the client itself has stalled.
+	EndWaits() bool
 }
 
 // SessionPort is a protocol's side of a Session.

@@ -23,6 +23,7 @@ type Producer struct {
 	autoDelete   bool // its address is deleted once it is empty and has no links
 	resent       bool // its messages may have been sent over an earlier producer of the same name (C9)
 	neverRepeats bool
+	maxMessage   int // see MaxMessageSize
 	// hasReplyQueue is set once a temporary queue has been created for the replies to its questions.
 	hasReplyQueue bool
 
@@ -56,6 +57,8 @@ type ProducerOptions struct {
 	// NeverRepeats means that a Numbered producer uses its numbers only to learn the result of its last send. A full
 	// cluster can then refuse a message without writing it to the log.
 	NeverRepeats bool
+	// Bridge means that the producer takes no message unless ClaimTarget succeeds.
+	Bridge bool
 }
 
 // AddProducer proposes a producer. Unless it returns a refusal, the port's Opened or Refused answers.
@@ -71,7 +74,10 @@ func (s *Session) AddProducer(o ProducerOptions, port ProducerPort) (*Producer, 
 	}
 	p := &Producer{
 		c: c, s: s, port: port, name: o.Name, link: c.nextLink(), address: o.Address, numbered: o.Numbered,
-		temporary: o.Temporary.wanted(), neverRepeats: o.NeverRepeats, routing: o.Routing,
+		temporary: o.Temporary.wanted(), neverRepeats: o.NeverRepeats, routing: o.Routing, maxMessage: c.node.maxMessage,
+	}
+	if o.Bridge && c.bridgesAnySize(o.Address) {
+		p.maxMessage = MaxMessageSize
 	}
 	open := command.SenderOpen{
 		Conn: c.id, Link: p.link, Name: o.Name, Routing: o.Routing, Numbered: o.Numbered, Resends: o.Resends,
@@ -136,6 +142,9 @@ func (p *Producer) onOpened(e *command.Effect) {
 
 // Address returns the producer's address, which is empty for an anonymous producer.
 func (p *Producer) Address() string { return p.address }
+
+// MaxMessageSize returns the size in bytes of the largest message that this node takes from the producer.
+func (p *Producer) MaxMessageSize() int { return p.maxMessage }
 
 // Done reports whether the producer has ended.
 func (p *Producer) Done() bool { return p.over }

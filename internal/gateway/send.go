@@ -45,7 +45,7 @@ func (p *Producer) Admit(size int) *Refusal {
 	p.admitted, p.oversize = true, nil
 	if limit := p.c.access.limits().MessageBytes; limit != 0 && size > int(limit) && !p.reserved() {
 		p.oversize = refuse(command.CondTooLarge, fmt.Sprintf("a message of %d bytes; this user's limit is %d", size, limit))
-	} else if bridged := p.credit.wide; size > MaxMessageSize || size > p.c.node.maxMessage && !bridged {
+	} else if size > p.maxMessage {
 		p.oversize = p.c.TooLarge()
 	}
 	return p.oversize

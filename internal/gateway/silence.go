@@ -14,8 +14,12 @@ func (c *Conn) SilentSince() time.Time { return latest(c.timers.heard, c.timers.
 func (c *Conn) Paused() bool { return c.in.busy() || c.memory.paused }
 
 // excuseSilence restarts the client's silence if this node is not reading for a reason of its own. A client that leaves
-// too much output unread has no such excuse: it would not be read in any case, and reading is a sign of life.
+// too much output unread has no such excuse: it would not be read in any case, and reading is a sign of life. Nor has
+// one whose heartbeats the host would see.
 func (c *Conn) excuseSilence() {
+	if c.timers.audible && c.phase == phaseOpen {
+		return
+	}
 	if c.Paused() || c.codec.Held() && !c.codec.OutputFull() {
 		c.timers.heard = c.now
 	}
@@ -24,6 +28,10 @@ func (c *Conn) excuseSilence() {
 // NoteAlive reports a sign of life at the given time that is not input: the client has read from a full socket, or has
 // sent bytes that the host is not reading yet.
 func (e *Endpoint) NoteAlive(at time.Time) { e.c.timers.alive = latest(e.c.timers.alive, at) }
+
+// NoteAudible reports whether the socket has space for more input, so that the host would call NoteAlive for a
+// heartbeat that it does not read.
+func (e *Endpoint) NoteAudible(audible bool) { e.c.timers.audible = audible }
 
 func latest(a, b time.Time) time.Time {
 	if b.After(a) {

@@ -35,6 +35,7 @@ type timers struct {
 	probe   bool
 	heard   time.Time // when the client last sent input, or waited for this node
 	alive   time.Time // see Endpoint.NoteAlive
+	audible bool      // see Endpoint.NoteAudible
 
 	lastRefusal time.Time // see LogRefusal
 

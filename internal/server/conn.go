@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/budget"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/transport/nowait"
 	"github.com/oncemq/oncemq/internal/transport/origin"
@@ -44,6 +45,8 @@ type conn struct {
 	toldToEnd    bool                // a drain has told it to end; guarded by Server.mu
 	local        uint64
 	driver       *gateway.Driver
+	// outputMemory is the driver's hold on memory for output. It lasts until the socket has taken the last byte.
+	outputMemory *budget.Hold
 	// maxRequest is the size in bytes to which the read buffer may grow.
 	maxRequest int
 	mail       mailbox
@@ -58,6 +61,7 @@ type conn struct {
 
 	bytesIn, bytesOut uint64 // see gateway.ConnInfo
 
+	lastWrite int  // the size in bytes of the latest write
 	holding   bool // the driver holds input, and the reader is waiting for Consumed
 	writing   bool // the writer has something to write
 	readEnded bool // the reader has ended
@@ -139,12 +143,14 @@ func (c *conn) serve(ctx context.Context) (why error) {
 		c.dismiss(h)
 		return errNotServing
 	}
+	c.outputMemory = node.Budget().Hold(budget.Output, c.mail.wake)
 	c.driver = gateway.NewDriver(node.Accept(h.Codec, gateway.Options{
 		Peer: gateway.Peer{
 			Local: c.local, Principal: c.principal, Host: c.host, Secure: c.tls != nil, Web: c.web, Protocol: c.protocol,
 			Credential: c.credential,
 		},
 		Barrier: c.mail.barrier, Browsed: c.mail.browsed, Fault: c.fault, Refused: c.refused, Unanswered: c.unanswered,
+		Output: c.outputMemory,
 	}, time.Now()), (*driverSocket)(c))
 	_ = c.nc.SetDeadline(time.Time{})
 	_ = c.nc.SetReadDeadline(time.Now().Add(c.s.cfg.OpenTimeout))
@@ -166,6 +172,9 @@ func (c *conn) hangUp() {
 	close(c.output)
 	close(c.closed)
 	c.movers.Wait()
+	if c.outputMemory != nil {
+		c.outputMemory.Close()
+	}
 }
 
 // interrupt ends a connection that is not open yet. Any goroutine may call it.
@@ -248,6 +257,7 @@ func (d *driverSocket) Write(b []byte) (done bool) {
 		limitUnsent(d.socket, maxUnsent)
 	}
 	d.bytesOut += uint64(len(b))
+	d.lastWrite = len(b)
 	n := d.direct.Write(b)
 	if d.writing = n < len(b); d.writing {
 		d.output <- pendingWrite{b, n}

@@ -17,12 +17,15 @@ const (
 	longLingerTime = time.Hour
 	// connectionsPerLingering limits the sockets that stay beyond lingerTime, as a fraction of Config.MaxConnections.
 	connectionsPerLingering = 4
+	// minLingerProgress is how many bytes a peer must read within Config.StallTimeout, if others wait for its memory.
+	minLingerProgress = 64 << 10
 )
 
 // The reasons for closing a socket before its peer has.
 var (
 	errLingerTime  = errors.New("the client did not read its last output within an hour")
 	errLingerCount = errors.New("too many other clients are reading their last output")
+	errLingerStall = errors.New("the client stopped reading its last output while others waited for memory")
 	errStopping    = errors.New("this node is stopping")
 )
 
@@ -31,6 +34,9 @@ type closing struct {
 	*conn
 	// flushed gets the result of writeLast. It is nil from then on.
 	flushed chan bool
+	// acknowledged is tcpState.acknowledged at progressed, which is when the peer last kept nobody waiting in vain.
+	acknowledged uint64
+	progressed   time.Time
 }
 
 // finish writes the last bytes of a connection that is over, and gives the peer time to read them.
@@ -40,6 +46,10 @@ func (c *conn) finish() {
 	patient := presettled || c.driver.Ending().Cause == command.EndClosed
 	c.driver.Discard()
 	c.retire()
+	if !c.writing {
+		c.lastWrite = 0
+	}
+	c.outputMemory.Set(int64(c.lastWrite + len(last)))
 
 	// The kernel goes on sending after the process has exited, so let it take all output, and try for long.
 	limitUnsent(c.socket, 0)
@@ -50,7 +60,7 @@ func (c *conn) finish() {
 		defer c.recoverPanic("writer", nil)
 		flushed <- c.writeLast(last)
 	})
-	x := closing{c, flushed}
+	x := closing{conn: c, flushed: flushed, progressed: time.Now()}
 	if x.await(lingerTime) || !patient {
 		return
 	}
@@ -96,6 +106,7 @@ func (x *closing) await(d time.Duration) (over bool) {
 				return true
 			}
 			x.flushed = nil
+			x.outputMemory.Close()
 		case ck := <-x.input:
 			x.readEnded = ck.err != nil
 			if !x.readEnded {
@@ -122,14 +133,26 @@ func (x *closing) linger() error {
 		if since, stopped := s.stoppedFor(); stopped && (x.delivered() || since >= s.cfg.StopTimeout) {
 			return errStopping
 		}
-		if readTCPState(x.socket).vanished(s.cfg.HostTimeout) {
+		switch tcp := readTCPState(x.socket); {
+		case tcp.vanished(s.cfg.HostTimeout):
 			return errVanished
+		case x.stalled(tcp):
+			return errLingerStall
 		}
 		if x.await(lingerTime) {
 			return nil
 		}
 	}
 	return errLingerTime
+}
+
+// stalled reports whether the peer has read next to nothing for too long, while others wait for its output's memory.
+func (x *closing) stalled(tcp tcpState) bool {
+	if !x.outputMemory.Yield() || tcp.acknowledged >= x.acknowledged+minLingerProgress {
+		x.acknowledged, x.progressed = tcp.acknowledged, time.Now()
+		return false
+	}
+	return time.Since(x.progressed) >= x.s.cfg.StallTimeout
 }
 
 // delivered reports whether all output has reached the peer's host.

@@ -19,6 +19,8 @@ const (
 	maxKeepAlive = 15 * time.Second
 	// maxKeepAliveCount is the most that Linux accepts.
 	maxKeepAliveCount = 127
+	// minOpenWindow is the size in bytes of a receive window that no sender takes for too small to use.
+	minOpenWindow = 16 << 10
 )
 
 // liveness distinguishes a slow peer from a dead one, by whether its TCP stack still acknowledges bytes.
@@ -57,6 +59,7 @@ func (l *liveness) passesProbe(writing bool, unacknowledged int) bool {
 func (c *conn) watch(now time.Time) {
 	before := c.watched
 	c.watched = readTCPState(c.socket)
+	c.driver.NoteAudible(c.watched.window >= minOpenWindow)
 	if c.watched.vanished(c.s.cfg.HostTimeout) {
 		c.lose(command.EndSilent, errVanished, now)
 	} else if age, ok := c.watched.signOfLife(before, c.holding); ok {
@@ -69,6 +72,7 @@ func (c *conn) watch(now time.Time) {
 type tcpState struct {
 	acknowledged, received uint64 // bytes since the start
 	backlogged             bool   // output is waiting for the peer to make space
+	window                 uint32 // how many more bytes the peer may send; Linux tells that from version 6.2
 	// unanswered counts the retransmissions or probes in a row that the peer has not answered.
 	unanswered int
 	// sinceInput is the time since the peer's last data, and sinceAnswer since its last packet of any kind.

@@ -78,6 +78,8 @@ type Config struct {
 	TLSTimeout, LoginTimeout, OpenTimeout time.Duration
 	// HostTimeout ends a connection whose peer's TCP stack answers nothing for this long (default 40 s).
 	HostTimeout time.Duration
+	// StallTimeout limits how long the unread output of a closed connection keeps others from memory (default 1 min).
+	StallTimeout time.Duration
 	// StopTimeout limits the wait for commits in flight when a connection is told to end (default 5 s).
 	StopTimeout time.Duration
 	// MaxPending limits the connections that are accepted and not yet opened (default 1,000). MaxPendingPeer
@@ -105,6 +107,7 @@ func (c Config) withDefaults() Config {
 	def(&c.LoginTimeout, 10*time.Second)
 	def(&c.OpenTimeout, 10*time.Second)
 	def(&c.HostTimeout, 40*time.Second)
+	def(&c.StallTimeout, time.Minute)
 	def(&c.StopTimeout, 5*time.Second)
 	limit(&c.MaxPending, 1000)
 	limit(&c.MaxPendingPeer, 200)

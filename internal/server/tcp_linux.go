@@ -42,6 +42,7 @@ func readTCPState(nc net.Conn) (s tcpState) {
 			acknowledged: info.Bytes_acked,
 			received:     info.Bytes_received,
 			backlogged:   info.Notsent_bytes > 0,
+			window:       info.Rcv_wnd,
 			unanswered:   int(info.Probes),
 			sinceInput:   time.Duration(info.Last_data_recv) * time.Millisecond,
 			sinceAnswer:  time.Duration(min(info.Last_data_recv, info.Last_ack_recv)) * time.Millisecond,

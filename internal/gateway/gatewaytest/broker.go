@@ -6,6 +6,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/budget"
 	"github.com/oncemq/oncemq/internal/gateway"
 )
 
@@ -14,6 +15,9 @@ const (
 	TxIdle  = txIdle
 	TxBytes = txBytes
 )
+
+// QueuedBytes is how many bytes of a connection's sends can wait for credit, unless LimitMemory is called.
+const QueuedBytes = 4 << 20
 
 // Broker is the suite's broker, for the tests of what is peculiar to one protocol.
 type Broker struct{ n *node }
@@ -63,8 +67,14 @@ func (b *Broker) Stall(stalled bool) {
 // SetCapacity sets the cluster's free capacity as the connections see it.
 func (b *Broker) SetCapacity(capacity command.Capacity) { b.n.log.capacity = capacity }
 
-// LimitMemory gives input and output 256 KiB each. Call it before the first connection.
+// LimitMemory gives input, output and queued sends 256 KiB each. Call it before the first connection.
 func (b *Broker) LimitMemory() { b.n.limitMemory() }
+
+// MemoryUsed returns the bytes that the connections hold of the shares for input and for queued sends.
+func (b *Broker) MemoryUsed() int64 {
+	usage := b.n.gateway.Budget().Usage()
+	return usage[budget.Input].Bytes + usage[budget.Queued].Bytes
+}
 
 // Records returns how many records have been proposed so far. Each can cost a log entry.
 func (b *Broker) Records() int { return b.n.log.proposed }

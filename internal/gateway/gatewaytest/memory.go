@@ -22,7 +22,7 @@ const (
 
 // limitMemory replaces the gateway, which must have no connections yet, and reads sockets in pieces as a server does.
 func (n *node) limitMemory() {
-	memory := budget.New(budget.Limits{Input: share, Output: share, Message: 2 * large})
+	memory := budget.New(budget.Limits{Input: share, Output: share, Queued: share, Message: 2 * large})
 	n.gateway = gateway.NewNode(gateway.Config{Dev: true, Budget: memory, TxIdle: time.Minute}, n.log)
 	n.gateway.EpochBegun(n.log.Epoch)
 	n.readBytes = budget.Grain
@@ -62,6 +62,35 @@ func (b *Broker) ExpandInTurns(sends ...func()) {
 	}
 	b.n.waitFor(budget.Input, len(sends)-1)
 	b.Stall(false)
+}
+
+// QueueWithinTheShare checks that a crowd's sends to a full queue stay within the memory for them, that a connection
+// with a consumer can still queue some, and that all are stored in the end. connect returns a function that sends size
+// bytes to the queue "full" without waiting. Call LimitMemory first.
+func (b *Broker) QueueWithinTheShare(connect func(consumes bool) (w *Wire, send func(size int))) {
+	b.n.t.Helper()
+	const crowd, each, size = 20, 8, 12 << 10
+	b.Operate(&command.QueueCreate{Name: "full"})
+	b.SetCapacity(command.CapacityLow)
+	for range crowd {
+		_, send := connect(false)
+		for range each {
+			send(size)
+		}
+	}
+	b.Wait(3 * time.Second)
+	if got := b.n.gateway.Budget().Usage()[budget.Queued].Bytes; got == 0 || got > share/2 {
+		b.n.t.Errorf("the crowd has queued %d bytes", got)
+	}
+	worker, send := connect(true)
+	send(size)
+	send(size)
+	if worker.Unread() > 0 {
+		b.n.t.Error("the connection with a consumer is not read")
+	}
+	b.SetCapacity(command.CapacityOK)
+	b.Wait(3 * time.Second)
+	b.Depth("full", crowd*each+2)
 }
 
 // stalledSender leaves a client in the middle of a large message.

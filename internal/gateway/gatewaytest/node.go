@@ -37,7 +37,9 @@ type node struct {
 }
 
 func newNode(t *testing.T, driver Driver) *node {
-	memory := budget.New(budget.Limits{Input: txBytes, Output: txBytes, Buffers: txBytes, Message: gateway.MaxMessageSize})
+	memory := budget.New(budget.Limits{
+		Input: txBytes, Output: txBytes, Buffers: txBytes, Queued: 16 * QueuedBytes, Message: gateway.MaxMessageSize,
+	})
 	return newNodeWith(t, driver, command.Level, gateway.Config{TxIdle: txIdle, TxTotal: txTotal, Budget: memory})
 }
 

@@ -22,6 +22,7 @@ func RunSilence(t *testing.T, driver Driver, request []byte) {
 		"sign of life restarts it":         signOfLifeRestartsTheSilence,
 		"waiting for the log is excused":   waitingForTheLogIsExcused,
 		"waiting for memory is excused":    waitingForMemoryIsExcused,
+		"held and audible is not excused":  heldClientWhoseHeartbeatsWouldBeSeenIsNotExcused,
 		"unread answers are no excuse":     func(n *node) { unreadAnswersAreNoExcuse(n, request) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -92,6 +93,17 @@ func waitingForMemoryIsExcused(n *node) {
 	slow.wire.cut()
 	n.depth("q", 1)
 	waiting.wire.endsAtTheLimit()
+}
+
+func heldClientWhoseHeartbeatsWouldBeSeenIsNotExcused(n *node) {
+	n.limitMemory()
+	n.runShort(command.CapacityLow, smallBudget)
+	c := n.dial()
+	n.fails(c.Send("in", text(large)), ErrNoAnswer)
+	c.wire.conn.NoteAudible(true)
+	c.wire.StayAlive(2 * SilenceLimit)
+	c.wire.conn.NoteAlive(n.now)
+	c.wire.endsAtTheLimit()
 }
 
 func unreadAnswersAreNoExcuse(n *node, request []byte) {

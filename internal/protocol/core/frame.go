@@ -55,6 +55,15 @@ func ParseFrame(b []byte, limit int) (f Frame, n int, err error) {
 	return Frame{Type: Type(b[lengthSize]), Channel: channel, Fields: b[FrameHeaderSize:size:size]}, int(size), nil
 }
 
+// PeekFrame returns the channel and the size in bytes of a frame whose start ParseFrame has not refused. The size is 0
+// if b is shorter than the header.
+func PeekFrame(b []byte) (channel int64, size int) {
+	if len(b) < FrameHeaderSize {
+		return 0, 0
+	}
+	return int64(binary.BigEndian.Uint64(b[lengthSize+1:])), lengthSize + int(binary.BigEndian.Uint32(b))
+}
+
 // Codec decodes and encodes the packets of one connection. It is not safe for concurrent use.
 type Codec struct {
 	// Version selects the layouts. It may change between calls.

@@ -29,9 +29,6 @@ func (l *link) acceptOrClaim(reply amqp.Attach, claim claimEnd, granted, abort f
 		}
 		grant := amqp.BridgeGrant{Last: a.Last, Cluster: a.Cluster, Keyed: a.Keyed}
 		reply.Properties = append(reply.Properties, grant.Properties()...)
-		if reply.MaxMessageSize != 0 {
-			reply.MaxMessageSize = gateway.MaxMessageSize // see Producer.ClaimTarget
-		}
 		l.accept(reply)
 		granted()
 	}

@@ -29,6 +29,7 @@ func attachSender(base link, a *amqp.Attach) *amqp.Error {
 	}
 	stores := !gateway.IsReserved(o.Address) && !a.Target.Dynamic
 	o.Name = a.Name
+	_, o.Bridge = a.Properties.Lookup(string(amqp.PropBridge))
 	o.Numbered = stores && base.s.gw.Resumable() && symbolIn(a.DesiredCapabilities, amqp.CapOncemqNumbered)
 	o.Resends = stores && !o.Numbered && base.c.quirks.resendsOver(a.Name)
 	if len(a.Unsettled) > 0 && !o.Numbered {
@@ -74,7 +75,7 @@ func (p *sender) Opened(detail *command.SenderOpened) {
 	in := p.eng.Remote()
 	reply := amqp.Attach{
 		SenderSettleMode: in.SenderSettleMode, ReceiverSettleMode: in.ReceiverSettleMode,
-		Source: in.Source, Target: grantedTarget(in.Target), MaxMessageSize: uint64(p.c.gw.MaxMessageSize()),
+		Source: in.Source, Target: grantedTarget(in.Target), MaxMessageSize: uint64(p.gw.MaxMessageSize()),
 	}
 	if t := reply.Target; in.Target.Dynamic {
 		t.Address = message.Some(detail.Address)

@@ -2,9 +2,6 @@ package frontend
 
 import "github.com/oncemq/oncemq/internal/protocol/core"
 
-// maxBacklog is how many bytes of packets may wait in a connection's sessions before its socket is no longer read.
-const maxBacklog = 4 << 20
-
 // backlog holds the packets of a paused session.
 type backlog struct {
 	frames []byte
@@ -12,29 +9,42 @@ type backlog struct {
 	paused, running bool
 	// calls counts the blocking calls in frames, and others the packets that have nothing to do with sending.
 	calls, others int
+	// excess is its part of backlogs.excess, which can only be the first frame.
+	excess int
 }
 
-// input takes one of the session's packets from the socket. raw is its frame.
+// waits reports whether the session's next packet would join the backlog.
+func (b *backlog) waits() bool { return b.paused || len(b.frames) > 0 }
+
+// input takes one of the session's packets from the socket, unless backlogs.admit refuses it. raw is its frame.
 func (s *session) input(p core.Packet, raw []byte) {
 	if _, ok := p.(*core.Confirmed); ok {
 		return // nothing is kept for a re-attachment
 	}
-	blocking, b := blocks(p, s.c.codec.Version), &s.backlog
+	blocking, b, q := blocks(p, s.c.codec.Version), &s.backlog, &s.c.backlogs
+	switch {
+	case !b.waits():
+	case b.others == 0 && b.calls == 0 && !blocking && s.sender.starved() && overtakesSends(p):
+		s.take(p)
+		return
+	case !q.admit(len(raw)):
+		return
+	}
 	if blocking {
 		s.latest++
 	}
-	switch {
-	case !b.paused && len(b.frames) == 0:
+	if !b.waits() {
 		s.current = s.latest
 		if s.take(p) {
 			return
 		}
-	case b.others == 0 && b.calls == 0 && !blocking && s.sender.starved() && overtakesSends(p):
-		s.take(p)
-		return
+		if !q.fits(len(raw)) {
+			b.excess = len(raw)
+			q.excess += b.excess
+		}
 	}
 	b.frames = append(b.frames, raw...)
-	s.c.backlog += len(raw)
+	q.bytes += len(raw)
 	b.count(p, blocking, 1)
 }
 
@@ -66,6 +76,7 @@ func (s *session) pause() { s.backlog.paused = true }
 func (s *session) resume() {
 	b, c := &s.backlog, s.c
 	b.paused = false
+	c.backlogs.refused = 0
 	if b.running {
 		return
 	}
@@ -82,7 +93,10 @@ func (s *session) resume() {
 			break
 		}
 		b.count(p, blocking, -1)
-		b.frames, c.backlog = b.frames[n:], c.backlog-n
+		b.frames = b.frames[n:]
+		c.backlogs.bytes -= n
+		c.backlogs.excess -= b.excess
+		b.excess = 0
 	}
 	b.running = false
 	if len(b.frames) == 0 {

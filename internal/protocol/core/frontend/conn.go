@@ -40,9 +40,9 @@ type conn struct {
 	// connection's first session, so this is no property of a session.
 	jms bool
 
-	// consumers counts those of all sessions. backlog and assembling count their bytes of waiting packets and of
-	// incomplete large messages.
-	consumers, backlog, assembling int
+	// consumers counts those of all sessions, and assembling the bytes of their incomplete large messages.
+	consumers, assembling int
+	backlogs              backlogs
 	// lastID is the latest delivery's ID. IDs start at random, so that an acknowledgement that was meant for the
 	// client's previous connection matches nothing. firstID is that start.
 	firstID, lastID int64
@@ -59,24 +59,31 @@ func newConn(gw *gateway.Conn, ctl *control, user *credentials) *conn {
 		control: ctl, gw: gw, user: user, sessions: make(map[int64]*session), firstID: id, lastID: id,
 	}
 	c.opener.c, c.catalog.c = c, c
+	c.backlogs.gw = gw
 	return c
 }
 
 func (c *conn) Input(b []byte, _ time.Time) (consumed int) {
+	if c.awaitsMemory {
+		c.run()
+	}
 	consumed, err := c.readGreeting(b)
 	var last *session
-	for err == nil && c.greeted && !c.Held() && !c.gw.Done() {
+	for err == nil && c.greeted && !c.Held() && !c.awaitsMemory && !c.gw.Done() {
 		f, n, bad := core.ParseFrame(b[consumed:], min(maxFrame, c.maxBody()+maxScratch))
 		err = bad
 		if n == 0 {
+			c.onPartial(b[consumed:])
 			break
 		}
-		raw := b[consumed : consumed+n]
-		consumed += n
 		if last != nil && last.channel != f.Channel {
 			last.endBatch()
 		}
-		last, err = c.dispatch(f, raw)
+		last, err = c.dispatch(f, b[consumed:consumed+n])
+		if c.backlogs.refused == 0 {
+			consumed += n
+			c.backlogs.reserved = 0
+		}
 	}
 	if last != nil {
 		last.endBatch()
@@ -135,7 +142,7 @@ func (c *conn) notice(what string, e *core.Exception) {
 }
 
 func (c *conn) Held() bool {
-	return c.opener.first != nil || c.backlog > maxBacklog || c.awaitsMemory || c.OutputFull()
+	return c.opener.first != nil || c.backlogs.refused > 0 && !c.awaitsMemory || c.OutputFull()
 }
 
 func (c *conn) OutputFull() bool { return c.out.Len() > maxUnread }
@@ -164,8 +171,9 @@ func (c *conn) Heartbeat()       { c.ping() }
 func (c *conn) maxBody() int { return maxBody / gateway.MaxMessageSize * c.gw.MaxMessageSize() }
 
 func (c *conn) Memory() gateway.CodecMemory {
+	q := &c.backlogs
 	return gateway.CodecMemory{
-		Input: c.backlog + c.assembling, Queued: c.backlog, Spare: c.out.Cap() + cap(c.stored), Waiting: c.awaitsMemory,
+		Input: q.excess + c.assembling, Queued: q.bytes - q.excess + q.reserved, Spare: c.out.Cap() + cap(c.stored),
 	}
 }
 
@@ -178,7 +186,7 @@ func (c *conn) Tick(now time.Time) time.Time {
 	if c.gw.Done() {
 		return time.Time{}
 	}
-	if c.gw.Paused() || c.backlog > maxBacklog {
+	if c.gw.Paused() || c.backlogs.refused > 0 {
 		// The client's pings are not being read, so they get no echo. Ping it, or it would take the node for
 		// dead.
 		if now.Sub(c.pinged) >= pollTime && c.out.Len() == 0 {
@@ -193,14 +201,21 @@ func (c *conn) Tick(now time.Time) time.Time {
 	c.announce(false)
 	c.run()
 	c.reviewPostponed()
-	if c.backlog > 0 {
-		for _, channel := range slices.Sorted(maps.Keys(c.sessions)) {
-			if s := c.sessions[channel]; s != nil {
-				s.sender.checkTimeout(now)
-			}
+	c.forBacklogs(func(p *sender) { p.checkTimeout(now) })
+	c.backlogs.tick()
+	return c.opener.tick(now, now.Add(pollTime))
+}
+
+// forBacklogs calls f for the sender of each session, if any session has a backlog.
+func (c *conn) forBacklogs(f func(*sender)) {
+	if c.backlogs.bytes == 0 {
+		return
+	}
+	for _, channel := range slices.Sorted(maps.Keys(c.sessions)) {
+		if s := c.sessions[channel]; s != nil {
+			f(&s.sender)
 		}
 	}
-	return c.opener.tick(now, now.Add(pollTime))
 }
 
 // Opened answers the connection's first request for a session.

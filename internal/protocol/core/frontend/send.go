@@ -16,6 +16,8 @@ const (
 	callTimeout = 20 * time.Second
 	// maxScratch is the size in bytes of the largest buffer that is kept for the next message.
 	maxScratch = 256 << 10
+	// maxInflatedBurst limits the bytes to which the messages of one grant of credit may inflate.
+	maxInflatedBurst = 4 << 20
 )
 
 // sender takes all messages of a session, through one anonymous producer. It implements gateway.ProducerPort.
@@ -136,7 +138,14 @@ func (p *sender) wake() {
 
 // checkTimeout ends the wait for credit if a call has been held up for too long.
 func (p *sender) checkTimeout(now time.Time) {
-	if p.starved() && p.s.backlog.calls > 0 && now.Sub(p.starvedSince) >= callTimeout {
+	if p.s.backlog.calls > 0 && now.Sub(p.starvedSince) >= callTimeout {
+		p.timeOut()
+	}
+}
+
+// timeOut ends the wait for credit, if there is one.
+func (p *sender) timeOut() {
+	if p.starved() {
 		p.starvedSince, p.timedOut = time.Time{}, true
 		p.s.resume()
 	}
@@ -199,7 +208,7 @@ func (p *sender) send(m *core.Message, o core.SendOptions, problem *core.Excepti
 	if p.credit == 0 && (o.WantsReply || tx != nil || compressed(&m.Header)) {
 		// A send whose refusal cannot be reported to the client is let through, unless the backlog does not
 		// limit its size.
-		problem = exception(core.CodeAddressFull, "the broker has accepted no message from this session for %v: "+
+		problem = exception(core.CodeAddressFull, "the broker has accepted no message from this session for up to %v: "+
 			"a queue or the cluster is full, or the user's send rate is used up", callTimeout)
 	}
 	p.credit -= min(p.credit, 1)
@@ -213,7 +222,7 @@ func (p *sender) send(m *core.Message, o core.SendOptions, problem *core.Excepti
 	r := p.prepare(&out, m, problem)
 	if size := len(out.Payload); size > 2*len(m.Body)+4096 {
 		// Credit was estimated from earlier messages, and a few bytes of input can inflate to many megabytes.
-		p.credit = min(p.credit, uint32(maxBacklog/size))
+		p.credit = min(p.credit, uint32(maxInflatedBurst/size))
 	}
 	switch {
 	case tx == nil:

@@ -123,7 +123,7 @@ func TestFullQueueHoldsTheSenderAndItsCreditButNotItsConsumer(t *testing.T) {
 	r.ok(err)
 }
 
-func TestHeldSenderGivesWayAndLosesNothingWhenOthersNeedMemory(t *testing.T) {
+func TestHeldSenderDelaysNobodyAndLosesNothing(t *testing.T) {
 	r := newRig(t)
 	r.LimitMemory()
 	r.holdAt(1)
@@ -134,9 +134,8 @@ func TestHeldSenderGivesWayAndLosesNothingWhenOthersNeedMemory(t *testing.T) {
 	}
 	held.drain()
 	r.ok(other.send("elsewhere", strings.Repeat("x", 200_000), false))
-	r.Depth("elsewhere", 0)
-	r.Wait(12 * time.Second)
 	r.Depth("elsewhere", 1)
+	r.Wait(12 * time.Second)
 	r.holdAt(2 * n)
 	r.Wait(2 * time.Second)
 	r.Depth("q", n)
@@ -160,13 +159,13 @@ func TestClientThatIgnoresCreditIsNoLongerRead(t *testing.T) {
 	s := r.session(core.Newest, autoAck)
 	r.SetCapacity(command.CapacityLow)
 	p := &core.Send{Message: textMessage("q", strings.Repeat("x", 50_000))}
-	for range 2 * maxBacklog / 100_000 {
+	for range 2 * gatewaytest.QueuedBytes / 100_000 {
 		s.post(p)
 	}
 	r.ok(s.tell(&core.Ping{TTL: 1000}))
 	s.c.channel(core.ChannelPing).drain()
 	r.Wait(3 * time.Second)
-	if s.c.wire.Unread() < maxBacklog/2 || len(s.c.channel(core.ChannelPing).drain()) == 0 {
+	if s.c.wire.Unread() < gatewaytest.QueuedBytes/2 || len(s.c.channel(core.ChannelPing).drain()) == 0 {
 		t.Errorf("%d bytes are unread, or the client has had no sign of life", s.c.wire.Unread())
 	}
 }
@@ -177,7 +176,7 @@ func TestCompressedMessagesCannotFloodTheLog(t *testing.T) {
 	r.ok(s.send("q", "small", true))
 	var packed bytes.Buffer
 	w := zlib.NewWriter(&packed)
-	_, err := w.Write(make([]byte, maxBacklog+1))
+	_, err := w.Write(make([]byte, maxInflatedBurst+1))
 	r.ok(errors.Join(err, w.Close()))
 	p := &core.Send{Message: core.Message{Header: core.Header{Address: "q", Kind: core.BodyBytes}, Body: packed.Bytes()}}
 	p.Message.Properties = p.Message.Properties.Add("_AMQ_LARGE_COMPRESSED", true)

@@ -38,7 +38,7 @@ type conn struct {
 
 func newConn(l *line, gw *gateway.Conn) *conn {
 	c := &conn{line: l, gw: gw, spoke: gw.Now()}
-	c.in = input{maxMessage: gw.MaxMessageSize(), onHuge: c.producers.awaitCredit}
+	c.in = input{maxMessage: gw.MaxMessageSize(), admit: c.producers.admit}
 	c.outgoing.base = int64(l.random() >> 2)
 	c.failover.c = c
 	c.sessions = sessionTable{c: c, byID: make(map[int64]*session)}
@@ -59,6 +59,7 @@ func (c *conn) Input(b []byte, _ time.Time) (consumed int) {
 		}
 		if err == nil {
 			err = c.handle(p)
+			c.producers.next = admission{}
 		}
 		if err != nil {
 			c.fault(err.Error())
@@ -180,8 +181,13 @@ func (c *conn) Held() bool {
 func (c *conn) OutputFull() bool { return c.out.Full() }
 
 func (c *conn) Memory() gateway.CodecMemory {
-	queued := c.producers.queuedBytes
-	return gateway.CodecMemory{Input: c.in.held() + queued, Queued: queued, Spare: c.out.Cap() + cap(c.stored)}
+	input, reserved := c.in.held(), c.producers.next.reserved
+	if c.in.parked != nil {
+		input = max(0, input-reserved) // it may wait for long
+	}
+	return gateway.CodecMemory{
+		Input: input, Queued: c.producers.queuedBytes + reserved, Spare: c.out.Cap() + cap(c.stored),
+	}
 }
 
 func (c *conn) Shed() {
@@ -204,6 +210,7 @@ func (c *conn) Tick(now time.Time) time.Time {
 		return time.Time{}
 	}
 	c.producers.resume()
+	c.producers.tick()
 	c.failLateGoodbye(now)
 	c.failover.tick(now)
 	c.consumers.tick(now)

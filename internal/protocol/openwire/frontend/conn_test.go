@@ -7,6 +7,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/protocol/openwire"
 	"github.com/oncemq/oncemq/internal/security/auth"
@@ -121,14 +122,14 @@ func TestOversizeMessageIsRefusedWithoutAClose(t *testing.T) {
 	m := c.message(queue("q"), "")
 	m.Content = make([]byte, gateway.MaxMessageSize+maxRequestFrame)
 	c.call(m, openwire.ClassResourceAllocation)
-	c.must(c.message(queue("q"), strings.Repeat("x", maxQueuedBytes)))
+	c.must(c.message(queue("q"), strings.Repeat("x", gatewaytest.QueuedBytes)))
 	c.Depth("q", 1)
 }
 
 func TestHugeMessageWaitsInTheSocketForCredit(t *testing.T) {
 	c := newRig(t).dial()
 	c.SetCapacity(command.CapacityLow)
-	frame := c.codec.Append(nil, c.message(queue("q"), strings.Repeat("x", maxQueuedBytes)))
+	frame := c.codec.Append(nil, c.message(queue("q"), strings.Repeat("x", gatewaytest.QueuedBytes)))
 	c.wire.Exchange(frame[:smallFrame])
 	c.wire.Exchange(frame[smallFrame : 2*smallFrame])
 	equal(t, c.wire.Unread() >= smallFrame, true)

@@ -25,14 +25,14 @@ type input struct {
 	oversize bool
 	large    message.Assembly // the kept bytes of a large frame; it grows only as they arrive
 	missing  int64            // how many of its bytes have not arrived
-	// onHuge gets the head of a message that is too large to wait in a sender, before the rest is read.
-	onHuge func(head *openwire.Message)
-	// parked is a message that waits for memory, or nil. It needs parkedSize bytes.
+	// admit gets the head and size of a large message, and reports whether the rest may be read.
+	admit func(head *openwire.Message, size int) bool
+	// parked is a message that waits for memory or credit, or nil. It expands to parkedSize bytes.
 	parked     *openwire.Message
 	parkedSize int
 }
 
-// nextCommand is input.next, except that it withholds a message until the node has memory for what it expands to.
+// nextCommand is input.next, except that it withholds a message until the node has memory to convert and keep it.
 func (c *conn) nextCommand(b []byte) (p openwire.Command, consumed int, err error) {
 	in := &c.in
 	if in.parked == nil {
@@ -42,6 +42,9 @@ func (c *conn) nextCommand(b []byte) (p openwire.Command, consumed int, err erro
 			return p, consumed, err
 		}
 		in.parked, in.parkedSize = m, in.expandedSize(m)
+	}
+	if !in.oversize && !in.admit(in.parked, max(in.parkedSize, in.held())) {
+		return nil, consumed, nil
 	}
 	if in.parkedSize > smallFrame && !c.gw.MayExpand(in.parkedSize) {
 		return nil, consumed, nil
@@ -88,17 +91,14 @@ func (in *input) next(codec *openwire.Codec, b []byte) (p openwire.Command, cons
 		return nil, 0, fmt.Errorf("%w: it has %d bytes, and the limit is %d", openwire.ErrTooLarge, size, maxRequestFrame)
 	case len(b) < headSize:
 		return nil, 0, nil
-	case size > int64(in.maxQueued()) && !in.oversize:
-		if head, err := codec.DecodeHead(frameOf(b)); err == nil {
-			in.onHuge(head)
+	case frameOf(b).Type.IsMessage() && !in.oversize:
+		if head, err := codec.DecodeHead(frameOf(b)); err == nil && !in.admit(head, int(size)) {
+			return nil, 0, nil
 		}
 	}
 	in.missing = size
 	return in.collect(codec, b)
 }
-
-// maxQueued is maxQueuedBytes, or less on a node with little memory.
-func (in *input) maxQueued() int { return min(maxQueuedBytes, in.maxMessage/8) }
 
 // collect continues a large frame. It skips one that is too large, because a client would resend it after a close.
 func (in *input) collect(codec *openwire.Codec, b []byte) (p openwire.Command, consumed int, err error) {

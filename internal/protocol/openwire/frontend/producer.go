@@ -9,14 +9,6 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/openwire"
 )
 
-const (
-	// maxQueuedBytes is how many bytes of messages may wait for credit while the connection still reads. Until then,
-	// its consumers can go on and make room.
-	maxQueuedBytes = 4 << 20
-	// queuedCost is roughly the bytes that a waiting message holds besides its payload.
-	queuedCost = 512
-)
-
 // closedTooEarly answers a send that the client repeats after it has closed the session, which deletes its numbers.
 var closedTooEarly = refusal(command.CondIllegalState, "it is unknown whether the message was stored, because its "+
 	"session was closed before a failover: wait for the callbacks of a session before you close it")
@@ -34,8 +26,7 @@ type producerTable struct {
 	credited []*sender
 	// opening is the sender whose first message waits for the log. Later commands must not overtake that.
 	opening *sender
-	// starved is the sender that must get credit before more of a huge message is read.
-	starved *sender
+	next    admission
 
 	// These are scratch space for one message.
 	parts  []openwire.Destination
@@ -54,24 +45,7 @@ type send struct {
 	refusal        *gateway.Refusal
 }
 
-func (t *producerTable) holdsInput() bool {
-	return t.opening != nil || t.starved != nil || t.queuedBytes > t.c.in.maxQueued()
-}
-
-// awaitCredit leaves a message in the socket while its sender has no credit. Otherwise the senders to a full queue
-// would tie up the node's memory.
-func (t *producerTable) awaitCredit(head *openwire.Message) {
-	s := t.c.sessions.byID[head.Producer.Session]
-	if s == nil || s.sender.open() != nil {
-		return
-	}
-	if len(s.sender.queue) == 0 { // otherwise the credit is for an earlier message
-		s.sender.gw.Aim(storedName(head.Destination).Name)
-	}
-	if s.sender.credit == 0 {
-		t.starved = &s.sender
-	}
-}
+func (t *producerTable) holdsInput() bool { return t.opening != nil || t.next.starved != nil }
 
 func (t *producerTable) resume() {
 	for len(t.credited) > 0 && !t.c.gw.Done() {

@@ -55,7 +55,7 @@ func (s *sender) submit(m messageCopy) {
 		s.drop(m.of, no)
 		return
 	}
-	if len(s.queue) == 0 && s.hasCredit(&m) {
+	if len(s.queue) == 0 && (s.hasCredit(&m) || all.next.credited && all.opening != s) {
 		s.pass(m)
 		return
 	}
@@ -141,6 +141,7 @@ func (s *sender) dequeue() {
 		m.of.tx.queued.done()
 	}
 	s.c.producers.queued.done()
+	s.endStarving()
 }
 
 func (s *sender) pass(m messageCopy) {
@@ -223,7 +224,9 @@ func (s *sender) Opened(detail *command.SenderOpened) {
 
 func (s *sender) Refused(no *gateway.Refusal) {
 	s.gw, s.c.producers.opening = nil, nil
-	s.endStarving()
+	if x := &s.c.producers.next; x.starved == s {
+		x.starved, x.credited = nil, true // the message must be read to be refused
+	}
 	s.dropQueue(no)
 }
 
@@ -239,12 +242,6 @@ func (s *sender) SetCredit(n uint32) {
 	if n > 0 {
 		s.endStarving()
 		s.wake()
-	}
-}
-
-func (s *sender) endStarving() {
-	if s.c.producers.starved == s {
-		s.c.producers.starved = nil
 	}
 }
 
