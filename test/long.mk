@@ -30,7 +30,7 @@ split-parts    = $(addprefix long/$(1)/,$(shell seq $(SHARES_$(1))) $(ALONE_$(1)
 parts-of       = $(foreach p,$(1),$(if $(SHARES_$(p)),$(call split-parts,$(p)),long/$(p)))
 
 LONG_BENCH = $(addprefix long-bench-,peers failover clients tls distance distance-jms storage overload curves backlog \
-	cliffs round-trips memory)
+	cliffs round-trips memory leftovers)
 LONG_PARTS = long-steps long-race $(call parts-of,$(LONG_PACKAGES)) \
 	$(call numbered,long-sim,8) long-model long-links long-operators long-sim-bridges long-sim-standby \
 	long-mutants-scripted $(call numbered,long-mutants,3) \
@@ -138,6 +138,12 @@ long-bench-round-trips: bench-round-trips
 
 long-bench-memory:
 	$(LONG_TEST) ./bench/commands -run '^$$' -bench PeakMemory -benchtime 1x
+
+long-bench-leftovers: bench-leftovers
+
+CONNECTIONS ?= 100000
+bench-leftovers: setup-long ## Benchmarks: the state that CONNECTIONS clean connections of each of our clients leave
+	$(LONG_TEST) ./clients/leftovers -v -run '^$$' -bench . -benchtime 1x -connections $(CONNECTIONS)
 
 test-workers: setup-long ## Tests of one subject: run every worker scenario with every client, in its long form
 	$(LONG_TEST) -v ./guarantees/workers

@@ -16,14 +16,15 @@ import (
 
 // State is a copy of the replicated state's figures at the time of a scrape.
 type State struct {
-	counters state.Counters
-	traffic  state.Traffic
-	branches []state.BranchInfo
-	all      []state.Watched
-	chosen   []*state.Watched
-	quotas   []quota
-	bridges  []state.BridgeInfo
-	routes   []state.RouteInfo
+	counters  state.Counters
+	traffic   state.Traffic
+	branches  []state.BranchInfo
+	all       []state.Watched
+	chosen    []*state.Watched
+	quotas    []quota
+	bridges   []state.BridgeInfo
+	routes    []state.RouteInfo
+	leftovers []state.LeftoverInfo
 }
 
 // Look copies the figures out of a state machine.
@@ -31,7 +32,7 @@ func Look(v *state.View) *State {
 	now := time.Now().UnixMilli()
 	return &State{
 		counters: v.Counters(), traffic: v.Traffic(), branches: v.Branches(), all: v.WatchAll(now),
-		quotas: quotasOf(v, now), bridges: v.Bridges(now), routes: v.Routes(),
+		quotas: quotasOf(v, now), bridges: v.Bridges(now), routes: v.Routes(), leftovers: v.Leftovers(now),
 	}
 }
 
@@ -85,6 +86,12 @@ func (x *State) collect(s series) {
 	s.put("tx_prepared", "Prepared transactions waiting for a decision.", float64(prepared))
 	s.put("tx_heuristic", "Heuristic outcomes not yet reported to their owners.", float64(len(x.branches)-prepared))
 	s.put("tx_oldest_prepared_age_seconds", "Age of the oldest prepared transaction.", oldest)
+	var leftoverBytes uint64
+	for i := range x.leftovers {
+		leftoverBytes += x.leftovers[i].Bytes
+	}
+	s.put("leftover_bytes", "Memory of transaction tokens, and of sessions and resend windows without a connection.",
+		float64(leftoverBytes))
 	for i := range x.quotas {
 		x.quotas[i].collect(s)
 	}

@@ -1,18 +1,24 @@
 import io.github.oncemq.jms.OncemqConnectionFactory;
 import jakarta.jms.JMSContext;
 
-/** Commits one message to the queue "out" on each of many connections. The arguments are the URI and the count. */
+/**
+ * Stores one message in the queue "out" on each of many connections. The arguments are "send" or "transact", the URI
+ * and the count.
+ */
 public final class Connections {
     private Connections() {
     }
 
-    /** Fails if a commit does. */
+    /** Fails if a send or a commit does. */
     public static void main(String[] args) {
-        OncemqConnectionFactory factory = new OncemqConnectionFactory(args[0]);
-        for (int i = 0; i < Integer.parseInt(args[1]); i++) {
-            try (JMSContext context = factory.createContext(JMSContext.SESSION_TRANSACTED)) {
+        int mode = args[0].equals("transact") ? JMSContext.SESSION_TRANSACTED : JMSContext.AUTO_ACKNOWLEDGE;
+        OncemqConnectionFactory factory = new OncemqConnectionFactory(args[1]);
+        for (int i = 0; i < Integer.parseInt(args[2]); i++) {
+            try (JMSContext context = factory.createContext(mode)) {
                 context.createProducer().send(context.createQueue("out"), "m");
-                context.commit();
+                if (context.getTransacted()) {
+                    context.commit();
+                }
             }
         }
     }

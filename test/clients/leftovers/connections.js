@@ -1,15 +1,33 @@
-// Runs many consumers, one after the other. Each commits one message to the queue "out".
-// The arguments are a URL and a count.
+// Stores one message in the queue "out" on each of many connections. The arguments are a function, a URL and a count.
 import { Connection } from "./connection.js";
 import { Consumer } from "./consumer.js";
 
 const SILENCE_MS = 120_000;
-const [url, count] = process.argv.slice(2);
+const [how, url, count] = process.argv.slice(2);
 
-const producer = new Connection(url, {}, SILENCE_MS);
-await producer.ready();
-for (let i = 0; i < Number(count); i++) {
-  producer.client.publish({ destination: "/queue/in", body: "m" });
+/** @param {(connection: Connection) => void} work */
+async function withConnection(work) {
+  const connection = new Connection(url, {}, SILENCE_MS);
+  await connection.ready();
+  work(connection);
+  await connection.close({ "oncemq-close-tokens": connection.token });
+}
+
+/** @param {string} destination */
+function send(destination) {
+  return withConnection(({ client }) => client.publish({ destination, body: "m" }));
+}
+
+function transact() {
+  return withConnection((connection) => {
+    const tx = connection.begin();
+    connection.client.publish({ destination: "/queue/out", headers: { transaction: tx.id }, body: "m" });
+    tx.commit();
+  });
+}
+
+async function consume() {
+  await send("/queue/in");
   const consumer = new Consumer({
     urls: [url],
     destination: "/queue/in",
@@ -20,4 +38,6 @@ for (let i = 0; i < Number(count); i++) {
   });
   await consumer.run();
 }
-await producer.close({ "oncemq-close-tokens": producer.token });
+
+const functions = new Map([["send", () => send("/queue/out")], ["transact", transact], ["consume", consume]]);
+for (let i = 0; i < Number(count); i++) await functions.get(how)?.();

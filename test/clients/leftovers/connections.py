@@ -1,4 +1,4 @@
-"""Commits one message to the queue "out" on each of many connections. The arguments are a function, a URL, a count."""
+"""Stores one message to the queue "out" on each of many connections. The arguments are a function, a URL, a count."""
 
 import asyncio
 import os
@@ -15,6 +15,11 @@ WAIT = 120
 def send(url):
     with oncemq.connect(url, timeout=WAIT) as client:
         client.send("out", "m")
+
+
+def transact(url):
+    with oncemq.connect(url, timeout=WAIT) as client, client.transaction() as tx:
+        tx.send("out", "m")
 
 
 def send_async(url):

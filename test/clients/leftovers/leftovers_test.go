@@ -1,7 +1,9 @@
 package leftovers
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"os/exec"
 	"strconv"
 	"strings"
@@ -19,11 +21,11 @@ import (
 // broker is a single node that also listens for WebSockets.
 type broker struct {
 	*cluster.Cluster
-	t         *testing.T
+	t         testing.TB
 	webSocket string
 }
 
-func startBroker(t *testing.T) *broker {
+func startBroker(t testing.TB) *broker {
 	addrs, err := localcluster.FreeAddrs(1)
 	testkit.Must(t, err)
 	c := cluster.StartWith(t, localcluster.Config{Dir: t.TempDir(), Nodes: 1, Wrap: func(int) []string {
@@ -59,55 +61,85 @@ func (b *broker) run(cmd *exec.Cmd) string {
 	return strings.TrimSpace(string(out))
 }
 
-// Each client commits one message to the queue "out" on each of its connections.
+// A client returns a function that stores one message in the queue "out" on each of count connections. how is "send" or
+// "transact", or another function of its program. The function may run on any goroutine.
+type client func(b *broker, how string, count int) func() error
+
+var clients = map[string]client{
+	"Go": func(b *broker, how string, count int) func() error {
+		return func() (err error) {
+			for i := 0; i < count && err == nil; i++ {
+				err = connectWithGo(b.t.Context(), b.URLs(), how)
+			}
+			return err
+		}
+	},
+	"Python": func(b *broker, how string, count int) func() error {
+		return b.program(cluster.Python(b.t, "-B", "connections.py", how, b.URLs(), strconv.Itoa(count)))
+	},
+	"JMS": func(b *broker, how string, count int) func() error {
+		uri := jms.FailoverURI(b.Cluster) + "?failover.nested.amqp.idleTimeout=120000"
+		return b.program(stomp.Command("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", jms.Classpath(b.t),
+			"Connections.java", how, uri, strconv.Itoa(count)))
+	},
+	"JavaScript": func(b *broker, how string, count int) func() error {
+		return b.program(stomp.Node(b.t, "connections.js", how, b.webSocket, strconv.Itoa(count)))
+	},
+}
+
+func (b *broker) program(cmd *exec.Cmd) func() error {
+	cmd.Stderr = b.t.Output()
+	return cmd.Run
+}
+
+func connectWithGo(ctx context.Context, url, how string) (err error) {
+	c, err := oncemq.Dial(ctx, url, nil)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, c.Close(ctx)) }()
+	session, err := c.OpenSession(ctx, nil)
+	if err != nil {
+		return err
+	}
+	out, err := session.NewSender(ctx, "out", nil)
+	if err != nil {
+		return err
+	}
+	if how == "send" {
+		return out.Send(ctx, oncemq.NewText("m"))
+	}
+	return session.InTx(ctx, func(tx *oncemq.Tx) error { return tx.Send(ctx, out, oncemq.NewText("m")) })
+}
+
 func TestCleanConnectionsLeaveNothing(t *testing.T) {
 	t.Parallel()
 	connections := testkit.ByForm(3, 500)
-	count := strconv.Itoa(connections)
-	python := func(how string) func(*broker) {
-		return func(b *broker) { b.run(cluster.Python(b.t, "-B", "connections.py", how, b.URLs(), count)) }
-	}
-	for name, connect := range map[string]func(*broker){
-		"Go": func(b *broker) {
-			for range connections {
-				commitWithGo(b)
-			}
-		},
-		"Python":         python("send"),
-		"Python asyncio": python("send_async"),
-		"Python worker":  python("consume"),
-		"JMS": func(b *broker) {
-			uri := jms.FailoverURI(b.Cluster) + "?failover.nested.amqp.idleTimeout=120000"
-			b.run(stomp.Command("java", "-XX:TieredStopAtLevel=1", "-cp", jms.Classpath(b.t), "Connections.java", uri, count))
-		},
-		"JavaScript": func(b *broker) { b.run(stomp.Node(b.t, "connections.js", b.webSocket, count)) },
+	for _, c := range []struct {
+		client, how string
+		fast        bool // the fast form has the others in interop and in python/tests
+	}{
+		{"Go", "transact", true},
+		{"Python", "send", true},
+		{"Python", "send_async", false},
+		{"Python", "consume", false},
+		{"JMS", "send", false},
+		{"JMS", "transact", false},
+		{"JavaScript", "consume", true},
 	} {
-		t.Run(name, func(t *testing.T) {
-			if name == "JMS" || strings.HasPrefix(name, "Python ") {
-				testkit.LongOnly(t) // the fast form has them in interop and in python/tests
+		t.Run(c.client+" "+c.how, func(t *testing.T) {
+			if !c.fast {
+				testkit.LongOnly(t)
 			}
 			t.Parallel()
 			b := startBroker(t)
-			connect(b)
+			b.Check(clients[c.client](b, c.how, connections)())
 			b.Nodes[0].AwaitDepth("out", connections)
 			if left := b.leftovers(); len(left) > 0 {
 				t.Errorf("%d connections have left %+v", connections, left)
 			}
 		})
 	}
-}
-
-func commitWithGo(b *broker) {
-	ctx, client := b.t.Context(), b.Dial(b.URLs(), nil)
-	session, err := client.OpenSession(ctx, nil)
-	b.Check(err)
-	out, err := session.NewSender(ctx, "out", nil)
-	b.Check(err)
-	tx, err := session.Begin(ctx)
-	b.Check(err)
-	b.Check(tx.Send(ctx, out, oncemq.NewText("m")))
-	b.Check(tx.Commit(ctx))
-	b.Check(client.Close(ctx))
 }
 
 func TestOperatorRemovesWhatACrashedClientHasLeft(t *testing.T) {

@@ -16,7 +16,7 @@ const tools = "../../../.cache/stomp"
 
 // Node returns an unstarted command that runs a JavaScript file. The file can import stompjs and ws, and the modules of
 // examples/javascript as if they were beside it.
-func Node(t *testing.T, file string, args ...string) *exec.Cmd {
+func Node(t testing.TB, file string, args ...string) *exec.Cmd {
 	t.Helper()
 	cluster.NeedSetup(t, tools+"/ready")
 	check := func(err error) {

@@ -3,6 +3,7 @@
 import { get } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { h } from "../lib/dom.js";
+import { bytes } from "../lib/format.js";
 import { region, setParams } from "../lib/live.js";
 import { href, param } from "../lib/route.js";
 import { lacks } from "../lib/session.js";
@@ -30,6 +31,7 @@ const userColumns = [
   { title: "Password", minor: true, cell: (u) => muted(passwordOf(u)) },
   { title: "API tokens", numeric: true, minor: true, cell: (u) => figure(u.tokens?.length ?? 0) },
   { title: "Connections", numeric: true, cell: (u) => figure(u.usage.connections) },
+  { title: "Leftovers", numeric: true, minor: true, cell: (u) => muted(bytes(u.usage["leftover-bytes"] ?? 0)) },
 ];
 
 /** @type {Column<API.Role>[]} */
