@@ -99,11 +99,13 @@ func (m *message) encode(properties *msgcodec.Properties) (b []byte) {
 
 // selectorOf returns a selector for a color, or "" for all colors.
 func selectorOf(color string) string {
-	if color == "" {
+	switch color {
+	case "":
 		return ""
-	}
-	if color == "red" {
+	case "red":
 		return "color LIKE 'r%'" // no index serves it, so that scans are tested too
+	case "blue":
+		return "color IN ('blue', 'navy')"
 	}
 	return "color = '" + color + "'"
 }

@@ -250,4 +250,6 @@ const (
 	// TimersTakeTurns spreads the expiry of a topic's message, or the end of its delay, over several entries if many
 	// subscriptions have it.
 	TimersTakeTurns Feature = Level6
+	// IndexedLists indexes a selector that has no equality by one of its IN lists.
+	IndexedLists Feature = Level6
 )

@@ -9,7 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 )
 
-// A topic's subscription with an equality selector is parked once it has examined all messages. Its cursors then lie
+// A topic's subscription whose selector has a key is parked once it has examined all messages. Its cursors then lie
 // beyond every sequence number, so that a new message is not pending for it, and costs it nothing. A message that
 // matches is handed to it on arrival instead (backlog_route.go). The other subscriptions are awake.
 
@@ -73,7 +73,7 @@ func (ad *addressTable) park(s *subscription) {
 			return
 		}
 	}
-	if !a.parked.Add(s.filter.key, s) {
+	if !a.parked.Add(usableKey(ad.cluster, s.filter.key), s) {
 		return
 	}
 	a.removeAwake(s)
@@ -113,7 +113,7 @@ func (m *loader) restoreParked(s *subscription) error {
 	}
 	s.address.removeAwake(s)
 	if !s.deleting && (s.filter == nil || !s.address.parked.Add(s.filter.key, s)) {
-		return missing("the equality selector")
+		return missing("a selector with a key")
 	}
 	return nil
 }

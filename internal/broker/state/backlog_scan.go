@@ -13,7 +13,7 @@ import (
 // order, and keeps its position between log entries. A message before that position that becomes available to the
 // link, because it returns or its group becomes free, is noted in filter.again.
 //
-// A queue's link with an equality selector is parked once it has scanned everything. It then has no position, and
+// A queue's link whose selector has a key is parked once it has scanned everything. It then has no position, and
 // costs nothing until a message with its key wakes it.
 //
 // mi is the slab index of a message. A step is the unit in which the work of a log entry is limited, roughly the cost
@@ -67,7 +67,8 @@ func (bl *backlog) nextMatch(s *subscription, l *link, budget int) (seq uint64, 
 // budget. It returns the number at which it stopped, and whether that is such a message.
 func (bl *backlog) search(l *link, from, to uint64, steps *int, budget int) (seq uint64, found bool) {
 	s, a := l.sub, l.sub.address
-	index := bl.store.openIndex(a, l.filter.key)
+	key := usableKey(bl.cluster, l.filter.key)
+	index := bl.store.openIndex(a, key)
 	for seq = a.nextStored(from, to); seq < to && *steps < budget; {
 		if index != nil && !index.covers(seq) {
 			if bl.totals.memoryStatus() == command.CapacityOK {
@@ -76,7 +77,7 @@ func (bl *backlog) search(l *link, from, to uint64, steps *int, budget int) (seq
 			}
 			index = nil // the messages were accepted without room for an index, so read each one instead
 		}
-		next, cost := a.nextCandidate(l.filter.key, seq, to)
+		next, cost := a.nextCandidate(key, seq, to)
 		*steps += cost
 		if next == to {
 			return to, false

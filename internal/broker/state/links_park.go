@@ -1,6 +1,6 @@
 package state
 
-// A link with an equality selector is parked while its queue has nothing for it (backlog_scan.go). It is then in
+// A link whose selector has a key is parked while its queue has nothing for it (backlog_scan.go). It is then in
 // subscription.parkedLinks, and neither in subscription.filtered nor in subscription.ready.
 
 func (l *link) parked() bool { return l.filter != nil && l.filter.parked }
@@ -10,7 +10,7 @@ func (s *subscription) hasSelectors() bool { return len(s.filtered) > 0 || s.par
 
 // park sets a link aside that has scanned all messages, if its selector allows that.
 func (lt *linkTable) park(l *link) {
-	if !l.parked() && l.sub.isQueue() && l.moveToParked() {
+	if !l.parked() && l.sub.isQueue() && usableKey(lt.cluster, l.filter.key).Fields != "" && l.moveToParked() {
 		lt.markCredit(l)
 	}
 }

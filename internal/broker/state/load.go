@@ -410,7 +410,7 @@ func (m *loader) link(kind byte, k, v *varint.Reader) error {
 		case l.filter == nil || !m.links.isLive(id):
 		case v.Len() == 0 && m.cluster.has(command.IndexedSelectors):
 			if !l.moveToParked() {
-				return missing("the equality selector")
+				return missing("a selector with a key")
 			}
 		default:
 			for at := range l.filter.scan {

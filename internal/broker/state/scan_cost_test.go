@@ -110,6 +110,25 @@ func TestSendVisitsOnlySelectorsWithItsKey(t *testing.T) {
 	}
 }
 
+func TestSendVisitsOnlyListsWithItsValue(t *testing.T) {
+	for _, address := range []string{"q", "t"} {
+		p := costPeer(t, command.Level5)
+		for k := range 200 {
+			p.listen(100+k, address, fmt.Sprintf("k IN (%d, %d)", k, 1000+k))
+		}
+		p.sendKeys(address, 0, 1)
+		if a := p.m.addresses.byName[address]; a.indexed() || a.parked.Len()+a.queue.parkedLinks.Len() > 0 {
+			t.Fatalf("%s: a list is used as a key at feature level 5", address)
+		}
+		p.finalize()
+		p.sendKeys(address, 1, 2)
+		p.sendKeys(address, 1007, 1008)
+		p.wantCheap(1, 5)
+		p.settle(107, command.Released, p.refs()...)
+		p.wantCheap(1, 10)
+	}
+}
+
 func TestPopularKeyIsSpreadOverEntries(t *testing.T) {
 	b := newBroker(t)
 	p := b.connect(1, "c")

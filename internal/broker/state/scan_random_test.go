@@ -55,7 +55,10 @@ func (x *selectorRun) selector() string {
 		return anyOf(x.random, "a = ", "a = ", "b = ", "c = ", "NOT a = ", "JMSXDeliveryCount = ", "JMSPriority = ") +
 			anyOf(x.random, "1", "1.0", "2")
 	}
-	return anyOf(x.random, term(), term(), term()+" AND "+term(), term()+" OR "+term(), "a = '1'", "b = TRUE")
+	list := anyOf(x.random, "a IN ", "b IN ", "a NOT IN ") +
+		anyOf(x.random, "(1, 2)", "(1, 1.0)", "(2, 3)", "('1', '2')")
+	return anyOf(x.random, term(), term(), term()+" AND "+term(), term()+" OR "+term(), "a = '1'", "b = TRUE",
+		list, list, list+" AND "+term())
 }
 
 func (x *selectorRun) message() string {

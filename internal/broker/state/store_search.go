@@ -3,6 +3,7 @@ package state
 import (
 	"slices"
 
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/broker/state/match"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
@@ -12,8 +13,8 @@ import (
 )
 
 // This file lets a scan skip the sequence numbers that have no message, and the messages that cannot match its
-// selector. The first link that scans with an equality selector builds an index as it goes, and later links with the
-// same fields use it. Only an index's fields and its progress are stored. Load adds the messages again.
+// selector. The first link that scans with a selector that has a key builds an index as it goes, and later links with
+// the same fields use it. Only an index's fields and its progress are stored. Load adds the messages again.
 //
 // mi is the slab index of a message. A chunk is a block of 64 consecutive sequence numbers.
 
@@ -39,6 +40,14 @@ type keyIndex struct {
 }
 
 func (x *keyIndex) covers(seq uint64) bool { return seqnum.Compare(seq, x.end) < 0 }
+
+// usableKey returns a selector's key, or the zero key if the feature level does not index its kind.
+func usableKey(cl *clusterState, key match.Key) match.Key {
+	if key.Listed && !cl.has(command.IndexedLists) {
+		return match.Key{}
+	}
+	return key
+}
 
 // indexFor returns the index that serves a selector's key, or nil.
 func (a *address) indexFor(key match.Key) *keyIndex {
@@ -68,7 +77,7 @@ func (a *address) nextCandidate(key match.Key, from, to uint64) (seq uint64, ste
 	if x == nil || !x.covers(from) {
 		return a.nextStored(from, to), 0
 	}
-	seq, missed := x.Next(key.Hash, from, seqnum.Earlier(to, x.end))
+	seq, missed := x.Next(key.Hashes, from, seqnum.Earlier(to, x.end))
 	return seq, missed / missesPerStep
 }
 
@@ -94,6 +103,7 @@ func (st *messageStore) openIndex(a *address, key match.Key) *keyIndex {
 // makeRoomForIndex drops the oldest index if a new link needs its place. Scans never do that, because they could undo
 // each other's progress for ever.
 func (st *messageStore) makeRoomForIndex(a *address, key match.Key) {
+	key = usableKey(st.cluster, key)
 	if key.Fields != "" && a.indexes != nil && len(a.indexes.list) == maxKeyIndexes && a.indexFor(key) == nil {
 		st.dropOldestIndex(a)
 	}

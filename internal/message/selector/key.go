@@ -7,6 +7,9 @@ import (
 	"slices"
 )
 
+// maxListed is the number of members up to which an IN list can be a key. It bounds the work of each use of a key.
+const maxListed = 32
+
 // Key returns the equalities that every matching message satisfies, so that selectors and messages can be indexed.
 // They are the comparisons of a name with a literal that the selector consists of, or joins with AND at its top
 // level. Annotations and delivery counts are left out, because they change while a message waits.
@@ -14,19 +17,17 @@ import (
 // fields encodes the names for DecodeFields, and is empty if there is no such equality. values is what
 // Fields.AppendValues yields for every matching message. Replicas must agree on both (docs/format/selector.md).
 func (s *Selector) Key() (fields string, values []byte) {
-	fixed := make(map[int32]name)
-	for _, w := range slices.Concat(s.header, s.properties) {
-		fixed[w.slot] = name{field: w.field}
-	}
-	for _, w := range s.application {
-		fixed[w.slot] = name{fieldApplication, w.name}
-	}
+	fixed := s.fixedNames()
 	var names []name
 	literals := make(map[name]*value)
-	for _, e := range s.equalities() {
-		if n, ok := fixed[e.name]; ok && literals[n] == nil {
+	for _, in := range s.implied() {
+		slot, literal := min(in.a, in.b), max(in.a, in.b)
+		if in.op != opEqual || int(literal) < s.names || int(literal) >= s.names+s.constants {
+			continue
+		}
+		if n, ok := fixed[slot]; ok && literals[n] == nil {
 			names = append(names, n)
-			literals[n] = &s.values[e.literal]
+			literals[n] = &s.values[literal]
 		}
 	}
 	if len(literals) == 0 {
@@ -41,20 +42,48 @@ func (s *Selector) Key() (fields string, values []byte) {
 	return string(appendNames(nil, names)), values
 }
 
-// equality holds the registers of a name and of the literal that it must equal.
-type equality struct{ name, literal int32 }
+// ListKey is like Key, for the first IN list of at most 32 members that every matching message satisfies.
+// Fields.AppendValues yields one of choices for every matching message.
+func (s *Selector) ListKey() (fields string, choices [][]byte) {
+	fixed := s.fixedNames()
+	for _, in := range s.implied() {
+		n, ok := fixed[in.a]
+		switch {
+		case ok && in.op == opInStrings && len(s.sets[in.index]) <= maxListed:
+			for _, text := range s.sets[in.index] {
+				choices = append(choices, appendTextKey(nil, text))
+			}
+		case ok && in.op == opInNumbers && len(s.numbers[in.index]) <= maxListed:
+			for _, number := range s.numbers[in.index] {
+				choices = append(choices, number.appendKey(nil))
+			}
+		}
+		if len(choices) > 0 {
+			return string(appendNames(nil, []name{n})), choices
+		}
+	}
+	return "", nil
+}
 
-// equalities returns the equalities that the selector implies, from left to right.
-func (s *Selector) equalities() []equality {
-	implied := make([][]equality, len(s.conds))
+// fixedNames returns the names whose values do not change while a message waits, by their registers.
+func (s *Selector) fixedNames() map[int32]name {
+	fixed := make(map[int32]name)
+	for _, w := range slices.Concat(s.header, s.properties) {
+		fixed[w.slot] = name{field: w.field}
+	}
+	for _, w := range s.application {
+		fixed[w.slot] = name{fieldApplication, w.name}
+	}
+	return fixed
+}
+
+// implied returns the tests by = and IN that are true whenever the selector is, from left to right.
+func (s *Selector) implied() []instr {
+	implied := make([][]instr, len(s.conds))
 	for _, in := range s.code {
 		switch in.op {
-		case opEqual:
-			implied[in.dst] = nil
-			e := equality{min(in.a, in.b), max(in.a, in.b)}
-			if int(e.name) < s.names && int(e.literal) >= s.names && int(e.literal) < s.names+s.constants {
-				implied[in.dst] = []equality{e}
-			}
+		case opEqual, opInStrings, opInNumbers:
+			implied[in.dst] = []instr{in}
 		case opAnd:
 			implied[in.dst] = append(implied[in.a], implied[in.b]...)
 		case opAndTest, opOrTest, opValue, opAdd, opSubtract, opMultiply, opDivide, opNegate, opPlus:
@@ -79,7 +108,10 @@ func (v *value) appendKey(dst []byte) []byte {
 		return binary.BigEndian.AppendUint64(append(dst, 2), bits)
 	}
 	var buf [uuidLength]byte
-	text := v.string(&buf)
+	return appendTextKey(dst, v.string(&buf))
+}
+
+func appendTextKey(dst, text []byte) []byte {
 	return append(binary.AppendUvarint(append(dst, 3), uint64(len(text))), text...)
 }
 

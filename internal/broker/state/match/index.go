@@ -97,21 +97,32 @@ func (x *Index) Remove(seq uint64, m *selector.Message) {
 	}
 }
 
-// Next returns the lowest number in [from, to) whose message may have that Key.Hash, or to if there is none. missed
-// counts the binary searches that found nothing, of which there is at most one for every 4,096 numbers.
-func (x *Index) Next(hash, from, to uint64) (seq uint64, missed int) {
+// Next returns the lowest number in [from, to) whose message may have one of Key.Hashes, or to if there is none.
+// missed counts the binary searches beside the one that found it. Each hash takes one for every 4,096 numbers.
+func (x *Index) Next(hashes []uint64, from, to uint64) (seq uint64, missed int) {
 	at, _ := x.segmentOf(from)
 	for _, s := range x.segments[at:] {
 		if s.first >= to {
 			break
 		}
-		want := entry(hash, max(from, s.first))
-		if i, _ := slices.BinarySearch(s.entries, want); i < len(s.entries) && s.entries[i] <= want|placeMask {
-			return min(s.first|uint64(s.entries[i]&placeMask), to), missed
+		missed += len(hashes)
+		if place := s.lowest(hashes, max(from, s.first)); place < segmentSize {
+			return min(s.first|uint64(place), to), missed - 1
 		}
-		missed++
 	}
 	return to, missed
+}
+
+// lowest returns the place in s of the first number from from on that has one of the hashes, or segmentSize.
+func (s *segment) lowest(hashes []uint64, from uint64) uint32 {
+	place := uint32(segmentSize)
+	for _, hash := range hashes {
+		want := entry(hash, from)
+		if i, _ := slices.BinarySearch(s.entries, want); i < len(s.entries) && s.entries[i] <= want|placeMask {
+			place = min(place, s.entries[i]&placeMask)
+		}
+	}
+	return place
 }
 
 func entry(hash, seq uint64) uint32 { return uint32(hash<<segmentBits | seq&placeMask) }

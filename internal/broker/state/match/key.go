@@ -1,4 +1,4 @@
-// Package match pairs messages with selectors that test for equality, without trying each against each. A [Table]
+// Package match pairs messages with selectors that test by = or IN, without trying each against each. A [Table]
 // finds the selectors for a message, and an [Index] finds the messages for a selector. Both compare hashes, so they
 // return candidates, on which the caller still evaluates the selector.
 //
@@ -8,24 +8,33 @@
 package match
 
 import (
+	"slices"
+
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/oncemq/oncemq/internal/message/selector"
 )
 
-// Key stands for the equalities of a selector. It is zero for a selector that has none.
+// Key stands for the equalities of a selector, or else for one of its IN lists. It is zero if there is neither.
 type Key struct {
 	Fields string // the names that are compared, as selector.Selector.Key encodes them
-	Hash   uint64 // of the values that they must have
+	// Hashes has the hash of each combination of values that they may have, once. It must not be changed.
+	Hashes []uint64
+	Listed bool // it stands for an IN list
 }
 
 // KeyOf returns a selector's key.
 func KeyOf(s *selector.Selector) Key {
-	fields, values := s.Key()
-	if fields == "" {
-		return Key{}
+	if fields, values := s.Key(); fields != "" {
+		return Key{Fields: fields, Hashes: []uint64{xxhash.Sum64(values)}}
 	}
-	return Key{fields, xxhash.Sum64(values)}
+	fields, choices := s.ListKey()
+	hashes := make([]uint64, len(choices))
+	for i, values := range choices {
+		hashes[i] = xxhash.Sum64(values)
+	}
+	slices.Sort(hashes)
+	return Key{Fields: fields, Hashes: slices.Compact(hashes), Listed: fields != ""}
 }
 
 // reader returns the decoded fields of a result of KeyOf.
@@ -37,7 +46,7 @@ func (k Key) reader() *selector.Fields {
 	return fields
 }
 
-// hashOf returns the Key.Hash of the selectors with these fields that can match m. ok is false if none can.
+// hashOf returns the hash that a key with these fields needs in order to match m. ok is false if none can.
 func hashOf(fields *selector.Fields, m *selector.Message) (hash uint64, ok bool) {
 	var buf [128]byte
 	values, ok := fields.AppendValues(buf[:0], m)

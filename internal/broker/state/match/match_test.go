@@ -12,7 +12,12 @@ import (
 
 func keyOf(t *testing.T, name string, value int) Key {
 	t.Helper()
-	s, err := selector.Parse(fmt.Sprint(name, " = ", value))
+	return parsedKey(t, fmt.Sprint(name, " = ", value))
+}
+
+func parsedKey(t *testing.T, text string) Key {
+	t.Helper()
+	s, err := selector.Parse(text)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,13 +44,18 @@ func TestIndexFindsWhatAScanFinds(t *testing.T) {
 			values[seq] = 0
 		}
 		k, from := 1+r.IntN(200), r.IntN(len(values))
+		key, other := keyOf(t, "k", k), k
+		if r.IntN(2) == 0 {
+			other = 1 + r.IntN(200)
+			key = parsedKey(t, fmt.Sprintf("k IN (%d, %d)", k, other))
+		}
 		to := from + r.IntN(len(values)-from+1)
 		want := to
-		if i := slices.Index(values[from:to], k); i >= 0 {
+		if i := slices.IndexFunc(values[from:to], func(v int) bool { return v == k || v == other }); i >= 0 {
 			want = from + i
 		}
-		if got, _ := x.Next(keyOf(t, "k", k).Hash, uint64(from), uint64(to)); got != uint64(want) {
-			t.Fatalf("k = %d in [%d, %d): got %d, want %d", k, from, to, got, want)
+		if got, _ := x.Next(key.Hashes, uint64(from), uint64(to)); got != uint64(want) {
+			t.Fatalf("k = %d or %d in [%d, %d): got %d, want %d", k, other, from, to, got, want)
 		}
 	}
 }
@@ -76,12 +86,34 @@ func TestIndexTakesFewBytesAndCountsThem(t *testing.T) {
 	runtime.KeepAlive(x)
 }
 
+func TestTableOffersAListOnceForEachOfItsValues(t *testing.T) {
+	var table Table[string]
+	want := func(k int, owners ...string) {
+		t.Helper()
+		if got := table.AppendCandidates(nil, withK(k)); !slices.Equal(got, owners) {
+			t.Errorf("k = %d: got %q, want %q", k, got, owners)
+		}
+	}
+	list := parsedKey(t, "k IN (1, 1.0, 2)")
+	table.Add(list, "list")
+	table.Add(keyOf(t, "k", 2), "two")
+	want(1, "list")
+	want(2, "list", "two")
+	want(3)
+	table.Remove(list, "list")
+	want(1)
+	want(2, "two")
+}
+
 func TestTableBoundsTheWorkOfALookup(t *testing.T) {
 	var table Table[int]
 	for n := range maxPerKey + 1 {
 		if added := table.Add(keyOf(t, "k", 1), n); added != (n < maxPerKey) {
 			t.Fatalf("owner %d: added is %v", n, added)
 		}
+	}
+	if table.Add(parsedKey(t, "k IN (0, 1, 2)"), 0) || len(table.AppendCandidates(nil, withK(2))) > 0 {
+		t.Error("a list was added although one of its values has too many owners")
 	}
 	for n := 1; n <= maxShapes; n++ {
 		if added := table.Add(keyOf(t, fmt.Sprint("k", n), 1), -n); added != (n < maxShapes) {

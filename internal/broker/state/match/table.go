@@ -29,7 +29,7 @@ type shape[T comparable] struct {
 func (t *Table[T]) Len() int { return t.size }
 
 // Add inserts an owner that is not in the table. It returns false instead if the key is zero, if 1,024 owners have
-// that key, or if the table has 16 other sets of fields.
+// one of its hashes, or if the table has 16 other sets of fields.
 func (t *Table[T]) Add(key Key, owner T) bool {
 	at := t.find(key)
 	if at < 0 {
@@ -40,10 +40,12 @@ func (t *Table[T]) Add(key Key, owner T) bool {
 		t.shapes = append(t.shapes, shape[T]{key.Fields, key.reader(), make(map[uint64][]T)})
 	}
 	byHash := t.shapes[at].byHash
-	if len(byHash[key.Hash]) == maxPerKey {
+	if slices.ContainsFunc(key.Hashes, func(hash uint64) bool { return len(byHash[hash]) == maxPerKey }) {
 		return false
 	}
-	byHash[key.Hash] = append(byHash[key.Hash], owner)
+	for _, hash := range key.Hashes {
+		byHash[hash] = append(byHash[hash], owner)
+	}
 	t.size++
 	return true
 }
@@ -52,15 +54,16 @@ func (t *Table[T]) Add(key Key, owner T) bool {
 func (t *Table[T]) Remove(key Key, owner T) {
 	at := t.find(key)
 	byHash := t.shapes[at].byHash
-	owners := byHash[key.Hash]
 	t.size--
-	switch {
-	case len(owners) > 1:
-		i := slices.Index(owners, owner)
-		byHash[key.Hash] = slices.Delete(owners, i, i+1)
-	case len(byHash) > 1:
-		delete(byHash, key.Hash)
-	default:
+	for _, hash := range key.Hashes {
+		if owners := byHash[hash]; len(owners) > 1 {
+			i := slices.Index(owners, owner)
+			byHash[hash] = slices.Delete(owners, i, i+1)
+		} else {
+			delete(byHash, hash)
+		}
+	}
+	if len(byHash) == 0 {
 		t.shapes = slices.Delete(t.shapes, at, at+1)
 	}
 }
