@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// bufferBytes is the size at which the write buffer is spilled to Pebble, unless its changes are scattered.
+// bufferBytes is the size at which the write buffer is spilled to Pebble, unless its changes are scattered
+// or short-lived; see buffer.limit.
 const bufferBytes = 1 << 20
 
 // blockShareBytes is the part of the write buffer that each changed block may fill before a spill; see buffer.limit.
@@ -22,15 +23,16 @@ const maxBufferBytes = 16 << 20
 // all. It is not safe for concurrent use.
 type buffer struct {
 	numbering      numbering
-	scatteredBytes int         // how far scattered changes may raise the limit
+	scatteredBytes int         // how far the limit may rise
 	blocks         blockBuffer // changes of numbered keys; the fields below hold all other keys
 
-	indexes map[string]int // index in changes, by key
-	changes []change
-	free    []int // unused indexes in changes
-	arena   arena
-	order   []sortKey  // reused by sorted
-	ranges  []keyRange // deleted ranges; they apply to older data only, not to the changes in this buffer
+	indexes    map[string]int // index in changes, by key
+	changes    []change
+	free       []int // unused indexes in changes
+	freshBytes int   // the memory use of the fresh changes, without their values
+	arena      arena
+	order      []sortKey  // reused by sorted
+	ranges     []keyRange // deleted ranges; they apply to older data only, not to the changes in this buffer
 }
 
 // keyRange is the range from <= key < to.
@@ -107,6 +109,7 @@ func (b *buffer) remove(key []byte) {
 		// Reuse the slot, so that short-lived keys do not fill the buffer and force the others out to Pebble.
 		b.changes[at], b.free = change{}, append(b.free, at)
 		b.arena.used -= len(key) + changeBytes
+		b.freshBytes -= len(key) + changeBytes
 		return
 	}
 	b.changes[at].value, b.changes[at].deleted = nil, true
@@ -152,6 +155,9 @@ func (b *buffer) add(key []byte, fresh bool) int {
 	b.changes[at] = change{key: string(key), fresh: fresh, inUse: true}
 	b.indexes[b.changes[at].key] = at
 	b.arena.used += len(key) + changeBytes
+	if fresh {
+		b.freshBytes += len(key) + changeBytes
+	}
 	return at
 }
 
@@ -189,13 +195,18 @@ func (b *buffer) size() int { return b.arena.used + b.blocks.size() }
 
 // limit returns the size at which the buffer should be spilled. A spill reads and writes a block's run whether one of
 // its keys has changed or all. With many queues or consumers, each in a block of its own, the buffer therefore grows
-// until the blocks have collected several changes each. It stays small once it has a deleted range, because
-// removeRange visits all changes.
+// until the blocks have collected several changes each.
+//
+// It also grows by its fresh keys. Most of them are deleted within a round trip, such as the results of settlements.
+// Once spilled, their deletions would fill the next buffer, and so force out the next fresh keys.
+//
+// It stays small once it has a deleted range, because removeRange visits all changes.
 func (b *buffer) limit() int {
 	if len(b.ranges) > 0 {
 		return bufferBytes
 	}
-	return max(bufferBytes, min(len(b.blocks.all)*blockShareBytes, b.scatteredBytes))
+	wanted := max(len(b.blocks.all)*blockShareBytes, bufferBytes+b.freshBytes)
+	return max(bufferBytes, min(wanted, b.scatteredBytes))
 }
 
 // full reports whether the buffer should be spilled.
@@ -228,6 +239,7 @@ func (b *buffer) reset() {
 	clear(b.ranges)
 	b.changes = b.changes[:0]
 	b.free = b.free[:0]
+	b.freshBytes = 0
 	b.order = b.order[:0]
 	b.ranges = b.ranges[:0]
 	b.arena.reset()

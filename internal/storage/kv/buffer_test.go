@@ -158,7 +158,7 @@ func TestShortLivedKeysDoNotFillTheBuffer(t *testing.T) {
 	t.Parallel()
 	_, s := dirtest.OpenState(t, vfs.NewMem(), kv.StateOptions{SpillInApply: true})
 	b := s.NewBatch()
-	const count, living = 20_000, 1000
+	const count, living = 30_000, 10_000 // the living keys alone would fill a buffer that did not grow
 	for i := range count + living {
 		if i < count {
 			b.Insert(fmt.Appendf(nil, "\x00\x00%06d", i), []byte{1})
