@@ -278,18 +278,23 @@ func (d *driver) dialSocket(ctx context.Context, addr string) (net.Conn, error) 
 	return secure, nil
 }
 
-// readBuffer is the initial size of a connection's input buffer. It grows to hold a whole frame.
-const readBuffer = 64 << 10
+// A connection's input buffer starts at readStart bytes, so that a short-lived connection is cheap. It grows to
+// readBusy if reads fill it, and further only to hold a whole frame.
+const (
+	readStart = 4 << 10
+	readBusy  = 64 << 10
+)
 
 func (d *driver) read(s *socket) {
-	buf := make([]byte, readBuffer)
-	have := 0
+	buf := make([]byte, readStart)
+	have, filled := 0, false
 	for {
-		if have == len(buf) {
+		if have == len(buf) || filled && len(buf) < readBusy {
 			buf = append(buf, make([]byte, len(buf))...)
 		}
 		n, err := s.conn.Read(buf[have:])
 		have += n
+		filled = have == len(buf)
 		d.mu.Lock()
 		wanted := true
 		if n > 0 {
