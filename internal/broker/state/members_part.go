@@ -23,7 +23,7 @@ type Joiner interface {
 	Origin(part []byte) (piece Piece, ok bool)
 	// Joined announces that values written by the current entry may be subslices of whole, a large command that
 	// was joined from its parts. pieces locates those parts in the log. Neither argument is modified
-	// afterwards.
+	// until the entry's changes are stored.
 	Joined(whole []byte, pieces []Piece)
 }
 

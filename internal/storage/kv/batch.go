@@ -1,6 +1,9 @@
 package kv
 
-import "unsafe"
+import (
+	"slices"
+	"unsafe"
+)
 
 // Batch collects changes to a State. Later changes override earlier ones. Apply empties the batch, so that it
 // can be reused. It is not safe for concurrent use.
@@ -93,6 +96,11 @@ func (b *Batch) Joined(whole []byte, pieces []Piece) {
 	if len(b.sources) > 0 && len(pieces) > 0 {
 		b.sources = append(b.sources, source{data: whole, pieces: pieces})
 	}
+}
+
+// hasJoined reports whether the batch borrows from a joined value, whose owner may reuse it as soon as Apply returns.
+func (b *Batch) hasJoined() bool {
+	return slices.ContainsFunc(b.sources, func(s source) bool { return s.pieces != nil })
 }
 
 func (b *Batch) add(kind operationKind, key, value []byte) {

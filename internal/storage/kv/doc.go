@@ -15,13 +15,13 @@
 //
 // Where to find things:
 //
-//   - state.go, batch.go, read.go and read_ahead.go: the main operations.
+//   - state.go, batch.go, apply.go, read.go and read_ahead.go: the main operations.
 //   - buffer.go, blocks.go and spill.go: the write buffer. numbering.go and runs.go: runs.
 //   - linker.go, reference.go, valuefiles.go and windows.go: storing and reading values in value files.
 //   - cleaner.go, mover.go, compactor.go and spans.go: freeing disk space, driven by [State.Clean].
 //   - tuning.go and the files named *_fs.go: Pebble's options, and how it writes and deletes files.
 //   - scrub.go, verify.go, inspect_state.go and lost.go: finding corruption, and restoring corrupt values.
 //
-// The package starts goroutines to spill and to compact. Pebble starts others, and [State.Close] stops them
-// all. docs/format/pebble.md describes the bytes.
+// The package starts goroutines to buffer large batches, to spill and to compact. Pebble starts others, and
+// [State.Close] stops them all. docs/format/pebble.md describes the bytes.
 package kv

@@ -37,6 +37,9 @@ type StateOptions struct {
 	// automatic compactions off. That is slower, but the data that survives a crash then depends only on the
 	// calls made. It is for simulators, which also set a MemTableBytes that is never reached.
 	SpillInApply bool
+	// BufferInBackground lets Apply return before a large batch is in the write buffer, so that another core can put it
+	// there. Readers see no difference. The data passed to [Batch.From] must then never change.
+	BufferInBackground bool
 	// Cache is a block cache that several states share. If it is nil, the state has its own.
 	Cache *pebble.Cache
 
@@ -96,6 +99,9 @@ type State struct {
 	spaceWait *waitFS   // nil if writes fail on a full disk
 	abandoned bool      // a write gave up waiting for space, so the process is about to exit; guarded by mu
 
+	inBackground bool  // StateOptions.BufferInBackground
+	background   Batch // the batch that a goroutine is putting into the buffer; guarded by mu
+
 	values  valueFiles
 	linker  linker // guarded by mu
 	cleaner cleaner
@@ -127,6 +133,7 @@ func Open(fs fsys.FS, parent string, opts StateOptions) (*State, error) {
 // open is like Open, but does not check the value files.
 func open(fs fsys.FS, parent string, opts StateOptions) (*State, error) {
 	s := &State{path: fs.PathJoin(parent, DirName), fs: fs, group: opts.Group, inApply: opts.SpillInApply}
+	s.inBackground = opts.BufferInBackground
 	s.ahead.slots = int(cmp.Or(opts.CacheBytes, defaultCacheBytes) / 4 / pageBytes)
 	if err := fs.MkdirAll(s.path, 0o700); err != nil {
 		return nil, fmt.Errorf("creating the state directory %s: %w", s.path, err)
@@ -214,49 +221,6 @@ func (s *State) openError(err error) error {
 	}
 	return storage.WithLoss(storage.LostState,
 		fmt.Errorf("%w: opening the state in %s: %w; the node must not serve from it", storage.ErrCorrupt, s.path, err))
-}
-
-// Apply applies the batch and sets the applied index, atomically but without a sync. It empties the batch for
-// reuse. A batch may hold the changes of several entries, and a nil batch only advances the index. Apply panics
-// unless applied is above the previous applied index. Its errors are ErrDisk and ErrCorrupt, and may stem from
-// earlier changes.
-func (s *State) Apply(b *Batch, applied uint64) error {
-	if before := s.applied.Load(); applied <= before {
-		panic(fmt.Sprintf("oncemq: entry %d applied after entry %d", applied, before))
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.err != nil {
-		return s.err
-	}
-	if b == nil {
-		s.applied.Store(applied)
-		return nil
-	}
-	if len(b.sources) > 0 && len(s.numbering) > 0 && !s.runs.inUse.Swap(true) {
-		s.buffer.put(numberingKey(s.group), s.numbering.encode(), false)
-	}
-	s.linker.begin(s.applied.Load(), applied)
-	b.each(func(op *operation, key, value []byte) {
-		s.linker.note(op, key)
-		if op.source > 0 {
-			value = s.linker.store(s.buffer, s.group, key, value, &b.sources[op.source-1], op.offset)
-		} else if len(b.sources) > 0 && len(value) > maxLiteralBytes {
-			value = s.linker.store(s.buffer, s.group, key, value, &source{}, 0)
-		}
-		switch op.kind {
-		case opDelete:
-			s.buffer.remove(key)
-		case opDeleteRange:
-			s.buffer.removeRange(key, value)
-		default:
-			s.buffer.put(key, value, op.kind == opInsert)
-		}
-	})
-	b.Reset()
-	s.applied.Store(applied)
-	s.spillIfFull()
-	return s.err
 }
 
 // spillIfFull spills a full buffer. While the previous spill is running, it lets the buffer grow up to
