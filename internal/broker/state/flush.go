@@ -10,7 +10,7 @@ import (
 // the digest. The digest is a running hash of all changes, which nodes compare to detect a replica that has
 // diverged. It depends on the order below, so that order must never change.
 func (m *Machine) flush() {
-	m.writer.hash.ResetWithSeed(m.writer.digest)
+	m.writer.beginDigest()
 	m.writer.flushDeletions()
 	m.cluster.flushLevel()
 	m.cluster.flushTimeSet()
@@ -61,7 +61,7 @@ func (m *Machine) flushClock() {
 	v = m.appendNext(v)
 	key := m.writer.key(keys.Clock)
 	m.writer.addToDigest(opPut, key, v)
-	m.writer.digest = m.writer.hash.Sum64()
+	m.writer.endDigest()
 	v = binary.BigEndian.AppendUint64(v, m.writer.digest)
 	m.writer.out.Put(key, v)
 	m.writer.valueBuf = v

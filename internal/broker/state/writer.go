@@ -22,6 +22,7 @@ type writer struct {
 	out      Changes        // receives the changes of the current entry
 	digest   uint64         // the digest as of the last completed entry
 	hash     *xxhash.Digest // hashes the current entry's changes, seeded with digest
+	unhashed []byte         // the latest changes, which hash has not seen yet
 	keyBuf   []byte         // scratch
 	valueBuf []byte         // scratch
 
@@ -145,16 +146,39 @@ func (wr *writer) deleteNow(key []byte) {
 	wr.out.Delete(key)
 }
 
+// Each write to the hash has a cost of its own, so small changes are collected until they have maxUnhashed bytes. A
+// value above maxUnhashedValue bytes is not worth copying.
+const (
+	maxUnhashed      = 2048
+	maxUnhashedValue = 256
+)
+
+// beginDigest starts the hash of an entry's changes.
+func (wr *writer) beginDigest() {
+	wr.hash.ResetWithSeed(wr.digest)
+	wr.unhashed = wr.unhashed[:0]
+}
+
 // addToDigest hashes one change. The lengths are included, so that the boundary between key and value counts
 // too.
 func (wr *writer) addToDigest(op byte, key, value []byte) {
-	var head [7]byte
-	head[0] = op
-	binary.BigEndian.PutUint16(head[1:], uint16(len(key)))
-	binary.BigEndian.PutUint32(head[3:], uint32(len(value)))
-	_, _ = wr.hash.Write(head[:]) // a hash never fails
-	_, _ = wr.hash.Write(key)
-	_, _ = wr.hash.Write(value)
+	b := append(wr.unhashed, op)
+	b = binary.BigEndian.AppendUint16(b, uint16(len(key)))
+	b = binary.BigEndian.AppendUint32(b, uint32(len(value)))
+	b = append(b, key...)
+	if len(value) > maxUnhashedValue || len(b) > maxUnhashed {
+		_, _ = wr.hash.Write(b) // a hash never fails
+		_, _ = wr.hash.Write(value)
+		wr.unhashed = b[:0]
+		return
+	}
+	wr.unhashed = append(b, value...)
+}
+
+// endDigest sets the digest to the hash of all changes since beginDigest.
+func (wr *writer) endDigest() {
+	_, _ = wr.hash.Write(wr.unhashed)
+	wr.digest = wr.hash.Sum64()
 }
 
 // write brings the stored record of one dirty object up to date, and clears its dirty flag. If the object is
