@@ -51,18 +51,12 @@ type Link struct {
 	maxReceive  uint64
 	partial     *Delivery
 	buf         message.Assembly // the payload of partial so far
-	tags        map[tagKey]struct{}
+	tags        tagSet
 	lastState   amqp.DeliveryState
 
 	first, last *Delivery // the unsettled deliveries, in the order of their IDs
 	unsettled   int
 	forgotten   []uint32 // IDs of the deliveries that our Detach dropped, kept until the peer's Detach
-}
-
-// tagKey is a delivery-tag in a form that can be a map key without allocating.
-type tagKey struct {
-	n uint8
-	b [maxTag]byte
 }
 
 // Session returns the link's session.

@@ -170,7 +170,7 @@ func (l *Link) aborted(d *Delivery) {
 // complete emits the event Received for a complete delivery.
 func (l *Link) complete(d *Delivery) {
 	if !d.Settled {
-		if _, taken := l.tags[d.tag]; taken {
+		if l.tagInUse(&d.tag) {
 			l.session.emitStray(l, d.State)
 			l.fail(amqp.ErrCondNotAllowed, "the delivery-tag is in use by an unsettled delivery")
 			return
@@ -180,10 +180,9 @@ func (l *Link) complete(d *Delivery) {
 			l.fail(amqp.ErrCondResourceLimitExceeded, "too many unsettled deliveries")
 			return
 		}
-		if l.tags == nil {
-			l.tags = make(map[tagKey]struct{})
+		if len(l.tags) > 0 {
+			l.tags[d.tag] = struct{}{}
 		}
-		l.tags[d.tag] = struct{}{}
 		l.list(d)
 	}
 	ev := l.session.conn.emit(Received)
