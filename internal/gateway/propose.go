@@ -1,6 +1,10 @@
 package gateway
 
-import "github.com/oncemq/oncemq/internal/broker/command"
+import (
+	"bytes"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
 
 // proposer gathers a connection's commands into records, and proposes them.
 type proposer struct {
@@ -72,7 +76,7 @@ func (r *proposer) propose() {
 	if len(body) <= command.MaxPartBytes {
 		// The log gets an exact copy, and the grown buffer serves the next record.
 		buffer := body
-		body = append(make([]byte, 0, len(buffer)), buffer...)
+		body = bytes.Clone(buffer)
 		r.c.node.buffers.put(buffer)
 	}
 	r.proposed++

@@ -53,6 +53,11 @@ func (r *Reader) Fail(err error) {
 
 // Uint reads an unsigned varint. It accepts one that is padded with zero groups.
 func (r *Reader) Uint() uint64 {
+	if len(r.buf) > 0 && r.buf[0] < 0x80 { // most numbers have one byte
+		v := r.buf[0]
+		r.buf = r.buf[1:]
+		return uint64(v)
+	}
 	v, n := binary.Uvarint(r.buf)
 	if n <= 0 {
 		r.Failf("a truncated or oversized number")
@@ -94,7 +99,7 @@ func (r *Reader) Int() int64 {
 // unread bytes cannot hold that many, so the caller may safely allocate for the result.
 func (r *Reader) Count(size int) int {
 	n := r.Uint()
-	if n > uint64(len(r.buf)/size) {
+	if n > uint64(len(r.buf)) || n*uint64(size) > uint64(len(r.buf)) { // a division would take longer
 		r.Failf("a count of %d with %d bytes left", n, len(r.buf))
 		return 0
 	}
