@@ -331,6 +331,7 @@ func (r *Replica) openMeter(plan diskspace.Plan) *diskspace.Meter {
 func (r *Replica) openLogAndState(plan diskspace.Plan, logOptions wal.LogOptions) error {
 	o, level := &r.opts, r.meter.Status().Level
 	logOptions.NewSegmentLimit, logOptions.MayOutgrow = r.meter.NewSegmentLimit, r.MayOutgrow
+	logOptions.Synced = r.appendBusy.exclude
 	log, err := r.dir.OpenLog(logOptions)
 	if err != nil {
 		return err
@@ -348,6 +349,7 @@ func (r *Replica) openLogAndState(plan diskspace.Plan, logOptions wal.LogOptions
 	stateOptions := kv.StateOptions{
 		Group: group, Fatal: r.fail, Wait: r.meter.Await, CacheBytes: o.Limits.CacheBytes,
 		MemTableBytes: o.Limits.MemTableBytes, Layout: stored.Layout(), Log: log, Space: r.meter, TableBytes: plan.Table,
+		BufferInBackground: true,
 	}
 	if o.SafetyOff {
 		stateOptions.MemTableBytes, stateOptions.TableBytes = memTableSafetyOff, 0

@@ -29,9 +29,11 @@ func (r *Replica) appendLoop(stop <-chan struct{}) {
 		if !r.awaitAppends(stop) {
 			return
 		}
-		r.watchdog.Begin(r.monotonic())
+		began := r.monotonic()
+		r.watchdog.Begin(began)
 		did, err := r.append()
 		r.watchdog.End()
+		r.appendBusy.add(r.monotonic() - began)
 		if err != nil {
 			r.fail(err)
 			return
@@ -70,7 +72,10 @@ func (r *Replica) applyLoop(stop <-chan struct{}) {
 		case <-stop:
 			return
 		}
-		if err := r.apply(); errors.Is(err, storage.ErrFull) {
+		began := r.monotonic()
+		err := r.apply()
+		r.applyBusy.add(r.monotonic() - began)
+		if errors.Is(err, storage.ErrFull) {
 			return // the store waits for free space, and gives up only when the replica is already stopping
 		} else if err != nil {
 			r.fail(err)

@@ -30,7 +30,7 @@ type Mailbox interface {
 
 // EagerMailbox is a Mailbox that can handle one connection's effects on the apply goroutine, to save a wake-up.
 type EagerMailbox interface {
-	// DeliverLast replaces Deliver for the last connection of a group of entries. If the result is not nil, the
+	// DeliverLast replaces Deliver for the last connection of a small group of entries. If the result is not nil, the
 	// connection handles the effects only when the Replica calls the result's Finish method. Unlike the
 	// Mailbox's methods, Finish may call any method of the Replica that a connection may call.
 	DeliverLast(local uint64, effects []command.Effect) interface{ Finish() }

@@ -14,6 +14,7 @@ type raftRunner struct {
 	events *inbox[event]
 	clock  func() time.Duration
 	step   func() (wake time.Duration)
+	busy   busyTime
 
 	mu    sync.Mutex    // held during a step
 	timer *time.Timer   // nil unless loop is running
@@ -58,10 +59,13 @@ func (r *raftRunner) try() (ran bool) {
 
 // run runs the step once and sets the timer for the next time. The caller must hold r.mu.
 func (r *raftRunner) run() {
+	began := r.clock()
 	wake := r.step()
+	now := r.clock()
+	r.busy.add(now - began)
 	// Reset the timer only if it would fire too late or has already fired. Firing too early costs one idle
 	// step, which is cheaper than a reset in every step.
-	if now := r.clock(); wake < r.armed || r.armed <= now {
+	if wake < r.armed || r.armed <= now {
 		r.armed = wake
 		r.timer.Reset(wake - now)
 	}

@@ -33,6 +33,8 @@ type Replica struct {
 	steps
 	runner *raftRunner
 
+	appendBusy, applyBusy busyTime
+
 	dir    *datadir.Dir
 	files  *kv.State // the same as steps.state, with its concrete type
 	roster roster

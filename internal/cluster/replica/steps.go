@@ -321,8 +321,13 @@ func (s *steps) apply() error {
 	for _, d := range out.digests {
 		events = append(events, event{kind: evDigest, note: peer.Note{Kind: peer.NoteDigest, Index: d.index, Number: d.sum}})
 	}
-	if len(events) > 0 {
-		s.events.add(events...)
+	if len(events) == 0 {
+		return nil
+	}
+	s.events.add(events...)
+	if s.applies.signalled() {
+		s.events.kick() // more entries are waiting, so another core should run the Raft step
+	} else {
 		s.events.run()
 	}
 	return nil

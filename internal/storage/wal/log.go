@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
@@ -60,6 +61,8 @@ type LogOptions struct {
 	// MayOutgrow reports whether an append that is larger than a whole segment may take extra bytes more. If not, the
 	// append fails with ErrFull. If MayOutgrow is nil, the disk is the only limit.
 	MayOutgrow func(extra int64) bool
+	// Synced, if not nil, is called with the time that Append has waited for each sync. Otherwise the log reads no clock.
+	Synced func(waited time.Duration)
 	// NoSync skips the syncs of appended data. It is for tests, and for the demo's --safety off.
 	NoSync bool
 }
@@ -243,7 +246,7 @@ func (l *Log) write(a Append, state HardState) (*segment, error) {
 		return seg, err
 	}
 	if !l.opts.NoSync && !mutant.On(mutant.NoSync) {
-		err := seg.file.SyncData()
+		err := l.sync(seg)
 		if err != nil && mutant.On(mutant.SyncAgain) {
 			err = seg.file.SyncData()
 		}
@@ -275,6 +278,17 @@ func (l *Log) write(a Append, state HardState) (*segment, error) {
 		l.buf = nil // do not hold on to the memory of one huge append
 	}
 	return seg, nil
+}
+
+// sync syncs a segment's data, and reports the wait to LogOptions.Synced.
+func (l *Log) sync(seg *segment) error {
+	if l.opts.Synced == nil {
+		return seg.file.SyncData()
+	}
+	began := time.Now()
+	err := seg.file.SyncData()
+	l.opts.Synced(time.Since(began))
+	return err
 }
 
 // takeSpare returns the next spare segment, and creates one if there is none. The segment stays in l.ready
