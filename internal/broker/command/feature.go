@@ -248,7 +248,7 @@ const (
 	// change of a policy also restarts every settle-timeout.
 	SettingsStayLocal Feature = Level6
 	// TimersTakeTurns spreads the expiry of a topic's message, or the end of its delay, over several entries if many
-	// subscriptions have it.
+	// subscriptions have it. Dispatch expires a message only in the subscription that it serves.
 	TimersTakeTurns Feature = Level6
 	// IndexedLists indexes a selector that has no equality by one of its IN lists.
 	IndexedLists Feature = Level6

@@ -157,3 +157,24 @@ func TestOneMessageComesDueAndExpiresOverSeveralEntries(t *testing.T) {
 	b.m.LimitSteps(steps)
 	wantTurns(1000, func() uint64 { return subscriptions - b.m.Counters().ExpiredMessages })
 }
+
+func TestSubscriberThatFindsExpiredMessagesLeavesTheOthersToTheTimers(t *testing.T) {
+	const subscriptions, messages, steps = 30, 20, 8
+	b := newBroker(t)
+	p := b.connect(1, "p")
+	p.subscribeMany(subscriptions, 0)
+	b.policy("t", number(command.DefaultTTL, 1000))
+	p.send("t", slices.Repeat([]string{"expires"}, messages)...)
+	b.m.LimitSteps(steps)
+	b.wall += 1000
+	b.uptime += 1000
+	p.allow(subscriptions, 10)
+	if n := b.m.Counters().ExpiredMessages; n > 3*steps {
+		t.Errorf("an entry of %d steps has expired %d messages", steps, n)
+	}
+	b.m.LimitSteps(maxSteps)
+	b.tick(0)
+	if n, got := b.m.Counters().ExpiredMessages, b.delivered(); n != subscriptions*messages || len(got) != 0 {
+		t.Errorf("%d messages have expired, and %q were delivered", n, got)
+	}
+}

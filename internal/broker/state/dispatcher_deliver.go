@@ -169,6 +169,8 @@ func (dp *dispatcher) setAside(s *subscription, seq uint64) bool {
 	switch mi := dp.store.find(s.address, seq); {
 	case mi == 0:
 		return false
+	case dp.store.expired(mi) && dp.cluster.has(command.TimersTakeTurns):
+		dp.admission.expireIn(s, mi) // its timer reaches the other subscriptions
 	case dp.store.expired(mi):
 		dp.admission.expire(mi)
 	case dp.store.unreadDelayed(s, mi):
