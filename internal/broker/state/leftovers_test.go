@@ -1,6 +1,7 @@
 package state
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -177,7 +178,7 @@ func TestUserOverItsAllowanceLosesItsLongestUnusedTokens(t *testing.T) {
 	}
 }
 
-func TestLeftoversThatFillTheMemoryAreNamedAndStopGrowing(t *testing.T) {
+func TestLeftoversThatFillTheMemoryAreNamedAndLockNobodyOut(t *testing.T) {
 	p, _ := overAllowance(t, command.Level, 1<<30)
 	p.send("q", "m")
 	if cause := p.m.CapacityInfo().Leftovers; cause != (LeftoverCause{}) {
@@ -193,11 +194,44 @@ func TestLeftoversThatFillTheMemoryAreNamedAndStopGrowing(t *testing.T) {
 	if no := p.m.totals.checkCapacity(); no == nil || !strings.Contains(no.Description, "oncemq leftover") {
 		t.Fatalf("the refusal of a send: %+v", no)
 	}
-	p.do(1, &command.TokenOpen{Conn: p.id, Request: p.next()})
-	wantCondition(t, p.one(command.EffectTokenOpened), command.CondLimit)
-	p.tick(minIdleToDrop)
-	p.tokens(1) // it takes the place of an old one
+	p.tokens(1) // none can go yet, and a worker needs one to drain the backlog
 
 	p.removeLeftovers("alice", 0)
 	p.wantCapacity(command.CapacityOK)
+}
+
+func TestFullMemoryDropsOnlyTheSessionsWhoseClientsCanBeTold(t *testing.T) {
+	b := newBroker(t)
+	b.noTwin = true
+	const each = maxSessions
+	// crash leaves sessions behind.
+	crash := func(name string, rollback bool) {
+		p := b.connectGo(1, name, 1, 1)
+		var opens []command.Command
+		for i := range each {
+			nonce := [16]byte{byte(i), byte(i >> 8), 1}
+			opens = append(opens, &command.SessionOpen{Conn: p.id, Request: p.next(), Nonce: nonce, Rollback: rollback})
+		}
+		p.do(1, opens...)
+		p.do(1, &command.ConnEnd{Conn: p.id, Cause: command.EndReset})
+	}
+	const unasked = minLeftoverAllowance/sessionCost + each
+	for i := range unasked / each {
+		crash(fmt.Sprint("activemq", i), true)
+	}
+	crash("go", false)
+	b.tick(minIdleToDrop)
+	worker := b.connectGo(1, "worker", 1, 1)
+	wantLeft := func(nonce byte, budget uint64, want int) {
+		t.Helper()
+		b.system(&command.NodeRoom{Node: 1, Memory: budget})
+		for i := range byte(4) {
+			worker.session(command.SessionOpen{Nonce: [16]byte{nonce, i}})
+		}
+		if got := b.m.Leftovers(b.wall)[0].Sessions; got != want {
+			t.Errorf("with a budget of %d bytes, %d sessions are left, want %d", budget, got, want)
+		}
+	}
+	wantLeft(1, 4*minLeftoverAllowance, unasked+each)
+	wantLeft(2, minLeftoverAllowance, unasked)
 }

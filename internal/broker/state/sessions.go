@@ -130,7 +130,7 @@ func (ss *sessionTable) changeSessionOpen(c *command.SessionOpen, p *plan) {
 	s := p.session
 	resumed := s != nil
 	if s == nil {
-		ss.dropExcessTokens(p.conn.client.key.principal)
+		ss.dropExcess(p.conn.client.key.principal)
 		s = &session{
 			id: command.NewSessionID(ss.cluster.timeline, ss.writer.group, ss.entry.index, ss.entry.position,
 				[4]byte(c.Nonce[:4])),
@@ -357,7 +357,7 @@ func (ss *sessionTable) checkTokenOpen(_ *command.TokenOpen, p *plan) checkResul
 }
 
 func (ss *sessionTable) changeTokenOpen(c *command.TokenOpen, p *plan) {
-	ss.dropExcessTokens(p.conn.client.key.principal)
+	ss.dropExcess(p.conn.client.key.principal)
 	s := &session{
 		id:        command.NewSessionID(ss.cluster.timeline, ss.writer.group, ss.entry.index, ss.entry.position, c.Nonce),
 		principal: p.conn.client.key.principal, token: true,
@@ -379,7 +379,7 @@ const (
 // checkSessionLimit refuses a new session or token if the connection's user has too many.
 func (ss *sessionTable) checkSessionLimit(c *conn) *command.Refusal {
 	if ss.countByUser[c.client.key.principal] < ss.maxPerUser {
-		return ss.checkAllowance(c.client.key.principal)
+		return nil
 	}
 	return refusal(command.CondLimit, "this user has %d sessions and transaction tokens, which is the limit; "+
 		"those of disconnected clients expire after a day", ss.maxPerUser)
@@ -443,7 +443,7 @@ func (ss *sessionTable) flushSessions() {
 const (
 	byGrace     = iota // sessionTable.grace
 	byRetention        // sessionTable.retain
-	byLastUse          // leftovers.tokens or leftovers.sessions
+	byLastUse          // leftovers.heapOf
 )
 
 // HeapKey returns the end of the session's grace period or of its retention. For byLastUse, it leaves out the second

@@ -9,7 +9,7 @@ import (
 // reused: a commit in an unknown session does not apply, and a question about it is answered with TxExpired (rule C5 in
 // docs/internals/rules.md).
 
-// minIdleToDrop is the time in ms for which a token is safe from dropExcessTokens after each use, so that its client
+// minIdleToDrop is the time in ms for which a leftover is safe from dropExcess after each use, so that its client
 // can still ask for an outcome after a failover.
 const minIdleToDrop = 60_000
 
@@ -20,12 +20,8 @@ func (ss *sessionTable) recount(s *session) {
 	if s.retainUntil != 0 && !s.gone {
 		bytes = sessionCost + uint64(len(s.outcomes))*outcomeCost + uint64(len(s.streams))*streamCost
 	}
-	switch l := ss.totals.leftovers.count(s.principal, &s.leftoverBytes, bytes); {
-	case l == nil:
-	case s.token:
-		l.tokens.Update(s, bytes == 0)
-	default:
-		l.sessions.Update(s, bytes == 0)
+	if l := ss.totals.leftovers.count(s.principal, &s.leftoverBytes, bytes); l != nil {
+		l.heapOf(s).Update(s, bytes == 0)
 	}
 }
 
@@ -64,7 +60,7 @@ func (ss *sessionTable) changeLeftoversRemove(c *command.LeftoversRemove, _ *pla
 		windows = new(timers.Heap[*window])
 	}
 	key := ss.idleKey(int64(min(c.IdleMillis, 3*retention))) // none is kept for that long
-	for ; min(l.tokens.Next(), l.sessions.Next(), windows.Next()) <= key; e.Number++ {
+	for ; min(l.tokens.Next(), l.sessions.Next(), l.unasked.Next(), windows.Next()) <= key; e.Number++ {
 		switch {
 		case e.Number > 0 && ss.entry.steps >= ss.entry.maxSteps:
 			e.Pending = true
@@ -73,6 +69,8 @@ func (ss *sessionTable) changeLeftoversRemove(c *command.LeftoversRemove, _ *pla
 			ss.expireEarly(l.tokens.Items[0])
 		case l.sessions.Next() <= key:
 			ss.expireEarly(l.sessions.Items[0])
+		case l.unasked.Next() <= key:
+			ss.expireEarly(l.unasked.Items[0])
 		default:
 			ss.senders.dropWindow(windows.Items[0])
 		}
@@ -86,32 +84,30 @@ func (ss *sessionTable) expireEarly(s *session) {
 	ss.forgetSession(s)
 }
 
-// hasExcessToken reports whether a user is over its allowance, and has a token that may be dropped for that. Sessions
-// are never dropped like this: some of their clients cannot be told "expired", and would guess.
-func (ss *sessionTable) hasExcessToken(user string) bool {
-	return ss.cluster.has(command.LeftoverAllowance) && ss.totals.overAllowance(user) &&
-		ss.totals.leftovers.byUser[user].tokens.Next() <= ss.idleKey(minIdleToDrop)
+// excessOf returns the leftover that a user over its allowance loses next, or nil. A session goes only if no token can
+// and memory is full, because its client could have resumed it.
+func (ss *sessionTable) excessOf(user string) *session {
+	if !ss.cluster.has(command.LeftoverAllowance) || !ss.totals.overAllowance(user) {
+		return nil
+	}
+	l, key := ss.totals.leftovers.byUser[user], ss.idleKey(minIdleToDrop)
+	switch {
+	case l.tokens.Next() <= key:
+		return l.tokens.Items[0]
+	case l.sessions.Next() <= key && ss.totals.memoryStatus() == command.CapacityFull:
+		return l.sessions.Items[0]
+	}
+	return nil
 }
 
-// dropExcessTokens makes room for a user's new session or token. It drops the longest unused tokens first.
-func (ss *sessionTable) dropExcessTokens(user string) {
+// dropExcess makes room for a user's new session or token. That is never refused for a lack of memory, because a worker
+// that restarts must be able to drain the backlog (C19).
+func (ss *sessionTable) dropExcess(user string) {
 	limit := min(ss.entry.steps+ss.entry.minSteps, ss.entry.maxSteps)
-	for ss.hasExcessToken(user) {
-		ss.expireEarly(ss.totals.leftovers.byUser[user].tokens.Items[0])
+	for s := ss.excessOf(user); s != nil; s = ss.excessOf(user) {
+		ss.expireEarly(s)
 		if ss.entry.steps >= limit {
 			return
 		}
 	}
-}
-
-// checkAllowance refuses a new session or token that would take the state further beyond its memory budget, if the
-// user's leftovers are over their allowance and none can make room.
-func (ss *sessionTable) checkAllowance(user string) *command.Refusal {
-	if !ss.cluster.has(command.LeftoverAllowance) || !ss.totals.overAllowance(user) ||
-		ss.totals.memoryStatus() != command.CapacityFull || ss.hasExcessToken(user) {
-		return nil
-	}
-	return refusal(command.CondLimit, "the cluster has reached its memory limit, and the clients of user %+.300q have "+
-		"left %d bytes of sessions and transaction tokens: an operator can remove them with oncemq leftover rm",
-		user, ss.totals.leftovers.bytesOf(user))
 }

@@ -15,10 +15,23 @@ type leftoverTotals struct {
 
 // leftovers are those of one user. Its resend windows are listed in senderTable.lostOf.
 type leftovers struct {
-	user             string
-	bytes            uint64
-	tokens, sessions timers.Heap[*session] // the longest unused first
-	index            int                   // its index + 1 in leftoverTotals.largest
+	user  string
+	bytes uint64
+	// Each heap has the longest unused first. See heapOf.
+	tokens, sessions, unasked timers.Heap[*session]
+	index                     int // its index + 1 in leftoverTotals.largest
+}
+
+// heapOf returns the heap for a session. One that rolls back on a loss may be that of an Artemis, ActiveMQ or Open MQ
+// client. Those cannot all be told that an outcome has expired, and would guess.
+func (l *leftovers) heapOf(s *session) *timers.Heap[*session] {
+	switch {
+	case s.token:
+		return &l.tokens
+	case s.rollBackOnLoss:
+		return &l.unasked
+	}
+	return &l.sessions
 }
 
 func (l *leftovers) HeapKey(int) int64            { return -int64(l.bytes) }
@@ -34,7 +47,7 @@ func (t *leftoverTotals) count(user string, counted *uint64, bytes uint64) *left
 	l := t.byUser[user]
 	if l == nil {
 		l = &leftovers{user: user}
-		l.tokens.Which, l.sessions.Which = byLastUse, byLastUse
+		l.tokens.Which, l.sessions.Which, l.unasked.Which = byLastUse, byLastUse, byLastUse
 		t.byUser[user] = l
 	}
 	l.bytes = l.bytes - *counted + bytes
@@ -98,8 +111,9 @@ type LeftoverInfo struct {
 func (v *View) Leftovers(now int64) (all []LeftoverInfo) {
 	steady := v.cluster.wall.steady() + max(0, now-v.cluster.wall.now)
 	for _, l := range v.totals.leftovers.largest.Items {
-		x := LeftoverInfo{User: l.user, Tokens: len(l.tokens.Items), Sessions: len(l.sessions.Items), Bytes: l.bytes}
-		oldest := min(l.tokens.Next(), l.sessions.Next())
+		x := LeftoverInfo{User: l.user, Tokens: len(l.tokens.Items), Bytes: l.bytes}
+		x.Sessions = len(l.sessions.Items) + len(l.unasked.Items)
+		oldest := min(l.tokens.Next(), l.sessions.Next(), l.unasked.Next())
 		if windows := v.senders.lostOf[l.user]; windows != nil {
 			x.ResendWindows = len(windows.Items)
 			oldest = min(oldest, windows.Next())
