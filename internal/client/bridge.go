@@ -2,6 +2,7 @@ package client
 
 import (
 	"encoding/binary"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
@@ -25,6 +26,22 @@ func (c *Client) Peer() (product string, oncemq bool) {
 	v, _ := open.Properties.Lookup(string(amqp.PropProduct))
 	product, _ = v.(string)
 	return product, product == amqp.Product
+}
+
+// Unfinished returns the bytes of the deliveries that have arrived in part, and of the output that has not been taken.
+func (c *Client) Unfinished() (input, output int) {
+	if c.conn == nil {
+		return 0, 0
+	}
+	return c.conn.PartialBytes(), c.conn.Backlog()
+}
+
+// ExcuseSilence restarts the broker's silence. Call it before each Tick while the socket is not being read.
+func (c *Client) ExcuseSilence(now time.Time) {
+	if c.conn != nil {
+		c.lastInput = now
+		c.conn.ResetIdleTimer(now)
+	}
 }
 
 // foreign reports whether the session is with another kind of broker. Those send no heartbeats while they owe a reply,
@@ -109,7 +126,15 @@ func (d *Delivery) SettleUnconfirmed(state amqp.DeliveryState) {
 // towards the window, and its payload is dropped.
 func (d *Delivery) Abandon() {
 	if d.checkSettleable() == nil && d.transfer != nil {
-		d.Payload, d.transfer.Payload = nil, nil
+		d.DropPayload()
 		d.markDone()
+	}
+}
+
+// DropPayload frees the message's bytes. d can still be settled.
+func (d *Delivery) DropPayload() {
+	d.Payload = nil
+	if d.transfer != nil {
+		d.transfer.Payload = nil
 	}
 }
