@@ -208,6 +208,18 @@ bench-standby: ## Benchmarks: compare commit latency with a standby 100 ms away 
 bench-round-trips: build-jms setup-long-clients $(PROTON)/ready ## Benchmarks: count each client's round trips, and check docs/operations/round-trips.md
 	cd test && ONCEMQ_SETUP=1 $(GO) test -v -count=1 -run TestRoundTripsAreAsDocumented ./bench/distance -round-trip 200ms
 
+AGAINST ?= 78410a60
+CPU     :=
+
+$(CACHE)/against/%:
+	rm -rf $@.src && mkdir -p $@.src && git archive $* | tar -x -C $@.src
+	cd $@.src && $(GO) build -buildvcs=false -o ../$* ./cmd/oncemq
+	rm -rf $@.src
+
+bench-cpu: build $(AGAINST:%=$(CACHE)/against/%) ## Benchmarks: compare the CPU time of operations and serial stages with the commits AGAINST; needs perf and root; see CPU=-help
+	cd test && $(GO) build -o ../$(BIN)/cpu ./bench/cpu
+	$(BIN)/cpu $(CPU) bin/oncemq $(AGAINST:%=$(CACHE)/against/%)
+
 PEERS   ?= $(CURDIR)/$(CACHE)/peers
 COMPARE ?=
 
