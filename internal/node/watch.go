@@ -37,6 +37,7 @@ func (n *Node) scrape(w http.ResponseWriter, r *http.Request, only *regexp.Regex
 		maxQueues, own = p.watch.Load().MetricsQueues, &metrics.Node{
 			Status: n.view.Status(), Replica: n.replica.Status(), Server: n.server.Stats(), Ready: n.view.Ready(), Events: p.log.Counts(),
 			Insecure: n.opts.Config.Insecure, BackedUp: p.backedUp.Load(), LoginSources: n.users.logins.Sources(),
+			Busy: n.replica.Busy(),
 		}
 	}
 	var replicated *metrics.State

@@ -63,6 +63,11 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "An fsync takes more than 50 ms."}
+      - alert: OncemqNearItsLimit
+        expr: max without (stage) (rate(oncemq_stage_busy_seconds_total[5m])) > 0.7
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "A serial stage of {{ $labels.instance }} is over 70 % busy. See Tuning, The highest rate."}
       - alert: OncemqQueueStuck
         expr: max without (instance) (oncemq_queue_oldest_message_age_seconds{queue!~"DLQ[.].*"}) > 900
         for: 5m

@@ -17,6 +17,8 @@ tests:
       - {series: 'oncemq_disk_size_bytes', values: 100x90}
       - {series: 'oncemq_wal_fsync_seconds_sum', values: 0+1x59 70+10x30}
       - {series: 'oncemq_wal_fsync_seconds_count', values: 0+100x90}
+      - {series: 'oncemq_stage_busy_seconds_total{stage="raft"}', values: 0+30x90}
+      - {series: 'oncemq_stage_busy_seconds_total{stage="apply"}', values: 0+39x59 2346+45x30}
       - {series: 'oncemq_queue_oldest_message_age_seconds{queue="q"}', values: 5x59 901x30}
       - {series: 'oncemq_queue_oldest_message_age_seconds{queue="DLQ.q"}', values: 999x90}
       - {series: 'oncemq_messages_dead_lettered_total{instance="a"}', values: 3x40 stale}
@@ -44,6 +46,7 @@ tests:
           - {labels: '{alertname="OncemqAlarm"}', value: 1}
           - {labels: '{alertname="OncemqDiskLow"}', value: 1}
           - {labels: '{alertname="OncemqDiskSlow"}', value: 1}
+          - {labels: '{alertname="OncemqNearItsLimit"}', value: 1}
           - {labels: '{alertname="OncemqQueueStuck"}', value: 1}
           - {labels: '{alertname="OncemqDeadLetters"}', value: 1}
           - {labels: '{alertname="OncemqTransactionInDoubt"}', value: 1}

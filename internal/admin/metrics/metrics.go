@@ -69,6 +69,7 @@ func (m *Metrics) Decided(total, discharge time.Duration) {
 type Node struct {
 	Status  admin.Status
 	Replica replica.Status
+	Busy    replica.Busy
 	Server  server.Stats
 	// Ready has the results of the /readyz checks, and Events the number of events by code.
 	Ready  map[string]error
@@ -161,6 +162,7 @@ func (n *Node) collect(s series) {
 	s.put("raft_has_leader", "1 if this node knows a leader.", zeroOrOne(r.Leader != 0))
 	s.put("raft_leader_changes_total", "Leader changes seen by this node.", float64(n.Events["raft.leader"]))
 	s.put("raft_apply_lag_seconds", "Time since the oldest unapplied entry was committed.", r.Lag.Seconds())
+	n.collectStages(s)
 	slow := len(r.Slow) > 0 && r.Slow[0].Node == r.Node
 	s.put("node_slow", "1 if this node is much slower than the others.", zeroOrOne(slow))
 	s.put("clock_skew_seconds", "How far this node's clock is ahead of the others', or behind; 0 below 5 s.",
@@ -196,6 +198,15 @@ func (n *Node) collect(s series) {
 	}
 	s.put("backup_last_success_timestamp_seconds", "Time when this process last completed a backup; 0 if never.",
 		float64(n.BackedUp))
+}
+
+func (n *Node) collectStages(s series) {
+	stages := map[string]time.Duration{"raft": n.Busy.Raft, "append": n.Busy.Append, "apply": n.Busy.Apply}
+	for stage, busy := range stages {
+		s.put("stage_busy_seconds_total",
+			"Working time of a serial stage (raft, append or apply), without fsyncs. At a rate of 1, it limits the cluster.",
+			busy.Seconds(), "stage", stage)
+	}
 }
 
 func (n *Node) collectStandbys(s series) {
