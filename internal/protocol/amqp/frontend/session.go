@@ -2,7 +2,6 @@ package frontend
 
 import (
 	"fmt"
-	"maps"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
@@ -109,7 +108,7 @@ func (s *session) Refused(r *gateway.Refusal) {
 func (s *session) Channel() uint16 { return s.eng.Channel() }
 
 func (c *conn) onEnd(eng *engine.Session, err *engine.Error) {
-	maps.DeleteFunc(c.names, func(_ linkKey, l *engine.Link) bool { return l.Session() == eng })
+	eng.Links(c.forgetName)
 	if s, ok := eng.Data.(*session); ok {
 		s.ended = true
 		s.gw.End(gateway.SessionEnding{
