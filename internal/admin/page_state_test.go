@@ -2,6 +2,7 @@ package admin
 
 import (
 	"net/http"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -41,6 +42,54 @@ func TestPageOfQueuesHasOnlyWhatTheCallerMayView(t *testing.T) {
 		b.must(&command.Publish{Address: command.EventsPrefix + "node", Message: []byte("m")})
 		if _, got := b.request(http.MethodGet, "/api/v1/queues?fields=name", nil); strings.TrimSpace(got) != want {
 			t.Errorf("with view on %s: %s", pattern, got)
+		}
+	}
+}
+
+func TestQueuesWithANamePrefixEqualThoseOfTheWholeList(t *testing.T) {
+	b := newBroker(t, command.Level, command.BuiltinRoles[command.RoleMonitor].Grants...)
+	for _, name := range []string{"a", "ab", "ab.c", "abc", "ac", "Ab", "b", "xac", "äb"} {
+		b.must(&command.QueueCreate{Name: name})
+	}
+	for _, expression := range []string{
+		"^ab", `^ab\.`, "^ab$", "^ab?", "^ab*c", "^ab|ac", "^ab|^b", "(?i)^ab", "^", "^ä", "^[ab]", "ab", "^zz",
+	} {
+		path := "/api/v1/queues?fields=name&where=name~"
+		_, got := b.request(http.MethodGet, path+url.QueryEscape(expression), nil)
+		_, want := b.request(http.MethodGet, path+url.QueryEscape("("+expression+")"), nil)
+		if got != want || !strings.Contains(got, "total") {
+			t.Errorf("%s: got %s, want %s", expression, got, want)
+		}
+	}
+}
+
+func TestPageOfEachListEqualsThatOfTheWholeList(t *testing.T) {
+	b := newBroker(t, command.Level, command.BuiltinRoles[command.RoleMonitor].Grants...)
+	b.must(&command.QueueCreate{Name: "to"})
+	for _, name := range []string{"d", "b", "a", "c"} {
+		b.must(
+			&command.QueueCreate{Name: name, Routing: command.Multicast},
+			&command.UserPut{Rule: command.UserNew, Name: name},
+			&command.SubscriptionCreate{Topic: name, User: name, Name: name, Shared: true},
+			&command.PolicyPut{Pattern: name + ".#"},
+			&command.AccessPut{Subject: command.Subject{Role: true, Name: name}, Revision: command.AnyRevision},
+			&command.RoutePut{Route: command.Route{Name: name, From: name, To: "to"}},
+			&command.BridgePut{Bridge: command.Bridge{
+				Name: name, From: command.BridgeEnd{Hosts: []string{"remote.invalid:5672"}, Address: name},
+				To: command.BridgeEnd{Address: "to"},
+			}},
+		)
+	}
+	for list, everything := range map[string]string{
+		"subscriptions": "name~", "policies": "pattern~", "roles": "name~", "routes": "name~", "bridges": "name~",
+		"users": "name~",
+	} {
+		for _, query := range []string{"", "limit=2", "limit=2&offset=2", "limit=2&offset=3", "offset=4", "offset=99"} {
+			path := "/api/v1/" + list + "?" + query
+			status, got := b.request(http.MethodGet, path, nil)
+			if _, want := b.request(http.MethodGet, path+"&where="+everything, nil); status != http.StatusOK || got != want {
+				t.Errorf("%s: got %d %s, want %s", path, status, got, want)
+			}
 		}
 	}
 }

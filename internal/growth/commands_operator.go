@@ -37,9 +37,8 @@ func addressCommands() []operation {
 	}
 }
 
-// A change of a policy or a route has relays among the objects that it visits. It tells them, because their next message
-// may go to an address that now holds its senders back.
-
+// settingCommands returns the changes of settings. That of a policy or a route tells the relays, because their next
+// message may go to an address that now holds its senders back.
 func settingCommands() []operation {
 	return []operation{
 		entry("PolicyPut", relays, func(b *broker) command.Command { return limit(b.newQueue()) }),

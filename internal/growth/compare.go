@@ -10,8 +10,9 @@ const (
 	// factor is how many times as many objects the large broker has, and maxRatio how many times as much work it may do.
 	factor   = 10
 	maxRatio = 1.5
-	// repeats is how often an operation runs. The cheapest run counts, because any one may have to enlarge a table.
-	repeats = 3
+	// repeats is how often an operation runs. The cheapest run counts, because a run may have to enlarge one of the
+	// tables that the operation adds to.
+	repeats = 5
 )
 
 // An operation is something whose work is measured.

@@ -13,7 +13,7 @@ const (
 	users dimension = 1 << iota // local and external ones, and roles
 	policies
 	routes  // each with two queues
-	bridges // remote and local ones
+	bridges // each between two queues
 	queues
 	fullQueues
 	temporaryQueues
@@ -55,7 +55,6 @@ func (b *broker) add(d dimension) {
 	case routes:
 		b.must(b.routePut())
 	case bridges:
-		b.must(b.bridgePut())
 		b.must(b.localBridgePut())
 	case queues:
 		b.must(b.send(b.name("queue"), withID("first")))

@@ -20,6 +20,8 @@ func TestAllocationsDoNotGrowWithOtherObjects(t *testing.T) {
 	for _, r := range compare(operations(), testkit.ByForm(15, 90), allocatedBytes) {
 		if r.Bad() {
 			t.Error(r)
+		} else {
+			t.Log(r)
 		}
 	}
 }
@@ -35,12 +37,12 @@ func TestStatementsDoNotGrowWithOtherObjects(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "growth")
 	build := exec.Command("go", "build", "-cover", "-covermode=atomic", "-coverpkg="+strings.Join(counted, ","),
 		"-o", program, "./statements")
-	run := exec.Command(program)
+	run := exec.Command(program, "-v")
 	run.Env = append(run.Environ(), "GOCOVERDIR="+t.TempDir())
 	for _, c := range []*exec.Cmd{build, run} {
-		if out, err := c.CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v\n%s", c, err, out)
-		}
+		out, err := c.CombinedOutput()
+		t.Logf("%s:\n%s", c, out)
+		testkit.Must(t, err)
 	}
 }
 

@@ -18,10 +18,11 @@ func main() {
 	flag.Parse()
 	status := 0
 	for _, r := range growth.CompareStatements(*size) {
-		if r.Bad() {
+		switch {
+		case r.Bad():
 			status = 1
-		}
-		if r.Bad() || *verbose {
+			fmt.Fprintln(os.Stderr, "FAIL:", r)
+		case *verbose:
 			fmt.Fprintln(os.Stderr, r)
 		}
 	}

@@ -20,6 +20,10 @@ func TestGatewayConformance(t *testing.T) {
 	gatewaytest.Run(t, suiteDriver())
 }
 
+func TestRequestsDoNotGrowWithIdleLinks(t *testing.T) {
+	gatewaytest.RunGrowth(t, suiteDriver())
+}
+
 func suiteDriver() gatewaytest.Driver {
 	return gatewaytest.Driver{
 		Adapter: New(Config{IdleTimeout: time.Hour}).Codec,

@@ -43,6 +43,15 @@ func TestGatewayConformance(t *testing.T) {
 	}
 }
 
+func TestRequestsDoNotGrowWithIdleLinks(t *testing.T) {
+	gatewaytest.RunGrowth(t, gatewaytest.Driver{
+		Adapter: newProtocol(threeNodes()).Codec,
+		Dial: func(w *gatewaytest.Wire, name string) (gatewaytest.Client, error) {
+			return openSuite(newClient(w, core.Newest), name, false)
+		},
+	})
+}
+
 // suiteClient is the suite's client. A session's mode is fixed, so it has two: one that sends outside transactions, and
 // a transacted or XA one for everything else.
 type suiteClient struct {

@@ -22,6 +22,13 @@ func TestConformance(t *testing.T) {
 	})
 }
 
+func TestRequestsDoNotGrowWithIdleLinks(t *testing.T) {
+	gatewaytest.RunGrowth(t, gatewaytest.Driver{
+		Adapter: patient.Codec,
+		Dial:    func(w *gatewaytest.Wire, _ string) (gatewaytest.Client, error) { return (&driver{}).Reconnect(w) },
+	})
+}
+
 // driver is the suite's client. It sends the packets that Open MQ's client sends in HA mode.
 type driver struct {
 	*client

@@ -17,6 +17,10 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/openwire/wiretest"
 )
 
+func TestRequestsDoNotGrowWithIdleLinks(t *testing.T) {
+	gatewaytest.RunGrowth(t, clientMode{version: openwire.MaxVersion, failover: true}.driver())
+}
+
 func TestGatewayConformance(t *testing.T) {
 	t.Parallel()
 	const (

@@ -26,6 +26,10 @@ func TestConformance(t *testing.T) {
 	gatewaytest.Run(t, suite)
 }
 
+func TestRequestsDoNotGrowWithIdleLinks(t *testing.T) {
+	gatewaytest.RunGrowth(t, suite)
+}
+
 // driver is a client that connects and subscribes again after an ERROR frame.
 type driver struct {
 	*client
