@@ -37,7 +37,7 @@ type duplicateTable struct {
 	free       []uint32                         // free slots of windows
 	byName     map[string]*duplicateWindow      // by address name, without cleared windows
 	order      compact.Sorted[*duplicateWindow] // those of byName
-	lastID     uint64                           // ID of the newest window, which is also the number of windows ever created
+	lastID     uint64                           // ID of the newest window, and so the number ever created
 	due        timers.Heap[*duplicateWindow]    // windows, ordered by when their oldest ID must be forgotten
 	idle       timers.Heap[*duplicateWindow]    // windows, ordered by when they last stored an ID
 	maxWindows int                              // limit on the number of addresses that remember IDs

@@ -22,8 +22,8 @@ func (op *operator) changePolicyDelete(c *command.PolicyDelete, _ *plan) {
 }
 
 // applyPolicy brings everything up to date that depends on the policy with a pattern: cached rules, settle-timeouts,
-// throttling, auto-deletion, dispatch, eviction and duplicate IDs. held is true if some policy had when-full=hold before
-// the change.
+// throttling, auto-deletion, dispatch, eviction and duplicate IDs. held is true if some policy had when-full=hold
+// before the change.
 func (op *operator) applyPolicy(pattern string, held bool) {
 	if !op.cluster.has(command.SettingsStayLocal) {
 		op.applyAllPolicies(held)

@@ -46,7 +46,7 @@ func (rt *routeTable) indexSource(name string) {
 	}
 }
 
-// closure returns names, followed by all others to which next leads from them in any number of steps. It has no repeats.
+// closure returns names, followed by all others to which next leads from them in any number of steps, each once.
 func closure(names []string, next func(name string) []string) (all []string) {
 	seen := make(map[string]bool)
 	add := func(names []string) {
