@@ -161,7 +161,7 @@ func overAllowance(t *testing.T, level uint32, budget uint64) (p *peer, oldestFi
 func TestUserOverItsAllowanceLosesItsLongestUnusedTokens(t *testing.T) {
 	for level, dropped := range map[uint32]int{command.Level5: 0, command.Level6: 3} {
 		p, old := overAllowance(t, level, 2*minLeftoverAllowance)
-		p.tick(minIdleToDrop - 1)
+		p.tick(minIdleToDropEarly - 1)
 		p.tokens(1) // all are too recent to go
 		p.commitNamed(old[0], 1)
 		p.tick(1)
@@ -176,6 +176,16 @@ func TestUserOverItsAllowanceLosesItsLongestUnusedTokens(t *testing.T) {
 			wantOutcome(t, p.commitNamed(old[1], 1), command.TxExpired, "")
 		}
 	}
+}
+
+func TestShortMemoryDropsTokensAfterAMinute(t *testing.T) {
+	p, old := overAllowance(t, command.Level6, 2*minLeftoverAllowance)
+	p.tick(minIdleToDrop)
+	p.tokens(1)
+	wantOutcome(t, p.commitNamed(old[0], 1), command.TxCommitted, "")
+	p.system(&command.NodeRoom{Node: 1, Memory: minLeftoverAllowance})
+	p.tokens(1)
+	wantOutcome(t, p.commitNamed(old[1], 1), command.TxExpired, "")
 }
 
 func TestLeftoversThatFillTheMemoryAreNamedAndLockNobodyOut(t *testing.T) {

@@ -9,9 +9,12 @@ import (
 // reused: a commit in an unknown session does not apply, and a question about it is answered with TxExpired (rule C5 in
 // docs/internals/rules.md).
 
-// minIdleToDrop is the time in ms for which a leftover is safe from dropExcess after each use, so that its client
-// can still ask for an outcome after a failover.
-const minIdleToDrop = 60_000
+// These are the times in ms for which a leftover is safe from dropExcess after each use. Its client can then still ask
+// for an outcome after a failover and, unless memory is short, after an outage.
+const (
+	minIdleToDrop      = 60_000
+	minIdleToDropEarly = 3_600_000
+)
 
 // recount updates what a session adds to its user's leftovers. It must follow each change to the session's retention,
 // outcomes or streams while it has no connection.
@@ -91,6 +94,9 @@ func (ss *sessionTable) excessOf(user string) *session {
 		return nil
 	}
 	l, key := ss.totals.leftovers.byUser[user], ss.idleKey(minIdleToDrop)
+	if ss.totals.memoryStatus() == command.CapacityOK {
+		key = ss.idleKey(minIdleToDropEarly)
+	}
 	switch {
 	case l.tokens.Next() <= key:
 		return l.tokens.Items[0]
