@@ -131,7 +131,7 @@ func (a *api) readBridge(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("name")
 	notFound := fmt.Errorf("there is no bridge %.300q; see oncemq bridge ls", name)
 	if b, ok := find(a, w, r, notFound, func(v *state.View) (Bridge, bool) {
-		if x, ok := v.Bridge(name, time.Now().UnixMilli()); ok {
+		if x, ok := v.Bridge(name, a.now().UnixMilli()); ok {
 			return describeBridge(&x), true
 		}
 		return Bridge{}, false

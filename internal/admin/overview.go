@@ -56,8 +56,8 @@ type Totals struct {
 // InDoubtAfter is the age at which a prepared transaction deserves an operator's attention.
 const InDoubtAfter = time.Minute
 
-func totalsOf(v *state.View) (t Totals) {
-	now := time.Now().UnixMilli()
+func (a *api) totalsOf(v *state.View) (t Totals) {
+	now := a.now().UnixMilli()
 	all := v.Queues()
 	for i := range all {
 		q := &all[i]
@@ -90,7 +90,7 @@ func showOverview(a *api, w http.ResponseWriter, r *http.Request) {
 	o := Overview{Status: a.Node.Status(), Current: notReady == nil, Nodes: []NodeHealth{}}
 	cluster, err := a.Members.Cluster(ctx)
 	if err == nil {
-		o.Totals, err = Ask(ctx, a.Node.ReadStale, totalsOf)
+		o.Totals, err = Ask(ctx, a.Node.ReadStale, a.totalsOf)
 	}
 	connected := a.Monitor.Connected()
 	for _, m := range cluster.Members {

@@ -4,7 +4,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
@@ -74,7 +73,7 @@ func previewPolicy(a *api, w http.ResponseWriter, r *http.Request) {
 		queues   []state.Watched
 	}
 	now, ok := read(a, w, r, func(v *state.View) snapshot {
-		return snapshot{v.Policies(), v.WatchAll(time.Now().UnixMilli())}
+		return snapshot{v.Policies(), v.WatchAll(a.now().UnixMilli())}
 	})
 	if !ok {
 		return

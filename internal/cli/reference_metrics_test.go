@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/admin/metrics"
@@ -54,7 +55,7 @@ func stateWithQuota() *state.View {
 
 // metricsTables describes what a leader serves, split into the node's own metrics and those of the replicated state.
 func metricsTables(t *testing.T) string {
-	follower, leader := scrape(t, nil), scrape(t, metrics.Look(stateWithQuota()))
+	follower, leader := scrape(t, nil), scrape(t, metrics.Look(stateWithQuota(), time.Now()))
 	put := regexp.MustCompile(`(?:\.put|\.by|histogram)\(\s*"(\w+)"`)
 	for _, m := range put.FindAllStringSubmatch(sourceText(t, "internal/admin/metrics"), -1) {
 		if !strings.Contains(leader, "# HELP oncemq_"+m[1]+" ") {

@@ -44,7 +44,8 @@ func (n *Node) scrape(w http.ResponseWriter, r *http.Request, only *regexp.Regex
 	if n.leads() {
 		ctx, cancel := context.WithTimeout(r.Context(), watchEvery)
 		defer cancel()
-		if replicated, _ = admin.Ask(ctx, n.replica.ReadStale, metrics.Look); replicated != nil {
+		look := func(v *state.View) *metrics.State { return metrics.Look(v, n.replica.ClusterTime(time.Now())) }
+		if replicated, _ = admin.Ask(ctx, n.replica.ReadStale, look); replicated != nil {
 			replicated.Choose(only, maxQueues)
 		}
 	}

@@ -27,9 +27,9 @@ type State struct {
 	leftovers []state.LeftoverInfo
 }
 
-// Look copies the figures out of a state machine.
-func Look(v *state.View) *State {
-	now := time.Now().UnixMilli()
+// Look copies the figures out of a state machine. at is the cluster's time.
+func Look(v *state.View, at time.Time) *State {
+	now := at.UnixMilli()
 	return &State{
 		counters: v.Counters(), traffic: v.Traffic(), branches: v.Branches(), all: v.WatchAll(now),
 		quotas: quotasOf(v, now), bridges: v.Bridges(now), routes: v.Routes(), leftovers: v.Leftovers(now),
