@@ -15,6 +15,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/budget"
 	"github.com/oncemq/oncemq/internal/client"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
@@ -41,8 +42,10 @@ type Config struct {
 	Mechanisms func() []engine.SASLMechanism
 	// Runs numbers the runs of all bridges on this node.
 	Runs *Runs
-	// Memory returns how many bytes of messages the bridge should have in flight at most. It may be nil.
-	Memory func() int64
+	// Hold is charged with the messages in flight, and must ask for a Step when it is woken. FairShare returns the bytes
+	// at which the bridge's credit aims. Both may be nil.
+	Hold      *budget.Hold
+	FairShare func() int64
 	// ClusterTime converts a time of this node's clock to the cluster's. It may be nil.
 	ClusterTime func(time.Time) time.Time
 	// Seed should be random.
@@ -80,7 +83,7 @@ type Bridge struct {
 	retryAt  time.Time
 	stopBy   time.Time // set by Stop
 	done     bool
-	// size estimates the size of the next messages in bytes. It outlives a run that had to give up on large ones.
+	// size estimates the size of the next messages in bytes.
 	size int
 }
 
@@ -128,6 +131,9 @@ func (b *Bridge) Step(now time.Time) {
 func (b *Bridge) endRun(err error, now time.Time) {
 	r := b.run
 	b.run, b.retryAt = nil, now
+	if b.cfg.Hold != nil {
+		b.cfg.Hold.Close()
+	}
 	removing := b.goal == command.BridgeRemoved
 	switch {
 	case !b.stopBy.IsZero():

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -46,11 +47,18 @@ func (p *pump) regulate(now time.Time) (due time.Time) {
 	}
 	hasCredit := p.r.sender.HasCredit()
 	hasUnsent := p.sent < len(p.queue)
-	if !hasCredit && (hasUnsent || p.intake == waiting) && elapsed(p.changed.Add(blockedAfter)) {
+	paused := p.r.memory.paused
+	if !hasCredit && (hasUnsent || paused || p.intake == waiting) && elapsed(p.changed.Add(blockedAfter)) {
 		p.r.b.note(command.BridgeBlocked, errNoCredit)
 	}
 	if !hasCredit && hasUnsent && elapsed(p.queue[p.sent].delivery.Arrived.Add(blockedAfter)) {
 		p.giveBack()
+	}
+	if paused && p.settling > 0 && p.intake != waiting { // the source's answer is behind messages that have no memory
+		p.giveBack()
+	}
+	if p.intake == returning {
+		p.dropUnsent()
 	}
 	// With any credit left, a released message would come back after newer ones.
 	if p.intake == returning && p.r.receiver.CloseWindow() {
@@ -68,6 +76,16 @@ func (p *pump) regulate(now time.Time) (due time.Time) {
 		p.intake = taking // the messages that were waiting have gone, and watch finds out why
 	}
 	return due
+}
+
+// dropUnsent frees the memory of the messages that are about to be released.
+func (p *pump) dropUnsent() {
+	for _, x := range p.queue[p.sent:] {
+		x.delivery.DropPayload()
+		x.sections = message.Sections{}
+		p.bytes -= x.size
+		x.size = 0
+	}
 }
 
 // release returns the chosen messages to the source, of those that have not been sent.

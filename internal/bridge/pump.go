@@ -20,10 +20,9 @@ const (
 	// broker. It limits the duplicates after a failure, and stays far below the 20,000 duplicate IDs of a queue.
 	maxWindow     = 10_000
 	foreignWindow = 1_000
-	// windowBytes sets the window by the size of recent messages. Credit cannot be taken back in time, so a run starts
-	// over with a smaller window if larger messages exceed maxBytes.
+	// windowBytes sets the window by the size of recent messages. Credit cannot be taken back in time, so larger
+	// messages wait in the socket: see memory.go.
 	windowBytes = 16 << 20
-	maxBytes    = 192 << 20
 )
 
 const (
@@ -34,7 +33,6 @@ const (
 
 var (
 	errWithdrawn = errors.New("withdrawn")
-	errTooLarge  = errors.New("the messages have become much larger: starting over with fewer in flight")
 	accepted     = &amqp.Accepted{}
 )
 
@@ -123,8 +121,8 @@ func (p *pump) window() int {
 		window = foreignWindow
 	}
 	bytes := int64(windowBytes)
-	if b.cfg.Memory != nil {
-		bytes = min(bytes, b.cfg.Memory())
+	if b.cfg.FairShare != nil {
+		bytes = min(bytes, b.cfg.FairShare())
 	}
 	return min(window, p.limit, max(2, int(bytes)/b.size))
 }
@@ -147,9 +145,6 @@ func (p *pump) receive(now time.Time) error {
 		p.queue = append(p.queue, x)
 		b.size = max(1, x.size, b.size-b.size/8)
 		p.bytes += x.size
-		if p.bytes > maxBytes {
-			return errTooLarge
-		}
 	}
 	return nil
 }

@@ -61,6 +61,7 @@ type run struct {
 	refused  bool   // the latest claim has failed
 	standIn  bool   // the receiver reads a temporary queue, because the source has refused it
 	pump     *pump
+	memory   runMemory
 }
 
 // peer is the broker at one side.
@@ -100,6 +101,9 @@ func at(side Side, err error) error {
 
 // step advances the run as far as it can. over is set once it has done its work and has closed its connections.
 func (r *run) step(now time.Time) (over bool, err error) {
+	if r.memory.paused {
+		r.clients[Source].ExcuseSilence(now)
+	}
 	for side, c := range r.clients {
 		if due := c.Deadline(); !due.IsZero() && !now.Before(due) {
 			c.Tick(now)
@@ -116,10 +120,13 @@ func (r *run) step(now time.Time) (over bool, err error) {
 		} else if err == nil && was != connecting && was != moving && now.Sub(r.since) >= replyTime {
 			err = errNoReply
 		} else {
-			return false, err
+			break
 		}
 	}
-	return err == nil && r.clients[Source].IsClosed() && r.clients[Target].IsClosed(), err
+	if err == nil {
+		err = r.charge(now)
+	}
+	return err == nil && r.phase == closing && r.clients[Source].IsClosed() && r.clients[Target].IsClosed(), err
 }
 
 // takeEvents returns why one side has failed. The run looks at its operations itself, and needs no other event.
@@ -353,6 +360,7 @@ func (r *run) close(now time.Time) {
 
 func (r *run) deadline() time.Time {
 	due := earliest(r.clients[Source].Deadline(), r.clients[Target].Deadline())
+	due = earliest(due, r.memory.due)
 	switch r.phase {
 	case connecting, closing:
 		return due

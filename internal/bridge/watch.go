@@ -50,6 +50,7 @@ func (p *pump) watch(now time.Time) (empty bool) {
 	case !p.reached(now, p.retryAt), !p.reached(now, p.changed.Add(blockedAfter)):
 	case p.left.count > 0 && (len(p.queue) == 0 || p.queue[0].dead != nil):
 		p.r.b.note(command.BridgeBlocked, p.left.err())
+	case len(p.queue) == 0 && p.r.memory.paused: // the source's answers are not being read
 	case len(p.queue) == 0:
 		return p.watchSource(now)
 	case !p.r.sender.HasCredit() && p.sent < len(p.queue): // regulate reports that

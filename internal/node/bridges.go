@@ -15,7 +15,7 @@ func (n *Node) runBridges(ctx context.Context) {
 		Node: command.NodeID(n.opts.Config.Node), Replica: n.replica, Logger: n.opts.Logger,
 		DialLocal:  func() (net.Conn, error) { return n.server.Dial(amqp, command.BridgePrincipal) },
 		SecretsDir: n.opts.process.bridgeSecrets,
-		Memory:     n.budget.Limits().Output,
+		Budget:     n.budget,
 		Term: func() uint64 {
 			if st := n.replica.Status(); st.Leader == st.Node && st.Role == "leader" && n.opts.formation.serves() {
 				return st.Term

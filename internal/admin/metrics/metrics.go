@@ -244,8 +244,8 @@ func (n *Node) collectClients(s series) {
 		float64(c.Rejected))
 	for _, share := range c.Memory {
 		use := share.Use.String()
-		s.put("client_memory_bytes", "Memory that clients hold, by use: input, output or buffers.", float64(share.Bytes),
-			"use", use)
+		s.put("client_memory_bytes", "Memory that clients hold, by use: input, output, buffers, queued or bridges.",
+			float64(share.Bytes), "use", use)
 		s.put("client_memory_limit_bytes", "Memory from which clients take turns.", float64(share.Limit), "use", use)
 		s.put("client_memory_waiting", "Clients that wait for memory.", float64(share.Waiting), "use", use)
 	}

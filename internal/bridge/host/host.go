@@ -13,6 +13,7 @@ import (
 	"github.com/oncemq/oncemq/internal/bridge"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/budget"
 )
 
 // pollEvery is how often a node looks for changes of leadership and of the bridges.
@@ -38,15 +39,15 @@ type Host struct {
 	DialLocal func() (net.Conn, error)
 	// SecretsDir returns the current directory of the secrets that bridges name, or "".
 	SecretsDir func() string
-	// Memory is divided among the bridges for their messages in flight, in bytes.
-	Memory int64
+	// Budget limits the messages in flight.
+	Budget *budget.Budget
 	Logger *slog.Logger
 
 	runs    *bridge.Runs
 	workers map[string]*worker
 	halted  map[string]uint64 // the revision whose halt was logged, by name
 	running sync.WaitGroup
-	share   atomic.Int64 // of Memory, for each bridge
+	share   atomic.Int64 // of the memory for bridges, for each one
 }
 
 // Run runs the bridges whenever this node leads, until ctx ends. It returns once they have stopped.
@@ -90,7 +91,7 @@ func (h *Host) poll(ctx context.Context) {
 			h.runs = &bridge.Runs{Term: term}
 		}
 	}
-	h.share.Store(h.Memory / int64(max(1, len(wanted))))
+	h.share.Store(h.Budget.Limits().Bridges / int64(max(1, len(wanted))))
 	for name, w := range h.workers {
 		if info := wanted[name]; info != nil && !w.cfg.Outdated(info) && w.cfg.Runs == h.runs {
 			h.report(limited, w.status(), info)
@@ -103,7 +104,7 @@ func (h *Host) poll(ctx context.Context) {
 	}
 	for name, info := range wanted {
 		if h.workers[name] == nil {
-			w, run := newWorker(ctx, bridge.Config{BridgeInfo: *info, Runs: h.runs, Memory: h.share.Load}, h)
+			w, run := newWorker(ctx, bridge.Config{BridgeInfo: *info, Runs: h.runs, FairShare: h.share.Load}, h)
 			h.workers[name] = w
 			h.running.Go(run)
 		}

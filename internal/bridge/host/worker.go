@@ -4,17 +4,19 @@ import (
 	"context"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/bridge"
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/budget"
 	"github.com/oncemq/oncemq/internal/client"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// readBuffer is the initial size of a connection's input buffer. It grows to hold a whole frame.
-const readBuffer = 256 << 10
+// readBytes limits one read, because the budget is asked only afterwards. The input buffer grows to hold a whole frame.
+const readBytes = 64 << 10
 
 // worker drives one revision of a bridge. It has a goroutine for the timers, and a reader and a writer for each socket.
 type worker struct {
@@ -39,12 +41,14 @@ type socket struct {
 	serial uint32
 	cancel context.CancelFunc
 	output chan struct{} // tells the writer that there is something to write
+	input  chan struct{} // tells a waiting reader that it may go on
 }
 
 // newWorker returns a worker, and the function that runs it until it is stopped, ctx ends or its bridge is done.
 func newWorker(ctx context.Context, cfg bridge.Config, h *Host) (*worker, func()) {
 	w := &worker{host: h, done: make(chan struct{}), wake: make(chan struct{}, 1)}
 	cfg.Local, cfg.Seed = "this node", rand.Uint64()
+	cfg.Hold = h.Budget.Hold(budget.Bridges, func() { poke(w.wake) })
 	cfg.ClusterTime = h.Replica.ClusterTime
 	cfg.Mechanisms = func() []engine.SASLMechanism { return mechanisms(&w.cfg.Bridge, w.password, w.binding) }
 	w.cfg, w.bridge = cfg, bridge.New(cfg)
@@ -102,6 +106,9 @@ func (w *worker) do(f func(now time.Time)) {
 			poke(s.output)
 		}
 	}
+	if s := w.sockets[bridge.Source]; s != nil && w.bridge.MayRead() {
+		poke(s.input)
+	}
 	if due := w.bridge.Deadline(); w.bridge.Done() || !due.IsZero() && (w.armed.IsZero() || due.Before(w.armed)) {
 		poke(w.wake)
 	}
@@ -131,7 +138,8 @@ func (w *worker) syncSocket(side bridge.Side) *socket {
 	}
 	if serial != 0 {
 		ctx, cancel := context.WithCancel(context.Background())
-		s := &socket{client: c, serial: serial, cancel: cancel, output: make(chan struct{}, 1)}
+		s := &socket{client: c, serial: serial, cancel: cancel}
+		s.output, s.input = make(chan struct{}, 1), make(chan struct{}, 1)
 		w.sockets[side] = s
 		w.running.Go(func() { w.connect(ctx, s, side, addr) })
 	}
@@ -161,27 +169,50 @@ func (w *worker) connect(ctx context.Context, s *socket, side bridge.Side, addr 
 	})
 	if err == nil {
 		w.running.Go(func() { w.write(ctx, s, conn) })
-		w.read(s, conn)
+		w.read(ctx, s, side, conn)
 	}
 }
 
-func (w *worker) read(s *socket, conn net.Conn) {
-	buf, have := make([]byte, readBuffer), 0
-	for wanted := true; wanted; {
-		if have == len(buf) {
-			buf = append(buf, make([]byte, len(buf))...)
+func (w *worker) read(ctx context.Context, s *socket, side bridge.Side, conn net.Conn) {
+	var buf []byte
+	for wanted := true; wanted && (side == bridge.Target || w.awaitMemory(ctx, s)); {
+		if len(buf) == 0 && cap(buf) > 4*readBytes {
+			buf = nil
 		}
-		n, err := conn.Read(buf[have:])
+		buf = slices.Grow(buf, readBytes)
+		n, err := conn.Read(buf[len(buf) : len(buf)+readBytes])
+		buf = buf[:len(buf)+n]
 		w.do(func(now time.Time) {
 			var used int
-			used, wanted = s.client.Input(s.serial, buf[:have+n], now)
-			have = copy(buf, buf[used:have+n])
+			used, wanted = s.client.Input(s.serial, buf, now)
+			buf = buf[:copy(buf, buf[used:])]
+			if w.sockets[bridge.Source] == s {
+				w.bridge.NoteBuffered(len(buf))
+			}
 			if err != nil {
 				s.client.Lost(s.serial, err, now)
 				wanted = false
 			}
 		})
 	}
+}
+
+// awaitMemory waits until the source may be read, and returns false if ctx ends first.
+func (w *worker) awaitMemory(ctx context.Context, s *socket) bool {
+	for !w.mayRead() {
+		select {
+		case <-s.input:
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return true
+}
+
+func (w *worker) mayRead() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.bridge.MayRead()
 }
 
 func (w *worker) write(ctx context.Context, s *socket, conn net.Conn) {

@@ -63,13 +63,18 @@ func BenchmarkPeakMemory(b *testing.B) {
 				clients.Wait()
 			}
 			for _, n := range c.Nodes {
-				peak := peakMiB(b, n.PID()) / float64(*memoryMiB)
-				b.ReportMetric(peak, fmt.Sprintf("node%d-peak/setting", n.ID))
-				if peak > maxPeak {
-					b.Errorf("node %d reached %.2f times its setting", n.ID, peak)
-				}
+				reportPeak(b, fmt.Sprint("node", n.ID), n)
 			}
 		})
+	}
+}
+
+// reportPeak reports a node's peak resident memory as a multiple of its setting, and fails above maxPeak.
+func reportPeak(b *testing.B, name string, n *cluster.Node) {
+	peak := peakMiB(b, n.PID()) / float64(*memoryMiB)
+	b.ReportMetric(peak, name+"-peak/setting")
+	if peak > maxPeak {
+		b.Errorf("%s reached %.2f times its setting", name, peak)
 	}
 }
 
