@@ -29,8 +29,8 @@ LONG_PACKAGES := $(filter-out operations/monitoring operations/kubernetes,$(TEST
 split-parts    = $(addprefix long/$(1)/,$(shell seq $(SHARES_$(1))) $(ALONE_$(1)))
 parts-of       = $(foreach p,$(1),$(if $(SHARES_$(p)),$(call split-parts,$(p)),long/$(p)))
 
-LONG_BENCH = $(addprefix long-bench-,peers failover clients tls distance distance-jms storage overload curves backlog \
-	cliffs round-trips memory leftovers)
+LONG_BENCH = $(addprefix long-bench-,peers failover clients shapes tls distance distance-jms storage overload curves \
+	backlog cliffs round-trips memory leftovers)
 LONG_PARTS = long-steps long-race $(call parts-of,$(LONG_PACKAGES)) \
 	$(call numbered,long-sim,8) long-model long-links long-operators long-sim-bridges long-sim-standby \
 	long-mutants-scripted $(call numbered,long-mutants,3) \

@@ -84,7 +84,7 @@ type ourClient struct {
 	session *oncemq.Session
 	sender  *oncemq.Sender
 	next    func(context.Context) ([]byte, error)
-	stop    func() error
+	stops   []func() error
 	from    *oncemq.Receiver
 }
 
@@ -108,12 +108,19 @@ func (c *ourClient) commit(ctx context.Context, body []byte) error {
 	})
 }
 
-func (c *ourClient) receive(bound context.Context) (_ []byte, err error) {
+func (c *ourClient) receive(bound context.Context) ([]byte, error) {
 	if c.next == nil {
-		c.next, c.stop, err = bench.Consume(ctx, c.Client, c.queue, nil)
-		check(err)
+		c.next = c.consume(c.queue, nil)
 	}
 	return c.next(bound)
+}
+
+// consume opens a consumer in a new session, and returns its receive function.
+func (c *ourClient) consume(address string, options *oncemq.ReceiverOptions) func(context.Context) ([]byte, error) {
+	next, stop, err := bench.Consume(ctx, c.Client, address, options)
+	check(err)
+	c.stops = append(c.stops, stop)
+	return next
 }
 
 func (c *ourClient) move(ctx context.Context) error {
@@ -130,8 +137,8 @@ func (c *ourClient) move(ctx context.Context) error {
 }
 
 func (c *ourClient) close() {
-	if c.stop != nil {
-		check(c.stop())
+	for _, stop := range c.stops {
+		check(stop())
 	}
 	check(c.Close(ctx))
 }

@@ -18,7 +18,7 @@ var pageTemplate string
 // leaves them out for any other. After a new measurement, check the explanations and update the commit.
 var explained = map[string]string{
 	"peers": "bae1e54e", "distance-jms": "bae1e54e", "storage": "bae1e54e", "curves": "bae1e54e", "backlog": "bae1e54e",
-	"cliffs": "bae1e54e", "tls": "5b886021",
+	"cliffs": "bae1e54e", "tls": "5b886021", "shapes": "e7e960f6",
 }
 
 // page provides the methods that page.md.tmpl calls.
@@ -60,12 +60,17 @@ func (p page) Rounds() int { return len(p.Runs[workloads[0].id][ours]) }
 var shown = map[string]string{
 	"W1": "p50 p99", "W2": "rate", "W3": "rate", "W4": "rate", "W5": "rate", "W6": "p50 p99",
 	"W8": "gap", "W8tx": "gap", "Q2": "rate p50 p99", "S3": "rate", "S5": "rate",
+	sharedConnection: "rate CPU", connectionPerSend: "rate CPU", durableTopic: "rate CPU", messageGroups: "rate CPU",
+	inSelectors: "rate CPU", manyQueues: "rate CPU",
 }
 
 // Workloads returns the sections of the workloads that run without a delay between the nodes.
 func (p page) Workloads() string {
 	return p.sections(slices.Concat(deployed, workloads, kills))
 }
+
+// Shapes returns the sections of the workloads that resemble applications.
+func (p page) Shapes() string { return p.sections(shapes) }
 
 // sections returns a section for each workload, with a row for each broker.
 func (p page) sections(works []workload) (text string) {

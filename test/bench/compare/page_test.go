@@ -99,6 +99,15 @@ func TestEachBrokerIsComparedWithTheSameKindOfClient(t *testing.T) {
 	}
 }
 
+func TestShapesCompareEachBrokerWithOurGoClient(t *testing.T) {
+	we, they := runs(40), runs(10)
+	we[0].CPU, they[0].CPU = 1, 2
+	p := page{&results{Runs: map[string]map[string][]run{manyQueues: {ours: we, pairCore: they}}}}
+	if got, want := p.ratioCell(workloadByID(manyQueues), pairCore), "4.00 ahead; 0.50 ahead"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestProfilesArePrintedButNotOnThePage(t *testing.T) {
 	const column = "| collector |"
 	if r := storedResults(t); !strings.Contains(r.details(), column) || strings.Contains(r.page(), column) {

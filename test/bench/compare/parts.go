@@ -17,6 +17,7 @@ var allParts = []part{
 	{"peers", (*results).compare, true},
 	{"failover", (*results).compareFailovers, true},
 	{"clients", (*results).compareClients, true},
+	{"shapes", (*results).compareShapes, true},
 	{"tls", (*results).compareDeployed, true},
 	{"distance", (*results).compareAtADistance, true},
 	{"distance-jms", (*results).compareJMSAtADistance, true},

@@ -40,6 +40,7 @@ func startRabbit() rabbits {
 			settings += fmt.Sprintf("cluster_formation.classic_config.nodes.%d = r%d@localhost\n", peer+1, peer)
 		}
 		write(rabbitDir(i)+"/rabbitmq.conf", settings)
+		write(rabbitDir(i)+"/plugins", "[rabbitmq_consistent_hash_exchange].\n")
 		r.start(i)
 	}
 	output(rabbitLine(0, "rabbitmqctl", "await_online_nodes", "3", "--timeout", "30")...)
@@ -63,11 +64,13 @@ func (r rabbits) manage(do func(*amqp.Channel) error) {
 }
 
 func (r rabbits) create(queue string) []string {
-	r.manage(func(c *amqp.Channel) error {
-		_, err := c.QueueDeclare(queue, true, false, false, false, amqp.Table{"x-queue-type": "quorum"})
-		return err
-	})
+	r.manage(func(c *amqp.Channel) error { return declareQueue(c, queue) })
 	return rabbitURLs
+}
+
+func declareQueue(c *amqp.Channel, queue string) error {
+	_, err := c.QueueDeclare(queue, true, false, false, false, amqp.Table{"x-queue-type": "quorum"})
+	return err
 }
 
 func (r rabbits) remove(queue string) {
@@ -82,18 +85,24 @@ type rabbitClient struct {
 	*amqp.Channel
 	conn       *amqp.Connection
 	queue      string
+	prefetch   int
 	mode       sync.Once
 	deliveries <-chan amqp.Delivery
 }
 
 func (rabbits) dial(urls []string, queue string) client {
 	conn := must(amqp.DialTLS(secured.urls(urls[0]), secured.client()))
-	return &rabbitClient{Channel: must(conn.Channel()), conn: conn, queue: queue}
+	return &rabbitClient{Channel: must(conn.Channel()), conn: conn, queue: queue, prefetch: 500}
 }
 
 func (c *rabbitClient) send(_ context.Context, body []byte) (bench.Op, error) {
+	return c.publish("", c.queue, body)
+}
+
+func (c *rabbitClient) publish(exchange, key string, body []byte) (bench.Op, error) {
 	c.mode.Do(func() { check(c.Confirm(false)) })
-	confirm, err := c.PublishWithDeferredConfirm("", c.queue, false, false, amqp.Publishing{DeliveryMode: amqp.Persistent, Body: body})
+	message := amqp.Publishing{DeliveryMode: amqp.Persistent, Body: body}
+	confirm, err := c.PublishWithDeferredConfirm(exchange, key, false, false, message)
 	return func(ctx context.Context) error {
 		if ok, err := confirm.WaitContext(ctx); !ok {
 			return errors.Join(errors.New("not confirmed"), err)
@@ -123,7 +132,7 @@ func (c *rabbitClient) receive(ctx context.Context) ([]byte, error) {
 }
 
 func (c *rabbitClient) move(ctx context.Context) error {
-	c.mode.Do(func() { check(c.Tx()); c.subscribe() })
+	c.mode.Do(c.subscribeInTransactions)
 	body, err := c.receive(ctx)
 	if err == nil {
 		_, err = c.send(ctx, body)
@@ -131,8 +140,13 @@ func (c *rabbitClient) move(ctx context.Context) error {
 	return cmp.Or(err, c.TxCommit())
 }
 
+func (c *rabbitClient) subscribeInTransactions() {
+	check(c.Tx())
+	c.subscribe()
+}
+
 func (c *rabbitClient) subscribe() {
-	check(c.Qos(500, 0, false))
+	check(c.Qos(c.prefetch, 0, false))
 	c.deliveries = must(c.Consume(c.queue, "", false, false, false, false, nil))
 }
 

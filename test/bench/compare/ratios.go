@@ -13,6 +13,14 @@ func counterpart(name string) string {
 	return ours
 }
 
+// counterpart returns the row of OncemQ that a row is compared with. In a shape, each broker has its own client.
+func (w workload) counterpart(name string) string {
+	if isShape(w.id) {
+		return ours
+	}
+	return counterpart(name)
+}
+
 // rank reports how OncemQ compares. It is behind if its median is worse, and ahead only if it won every round.
 func rank(we, they []run, figure string) string {
 	all := ratios(we, they, figure)
@@ -34,8 +42,8 @@ func rank(we, they []run, figure string) string {
 // ratioCell compares OncemQ with the broker of a row, in each figure that the page shows. It is empty for OncemQ's own
 // rows, and for a row whose counterpart was not measured.
 func (p page) ratioCell(w workload, name string) string {
-	we, they := p.Runs[w.id][counterpart(name)], p.Runs[w.id][name]
-	if name == counterpart(name) || len(we) == 0 {
+	we, they := p.Runs[w.id][w.counterpart(name)], p.Runs[w.id][name]
+	if name == w.counterpart(name) || len(we) == 0 {
 		return ""
 	}
 	var all []string

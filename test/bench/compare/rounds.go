@@ -123,7 +123,7 @@ func stopAll(o *cluster, brokers map[string]broker) {
 }
 
 // round runs each workload on each broker, and reverses the brokers' order in odd rounds. Negative rounds only
-// warm up the JVMs.
+// warm up.
 func (r *results) round(round int, works []workload, brokers map[string]broker) {
 	for _, w := range works {
 		names := append(slices.Clone(w.on), former+ours, former+oursJMS, former+oursCore, former+oursOpenMQ,
@@ -132,9 +132,7 @@ func (r *results) round(round int, works []workload, brokers map[string]broker) 
 			slices.Reverse(names)
 		}
 		for _, name := range names {
-			cold := javaClient(name) != "" && (!strings.HasPrefix(name, ours) || round == -1) ||
-				strings.HasPrefix(name, kafkaLazy) || name == pairSTOMP
-			if !w.wants(strings.TrimPrefix(name, former)) || brokers[name] == nil || round < 0 && !cold {
+			if !w.wants(strings.TrimPrefix(name, former)) || brokers[name] == nil || round < 0 && !w.cold(name, round) {
 				continue
 			}
 			title := fmt.Sprintf("round %d, %s, %s", round+1, w.id, name)
@@ -144,6 +142,14 @@ func (r *results) round(round int, works []workload, brokers map[string]broker) 
 			}
 		}
 	}
+}
+
+// cold reports whether a row takes part in a warm-up round. A broker with a JVM needs all of them. A client with a JVM
+// needs the last one, and so does every row of a shape, whose first run creates its queues.
+func (w workload) cold(name string, round int) bool {
+	hasJVM := javaClient(name) != ""
+	return round == -1 && (hasJVM || isShape(w.id)) ||
+		hasJVM && !strings.HasPrefix(name, ours) || strings.HasPrefix(name, kafkaLazy) || name == pairSTOMP
 }
 
 // profileWorkloads runs each workload once more for the named OncemQ rows, for twice as long and with a

@@ -48,7 +48,7 @@ var targets = slices.Concat([]target{
 	{"W8tx", "gap", oursJMS, pair, .25},
 	{"W8tx", "worst gap", oursJMS, pair, .25},
 }, aheadOf(ours, rabbit), aheadOf(oursJMS, rabbitJMS), aheadOf(ours, kafkaSynced), aheadOf(oursSTOMP, pairSTOMP),
-	distantTargets(), deployedTargets())
+	distantTargets(), deployedTargets(), shapeTargets())
 
 // aheadOf returns targets for being ahead of a broker in each main workload. A target is not judged if the
 // broker does not run its workload.

@@ -118,9 +118,11 @@ func (t *trial) dial() client {
 }
 
 func (t *trial) closeClients() {
+	var wg sync.WaitGroup
 	for _, c := range t.clients {
-		c.close()
+		wg.Go(c.close)
 	}
+	wg.Wait()
 	t.clients = nil
 }
 
@@ -131,6 +133,9 @@ func (t *trial) do(w workload, name string) bench.Result {
 	}
 	if library := javaClient(name); library != "" {
 		return t.jms(library, w.kind())
+	}
+	if isShape(w.id) {
+		return t.shape(w.id)
 	}
 	if strings.HasSuffix(name, ", STOMP") {
 		t.dialer = overSTOMP{}

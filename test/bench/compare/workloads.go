@@ -103,7 +103,7 @@ var kills = []workload{
 	},
 }
 
-func allWorkloads() []workload { return slices.Concat(deployed, workloads, kills, distant) }
+func allWorkloads() []workload { return slices.Concat(deployed, workloads, kills, shapes, distant) }
 
 // workloadByID returns the workload with the given ID.
 func workloadByID(id string) workload {

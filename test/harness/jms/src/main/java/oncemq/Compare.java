@@ -14,16 +14,17 @@ import java.util.concurrent.atomic.*;
  * of a client, so it is equally warm for each.
  */
 public final class Compare {
-    private static final byte[] BODY = new byte[1024];
+    static final byte[] BODY = new byte[1024];
     static { new Random().nextBytes(BODY); }
-    private static final int WINDOW = 64, PREFETCH = 1000, OPEN_MQ_PREFETCH = 100, FILL_BATCH = 100, DRAINERS = 4;
+    static final int WINDOW = 64;
+    private static final int PREFETCH = 1000, OPEN_MQ_PREFETCH = 100, FILL_BATCH = 100, DRAINERS = 4;
     private static final long WARM_UP_NANOS = 500_000_000;
     private static final long QUIET_PAUSE_MILLIS = 10;
 
-    private interface Op { void run() throws Exception; }
+    interface Op { void run() throws Exception; }
     private interface Opener { Op open(Session s) throws Exception; }
 
-    private final String[] urls;
+    private final String[] words, urls;
     private final String queue;
     private final int sessions;
     private final long nanos, number;
@@ -31,6 +32,7 @@ public final class Compare {
     private volatile boolean warmedUp;
 
     private Compare(String[] words) {
+        this.words = words;
         urls = words[1].split("\\|");
         queue = words[2];
         sessions = Integer.parseInt(words[3]);
@@ -62,13 +64,14 @@ public final class Compare {
             case "S3" -> drained(() -> run("W3"));
             case "S5" -> circulate();
             case "W8tx" -> gap();
+            case "workers", "connect", "topic", "groups", "selectors", "queues" -> new Shapes(this, words).run();
             case "destroy" -> destroy();
             default -> throw new IllegalArgumentException(work);
         };
     }
 
     /** Chooses the client by the URL. It uses reflection, because each process has only one client. */
-    private static ConnectionFactory factory(String url) throws JMSException {
+    static ConnectionFactory factory(String url) throws JMSException {
         try {
             if (url.startsWith("mq:")) {
                 Object f = Class.forName("com.sun.messaging.ConnectionFactory").getConstructor().newInstance();
@@ -92,13 +95,13 @@ public final class Compare {
         return c.createSession(transacted ? Session.SESSION_TRANSACTED : Session.AUTO_ACKNOWLEDGE);
     }
 
-    private static Message message(Session s) throws JMSException {
+    static Message message(Session s) throws JMSException {
         BytesMessage m = s.createBytesMessage();
         m.writeBytes(BODY);
         return m;
     }
 
-    private static Op sends(Session s, String to, int count) throws JMSException {
+    static Op sends(Session s, String to, int count) throws JMSException {
         MessageProducer p = s.createProducer(s.createQueue(to));
         return () -> {
             for (int i = 0; i < count; i++) p.send(message(s));
@@ -185,10 +188,14 @@ public final class Compare {
         });
     }
 
-    /** Repeats an operation on each session until the time is over or `most` are done. Untimed runs have no warm-up. */
     private String measure(boolean transacted, long most, Opener opener) throws Exception {
         List<Op> ops = new ArrayList<>();
         for (int i = 0; i < sessions; i++) ops.add(opener.open(session(transacted)));
+        return measure(ops, most);
+    }
+
+    /** Repeats each operation in a thread until the time is over or `most` are done. Untimed runs have no warm-up. */
+    String measure(List<Op> ops, long most) throws Exception {
         long begin = System.nanoTime() + (nanos == 0 ? 0 : WARM_UP_NANOS);
         AtomicLong total = new AtomicLong();
         List<FutureTask<long[]>> tasks = new ArrayList<>();
