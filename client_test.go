@@ -607,7 +607,7 @@ func overSockets(t *testing.T, l net.Listener, url string, accept func(net.Conn)
 	})
 	// Unlike a real node, the fake sends no heartbeats while a message arrives.
 	patient := Failover{Silence: testkit.Patience, ConnectTimeout: testkit.Patience}
-	c, err := Dial(t.Context(), url, &Config{Failover: patient})
+	c, err := Dial(t.Context(), url, &Config{Failover: patient, IdleTimeout: testkit.Patience})
 	testkit.Must(t, err)
 	_, out, _ := openLinks(t, c, nil)
 	big := NewMessage(make([]byte, 3<<20))

@@ -134,7 +134,9 @@ func (x *nodeConn) run() {
 					x.handle(ev)
 				}
 			}
-			in = append([]byte(nil), in[used:]...)
+			if used > 0 {
+				in = append([]byte(nil), in[used:]...)
+			}
 			more = used > 0 && len(in) > 0 && err == nil
 		}
 		x.flush()
