@@ -52,14 +52,16 @@ func TestFrozenClientThatIsNotReadIsDroppedUnlessItsSocketIsFull(t *testing.T) {
 	overdraft.Await(1 << 20)
 	defer overdraft.Close()
 
+	large := []byte("SEND\ndestination:q\nreceipt:1\n\n" + strings.Repeat("x", 12<<20) + "\x00")
 	full := n.stomp("tcp", "heart-beat:1000,0")
 	if readTCPState(full.Conn).window == 0 {
 		t.Skip("this kernel does not tell the size of a socket's window")
 	}
 	written := make(chan error)
 	go func() {
-		_, err := io.WriteString(full, "SEND\ndestination:q\nreceipt:1\n\n"+strings.Repeat("x", 12<<20)+"\x00")
+		_, err := full.Write(large)
 		written <- err
+		beatUntilEnd(t, full)
 	}()
 	frozen := n.stomp("tcp", "heart-beat:2000,0")
 	frozen.write("SEND\ndestination:q\n\n" + strings.Repeat("x", 40<<10))
@@ -67,4 +69,15 @@ func TestFrozenClientThatIsNotReadIsDroppedUnlessItsSocketIsFull(t *testing.T) {
 	overdraft.Close()
 	must(t, <-written)
 	full.expect("RECEIPT")
+}
+
+// beatUntilEnd sends STOMP's heart-beats until the test or the connection ends.
+func beatUntilEnd(t *testing.T, conn io.Writer) {
+	beats := time.NewTicker(100 * time.Millisecond)
+	defer beats.Stop()
+	for range beats.C {
+		if _, err := io.WriteString(conn, "\n"); err != nil || t.Context().Err() != nil {
+			return
+		}
+	}
 }

@@ -145,7 +145,7 @@ func (n *node) issueTokens(all secrets) {
 	all["API token"] = lastPart(token)
 	check(n.api("", strings.TrimSpace(token)).Call(n.t.Context(), "GET", admin.Path("status"), nil, nil))
 
-	token, _, err = cluster.Run(n.t, "", "cluster", "token", "-c", n.config)
+	token, _, err = cluster.Run(n.t, "", "cluster", "token", "--replace", "mq1", "-c", n.config)
 	check(err)
 	join := must(certs.ParseToken(strings.TrimSpace(token)))
 	all["join token"] = strings.TrimSpace(token)
