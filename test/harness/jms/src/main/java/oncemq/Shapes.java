@@ -1,10 +1,29 @@
 package oncemq;
 
-import jakarta.jms.*;
-import java.util.*;
-import java.util.concurrent.*;
-import java.util.concurrent.atomic.*;
-import java.util.stream.*;
+import jakarta.jms.CompletionListener;
+import jakarta.jms.Connection;
+import jakarta.jms.ConnectionFactory;
+import jakarta.jms.Destination;
+import jakarta.jms.JMSException;
+import jakarta.jms.Message;
+import jakarta.jms.MessageConsumer;
+import jakarta.jms.MessageProducer;
+import jakarta.jms.Session;
+import jakarta.jms.TextMessage;
+import jakarta.jms.Topic;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
 import oncemq.Compare.Op;
 
 /**
@@ -58,7 +77,9 @@ final class Shapes {
     private String shareConnection() throws Exception {
         int length = (sessions + 1) * WORKER_PREFETCH;
         Op fill = Compare.sends(connect(plain).createSession(Session.SESSION_TRANSACTED), queue, WORKER_PREFETCH);
-        for (int i = 0; i < length; i += WORKER_PREFETCH) fill.run();
+        for (int i = 0; i < length; i += WORKER_PREFETCH) {
+            fill.run();
+        }
         int windowBytes = WORKER_PREFETCH * Compare.BODY.length;
         Connection shared = connect(Compare.factory(url + "?consumerWindowSize=" + windowBytes));
         List<Op> workers = new ArrayList<>();
@@ -80,9 +101,13 @@ final class Shapes {
     private void expectLength(int length) throws Exception {
         Session s = connect(plain).createSession();
         MessageConsumer from = s.createConsumer(s.createQueue(queue));
-        for (int i = 0; i < length; i++) next(from);
+        for (int i = 0; i < length; i++) {
+            next(from);
+        }
         s.createProducer(s.createQueue(queue)).send(s.createTextMessage("last"));
-        if (!(next(from) instanceof TextMessage)) throw new JMSException("the queue has grown beyond " + length);
+        if (!(next(from) instanceof TextMessage)) {
+            throw new JMSException("the queue has grown beyond " + length);
+        }
     }
 
     private static Message next(MessageConsumer from) throws JMSException {
@@ -95,7 +120,9 @@ final class Shapes {
             Connection c = connect(plain);
             for (int i = first; i < consumers; i += count) {
                 consumer(c.createSession(), i).setMessageListener(m -> {
-                    if (received.incrementAndGet() % copies == 0) places.release();
+                    if (received.incrementAndGet() % copies == 0) {
+                        places.release();
+                    }
                 });
             }
         });
@@ -110,7 +137,9 @@ final class Shapes {
                 send.run();
             };
             // One message with each key, because a first message can be slow.
-            for (int left = keysOf(i, sessions).length; left > 0; left--) senders[i].run();
+            for (int left = keysOf(i, sessions).length; left > 0; left--) {
+                senders[i].run();
+            }
         });
         awaitArrivals();
         String result = meter.measure(List.of(senders), Long.MAX_VALUE);
@@ -132,11 +161,15 @@ final class Shapes {
         if (!permits.tryAcquire(count, ARRIVAL_MILLIS, TimeUnit.MILLISECONDS)) {
             throw new TimeoutException(shape + ": a message or its confirmation is missing");
         }
-        if (failed != null) throw failed;
+        if (failed != null) {
+            throw failed;
+        }
     }
 
     private Destination destination(Session s, int key) throws JMSException {
-        if (shape.equals("topic")) return s.createTopic(shape);
+        if (shape.equals("topic")) {
+            return s.createTopic(shape);
+        }
         return s.createQueue(shape.equals("queues") ? shape + key : shape);
     }
 
@@ -157,19 +190,33 @@ final class Shapes {
     private Op sender(Session s, int i) throws JMSException {
         int[] own = keysOf(i, sessions);
         MessageProducer[] producers = new MessageProducer[shape.equals("queues") ? own.length : 1];
-        for (int at = 0; at < producers.length; at++) producers[at] = s.createProducer(destination(s, own[at]));
+        for (int at = 0; at < producers.length; at++) {
+            producers[at] = s.createProducer(destination(s, own[at]));
+        }
         Semaphore window = new Semaphore(Compare.WINDOW);
         windows.add(window);
         CompletionListener answered = new CompletionListener() {
-            public void onCompletion(Message m) { window.release(); }
-            public void onException(Message m, Exception e) { failed = e; window.release(); }
+            @Override
+            public void onCompletion(Message m) {
+                window.release();
+            }
+
+            @Override
+            public void onException(Message m, Exception e) {
+                failed = e;
+                window.release();
+            }
         };
         AtomicInteger turns = new AtomicInteger();
         return () -> {
             int at = turns.incrementAndGet() % own.length;
             Message m = Compare.message(s);
-            if (shape.equals("groups")) m.setStringProperty("JMSXGroupID", String.valueOf(own[at]));
-            if (shape.equals("selectors")) m.setStringProperty("region", String.valueOf(own[at]));
+            if (shape.equals("groups")) {
+                m.setStringProperty("JMSXGroupID", String.valueOf(own[at]));
+            }
+            if (shape.equals("selectors")) {
+                m.setStringProperty("region", String.valueOf(own[at]));
+            }
             await(window, 1);
             producers[at % producers.length].send(m, answered);
         };
@@ -198,6 +245,8 @@ final class Shapes {
             }));
             new Thread(tasks.get(i)).start();
         }
-        for (FutureTask<Void> t : tasks) t.get(5, TimeUnit.MINUTES);
+        for (FutureTask<Void> t : tasks) {
+            t.get(5, TimeUnit.MINUTES);
+        }
     }
 }
