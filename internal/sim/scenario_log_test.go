@@ -14,8 +14,8 @@ import (
 func logScenarios() []scenario {
 	return append([]scenario{
 		{name: "4.3-many-ends", play: manyEnds, breaks: []mutant.Mutant{mutant.MapOrder}, about: `
-A home dies with eight connections, each of which has a message. All of them end in one step on each node; were it in the order of a
-Go map, the nodes' states would differ from then on. After each entry all nodes have the same digest.`},
+A home dies with eight connections, each of which has four links and a message. All of them end in one step on each node; were it in
+the order of a Go map, the nodes' states would differ from then on. After each entry all nodes have the same digest.`},
 		{name: "4.5a-clock-jumps", play: clockJumps, about: `
 The leader's wall clock jumps four seconds ahead, and then ten years. If the log took that time, every outcome would be forgotten at
 once, and log time would then stand still for ten years. Civil time stays within a second of the median of the clocks, and a leader
@@ -118,7 +118,9 @@ func manyEnds(s *stage) {
 	s.on = false
 	for range 8 {
 		g := s.generic("consumer", s.gateway)
-		g.listen("a", 1)
+		for _, queue := range []string{"a", "b", "c", "d"} {
+			g.listen(queue, 1)
+		}
 		all = append(all, p.stores("a"))
 		s.until("it has its message", func() bool { return len(g.got) == 1 })
 	}

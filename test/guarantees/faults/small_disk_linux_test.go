@@ -35,7 +35,7 @@ func TestNodeOnASmallDiskCatchesUpInAnIdleCluster(t *testing.T) {
 // Row 49.
 func TestNodeWithNoByteLeftCatchesUpAfterAllDisksWereFull(t *testing.T) {
 	testkit.LongOnly(t)
-	sc, small := withFullNode(t, 384<<20)
+	sc, small := withFullNode(t, 480<<20) // the backlog alone must not make a second disk low, which would hold it back
 	sc.store("purged", 24, backlogMessageBytes) // more than the small node can still write
 	floor := sc.awaitStatus(small).Capacity.DiskFree
 	for _, n := range sc.Others(small) {
