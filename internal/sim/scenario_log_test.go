@@ -14,8 +14,9 @@ import (
 func logScenarios() []scenario {
 	return append([]scenario{
 		{name: "4.3-many-ends", play: manyEnds, breaks: []mutant.Mutant{mutant.MapOrder}, about: `
-A home dies with eight connections, each of which has four links and a message. All of them end in one step on each node; were it in
-the order of a Go map, the nodes' states would differ from then on. After each entry all nodes have the same digest.`},
+A node dies with eight connections, each of which has four links and a message. All of them end in one step on each
+node. If that were in the order of a Go map, the nodes' states would differ from then on. After each entry, all
+nodes have the same digest.`},
 		{name: "4.5a-clock-jumps", play: clockJumps, about: `
 The leader's wall clock jumps four seconds ahead, and then ten years. If the log took that time, every outcome would be forgotten at
 once, and log time would then stand still for ten years. Civil time stays within a second of the median of the clocks, and a leader

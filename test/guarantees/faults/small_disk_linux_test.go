@@ -35,7 +35,8 @@ func TestNodeOnASmallDiskCatchesUpInAnIdleCluster(t *testing.T) {
 // Row 49.
 func TestNodeWithNoByteLeftCatchesUpAfterAllDisksWereFull(t *testing.T) {
 	testkit.LongOnly(t)
-	sc, small := withFullNode(t, 480<<20) // the backlog alone must not make a second disk low, which would hold it back
+	// The backlog alone must not make a second disk low, or the cluster would hold it back.
+	sc, small := withFullNode(t, 480<<20)
 	sc.store("purged", 24, backlogMessageBytes) // more than the small node can still write
 	floor := sc.awaitStatus(small).Capacity.DiskFree
 	for _, n := range sc.Others(small) {
