@@ -23,7 +23,7 @@ func failoverURL(addrs ...string) string {
 
 // startShop starts Shop.java with the manual's properties.
 func startShop(t *testing.T, c *cluster.Cluster, more ...string) *clients.Program {
-	page, err := manual.Read("../../..", "docs/clients/activemq.md")
+	page, err := manual.Read("../../..", "docs/moving/activemq.md")
 	c.Check(err)
 	args := append([]string{"Shop"}, more...)
 	for _, property := range strings.Fields(page.In("properties")[0].Code) {

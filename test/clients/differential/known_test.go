@@ -86,12 +86,11 @@ func oursIsHigher(theirs, ours string) bool { return theirsIsHigher(ours, theirs
 
 func TestManualListsTheKnownDifferences(t *testing.T) {
 	for _, v := range vendors {
-		page, err := os.ReadFile("../../../docs/clients/" + v.name + ".md")
+		page, err := os.ReadFile("../../../docs/moving/" + v.name + ".md")
 		must(t, err)
-		// This page has only differences which the programs find.
-		calls, err := os.ReadFile("../../../docs/reference/" + v.name + "-calls.md")
-		must(t, err)
-		rows := firstCells(string(page) + string(calls))
+		// This section has only differences which the programs find.
+		calls := regexp.MustCompile(`(?s)### Rare calls.*?\n#`).Find(page)
+		rows := firstCells(string(page))
 		for _, k := range v.known {
 			if !slices.Contains(rows, k.topic) {
 				t.Errorf("%s.md has no row %q", v.name, k.topic)
@@ -99,7 +98,7 @@ func TestManualListsTheKnownDifferences(t *testing.T) {
 		}
 		for _, topic := range firstCells(string(calls))[1:] {
 			if !slices.ContainsFunc(v.known, func(k *known) bool { return k.topic == topic }) {
-				t.Errorf("%s-calls.md has the row %q, which is no known difference", v.name, topic)
+				t.Errorf("%s.md has the rare call %q, which is no known difference", v.name, topic)
 			}
 		}
 	}

@@ -64,7 +64,7 @@ func Parse(path, text string) Page {
 // Guides reads the pages that are written for users: the READMEs and the manual without its references and internals.
 func Guides(root string) ([]Page, error) {
 	paths := []string{"README.md", "SECURITY.md", "jms/README.md", "packaging/README.md"}
-	for _, dir := range []string{"docs/start", "docs/messaging", "docs/clients", "docs/operations"} {
+	for _, dir := range []string{"docs/start", "docs/messaging", "docs/clients", "docs/moving", "docs/operations"} {
 		files, err := os.ReadDir(filepath.Join(root, dir))
 		if err != nil {
 			return nil, err
@@ -82,6 +82,9 @@ func Guides(root string) ([]Page, error) {
 	}
 	return pages, nil
 }
+
+// Moved reports whether the page only points to the pages that replaced it. The site turns it into a redirect.
+func (p Page) Moved() bool { return strings.HasPrefix(p.Prose, "Moved to [") }
 
 // In returns the page's blocks in one language.
 func (p Page) In(language string) (blocks []Block) {

@@ -39,7 +39,7 @@ func TestGuideMovesFromActiveMQWithoutStopping(t *testing.T) {
 		sent += n
 	}
 	send(4 * batch)
-	steps := here.readGuide("move-from-activemq.md", dir, "activemq.example.org:5672", line.Addr)
+	steps := here.readGuide("activemq.md", dir, "activemq.example.org:5672", line.Addr)
 	steps.next() // the definitions
 	steps.next() // the bridge
 	for i := range kills {

@@ -20,8 +20,11 @@ type guide struct {
 // readGuide prepares a page's commands to run in dir, with addr in place of the other broker's example address.
 func (s *site) readGuide(page, dir, example, addr string) *guide {
 	g := &guide{site: s, dir: dir}
-	for _, block := range must(manual.Read("../../..", "docs/operations/"+page)).In("sh") {
-		g.scripts = append(g.scripts, strings.ReplaceAll(block.Code, example, addr))
+	// The broker's page has the commands of the first two steps, and the common page has the rest.
+	for _, name := range []string{page, "README.md"} {
+		for _, block := range must(manual.Read("../../..", "docs/moving/"+name)).In("sh") {
+			g.scripts = append(g.scripts, strings.ReplaceAll(block.Code, example, addr))
+		}
 	}
 	return g
 }

@@ -170,7 +170,7 @@ func TestGuideMovesFromArtemisWithoutStopping(t *testing.T) {
 	old, here := startArtemis(t, "orders,invoices"), startSite(t, 3)
 	line := cluster.NewProxy(t, old.addr)
 	line.SetBoth(slowLine)
-	steps := here.readGuide("move-from-artemis.md", old.dir+"/a", "artemis.example.org:61616", line.Addr)
+	steps := here.readGuide("artemis.md", old.dir+"/a", "artemis.example.org:61616", line.Addr)
 	check(os.WriteFile(old.dir+"/a/artemis.password", []byte(old.password), 0o600))
 	// The backlog comes from Artemis's own JMS client, so Artemis converts it.
 	old.run(old.dir+"/a/bin/artemis", "producer", "--url", "tcp://"+old.addr, "--user", old.user, "--password",

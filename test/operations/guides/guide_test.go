@@ -26,9 +26,8 @@ const (
 	firstHour  = "docs/start/first-hour.md"
 	threeNodes = "docs/start/three-nodes.md"
 	recovery   = "docs/operations/recovery.md"
-	// These need the real brokers, so test/operations/bridge runs them.
-	fromActiveMQ = "docs/operations/move-from-activemq.md"
-	fromArtemis  = "docs/operations/move-from-artemis.md"
+	// These pages need the real brokers, so test/operations/bridge runs them.
+	movingIn = "docs/moving/"
 )
 
 // underLoad are the pages that continue the three-node tutorial while clients work, in their order.
@@ -64,9 +63,8 @@ func TestSingleNodeGuidesRun(t *testing.T) {
 	enter(t)
 	paths := []string{firstHour}
 	elsewhere := append([]string{"README.md", firstHour, threeNodes, recovery, standbySite}, underLoad...)
-	elsewhere = append(elsewhere, fromActiveMQ, fromArtemis)
 	for _, page := range must(manual.Guides(root)) {
-		if page.Code("sh") != "" && !slices.Contains(elsewhere, page.Path) {
+		if page.Code("sh") != "" && !slices.Contains(elsewhere, page.Path) && !strings.HasPrefix(page.Path, movingIn) {
 			paths = append(paths, page.Path)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
-// This file is the operator who follows move-from-artemis.md or move-from-activemq.md.
+// This file is the operator who follows docs/moving/README.md.
 
 // bridgePoll is the time between two looks at bridges, which take seconds to start and to finish.
 const bridgePoll = 250 * time.Millisecond

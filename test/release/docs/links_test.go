@@ -49,10 +49,13 @@ func resolve(files fs.FS, dir, target string) error {
 	if _, err := fs.Stat(files, name); err != nil {
 		return fmt.Errorf("there is no %s", name)
 	}
-	if fragment == "" || path.Ext(name) != ".md" {
+	if path.Ext(name) != ".md" {
 		return nil
 	}
-	if !manual.Parse(name, string(must(fs.ReadFile(files, name)))).Anchors()[fragment] {
+	text := must(fs.ReadFile(files, name))
+	if page := manual.Parse(name, string(text)); page.Moved() {
+		return fmt.Errorf("%s has moved to %s", name, page.Links()[0])
+	} else if fragment != "" && !page.Anchors()[fragment] {
 		return fmt.Errorf("%s has no heading #%s", name, fragment)
 	}
 	return nil
@@ -78,10 +81,12 @@ func TestBrokenLinksAreFound(t *testing.T) {
 	t.Parallel()
 	files := fstest.MapFS{
 		"a/one.md": {Data: []byte("# Top\n[.](#top) [.](../two.md#two) [.](../a) [.](https://example.org/x.md)\n" +
-			"[.](two.md) [.](#two) [.](../two.md#top) [.](../../two.md)\n")},
+			"[.](two.md) [.](#two) [.](../two.md#top) [.](../../two.md) [.](../old.md)\n")},
+		"old.md": {Data: []byte("Moved to [Two](two.md).\n")},
 		"two.md": {Data: []byte("# Two\n")},
 	}
-	const want = "[there is no a/two.md a/one.md has no heading #two two.md has no heading #top there is no ../two.md]"
+	const want = "[there is no a/two.md a/one.md has no heading #two two.md has no heading #top " +
+		"there is no ../two.md old.md has moved to two.md]"
 	if got := fmt.Sprint(brokenLinks(files, "a/one.md")); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
@@ -135,7 +140,8 @@ func TestEveryPageIsInTheIndex(t *testing.T) {
 		}
 	}
 	for _, name := range sources() {
-		if strings.HasPrefix(name, "docs/") && path.Ext(name) == ".md" && !indexed[name] {
+		if strings.HasPrefix(name, "docs/") && path.Ext(name) == ".md" && !indexed[name] &&
+			!must(manual.Read(root, name)).Moved() {
 			t.Errorf("docs/README.md does not link %s", name)
 		}
 	}
