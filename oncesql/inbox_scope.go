@@ -33,6 +33,21 @@ func (h *scopeHistory) saw(statement string) {
 	}
 }
 
+// homeOrDefault returns home if the table has ever been found. Otherwise it enters and returns the scope of
+// PostgreSQL's login, because a pooler passes on a SET of any process.
+func (h *scopeHistory) homeOrDefault(ctx context.Context, d dialect, tx *sql.Tx) (scope, error) {
+	if home := h.home.Load(); home != nil {
+		return *home, nil
+	}
+	if d == postgres {
+		const reset = "SELECT set_config('role', NULL, true), set_config('search_path', NULL, true)"
+		if _, err := tx.ExecContext(ctx, reset); err != nil {
+			return scope{}, err
+		}
+	}
+	return d.scopeOf(ctx, tx)
+}
+
 func (d dialect) scopeOf(ctx context.Context, q querier) (s scope, err error) {
 	switch d {
 	case postgres:
@@ -85,18 +100,21 @@ func (a attempt) completeInScope(ctx context.Context, q querier) error {
 // explainHidden returns a mistake if the pool's next connection has a scope that hides the table, and otherwise cause.
 // It does not undo the change, because the program may rely on it to reach the right tenant.
 func (b *Inbox) explainHidden(ctx context.Context, cause error) error {
-	home := b.scopes.home.Load()
+	t := b.lazy.found.Load()
 	code, _ := codeOf(cause)
-	if home == nil || !code.missingOrForbidden() {
+	if t == nil || !code.missingOrForbidden() {
 		return cause
 	}
-	t := b.lazy.found.Load()
 	_ = inTx(ctx, b.DB, func(tx *sql.Tx) error { // after an error, the next attempt asks again
 		now, err := t.scopeOf(ctx, tx)
-		if err != nil || now == *home {
+		if err != nil {
 			return err
 		}
-		had, err := t.accessIn(ctx, tx, *home)
+		home, err := b.scopes.homeOrDefault(ctx, t.dialect, tx)
+		if err != nil || now == home {
+			return err
+		}
+		had, err := t.accessIn(ctx, tx, home)
 		if err != nil {
 			return err
 		}

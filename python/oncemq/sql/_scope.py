@@ -19,6 +19,8 @@ _SCOPE = {
     Dialect.POSTGRES: "SELECT current_setting('role') AS who, current_setting('search_path') AS schemas",
     Dialect.MARIADB: "SELECT COALESCE(CURRENT_ROLE(), '') AS who, COALESCE(DATABASE(), '') AS db",
 }
+_ENTER = "SELECT set_config('role', ?, true) AS who, set_config('search_path', ?, true) AS schemas"
+_ENTER_DEFAULT = _ENTER.replace("?", "NULL")
 _POSTGRES_ACCESS = """SELECT count(*) FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace,
     unnest(ARRAY['SELECT', 'INSERT', 'UPDATE']) AS wanted
     WHERE relname = '{base}' AND (nspname = '{schema}' OR '{schema}' = '' AND pg_table_is_visible(c.oid))
@@ -38,8 +40,7 @@ async def scope_of(database: Database) -> Scope:
 async def enter(database: Database, scope: Scope) -> None:
     """On PostgreSQL, set the scope until the end of the transaction."""
     if database.dialect is Dialect.POSTGRES:
-        statement = "SELECT set_config('role', ?, true) AS who, set_config('search_path', ?, true) AS schemas"
-        await database.execute(statement, *scope)
+        await database.execute(_ENTER, *scope)
 
 
 class ScopeChanges:
@@ -53,6 +54,7 @@ class ScopeChanges:
         """Whether the work may have changed the scope of a session, and not only that of a transaction."""
         self._table = table
         self._origins: dict[Scope | None, Scope] = {}
+        self._usable: set[Scope] = set()  # those that have found the table
 
     def note(self, before: Scope, after: Scope | None) -> None:
         """Record a change. None stands for an unknown result."""
@@ -63,6 +65,7 @@ class ScopeChanges:
         scope = await scope_of(database)
         origin = self._origins.get(scope) or self._origins.get(None, scope)
         if origin == scope:
+            await self._check_inherited(database, scope)
             return scope
         if await self._access(database, scope) == _FULL_ACCESS[database.dialect]:
             # Another table of the same name lacks the rows of handled messages.
@@ -73,6 +76,18 @@ class ScopeChanges:
         if await self._access(database, scope) < had:
             raise self._hidden()
         return scope
+
+    async def _check_inherited(self, database: Database, scope: Scope) -> None:
+        """Raise Fatal if only the login's own scope finds the table. A pooler passes on a SET of any process."""
+        if database.dialect is not Dialect.POSTGRES or scope in self._usable:
+            return
+        if await self._access(database, scope):
+            self._usable.add(scope)
+            return
+        await database.execute(_ENTER_DEFAULT)
+        if await self._access(database, await scope_of(database)):
+            raise self._hidden()
+        await enter(database, scope)
 
     async def check_failed(self, database: Database, before: Scope) -> None:
         """After a failure, raise Fatal if MariaDB's scope hides the table. No rollback undoes SET ROLE or USE."""

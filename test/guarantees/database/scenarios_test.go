@@ -189,6 +189,10 @@ var scenarios = []scenario{
 		promise: "So it does if the new schema has another inbox table, which would miss repeats.",
 	},
 	{
+		name: "session-inherited", longOnly: true, lack: sharedSessions, play: inheritsASession,
+		promise: "So it does if another process has left its search path or role in the pooler.",
+	},
+	{
 		name: "session-qualified", longOnly: true, lack: schemas, play: namesItsSchema,
 		promise: "It goes on if the table's name has a schema, and waits while that table is missing.",
 	},

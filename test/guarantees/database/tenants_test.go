@@ -114,6 +114,29 @@ func hidesTheTable(c *cell, steps attempt) {
 	c.restart()
 }
 
+func inheritsASession(c *cell) {
+	c.limitFailures(1)
+	for _, set := range []string{"SET search_path = information_schema", "SET ROLE pg_monitor"} {
+		c.restart()
+		other := must(sql.Open("pgx", c.site.pooled))
+		sessions := []*sql.Tx{must(other.Begin()), must(other.Begin()), must(other.Begin())} // all that the pooler has
+		for _, tx := range sessions {
+			must(tx.Exec(set))
+			check(tx.Commit())
+		}
+		check(other.Close())
+		c.send(c.name, c.owe(books))
+		w := c.workers[0]
+		c.workers = nil
+		eventually(w.hasFailed)
+		if err := w.driver.stop(w.Worker); !strings.Contains(err, "make any pooler reconnect") {
+			c.t.Fatalf("after %s the error is %q, want the cure", set, err)
+		}
+		c.restart()
+		c.settle()
+	}
+}
+
 func namesItsSchema(c *cell) {
 	home := "public"
 	if c.way.database == "mariadb" {

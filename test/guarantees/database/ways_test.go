@@ -137,6 +137,13 @@ func scopes(w way) string {
 	return ""
 }
 
+func sharedSessions(w way) string {
+	if w.database != "pgbouncer" {
+		return "Only a pooler shares a session between processes."
+	}
+	return ""
+}
+
 func schemas(w way) string {
 	if w.database == "sqlite" {
 		return "SQLite has neither a search path nor `USE`."
