@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -35,6 +36,7 @@ type Inbox struct {
 	lazy         lazyTable
 	hasAllRights atomic.Bool
 	callsRisky   atomic.Bool // the function has called a risky routine
+	warned       atomic.Bool // see warnOfLateSend
 	scopes       scopeHistory
 	backoff      backoff
 }
@@ -135,6 +137,9 @@ func (b *Inbox) entryOf(t *table, d *oncemq.Delivery) (e *entry, uses *received.
 // would decide. If another open transaction has recorded the same ID, RecordDelivery waits for it. Accept the message
 // only after tx has committed, and pass an error to Delivery.Fail. The error is ErrTxEnded if tx is no longer open;
 // begin tx with [InTx] to check that at its end too.
+//
+// fresh speaks only of tx. A send in the broker's transaction must be made for a repeat too, and the first one after
+// this call is logged as a warning with slog.Default.
 func (b *Inbox) RecordDelivery(ctx context.Context, tx *sql.Tx, d *oncemq.Delivery) (fresh bool, err error) {
 	if err := checkID(d.Message); err != nil {
 		return false, err
@@ -175,7 +180,18 @@ func (b *Inbox) record(ctx context.Context, tx *sql.Tx, e *entry, uses *received
 	if fresh, err = e.claim(ctx, tx, now); fresh {
 		uses.NoteRecorded(e.note(now))
 	}
+	uses.OnTxSend(b.warnOfLateSend)
 	return fresh, err
+}
+
+// warnOfLateSend warns once. The send is right if the handler also makes it for a repeat. That cannot be seen from
+// here, so it is not refused.
+func (b *Inbox) warnOfLateSend() {
+	if !b.warned.Swap(true) {
+		slog.Warn("oncesql: a handler sends after Record or RecordDelivery: it must also send if fresh is false, "+
+			"because the broker's transaction can fail after the database's; or send through an Outbox",
+			"inbox", b.Consumer)
+	}
 }
 
 // Clean deletes the consumer's IDs that were handled before the given time, and returns their number. A message with a

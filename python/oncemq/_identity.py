@@ -45,13 +45,27 @@ class Row:
             self._rows.remove(self)
 
 
+class TransactionSends:
+    """The sends of a transaction, as the messages that it consumes see them."""
+
+    def __init__(self) -> None:
+        self.count = 0
+        self.on_send: Callable[[], None] | None = None
+
+    def add(self) -> None:
+        """Note one more."""
+        self.count += 1
+        if self.on_send:
+            self.on_send()
+
+
 class Uses(str):
     """The ID that a message came with, and what the program has done with it. JSON takes it for a string."""
 
     def __init__(self, id: str) -> None:
         self.message_id = id  # it counts if the program removes the duplicate ID
         self.expired = False  # it has expired in another queue, as in a retry queue
-        self.tx_sends = [0]  # how many sends the transaction that consumes it has, which shares this list
+        self.tx_sends = TransactionSends()  # shared with the transaction that consumes it
         self.work_has_sent = False  # an inbox's function has made one of them
         self.working = ""  # while an inbox's function runs, the note of its inbox's row
         self.recorded: list[str] = []  # the notes of the rows that record has added; a rollback may have removed them
@@ -163,13 +177,13 @@ def row_note(*row: object) -> str:
 def working(message: Message, note: str) -> Iterator[None]:
     """Note that an inbox's function runs in the block, for the row with that note."""
     uses = message._uses if isinstance(message._uses, Uses) else Uses("")
-    sends = uses.tx_sends[0]
+    sends = uses.tx_sends.count
     uses.working = note
     try:
         yield
     finally:
         uses.working = ""
-        uses.work_has_sent |= uses.tx_sends[0] > sends
+        uses.work_has_sent |= uses.tx_sends.count > sends
 
 
 def work_has_sent(message: Message) -> bool:

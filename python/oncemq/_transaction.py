@@ -8,7 +8,7 @@ from dataclasses import replace
 from ._connection import Send, Source
 from ._deadline import Deadline
 from ._errors import Error, Failure, RolledBack
-from ._identity import Parts, Uses, field_to, with_same_id
+from ._identity import Parts, TransactionSends, Uses, field_to, with_same_id
 from ._message import Message, as_message
 from ._pool import Call, Lease, Skipped, too_late
 from ._sections import check_target, encode
@@ -26,7 +26,7 @@ class TransactionCore:
         self.work = work
         self._reported = False  # whether commit or rollback has given the application a result
         self._parts = Parts(encode)
-        self._sends = [0]
+        self._sends = TransactionSends()
         self._consumed: dict[str, Message] = {}  # by duplicate ID
 
     def consumes(self, message: Message) -> None:
@@ -57,7 +57,7 @@ class TransactionCore:
     def add(self, send: Send) -> None:
         """Add an encoded message, or raise and add nothing."""
         self.lease.check_process()
-        self._sends[0] += 1
+        self._sends.add()
         ticket = object()
         try:
             if not self.work.add(ticket, send):

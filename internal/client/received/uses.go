@@ -22,6 +22,7 @@ type Uses struct {
 
 	mu       sync.Mutex
 	txSend   bool                // an inbox's function has sent in the transaction that consumes the message
+	onTxSend func()              // see OnTxSend
 	working  string              // while an inbox's function runs, the note of its inbox's row
 	recorded []string            // the notes of rows in the program's transactions, which it may have rolled back
 	sent     map[string][]digest // by address, the content of each part
@@ -65,6 +66,19 @@ func (u *Uses) NoteTxSend() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.txSend = u.txSend || u.working != ""
+	if u.onTxSend != nil {
+		u.onTxSend()
+	}
+}
+
+// OnTxSend makes each further such send call f, which must not use u. u may be nil.
+func (u *Uses) OnTxSend(f func()) {
+	if u == nil {
+		return
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.onTxSend = f
 }
 
 // WorkHasSent reports whether an inbox's function has made such a send.

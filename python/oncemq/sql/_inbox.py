@@ -16,6 +16,7 @@ from .._waiting import block
 from ._attempt import Attempt, Borrow
 from ._connections import Connections, close_connection, refuse_closed
 from ._database import Database, Dialect, adapt
+from ._late_sends import LateSends
 from ._ledger import Entry, consumer_keys
 from ._scope import ScopeChanges
 from ._table import Table
@@ -37,6 +38,7 @@ class _Core:
         self._table = Table(table)
         self._scope_changes = ScopeChanges(self._table)
         self._calls_risky = False  # the work has called a risky routine
+        self._late_sends = LateSends(consumer)
 
     async def _create_table(self, db: Any) -> None:
         columns = "(consumer {key} NOT NULL, id {key} NOT NULL, handled_at BIGINT NOT NULL, PRIMARY KEY (consumer, id))"
@@ -61,7 +63,9 @@ class _Core:
             refuse_closed(db)
             yield adapt(db, self._awaited)
 
-        return await self._run(borrow, message, work, db)
+        new = await self._run(borrow, message, work, db)
+        self._late_sends.watch(message)
+        return new
 
     async def _run(self, borrow: Borrow, message: Message, work: _Work, callers_db: Any = None) -> bool:
         entry = Entry(self._table, self._consumer, message)
@@ -90,6 +94,7 @@ class _Core:
             note_recorded(message, entry.note())
         else:
             self._report_skip(entry, message)
+        self._late_sends.watch(message)
         return new
 
     def _report_skip(self, entry: Entry, message: Message) -> None:

@@ -251,3 +251,16 @@ def test_effect_of_a_text_ignores_its_strings_and_comments():
     for line in table.read_text().splitlines()[1:]:
         database, effect, text = line.split(" ", 2)
         assert effect_of(Dialect[database.upper()], text).name == effect.upper().replace("-", "_"), line
+
+
+@on_postgres
+def test_send_that_may_depend_on_the_result_is_warned_of_once(site, client, caplog):
+    with contextlib.closing(site.connect()) as db:
+        for number, (late, warnings) in enumerate([(False, 0), (True, 1), (True, 1)]):
+            client.send(site.queue, Message(number))
+            with client.transaction() as tx:
+                message = tx.receive(site.queue)
+                tx.send(site.queue + ".out", "early")
+                if site.inbox.handle(db, message, site.insert) and late:
+                    tx.send(site.queue + ".out", "late")
+            assert caplog.text.count("it must also send") == warnings

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"log"
 	"slices"
 	"strings"
 	"sync"
@@ -64,6 +65,37 @@ func TestInboxWithoutAUsableTableCountsNoFailure(t *testing.T) {
 		}
 		want(t, "failures", must(in.Receive(b.ctx)).DeliveryCount(), 0)
 	})
+}
+
+// It redirects the default logger, so it runs alone.
+func TestSendThatMayDependOnFreshIsWarnedOfOnce(t *testing.T) {
+	var logged strings.Builder
+	previous := log.Writer()
+	t.Cleanup(func() { log.SetOutput(previous) })
+	log.SetOutput(&logged)
+	b, db := newBroker(t), newDatabase(t, "sqlite")
+	inbox := &oncesql.Inbox{DB: db.DB}
+	check(inbox.CreateTable(b.ctx))
+	for _, id := range []string{"first", "second", "last"} {
+		b.send("in", &oncemq.Message{DuplicateID: id})
+	}
+	ctx, stop := context.WithCancel(b.ctx)
+	defer stop()
+	var warnings []int
+	_ = oncemq.Consume(ctx, b.client, "in", 1, func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
+		out := must(tx.Session().Sender(ctx, "out"))
+		check(tx.Send(ctx, out, &oncemq.Message{}))
+		warnings = append(warnings, strings.Count(logged.String(), "it must also send"))
+		sqlTx := must(db.Begin())
+		if must(inbox.RecordDelivery(ctx, sqlTx, d)) {
+			check(tx.Send(ctx, out, &oncemq.Message{}))
+		}
+		if d.Message.DuplicateID == "last" {
+			stop()
+		}
+		return sqlTx.Commit()
+	})
+	want(t, "warnings before each record", fmt.Sprint(warnings), "[0 1 1]")
 }
 
 func TestAMistakeEndsAWorkerAndARelayWithItsCause(t *testing.T) {
