@@ -134,7 +134,9 @@ func readCAs(file string) (cas []*x509.Certificate, err error) {
 		}
 	}
 	if len(cas) == 0 {
-		return nil, fmt.Errorf("%w: CA file %s has no certificate in PEM form", ErrFiles, file)
+		return nil, fmt.Errorf("%w: CA file %s has %w", ErrFiles, file, errNoCA)
 	}
 	return cas, nil
 }
+
+var errNoCA = errors.New("no certificate in PEM form")

@@ -296,17 +296,34 @@ func TestRevokedCATakesAllBelowItAlsoIfTheyAreTrusted(t *testing.T) {
 	n.want(spared, "", "")
 }
 
-func TestRemovalOfACAThatCannotApplyRaisesAnAlarm(t *testing.T) {
-	kept := newListCA(t, "Kept", 0)
-	n := startListNode(t, kept.list(1, 3, ""), kept, newListCA(t, "Removed", 0))
-	n.trustOnly()
-	n.want(kept, "", "previous CAs")
-	key := textOf(t, n.files.Key)
+func TestRemovalOfACADependsOnNoOtherFile(t *testing.T) {
+	kept, removed := newListCA(t, "Kept", 0), newListCA(t, "Removed", 0)
+	n := startListNode(t, kept.list(1, 3, "1"), kept, removed)
+	wantTrusted := func(ca listCA, want bool) {
+		t.Helper()
+		held := n.trust(n.now).trusts([]*x509.Certificate{ca.cert})
+		_, err := ca.cert.Verify(x509.VerifyOptions{Roots: n.configFor(ClientPort, nil).ClientCAs})
+		if held != want || (err == nil) != want {
+			t.Errorf("%s: connections stay: %v; a handshake: %v; want trust: %v", ca.cert.Subject, held, err, want)
+		}
+	}
+	wantTrusted(removed, true)
 	n.put(n.files.Key, "damaged")
 	n.trustOnly(kept)
-	n.want(kept, "", "previous CAs")
-	n.put(n.files.Key, key)
-	n.want(kept, "", "")
+	wantTrusted(removed, false)
+
+	n.trustOnly()
+	wantTrusted(kept, true) // the file may be being written
+	n.now = n.now.Add(checkInterval)
+	wantTrusted(kept, false)
+	n.want(kept, "1", "has no CA")
+	n.trustOnly(kept)
+	wantTrusted(kept, true)
+	n.want(kept, "1", "")
+
+	testkit.Must(t, os.Remove(n.files.ClientCA))
+	n.now = n.now.Add(checkInterval)
+	n.want(kept, "1", "previous CAs")
 }
 
 func TestChartsCAMaySignLists(t *testing.T) {

@@ -31,6 +31,8 @@ type Holder struct {
 type trust struct {
 	*listenerSettings
 	revocations *revocations
+	// emptied means that the last CA has left its file. The settings keep the previous CAs, for their revocations.
+	emptied bool
 }
 
 // check returns an error if a certificate that a handshake has verified is revoked or has lost its CA, or if the port
@@ -49,7 +51,7 @@ func (t trust) check(port string, chains [][]*x509.Certificate) error {
 }
 
 func (t trust) trusts(chain []*x509.Certificate) bool {
-	if t.config.ClientCAs == nil {
+	if t.config.ClientCAs == nil || t.emptied {
 		return false
 	}
 	root := chain[len(chain)-1]
@@ -104,6 +106,7 @@ func (l *Listener) Recheck(now time.Time) (alarms, warnings []string) {
 	if l == nil {
 		return nil, nil
 	}
+	l.pair.Load().current(now)
 	err := l.loadRevoked(now)
 	t := l.trust(now)
 	if err == nil {
@@ -119,8 +122,10 @@ func (l *Listener) Recheck(now time.Time) (alarms, warnings []string) {
 			h.End(err.Error())
 		}
 	}
-	if err := l.files.Load().failure(); err != nil && len(t.cas) > 0 {
-		alarms = append(alarms, "a changed file cannot be used, so the previous CAs of tls-client-ca apply: "+err.Error())
+	if t.emptied {
+		alarms = append(alarms, "the file of tls-client-ca has no CA, so every client certificate is refused")
+	} else if err := l.files.Load().failure(); err != nil {
+		alarms = append(alarms, "the file of tls-client-ca cannot be read, so the previous CAs apply: "+err.Error())
 	}
 	if err := l.lists.Load().failure(); err != nil {
 		alarms = append(alarms, "the file of tls-crl cannot be read, so the previous revocation lists apply: "+err.Error())

@@ -40,15 +40,16 @@ type Files struct {
 // Listener provides a listener's TLS configuration, and reloads it when its files change. It starts no
 // goroutine, but checks the files when it is used. It is safe for concurrent use.
 type Listener struct {
-	files atomic.Pointer[watched[*listenerSettings]]
-	// The revocation lists are watched separately, so that a broken certificate does not delay a revocation.
+	// These are watched separately, so that one broken file does not delay a withdrawal in another.
+	pair    atomic.Pointer[watched[tls.Certificate]]
+	files   atomic.Pointer[watched[*listenerSettings]]
 	lists   atomic.Pointer[watched[*crlFile]]
 	revoked revocationStore
 	holders sync.Map // the keys are of type *Holder
 	logger  *slog.Logger
 }
 
-// listenerSettings is one version of a listener's certificate and CAs.
+// listenerSettings is one version of a listener's CAs and rules. config lacks the listener's own certificate.
 type listenerSettings struct {
 	config   *tls.Config
 	cas      []*x509.Certificate
@@ -57,7 +58,11 @@ type listenerSettings struct {
 
 // NewListener reads the files, and writes none. Errors wrap ErrFiles. Errors in later reloads are logged.
 func NewListener(files Files, logger *slog.Logger) (*Listener, error) {
-	w, err := watch(logger, files.load, files.Cert, files.Key, files.ClientCA)
+	pair, err := watch(logger, files.loadPair, files.Cert, files.Key)
+	if err != nil {
+		return nil, err
+	}
+	w, err := watch(logger, files.load, files.ClientCA)
 	if err != nil {
 		return nil, err
 	}
@@ -68,6 +73,7 @@ func NewListener(files Files, logger *slog.Logger) (*Listener, error) {
 	l := &Listener{logger: logger, revoked: revocationStore{path: files.Revoked, current: &revocations{}}}
 	l.lists.Store(lists)
 	l.files.Store(w)
+	l.pair.Store(pair)
 	err = l.loadRevoked(time.Now())
 	if err == nil {
 		err = errors.Join(l.trust(time.Now()).revocations.refused...)
@@ -88,6 +94,7 @@ func (l *Listener) loadRevoked(now time.Time) error {
 
 // Adopt makes l use the files of other from now on. It keeps its revocations, unless other has no revocation lists.
 func (l *Listener) Adopt(other *Listener) {
+	l.pair.Store(other.pair.Load())
 	l.files.Store(other.files.Load())
 	l.lists.Store(other.lists.Load())
 }
@@ -100,8 +107,12 @@ func (l *Listener) Config(port string) *tls.Config {
 }
 
 func (l *Listener) configFor(port string, hello *tls.ClientHelloInfo) *tls.Config {
-	t := l.trust(time.Now())
-	c := t.config.Clone()
+	now := time.Now()
+	t := l.trust(now)
+	c := l.current(now)
+	if t.emptied {
+		c.ClientCAs = x509.NewCertPool()
+	}
 	if slices.Contains(t.required, port) {
 		c.ClientAuth = tls.RequireAndVerifyClientCert
 	}
@@ -129,15 +140,24 @@ func AuditRefusal(logger *slog.Logger, peer net.Addr, err error) {
 }
 
 func (l *Listener) trust(now time.Time) trust {
-	settings := l.files.Load().current(now)
-	return trust{settings, l.revoked.update(l.lists.Load().current(now), settings, now)}
+	files := l.files.Load()
+	settings := files.current(now)
+	return trust{
+		listenerSettings: settings,
+		revocations:      l.revoked.update(l.lists.Load().current(now), settings, now),
+		emptied:          errors.Is(files.lastingFailure(), errNoCA),
+	}
 }
 
 // Expires returns the expiry time of the current certificate.
 func (l *Listener) Expires() time.Time { return expiry(&l.current(time.Now()).Certificates[0]) }
 
-// current returns the configuration for the current files, which it checks at most once per checkInterval.
-func (l *Listener) current(now time.Time) *tls.Config { return l.files.Load().current(now).config }
+// current returns a new configuration for the current files, which it checks at most once per checkInterval.
+func (l *Listener) current(now time.Time) *tls.Config {
+	c := l.files.Load().current(now).config.Clone()
+	c.Certificates = []tls.Certificate{l.pair.Load().current(now)}
+	return c
+}
 
 // expiry returns the expiry time of a certificate.
 func expiry(pair *tls.Certificate) time.Time {
@@ -148,21 +168,19 @@ func expiry(pair *tls.Certificate) time.Time {
 	return leaf.NotAfter
 }
 
+func (f Files) loadPair() (tls.Certificate, error) { return keyPair(f.Cert, f.Key) }
+
 func (f Files) load() (*listenerSettings, error) {
-	pair, err := keyPair(f.Cert, f.Key)
-	if err != nil {
-		return nil, err
-	}
 	c := base()
 	if f.TLS12 {
 		allowTLS12(c)
 	}
-	c.Certificates = []tls.Certificate{pair}
 	// A resumed session would skip the check of certificates, which may have been replaced or lost their CA
 	// since.
 	c.SessionTicketsDisabled = true
 	settings := &listenerSettings{config: c, required: f.Required}
 	if f.ClientCA != "" {
+		var err error
 		if settings.cas, err = readCAs(f.ClientCA); err != nil {
 			return nil, err
 		}

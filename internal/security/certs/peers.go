@@ -32,6 +32,8 @@ type nodeKeys struct {
 type Peers struct {
 	id   Identity
 	keys *watched[*nodeKeys]
+	// cas apply while keys cannot be reloaded, so that a broken key does not delay the removal of a CA.
+	cas *watched[*x509.CertPool]
 
 	outOfDate sync.Map // the time at which each node's certificate was last refused for its dates, by node ID
 }
@@ -43,7 +45,35 @@ func NewPeers(dir Directory, id Identity, logger *slog.Logger) (*Peers, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Peers{id: id, keys: w}, nil
+	p := &Peers{id: id, keys: w}
+	p.cas, err = watch(logger, func() (*x509.CertPool, error) { return p.loadCAs(dir) }, dir.path(caCertName))
+	if err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// loadCAs refuses CAs that would shut out this node itself.
+func (p *Peers) loadCAs(dir Directory) (*x509.CertPool, error) {
+	roots, err := pool(dir.path(caCertName))
+	if err != nil {
+		return nil, err
+	}
+	pair := p.keys.current(time.Now()).pair
+	_, err = verifyOwn(&pair, dir.path(nodeCertName), roots, p.id)
+	return roots, err
+}
+
+// roots returns the CAs that other nodes need.
+func (p *Peers) roots(now time.Time) *x509.CertPool {
+	keys := p.keys.current(now)
+	if p.keys.failure() == nil {
+		return keys.roots
+	}
+	if roots := p.cas.current(now); p.cas.failure() == nil {
+		return roots
+	}
+	return keys.roots
 }
 
 // Expires returns the expiry time of this node's current certificate.
@@ -69,7 +99,8 @@ func (p *Peers) Server() *tls.Config {
 func (p *Peers) peerServer(keys *nodeKeys) *tls.Config {
 	c := base()
 	c.Certificates = []tls.Certificate{keys.pair}
-	c.ClientCAs, c.ClientAuth = keys.roots, tls.RequireAndVerifyClientCert
+	c.ClientCAs = p.roots(time.Now())
+	c.ClientAuth = tls.RequireAndVerifyClientCert
 	c.NextProtos = []string{PeerProtocol}
 	c.SessionTicketsDisabled = true // a resumed session would present no certificate
 	c.VerifyConnection = func(st tls.ConnectionState) error {
@@ -89,7 +120,7 @@ func (p *Peers) Client(node uint64) *tls.Config {
 	// and the node's identity at every handshake.
 	c.InsecureSkipVerify = true
 	c.VerifyConnection = func(st tls.ConnectionState) error {
-		id, _, err := verify(st.PeerCertificates, keys.roots, x509.ExtKeyUsageServerAuth)
+		id, _, err := verify(st.PeerCertificates, p.roots(time.Now()), x509.ExtKeyUsageServerAuth)
 		p.noteDates(node, err)
 		switch {
 		case err != nil:

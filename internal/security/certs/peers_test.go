@@ -235,6 +235,21 @@ func TestPeersReloadChangedFiles(t *testing.T) {
 	}
 }
 
+func TestPeersDropARemovedCABesideABrokenKey(t *testing.T) {
+	d := bootstrapped(t, testCluster)
+	own := textOf(t, d.path(caCertName))
+	want, err := pool(d.path(caCertName))
+	testkit.Must(t, err)
+	other := textOf(t, bootstrapped(t, testCluster).path(caCertName))
+	testkit.Must(t, os.WriteFile(d.path(caCertName), []byte(own+other), 0o600))
+	p := peersOf(t, d, Identity{testCluster, 1})
+	testkit.Must(t, os.WriteFile(d.path(nodeKeyName), []byte("damaged"), 0o600))
+	testkit.Must(t, os.WriteFile(d.path(caCertName), []byte(own), 0o600))
+	if !p.roots(time.Now().Add(checkInterval)).Equal(want) {
+		t.Error("the removed CA is still trusted")
+	}
+}
+
 // A node renews its certificate after half of its validity, unless it lacks the CA's key.
 func TestRenew(t *testing.T) {
 	one := Identity{testCluster, 1}

@@ -23,6 +23,7 @@ type watched[T any] struct {
 	versions []fileVersion
 	failed   []fileVersion // the versions whose failure was already logged
 	err      error         // that failure
+	repeated bool          // a second check has found the same versions
 	checked  time.Time
 }
 
@@ -49,13 +50,14 @@ func (w *watched[T]) current(now time.Time) T {
 		return w.value
 	}
 	value, err := w.load()
+	w.repeated = same(found, w.failed)
 	switch {
 	case err == nil:
 		w.value = value
 		w.versions = found
 		w.failed = nil
 		w.logger.Info("TLS files reloaded", "event", "tls.renewed", "cert", w.names[0])
-	case !same(found, w.failed):
+	case !w.repeated:
 		// Perhaps one file was replaced and the other will be in a moment.
 		w.failed = found
 		w.err = err
@@ -70,6 +72,16 @@ func (w *watched[T]) failure() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.failed == nil {
+		return nil
+	}
+	return w.err
+}
+
+// lastingFailure is failure, but ignores files that may have been caught while they were written.
+func (w *watched[T]) lastingFailure() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.failed == nil || !w.repeated {
 		return nil
 	}
 	return w.err

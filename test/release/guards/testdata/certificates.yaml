@@ -41,7 +41,10 @@
     - in: security/certs Recheck
       find: l.files.Load().failure()
       use: nil
-      fails: [TestRemovalOfACAThatCannotApplyRaisesAnAlarm]
+      fails: [TestRemovalOfACADependsOnNoOtherFile]
+    - in: security/certs lastingFailure
+      run: return nil
+      fails: [TestRemovalOfACADependsOnNoOtherFile]
 
 - statement: A damaged, outdated or older revocation list
   edits:
