@@ -67,6 +67,9 @@ func (as *accounts) logIn(ctx context.Context, set *Settings, a Attempt, note au
 		}
 		return err
 	})
+	if err == nil && id.hiddenExpiry {
+		id.password = &a.Secret
+	}
 	if a.test && err == nil {
 		warnings, _ := set.ambiguities(ctx) // a failure here is not that of the login
 		if id.hiddenExpiry {

@@ -17,12 +17,8 @@ import (
 // maxRechecks limits the concurrent look-ups of a round. They pass no gate, which logins could fill.
 const maxRechecks = 4
 
-// maxUnverified limits a login to an account whose expiry the directory hides. Only a bind shows that it has expired,
-// and that needs the password again. The value is the default lifetime of a Kerberos ticket in Active Directory.
-const maxUnverified = 10 * time.Hour
-
-const hiddenExpiryAlarm = "the directory does not show when accounts expire, so their connections are closed after " +
-	"10 hours: replicate accountExpires to the global catalog or use port 636, and let ldap-bind-dn read it"
+const hiddenExpiryAlarm = "the directory does not show when accounts expire, so each recheck sends their passwords " +
+	"again: replicate accountExpires to the global catalog or use port 636, and let ldap-bind-dn read it"
 
 // hold is an open connection or console session of an external user.
 type hold struct {
@@ -155,20 +151,37 @@ func (s *Service) recheckAccount(ctx context.Context, name string, holds []*hold
 	if id.checkRoles() != nil {
 		s.accounts.expireResults()
 	}
-	return s.admit(ctx, &id)
+	if err := s.admit(ctx, &id); err != nil || !id.hiddenExpiry {
+		return err
+	}
+	return s.recheckPasswords(ctx, set, name, holds)
 }
 
-// endUnverified applies maxUnverified. Call it only while the directory is up, so that the clients can log in again.
-func (s *Service) endUnverified() {
-	var due []*hold
-	s.each("ldap", func(h *hold) {
-		if h.hiddenExpiry && time.Since(h.asOf) > maxUnverified {
-			due = append(due, h)
+// recheckPasswords ends the holds whose password the directory now refuses. If an account's expiry is hidden, only a
+// bind shows it.
+func (s *Service) recheckPasswords(ctx context.Context, set *Settings, name string, holds []*hold) error {
+	byPassword := map[auth.Password][]*hold{}
+	for _, h := range holds {
+		if h.password == nil { // the expiry was visible at its login
+			s.accounts.expireResults()
+			s.revoke(h, "the directory no longer shows whether the account has expired: connect again")
+			continue
 		}
-	})
-	for _, h := range due {
-		s.revoke(h, "the directory does not show whether the account has expired: connect again")
+		byPassword[*h.password] = append(byPassword[*h.password], h)
 	}
+	var failure error
+	for password, holds := range byPassword {
+		_, err := set.lookUp(ctx, strings.TrimPrefix(name, command.LDAPPrefix), &password, auth.NoTrace)
+		if !errors.Is(err, auth.ErrDenied) {
+			failure = cmp.Or(failure, err)
+			continue
+		}
+		s.accounts.expireResults()
+		for _, h := range holds {
+			s.revoke(h, "the account has expired, or the directory no longer accepts its password")
+		}
+	}
+	return failure
 }
 
 // recheckTokens fetches the providers' keys, which also shows whether they are up. For those that are, it renews the

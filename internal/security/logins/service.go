@@ -152,7 +152,8 @@ type Identity struct {
 	lease   string
 	refresh auth.Password
 
-	hiddenExpiry bool // see directory.Account
+	hiddenExpiry bool           // see directory.Account
+	password     *auth.Password // kept only if the expiry was hidden at the login
 }
 
 // ErrLocal means that an attempt is not for an external source, so the caller must check it against the local users.

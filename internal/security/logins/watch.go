@@ -118,7 +118,6 @@ func (w *directoryWatch) round(ctx context.Context, set *Settings) error {
 	if err := set.Directory.Ping(ctx); err != nil {
 		return err
 	}
-	s.endUnverified()
 	// The checks are due if the next round would be too late for them.
 	if set == w.settings && began.Sub(w.checked)+maxRound <= set.Recheck {
 		return nil

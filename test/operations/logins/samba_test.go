@@ -169,8 +169,13 @@ func (c *secured) checkExpiry(t *testing.T, settings []string) {
 	c.must(hide.Run())
 	c.want(c.run(c.nodes[0], domainPassword, "user test guest1 --password-file -"), "data 701")
 	changeDomain(t, replacement(guest, "accountExpires: 0"))
-	c.connect(plain("guest1", domainPassword))
+	open = c.connect(plain("guest1", domainPassword))
 	c.want(c.run(c.nodes[0], "", "user test guest1"), "replicate accountExpires")
 	c.want(c.run(c.nodes[0], "", "check node"), "replicate accountExpires")
+	if open.losses.Load() > 0 {
+		t.Error("an account that has not expired has lost its connection")
+	}
+	changeDomain(t, replacement(guest, "accountExpires: 130000000000000000"))
+	c.await("the end of the connection whose expiry is hidden", func() bool { return open.losses.Load() > 0 })
 	c.reload(settings...)
 }

@@ -96,5 +96,5 @@
 
 - statement: If the directory hides
   edits:
-    - in: security/logins endUnverified
-      run: return
+    - in: security/logins recheckPasswords
+      run: return nil
