@@ -4,7 +4,7 @@
 //
 //	sh       run, in the order of the page
 //	console  not run; its oncemq commands and flags must exist
-//	go, java compiled; those in the README are also run
+//	go, java compiled; those in the README and whole programs are also run
 //	python   run
 package manual
 

@@ -62,7 +62,7 @@ func shortened(script string) string {
 func TestSingleNodeGuidesRun(t *testing.T) {
 	enter(t)
 	paths := []string{firstHour}
-	elsewhere := append([]string{"README.md", firstHour, threeNodes, recovery, standbySite}, underLoad...)
+	elsewhere := append([]string{"README.md", firstProgram, firstHour, threeNodes, recovery, standbySite}, underLoad...)
 	for _, page := range must(manual.Guides(root)) {
 		if page.Code("sh") != "" && !slices.Contains(elsewhere, page.Path) && !strings.HasPrefix(page.Path, movingIn) {
 			paths = append(paths, page.Path)
