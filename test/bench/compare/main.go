@@ -1,6 +1,6 @@
 // Compare measures OncemQ against ActiveMQ Artemis, Open MQ, RabbitMQ, Kafka and NATS JetStream. It then
-// measures OncemQ's storage, scaling and overload behaviour, writes docs/reference/benchmarks.md, and prints
-// the details.
+// measures OncemQ's storage, scaling and overload behaviour, writes docs/reference/benchmarks.md and the README's
+// figures, and prints the details.
 //
 // `make compare` installs the other brokers and runs this program from the project's root. The program gets its
 // own network and process namespaces, so it can use fixed ports, and every process that it starts ends with it.
@@ -21,9 +21,11 @@ import (
 	"github.com/oncemq/oncemq/internal/cli/bench"
 )
 
+const manualPage = "docs/reference/benchmarks"
+
 var (
 	peers     = flag.String("peers", "", "directory that install.sh filled; if empty, measure only OncemQ")
-	out       = flag.String("out", "docs/reference/benchmarks", "directory for plots and results; the page is DIR.md")
+	out       = flag.String("out", manualPage, "directory for plots and results; the page is DIR.md")
 	parts     = flag.String("parts", partNames(), "parts to measure, with commas, or none to only rewrite the page")
 	idleWait  = flag.Duration("idle-wait", 5*time.Second, "longest wait for an idle machine before a run")
 	steadyFor = flag.Duration("steady", 30*time.Second, "duration of each run over TLS")
@@ -151,7 +153,9 @@ func (r *results) measureAndPublish(chosen []part) {
 	}
 	for _, p := range chosen {
 		r.About[p.name] = about()
+		began := time.Now()
 		p.measure(r)
+		fmt.Printf("The part %s took %v.\n", p.name, time.Since(began).Round(time.Second))
 		write(file, strings.ReplaceAll(string(must(json.Marshal(r))), `{"name"`, "\n"+`{"name"`)+"\n")
 	}
 	r.publish()

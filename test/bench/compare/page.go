@@ -80,10 +80,14 @@ func (p page) sections(works []workload) (text string) {
 		}
 		names := strings.Fields(shown[w.kind()])
 		text += fmt.Sprintf("\n### %s\n\n%s\n", capitalized(w.name), w.about)
-		text += heading(slices.Concat([]string{"broker"}, names, []string{"OncemQ's ratio"})...)
+		columns := append([]string{"broker"}, names...)
+		for _, figure := range names {
+			columns = append(columns, figure+" ratio")
+		}
+		text += heading(columns...)
 		for _, name := range w.on {
 			if runs := p.Runs[w.id][name]; len(runs) > 0 && !p.superseded(w, name) {
-				text += row(append(cells(name, runs, names), p.ratioCell(w, name))...)
+				text += row(append(cells(name, runs, names), p.ratioCells(w, name)...)...)
 			}
 		}
 	}
@@ -198,12 +202,16 @@ func (r *results) endpoints(curves ...curve) (ends []run) {
 	return ends
 }
 
-// publish writes the page and its pictures.
+// publish writes the page and its pictures. For the manual's own page, it also writes the README's figures.
 func (r *results) publish() {
 	for _, c := range allCurves() {
 		if runs := r.Curves[c.name]; runs != nil {
 			write(filepath.Join(*out, c.name+".svg"), c.plot(runs))
 		}
 	}
+	write(filepath.Join(*out, chartFile), r.chart())
 	write(*out+".md", r.page())
+	if filepath.Clean(*out) == manualPage {
+		write("README.md", must(r.readme(read("README.md"))))
+	}
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -67,16 +68,58 @@ func storedResults(t *testing.T) *results {
 	return &r
 }
 
-func TestPageMatchesTheStoredResults(t *testing.T) {
-	if storedResults(t).page() != string(must(os.ReadFile("../../../"+*out+".md"))) {
-		t.Errorf("%s.md is out of date: run make compare PEERS= COMPARE=\"-parts none\"", *out)
+func TestPageChartAndReadmeMatchTheStoredResults(t *testing.T) {
+	r := storedResults(t)
+	for file, want := range map[string]string{
+		manualPage + ".md":           r.page(),
+		manualPage + "/" + chartFile: r.chart(),
+		"README.md":                  must(r.readme(read("../../../README.md"))),
+	} {
+		if read("../../../"+file) != want {
+			t.Errorf("%s is out of date: run make compare PEERS= COMPARE=\"-parts none\"", file)
+		}
+	}
+}
+
+func TestReadmeFollowsNewResults(t *testing.T) {
+	r := results{Runs: map[string]map[string][]run{"S3/tls": {ours: runs(1234), rabbit: runs(1234567)}}}
+	got := must(r.readme(read("../../../README.md")))
+	for _, want := range []string{"sends per second | 1,234 | 1,234,567 | – |", "**RabbitMQ:** transactions over TLS."} {
+		if !strings.Contains(got, want) {
+			t.Errorf("the README lacks %q", want)
+		}
+	}
+	if _, err := r.readme("# OncemQ"); err == nil {
+		t.Error("a README without the generated section was accepted")
+	}
+}
+
+func TestOnlyFiguresOfSeveralRunsGetAWarning(t *testing.T) {
+	const first = "2027-01-01, commit 1111111, 2 cores (A), go1.26; runs of 2s."
+	for about, want := range map[string]bool{
+		"2027-01-02, commit 1111111, 2 cores (A), go1.26; runs of 30s. NATS 2.": false,
+		"2027-01-01, commit 2222222, 2 cores (A), go1.26; runs of 2s.":          true,
+		"2027-01-01, commit 1111111, 2 cores (B), go1.26; runs of 2s.":          true,
+		first + " One row is from commit 2222222.":                              true,
+	} {
+		r := storedResults(t)
+		for _, p := range allParts {
+			r.About[p.name] = first
+		}
+		r.About["tls"] = about
+		for _, text := range []string{r.page(), must(r.readme(read("../../../README.md")))} {
+			if got := strings.Contains(text, "not from one run"); got != want {
+				t.Errorf("%s: warning %v, want %v", about, got, want)
+			}
+		}
 	}
 }
 
 func TestExplanationsAreLeftOutForAnotherMeasurement(t *testing.T) {
-	const explanation = "Where OncemQ loses"
+	const explanation = "Why it loses"
 	r := storedResults(t)
 	r.About["peers"] = "commit " + explained["peers"]
+	r.About["tls"] = "commit " + explained["tls"]
 	if !strings.Contains(r.page(), explanation) {
 		t.Error("the measurement that is explained has no explanations")
 	}
@@ -89,7 +132,7 @@ func TestExplanationsAreLeftOutForAnotherMeasurement(t *testing.T) {
 func TestPageOfAPartialMeasurement(t *testing.T) {
 	all := storedResults(t)
 	r := results{About: map[string]string{"overload": all.About["overload"]}, Overload: all.Overload}
-	if page := r.page(); !strings.Contains(page, "bystander alone") || strings.Contains(page, "## Summary") {
+	if page := r.page(); !strings.Contains(page, "bystander alone") || strings.Contains(page, chartFile) {
 		t.Errorf("a page of the overload part alone:\n%s", page)
 	}
 }
@@ -99,7 +142,7 @@ func TestEachBrokerIsComparedWithTheSameKindOfClient(t *testing.T) {
 		ours: runs(40), oursJMS: runs(5), rabbit: runs(10), pair: runs(10), pairCore: runs(10),
 	}}}}
 	for name, want := range map[string]string{rabbit: "4.00 ahead", pair: "0.50 **behind**", ours: "", pairCore: ""} {
-		if got := p.ratioCell(workloadByID("W2"), name); got != want {
+		if got := p.ratioCells(workloadByID("W2"), name)[0]; got != want {
 			t.Errorf("%s: got %q, want %q", name, got, want)
 		}
 	}
@@ -109,7 +152,8 @@ func TestShapesCompareEachBrokerWithOurGoClient(t *testing.T) {
 	we, they := runs(40), runs(10)
 	we[0].CPU, they[0].CPU = 1, 2
 	p := page{&results{Runs: map[string]map[string][]run{manyQueues: {ours: we, pairCore: they}}}}
-	if got, want := p.ratioCell(workloadByID(manyQueues), pairCore), "4.00 ahead; 0.50 ahead"; got != want {
+	got := p.ratioCells(workloadByID(manyQueues), pairCore)
+	if want := []string{"4.00 ahead", "0.50 ahead"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

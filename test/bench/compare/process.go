@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -115,5 +116,8 @@ func awaitIdle() {
 func about() string {
 	model := regexp.MustCompile(`model name\s*: (.*)|$`).FindStringSubmatch(read("/proc/cpuinfo"))[1]
 	return fmt.Sprintf("%s, commit %s, %d cores (%s), %s; runs of %v.",
-		time.Now().Format(time.DateOnly), output("git", "rev-parse", "--short", "HEAD"), runtime.NumCPU(), model, runtime.Version(), *duration)
+		time.Now().Format(time.DateOnly), measuredCommit(), runtime.NumCPU(), model, runtime.Version(), *duration)
 }
+
+// measuredCommit is read once, because the binary stays the same if HEAD moves during a run.
+var measuredCommit = sync.OnceValue(func() string { return output("git", "rev-parse", "--short", "HEAD") })

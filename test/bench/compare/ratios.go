@@ -35,20 +35,20 @@ func rank(we, they []run, figure string) string {
 	return "level"
 }
 
-// ratioCell compares OncemQ with the broker of a row, in each figure that the page shows. It is empty for OncemQ's own
-// rows, and for a row whose counterpart was not measured.
-func (p page) ratioCell(w workload, name string) string {
+// ratioCells compares OncemQ with the broker of a row, with a cell for each figure that the page shows. The cells are
+// empty for OncemQ's own rows, and if the row or its counterpart was not measured.
+func (p page) ratioCells(w workload, name string) []string {
+	names := strings.Fields(shown[w.kind()])
+	all := make([]string, len(names))
 	we, they := p.Runs[w.id][w.counterpart(name)], p.Runs[w.id][name]
-	if name == w.counterpart(name) || len(we) == 0 {
-		return ""
+	if name == w.counterpart(name) || len(we) == 0 || len(they) == 0 {
+		return all
 	}
-	var all []string
-	for figure := range strings.FieldsSeq(shown[w.kind()]) {
-		text := spread(ratios(we, they, figure))
+	for i, figure := range names {
+		all[i] = spread(ratios(we, they, figure))
 		if name != ownLog {
-			text += " " + rank(we, they, figure)
+			all[i] += " " + rank(we, they, figure)
 		}
-		all = append(all, text)
 	}
-	return strings.Join(all, "; ")
+	return all
 }
