@@ -21,6 +21,7 @@ ONWARD = "#from-"
 _PREFIX = re.compile(r"^(?:(?:queue|topic)://|/(?:queue|topic)/|jms\.(?:queue|topic)\.)")
 _MAX_NAME = 1024  # bytes of a name that a dead letter keeps
 _MAX_NOTES = 16
+_POSITIONS = 1 << 64  # an annotation has a position as a signed number, which is negative for a high priority
 
 Encode = Callable[[str, Message], bytes]
 
@@ -99,16 +100,32 @@ def locate(message: Message, annotations: Mapping[str, Any], key: bytes) -> None
     here = _queue_of(message._source)
     first = annotations.get("x-opt-ORIG-QUEUE")
     position = annotations.get("x-opt-ORIG-MESSAGE-ID")
-    address = annotations.get("x-opt-ORIG-ADDRESS") or here  # that of a route
+    expired = False
     if isinstance(first, str) and isinstance(position, int):
         address = _route_source(annotations)  # leaving a queue has overwritten it
+        expired = _queue_of(first) != here and "x-opt-ACTUAL-EXPIRY" in annotations
+        first, position = _original(_queue_of(first), position, annotations)
     else:
-        first, position = here, int.from_bytes(key[8:])
+        first, position = _original(here, int.from_bytes(key[8:]), annotations)
+        address = annotations.get("x-opt-ORIG-ADDRESS") or first  # that of a route
     address = message.address or str(address)
-    message._place = ("" if is_wildcard(address) else name_of(address), _queue_of(first), here, int(position))
+    message._place = ("" if is_wildcard(address) else name_of(address), first, here, position)
     message._uses = Uses(_duplicate_id(message) or id_of(message))
     message._uses.message_id = _text(message.id)
-    message._uses.expired = _queue_of(first) != here and "x-opt-ACTUAL-EXPIRY" in annotations
+    message._uses.expired = expired
+
+
+def _original(first: str, position: int, annotations: Mapping[str, Any]) -> tuple[str, int]:
+    """Return a message's first queue and position. A replayed copy has those of its original.
+
+    The mark names the copy's own place, so it means nothing on a message that a program has sent on.
+    """
+    position = int(position) % _POSITIONS
+    match annotations.get("x-opt-oncemq-replay"):
+        case {"queue": str(queue), "position": int(at), "first-queue": str(was_in), "first-position": int(was_at)}:
+            if (_queue_of(queue), at % _POSITIONS) == (first, position):
+                return _queue_of(was_in), was_at % _POSITIONS
+    return first, position
 
 
 def _route_source(annotations: Mapping[str, Any]) -> str:

@@ -50,18 +50,34 @@ func Locate(source, to string, annotations map[string]any, tag []byte) Place {
 		p.First = queueOf(first)
 		p.Expired = p.First != p.Here && annotations["x-opt-ACTUAL-EXPIRY"] != nil
 		p.Position = uint64(position)
+		p.takeOriginal(annotations)
 	} else {
-		routed, _ := annotations["x-opt-ORIG-ADDRESS"].(string)
-		to = cmp.Or(to, routed, p.Here)
 		p.First = p.Here
 		if len(tag) >= 16 {
 			p.Position = binary.BigEndian.Uint64(tag[8:])
 		}
+		p.takeOriginal(annotations)
+		routed, _ := annotations["x-opt-ORIG-ADDRESS"].(string)
+		to = cmp.Or(to, routed, p.First)
 	}
 	if !isWildcard(to) {
 		p.Address = nameOf(to)
 	}
 	return p
+}
+
+// takeOriginal gives a replayed copy the first queue and the position of its original. The mark names the copy's own
+// place, so it means nothing on a message that a program has sent on.
+func (p *Place) takeOriginal(annotations map[string]any) {
+	mark, _ := annotations["x-opt-oncemq-replay"].(map[string]any)
+	queue, marked := mark["queue"].(string)
+	position, _ := mark["position"].(int64)
+	if !marked || queueOf(queue) != p.First || uint64(position) != p.Position {
+		return
+	}
+	queue, _ = mark["first-queue"].(string)
+	position, _ = mark["first-position"].(int64)
+	p.First, p.Position = queueOf(queue), uint64(position)
 }
 
 // routeSource returns the source of the route that brought a dead letter to its first queue, or "".
