@@ -36,7 +36,7 @@ func runFirstProgram(t *testing.T, language, file, install string) {
 	page := must(manual.Read(root, firstProgram))
 	at := slices.IndexFunc(page.Blocks, func(b manual.Block) bool { return b.Language == language })
 	check(os.WriteFile(file, []byte(page.Blocks[at].Code), 0o600))
-	setUp := strings.Split(strings.ReplaceAll(page.Blocks[at+1].Code, "$ ", ""), "\n")
+	setUp := strings.Split(page.Blocks[at+1].Code, "\n")
 	if install != "" {
 		setUp[0] = install
 	}
