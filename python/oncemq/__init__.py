@@ -19,6 +19,7 @@ from ._errors import (
     Reject,
     RetryLater,
     RolledBack,
+    TransactionEnded,
     Unavailable,
 )
 from ._message import DeadLetter, Message
@@ -38,6 +39,7 @@ __all__ = [
     "RetryLater",
     "RolledBack",
     "Transaction",
+    "TransactionEnded",
     "Unavailable",
     "connect",
 ]

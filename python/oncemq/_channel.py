@@ -1,178 +1,173 @@
-"""A logged-in AMQP connection and its session, as blocking calls on Proton's protocol engine."""
+"""A logged-in AMQP connection and its session: the engine joined to a socket."""
 
 import contextlib
-import re
-import threading
+import ipaddress
 import time
 import uuid
 from collections.abc import Callable
-from typing import Any
 
-import proton
-from proton import Condition, Endpoint, Link
-
-from . import _engine as engine
+from ._amqp.engine import Engine, open_frame
+from ._amqp.frames import CLOSE, Condition, frame
+from ._amqp.links import Link
+from ._amqp.sasl import Login, LoginFailed
+from ._amqp.scram import HASHES
 from ._deadline import POLL, Deadline
-from ._errors import FORCED, UNAUTHORIZED, ConnectionLost, Misconfigured, Overdue, Refused
+from ._dial import dial
+from ._driver import call_blocking
+from ._errors import UNAUTHORIZED, ConnectionLost, Misconfigured, Overdue, Refused
 from ._settings import Node, Settings
-from ._wire import SILENCE, Wire
+from ._wire import Wire
+from .types import uint
+
+SILENCE = 3.0
+"""Seconds after which a node that sends nothing is left."""
 
 
 class Channel:
-    """The part of a connection that knows no messages. Its Proton objects never leave it or its thread.
+    """The part of a connection that knows no messages. Only one routine may use it, and must call log_in first.
 
     A method that waits raises ConnectionLost if its deadline passes, or if the connection or one of its links ends.
     The connection must then be closed. After an exception that is not this package's, it must be abandoned.
     """
 
     def __init__(self, node: Node, settings: Settings) -> None:
-        """Open the socket, or raise ConnectionLost."""
-        self.node, self._settings = node, settings
-        self._user = settings.tokens.user_name() if settings.tokens else settings.user
-        self.password = settings.tokens.get() if settings.tokens else settings.password or ""
-        self.closed = threading.Event()
-        self._wire = Wire(node, settings.tls)
-        self._amqp, self._transport = proton.Connection(), proton.Transport()
-        self._session = self._amqp.session()
+        self.node = node
+        self.password = settings.password or ""
+        """The password or access token of the login."""
+        self._settings = settings
         self._links: list[Link] = []  # the connection is lost if one of these ends
-        self._greeting = b""  # the node's first bytes, which name its SASL mechanisms
+        self._failure = ""  # why nothing more can be read
 
-    def log_in(self, identity: uuid.UUID, attempt: int, deadline: Deadline) -> None:
-        """Log in, and end any connection with the same identity and a lower attempt. Raises Refused."""
-        amqp, sasl = self._amqp, self._transport.sasl()
-        amqp.container, amqp.hostname = f"oncemq-python-{identity}", self.node.host
-        amqp.desired_capabilities = symbols("oncemq:client-1")
-        hello: Any = {"product": "oncemq-python", "oncemq:nonce": identity, "oncemq:attempt": proton.uint(attempt)}
-        hello["oncemq:reconnects"] = len(self._settings.nodes) > 1
-        amqp.properties = hello
-        if self._user:
-            amqp.user, amqp.password = self._user, self.password
-            sasl.allowed_mechs("PLAIN" if self._settings.plain else "SCRAM-SHA-512 SCRAM-SHA-256 PLAIN")
+    async def log_in(self, identity: uuid.UUID, attempt: int, deadline: Deadline) -> None:
+        """Connect, and end any connection with the same identity and a lower attempt.
+
+        Raises Refused and ConnectionLost. After any exception, there is nothing to close.
+        """
+        settings = self._settings
+        user = settings.tokens.user_name() if settings.tokens else settings.user or ""
+        if settings.tokens:
+            self.password = await call_blocking(settings.tokens.get)
+        hello = {"product": "oncemq-python", "oncemq:nonce": identity, "oncemq:attempt": uint(attempt)}
+        hello["oncemq:reconnects"] = len(settings.nodes) > 1
+        opening = open_frame(f"oncemq-python-{identity}", self.node.host, SILENCE / 3, "oncemq:client-1", hello)
+        connected, peer = await dial(self.node, settings.tls, SILENCE)
+        self.wire = Wire(connected)
+        private = bool(settings.tls) or ipaddress.ip_address(peer).is_loopback
+        login = Login(self._mechanisms(private) if user else ["EXTERNAL", "ANONYMOUS"], user, self.password)
+        self._engine = Engine(login, opening)
+        try:
+            await self._wait(lambda: self._engine.begun, deadline)
+        except BaseException as error:
+            self.abandon(cleanly=login.done)
+            if isinstance(error, LoginFailed):
+                raise self._explain(login, user, private) from None
+            raise
+        self.wire.heartbeat_interval = self._engine.idle_timeout / 2 or 10
+
+    def _mechanisms(self, private: bool) -> list[str]:
+        plain = ["PLAIN"] if private or self._settings.allow_cleartext else []
+        if self._settings.plain is None:  # it may be a directory account, for which SCRAM counts as a wrong password
+            return [*plain, *HASHES]
+        return plain if self._settings.plain else [*HASHES, *plain]
+
+    def _explain(self, login: Login, user: str, private: bool) -> Exception:
+        for offer in login.offered:
+            if kind := offer.partition("WRONG-PORT-")[2].lower():
+                why = "this port needs amqps://" if kind == "needs-tls" else f"this is the node's {kind} port"
+                return Misconfigured(why)
+        if login.mechanism and self._settings.tokens:
+            why = "the access token is not valid, or gives no role"
+        elif login.mechanism:
+            why = f"the user {user!r} or its password is wrong" if user else "the certificate names no user"
+        elif not user:
+            why = "the node needs a user and password"
+        elif not private and not self._settings.allow_cleartext:
+            why = "a password is sent to another machine only over amqps://, or with allow_cleartext"
+        elif not private:
+            why = "the node takes a password without TLS only from the addresses in its setting cleartext-networks"
         else:
-            sasl.allowed_mechs("EXTERNAL ANONYMOUS")
-        sasl.allow_insecure_mechs = self._wire.private or self._settings.allow_cleartext
-        self._transport.idle_timeout = 2 * SILENCE / 3  # Proton announces half of it
-        self._transport.bind(amqp)
-        amqp.open()
-        self._session.open()
-        self._wait(lambda: self._session.state & Endpoint.REMOTE_ACTIVE, deadline)
-        self._wire.heartbeat_interval = self._transport.remote_idle_timeout / 2 or 10
+            why = "the node does not offer SASL PLAIN, and SCRAM cannot be used; set sasl-plain on the nodes"
+        return Refused(f"cannot log in to {self.node}: {why}", UNAUTHORIZED)
 
     def check(self) -> None:
         """Raise ConnectionLost if the connection is known to have ended."""
-        while self._pump(0):
-            pass
+        self._read_all()
         self._check_state()
 
     def keep_alive(self) -> float:
-        """Send a heartbeat if one is due, and return the seconds until the next."""
-        if not self._wire.until_heartbeat():
+        """Write a heartbeat that is due or frames that are left, and return the seconds until the next call."""
+        if self.wire.has_output() or self.wire.until_heartbeat() < self.wire.heartbeat_interval / 2:
+            self._read_all()  # the node's heartbeats would fill the socket
             self._flush()
-        return self._wire.until_heartbeat()
+        return POLL if self.wire.has_output() else self.wire.until_heartbeat()
 
-    def _wait(self, ready: Callable[[], Any], deadline: Deadline) -> Any:
-        """Return the first true result of ready."""
+    async def _wait(self, ready: Callable[[], object], deadline: Deadline) -> None:
+        """Exchange frames until ready returns something true."""
         heard = time.monotonic()
         late = False
-        while not (result := ready()):
+        while not ready():
             self._check_state()
             if late:
                 raise Overdue(f"{self.node} did not answer in time")
             late = deadline.passed()
-            if self._pump(0 if late else POLL):
+            self._flush()
+            if late:
+                self._read_all()
+                continue
+            await self.wire.ready(POLL)
+            if self._read():
                 heard = time.monotonic()
-            elif time.monotonic() - heard > SILENCE:
+            elif time.monotonic() - heard > SILENCE and not self._failure:
                 raise ConnectionLost(f"the node was silent for {SILENCE:g} s")
-        return result
-
-    def _collect(self) -> None:
-        """Fix the order of what the engine has queued so far, without a system call."""
-        self._wire.queue(engine.output(self._transport))
 
     def _flush(self) -> None:
         """Write what the engine has queued. The next wait reports a failure."""
-        with contextlib.suppress(ConnectionLost):
-            self._pump(0)
+        self.wire.write(self._engine.output())
 
-    def _pump(self, wait: float) -> bool:
-        """Move bytes between the engine and the socket. Return whether any arrived."""
-        self._collect()
-        received = self._wire.exchange(wait)
-        if received:
-            if not self._links:
-                self._greeting = (self._greeting + received)[:512]
-            engine.feed(self._transport, received)
-        return bool(received)
+    def _read(self) -> bool:
+        """Give the engine some bytes, and return whether there were any. Answers before a failure still count."""
+        try:
+            if not self._failure and (received := self.wire.read()):
+                self._engine.feed(received)
+                return True
+        except ConnectionLost as error:
+            self._failure = str(error)
+        return False
+
+    def _read_all(self) -> None:
+        while self._read():
+            pass
 
     def _check_state(self) -> None:
-        if not self._links or not engine.intact(self._amqp, self._transport, self._session):
-            self._check_connection()
-        if error := ended(*self._links):
-            raise ConnectionLost(error.description)
-
-    def _check_connection(self) -> None:
-        if self._amqp.state & Endpoint.REMOTE_CLOSED:
-            error = self._amqp.remote_condition or Condition(FORCED, "the node closed the connection")
+        if error := self._engine.ended:
             if not self._links and error.name == UNAUTHORIZED:
                 raise refused(error)
             raise ConnectionLost(error.description)
-        if not self._links:
-            self._check_login()
-        if failure := self._transport.condition:
-            raise ConnectionLost(failure.description)
-        if self._session.state & Endpoint.REMOTE_CLOSED:
-            error = self._session.remote_condition or Condition(FORCED, "the node ended the session")
-            raise ConnectionLost(error.description)
+        for link in self._links:
+            if link.ended:
+                raise ConnectionLost(link.ended.description)
+        if self._failure:
+            raise ConnectionLost(self._failure)
 
-    def _check_login(self) -> None:
-        sasl, user = self._transport.sasl(), self._user
-        if sasl.outcome in (None, proton.SASL.OK):
-            return
-        if wrong := re.search(rb"WRONG-PORT-([A-Z-]+)", self._greeting):
-            kind = wrong[1].decode().lower()
-            why = "this port needs amqps://" if kind == "needs-tls" else f"this is the node's {kind} port"
-            raise Misconfigured(why)
-        if sasl.outcome == proton.SASL.TEMP:
-            raise ConnectionLost("the node cannot check logins now")
-        if sasl.mech and self._settings.tokens:
-            why = "the access token is not valid, or gives no role"
-        elif sasl.mech:
-            why = f"the user {user!r} or its password is wrong" if user else "the certificate names no user"
-        elif not user:
-            why = "the node needs a user and password"
-        elif not sasl.allow_insecure_mechs:
-            why = "a password is sent to another machine only over amqps://, or with allow_cleartext"
-        elif not self._wire.private:
-            why = "the node takes a password without TLS only from the addresses in its setting cleartext-networks"
-        else:
-            why = "the node does not offer SASL PLAIN, and SCRAM cannot be used; set sasl-plain on the nodes"
-        raise Refused(f"cannot log in to {self.node}: {why}", UNAUTHORIZED)
-
-    def close(self, wait: float) -> None:
+    async def close(self, wait: float) -> None:
         """Close, and wait some seconds for the node's answer. A clean close counts no failure for held messages."""
-        self._amqp.close()
-        self._flush()
+        self._engine.close()
         with contextlib.suppress(ConnectionLost, Refused):
-            self._wait(lambda: not wait or self._amqp.state & Endpoint.REMOTE_CLOSED, Deadline(wait))
-        self.abandon()
+            await self._wait(lambda: self._engine.ended, Deadline(wait))
+        self.leave()
 
-    def abandon(self) -> None:
-        """Close the socket without writing what Proton has queued."""
-        self.closed.set()
-        self._wire.close()
-        self._transport.unbind()
+    def leave(self) -> None:
+        """Close cleanly, without waiting."""
+        self._engine.close()
+        self._flush()
+        self._read_all()  # unread bytes would make the system reset the connection
+        self.wire.close()
 
-
-def symbols(*names: str) -> proton.Array:
-    """Return an array of symbols. Proton 0.37 does not convert a list."""
-    undescribed: Any = proton.UNDESCRIBED
-    return proton.Array(undescribed, proton.Data.SYMBOL, *map(proton.symbol, names))
-
-
-def ended(*links: Link) -> Condition | None:
-    """Return why the node has ended one of the links, or None if it has not."""
-    link = engine.first_ended(links)
-    return None if link is None else link.remote_condition or Condition(FORCED, "the node closed a link")
+    def abandon(self, cleanly: bool = False) -> None:
+        """Close the socket without writing what the engine has queued. cleanly adds a close frame if that is safe."""
+        if cleanly and not self.wire.has_output():
+            self.wire.write(frame(CLOSE))
+        self.wire.close()
 
 
 def refused(error: Condition) -> Refused:

@@ -7,12 +7,13 @@ import threading
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from types import TracebackType
-from typing import Self
+from typing import Self, cast
 
 from ._browser import Browser
 from ._connection import Source
-from ._core import ClientCore, Crew
+from ._core import ClientCore, WorkerGroup
 from ._deadline import POLL
+from ._driver import ThreadDriver
 from ._handler import check_handler
 from ._message import Message
 from ._request import request
@@ -30,7 +31,7 @@ def connect(
     *,
     user: str | None = None,
     password: str | None = None,
-    plain: bool = False,
+    plain: bool | None = None,
     token: Callable[[], str] | None = None,
     ca_file: str | os.PathLike[str] | None = None,
     tls: ssl.SSLContext | None = None,
@@ -40,9 +41,11 @@ def connect(
 ) -> "Client":
     """Connect to the first node of urls that answers, such as "amqps://mq1,mq2,mq3:5671".
 
-    plain sends the password itself instead of using SCRAM, as a directory account needs. token returns an OpenID
-    Connect access token, in place of a user and password. It is called for each login and before a token expires, on
-    any thread, so it should cache its token. If it raises, its previous token is used.
+    The password itself is sent if the node takes it and the connection is private; otherwise SCRAM proves it.
+    plain=False prefers SCRAM, which a directory account cannot use, and plain=True never uses it.
+
+    token returns an OpenID Connect access token, in place of a user and password. It is called for each login and
+    before a token expires, on any thread, so it should cache its token. If it raises, its previous token is used.
 
     For amqps://, ca_file replaces the system's CA certificates; tls replaces all TLS settings, for example to log in
     with a client certificate. timeout is how many seconds this call, and each later commit, tries to reach a majority.
@@ -109,6 +112,7 @@ class Client:
         selector: str | None = None,
         subscription: str | None = None,
         concurrency: int = 1,
+        prefetch: int = 1,
     ) -> None:
         """Call handler(tx, message) for one message after the other, each in a transaction, until stop or SIGTERM.
 
@@ -119,17 +123,22 @@ class Client:
         concurrency is the number of handlers that run at once, one on this thread and the others on new ones. If one
         of these workers ends, the others finish their messages and end too.
 
+        prefetch is how many messages each worker may receive ahead, up to 10,000. Above 1, a worker does not wait for
+        the commit of a handler that only consumes, so a crash or failover can repeat that many handlers.
+
         It outlasts failovers and outages. It raises Refused for a bad login, address, selector or permission, and
         TypeError for a handler that cannot run, such as an async function or a generator. An exception from a signal
         handler ends it, unless that is an Exception and arrives while the handler runs.
         """
         source = Source(address, selector, subscription)
         check_handler(handler)
-        crew = Crew(self._core, source, lambda tx, message: partial(handler, Transaction(tx), message), concurrency)
+        workers = WorkerGroup(
+            self._core, source, lambda tx, message: partial(handler, Transaction(tx), message), concurrency, prefetch
+        )
         sigterm = StopOnSigterm(self.stop)
         try:
             sigterm.install()
-            _run_in_threads(crew, concurrency)
+            _run_in_threads(workers, concurrency)
             sigterm.remove()
         except BaseException:  # unlike finally, this also covers an interruption of the clean-up
             sigterm.remove()
@@ -161,16 +170,16 @@ class Client:
         """Stop, and close the connections. One that is in use closes when its call or transaction ends."""
         self.stop()
         while closing := self._core.pool.close():
-            closing[0].join(POLL)
+            cast(ThreadDriver, closing[0]).thread.join(POLL)
 
 
-def _run_in_threads(crew: Crew, count: int) -> None:
+def _run_in_threads(workers: WorkerGroup, count: int) -> None:
     errors: list[BaseException] = []
     threads: list[threading.Thread] = []
 
     def work() -> None:
         try:
-            block(crew.work)
+            block(workers.work)
         except BaseException as error:
             errors.append(error)
 
@@ -179,9 +188,9 @@ def _run_in_threads(crew: Crew, count: int) -> None:
             context = contextvars.copy_context()
             threads.append(threading.Thread(target=context.run, args=[work], name="oncemq-worker", daemon=True))
             threads[-1].start()
-        block(crew.work)
+        block(workers.work)
     finally:
-        crew.halted = True
+        workers.halted = True
         for thread in threads:
             while thread.is_alive():
                 thread.join(POLL)
@@ -204,7 +213,7 @@ class Transaction:
     @property
     def id(self) -> str | None:
         """The ID for Client.resolve. While it is None, no commit has been sent."""
-        return self._core.work.id
+        return self._core.state.id
 
     def __enter__(self) -> Self:
         return self

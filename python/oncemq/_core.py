@@ -1,21 +1,23 @@
 """The application's side of a client, for both interfaces. oncemq.Client documents the calls."""
 
 import re
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from typing import TypeVar
 
 from ._connection import Source
 from ._errors import Error
-from ._pool import Call, Lease, Pool
+from ._pool import BorrowedSession, Job, Pool, nothing
+from ._prefetch import PrefetchingWorker
 from ._session import Outcome
 from ._settings import Settings
 from ._transaction import TransactionCore
+from ._transaction_state import TransactionState
 from ._waiting import Waiter
-from ._work import Work
 from ._worker import Bind, Worker
 
 _T = TypeVar("_T")
+_MAX_PREFETCH = 10_000
 
 
 class ClientCore:
@@ -29,15 +31,15 @@ class ClientCore:
     async def connect(self) -> None:
         """Open the first connection."""
         timeout = self.timeout
-        await self._run(lambda call: call.session.run(lambda connection: None, call.deadline(timeout)))
+        await self._run(lambda job: job.session.run(nothing, job.deadline(timeout)))
 
     async def is_connected(self, timeout: float) -> bool:
         """Return whether a node answers in time. Free sessions notice a lost connection only when they use it."""
         check_timeout(timeout)
 
-        def ping(call: Call) -> None:
-            deadline = call.deadline(timeout)
-            call.session.run(lambda connection: connection.ping(deadline), deadline)
+        async def ping(job: Job) -> None:
+            deadline = job.deadline(timeout)
+            await job.session.run(lambda connection: connection.ping(deadline), deadline)
 
         try:
             await self._run(ping)
@@ -47,22 +49,22 @@ class ClientCore:
 
     def begin(self) -> TransactionCore:
         """Return a new transaction."""
-        work = Work(self.timeout)
-        return TransactionCore(Lease(self.pool, finished=work.decided), work)
+        state = TransactionState(self.timeout)
+        return TransactionCore(BorrowedSession(self.pool, finished=state.decided), state)
 
     async def resolve(self, id: str, timeout: float | None) -> Outcome:
         """Return the final outcome of a transaction."""
         if not re.fullmatch(r"[0-9a-fA-F]{32}/[1-9][0-9]*", id):
             raise ValueError(f"{id!r} is not a transaction ID: want 32 hex digits, a slash and a number")
         seconds = self.timeout if timeout is None else timeout
-        return await self._run(lambda call: call.session.resolve(id, call.deadline(seconds)))
+        return await self._run(lambda job: job.session.resolve(id, job.deadline(seconds)))
 
-    async def _run(self, job: Callable[[Call], _T]) -> _T:
-        lease = Lease(self.pool)
+    async def _run(self, action: Callable[[Job], Awaitable[_T]]) -> _T:
+        borrowed = BorrowedSession(self.pool)
         try:
-            return await lease.run(job)
+            return await borrowed.run(action)
         finally:
-            await lease.end()
+            await borrowed.end()
 
 
 def check_timeout(timeout: float) -> float:
@@ -72,33 +74,38 @@ def check_timeout(timeout: float) -> float:
     return timeout
 
 
-class Crew:
+class WorkerGroup:
     """The workers of one call of consume. The interface gives each a thread or a task."""
 
-    def __init__(self, client: ClientCore, source: Source, bind: Bind, size: int) -> None:
+    def __init__(self, client: ClientCore, source: Source, bind: Bind, size: int, prefetch: int) -> None:
         """Raises Error if the client is closed."""
         if not isinstance(size, int) or size < 1:
             raise ValueError(f"the concurrency is {size!r}: want a whole number from 1")
+        if not isinstance(prefetch, int) or not 1 <= prefetch <= _MAX_PREFETCH:
+            raise ValueError(f"the prefetch is {prefetch!r}: want a whole number from 1 to {_MAX_PREFETCH:,}")
         client.pool.check_open()
         self.halted = False
         """Makes each worker end after its current message."""
         self._client = client
         self._source = replace(source, shared=size > 1)
         self._bind = bind
+        self._prefetch = prefetch
 
     async def work(self) -> None:
         """Be one worker. Its end halts the others."""
         if self._stopping():
             return
-        lease = None
+        borrowed = None
         try:
-            lease = Lease(self._client.pool, reuse=False)
-            await Worker(lease, self._source, self._bind, self._client.timeout, self._stopping).run()
-            await lease.end()
+            borrowed = BorrowedSession(self._client.pool, reuse=False)
+            arguments = (borrowed, self._source, self._bind, self._client.timeout, self._stopping)
+            worker = Worker(*arguments) if self._prefetch == 1 else PrefetchingWorker(*arguments, self._prefetch)
+            await worker.run()
+            await borrowed.end()
         except BaseException:  # unlike finally, this also covers an interruption of the clean-up
             self.halted = True
-            if lease:
-                await lease.end()
+            if borrowed:
+                await borrowed.end()
             raise
 
     def _stopping(self) -> bool:

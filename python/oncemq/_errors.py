@@ -60,6 +60,10 @@ class OutcomeExpired(OutcomeUnknown):
     """The broker has no record of the transaction any more, so asking again does not help."""
 
 
+class TransactionEnded(Error):
+    """The call did nothing, because its transaction had ended, or belongs to the parent of this forked process."""
+
+
 class NoReply(Error):
     """The request was stored and may have been handled, but its time ran out or its connection was lost."""
 
@@ -128,7 +132,7 @@ def is_temporary_gone(error: Error) -> bool:
 
 
 def without_frames(error: _E) -> _E:
-    """Strip error of its traceback and causes. Their frames hold Proton objects, which no other thread may free."""
+    """Strip error of its traceback and causes. Their frames would keep a transaction from becoming garbage."""
     error.__cause__ = None
     error.__context__ = None
     return error.with_traceback(None)

@@ -3,11 +3,15 @@
 import asyncio
 import collections
 import contextlib
+import sys
+import threading
 from collections.abc import AsyncIterator
 from typing import Literal
 
 from ._deadline import POLL, Deadline
+from ._driver import Driver, ThreadDriver
 from ._errors import Unavailable
+from ._loop_driver import LoopDriver
 from ._waiting import Event, Mailbox
 
 
@@ -15,6 +19,8 @@ class Suspending:
     """The Waiter of tasks."""
 
     threads = False
+    # The default loop of Windows cannot watch a socket.
+    driver: type[Driver] = ThreadDriver if sys.platform == "win32" else LoopDriver
 
     def mailbox(self) -> Mailbox:
         return _LoopMailbox()
@@ -24,17 +30,24 @@ class Suspending:
         while not end.passed():
             await asyncio.sleep(min(end.left(), POLL))
 
+    async def let_others_run(self) -> None:
+        await asyncio.sleep(0)
+
 
 class _LoopMailbox:
     def __init__(self) -> None:
         self._loop = asyncio.get_running_loop()
         self._events: collections.deque[Event] = collections.deque()
         self._woken = asyncio.Event()
+        self._thread = threading.get_ident()
 
     def put(self, event: Event) -> None:
         self._events.append(event)
         with contextlib.suppress(RuntimeError):  # the loop is closed, so nobody waits
-            self._loop.call_soon_threadsafe(self._woken.set)
+            if threading.get_ident() == self._thread:
+                self._woken.set()
+            else:
+                self._loop.call_soon_threadsafe(self._woken.set)
 
     def empty(self) -> bool:
         return not self._events
@@ -51,7 +64,7 @@ class _LoopMailbox:
 
 
 class Turns:
-    """Limits the calls in flight. Tasks are cheap, but each call needs a connection and a thread."""
+    """Limits the calls in flight. Tasks are cheap, but each call needs a connection."""
 
     def __init__(self, limit: int) -> None:
         if not isinstance(limit, int) or limit < 1:

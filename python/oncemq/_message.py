@@ -4,7 +4,7 @@ import functools
 import os
 from dataclasses import KW_ONLY, dataclass, field, fields
 from datetime import datetime
-from typing import Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 from uuid import UUID
 
 from ._values import time_of, unix_millis
@@ -12,15 +12,26 @@ from ._values import time_of, unix_millis
 _DEFAULT_ID = "ID:py-"  # JMS shows an ID unchanged only if it starts with "ID:"
 
 _Class = TypeVar("_Class", bound=type[Any])
+_T = TypeVar("_T")
+
+if TYPE_CHECKING:  # type checkers bring this module; Python's own TypeVar has a default only from 3.13
+    import typing_extensions
+
+    _Body = typing_extensions.TypeVar("_Body", default=Any)
+else:
+    _Body = TypeVar("_Body")
 
 
 def _rebuildable(cls: _Class) -> _Class:
     """Make the constructor take all that asdict and vars return. With init=False, replace still resets those fields."""
     init = cls.__init__
-    names = {each.name for each in fields(cls) if not each.init} | {"timestamp", "dead_letter"}
+    names = {each.name for each in fields(cls) if not each.init} | {"timestamp", "dead_letter", "__orig_class__"}
 
     @functools.wraps(init)
     def rebuild(self: object, *arguments: object, **options: object) -> None:
+        if names.isdisjoint(options):
+            init(self, *arguments, **options)
+            return
         later = {name: options.pop(name) for name in names.intersection(options)}
         init(self, *arguments, **options)
         for name, value in later.items():
@@ -45,15 +56,17 @@ class DeadLetter:
 
 @_rebuildable
 @dataclass
-class Message:
+class Message(Generic[_Body]):
     """A message. A str body is a JMS TextMessage, and a bytes body a BytesMessage.
 
     Any other body is an AMQP value, such as the dict of a MapMessage. Properties are str, int, float, bool, bytes,
     datetime, Decimal, UUID or None. A received message equals the one that was sent: a default ID, the timestamp, the
     address and dead_letter are not compared.
+
+    An annotation such as Message[str] states the type of the body, and body_as checks it.
     """
 
-    body: Any = None
+    body: _Body = cast(Any, None)
     _: KW_ONLY
     properties: dict[str, Any] = field(default_factory=dict)
     duplicate_id: str | None = None
@@ -102,6 +115,12 @@ class Message:
     # Times are kept as ms since 1970, because programs pass the result of dataclasses.asdict to json.dumps.
     _created: int | None = field(default=None, repr=False, compare=False)
     _death: tuple[str, str, str, int, int] | None = field(default=None, repr=False, compare=False)
+
+    def body_as(self, kind: type[_T]) -> _T:
+        """Return the body, or raise TypeError if it is not of that class, such as str, bytes or dict."""
+        if not isinstance(self.body, kind):
+            raise TypeError(f"the body is of type {type(self.body).__name__}, not {kind.__name__}")
+        return self.body
 
     @property
     def timestamp(self) -> datetime | None:

@@ -1,25 +1,25 @@
-"""The threads that own the connections.
+"""The sessions of a client, and the jobs that the application queues for them.
 
-A signal handler can raise an exception between any two steps of the application's main thread, and Proton survives
-neither that nor a second thread. Each session therefore has a thread of its own, on which Python runs no signal
-handlers. The application's threads only queue jobs for it and wait. They take no lock and change shared state only in
-single steps, so they may be interrupted anywhere.
+A cancellation or a signal handler's exception can end an application's call between any two steps, but a commit must go
+on to its outcome. Each session therefore has a routine of its own, which a Driver runs. The application only queues
+jobs for it and waits. It takes no lock and changes shared state only in single steps, so it may be interrupted
+anywhere.
 """
 
 import contextlib
 import logging
 import math
 import os
-import queue
 import sys
-import threading
 import time
 import weakref
-from collections.abc import Callable
+from collections import deque
+from collections.abc import Awaitable, Callable
 from typing import Any, TypeVar, cast
 
 from ._deadline import POLL, Deadline
-from ._errors import FORCED, Error, without_frames
+from ._driver import Driver, pause
+from ._errors import FORCED, Error, TransactionEnded, without_frames
 from ._session import Session
 from ._settings import Settings
 from ._waiting import Mailbox, Waiter
@@ -28,23 +28,24 @@ log = logging.getLogger("oncemq")
 
 _T = TypeVar("_T")
 _GRACE = 0.5  # seconds for which an interrupted call still waits for the broker, to keep its connection
-_IDLE_CHECK = 1.0  # the most seconds until an idle thread notices that its client is gone
+_IDLE_CHECK = 1.0  # the most seconds until an idle session notices that its client is gone
 
 
-class Skipped(Error):
-    """A job did not run, because its transaction, lease or thread had ended."""
-
-
-class Call:
-    """One job on its way to a session's thread and back. The job gets it as its argument."""
+class Job:
+    """One action on its way to a session and back. The action gets it as its argument."""
 
     def __init__(
-        self, session: Session, job: Callable[["Call"], Any], obsolete: Callable[[], bool], events: Mailbox
+        self,
+        session: Session,
+        action: Callable[["Job"], Awaitable[Any]],
+        obsolete: Callable[[], bool],
+        events: Mailbox | None,
     ) -> None:
         self.session = session
-        self.job = job
+        self.action = action
         self.obsolete = obsolete
         self.started = False
+        self.returned = False
         self.interrupted_at = math.inf
         self.result: Any = None
         self.error: BaseException | None = None
@@ -81,21 +82,22 @@ class Pool:
         if self.closed():
             raise Error("the client is closed", FORCED)
 
-    def close(self) -> list[threading.Thread]:
-        """Make the free sessions close, and return the threads that still do so. The others close with their leases."""
+    def close(self) -> list[Driver]:
+        """Make the free sessions close, and return the drivers of those that still do. The others close when free."""
         self._closed = True
-        threads = []
+        closing = []
         for runner in self.runners.copy():
-            if runner.alive() and not runner.leased() and runner.thread is not threading.current_thread():
-                runner.inbox.put(None)
-                threads.append(runner.thread)
-        return threads
+            if runner.alive() and not runner.borrowed():
+                runner.driver.resume()
+                if runner.driver.suits_caller():
+                    closing.append(runner.driver)
+        return closing
 
 
-class Lease:
-    """The sole use of a session, until end is called, a job makes finished return true, or the lease is garbage.
+class BorrowedSession:
+    """The sole use of a session, until end is called, a job makes finished return true, or this is garbage.
 
-    The session then returns the messages that it holds. It keeps its connection for the next lease if reuse is set.
+    The session then returns the messages that it holds. It keeps its connection for its next user if reuse is set.
     """
 
     def __init__(self, pool: Pool, finished: Callable[[], bool] = bool, reuse: bool = True) -> None:
@@ -113,31 +115,34 @@ class Lease:
 
     def _take(self) -> None:
         for runner in self._pool.runners.copy():
-            if runner not in self._pool.claims and runner.alive() and self._try(runner):
+            free = runner not in self._pool.claims and runner.alive()
+            if free and runner.driver.suits_caller() and self._try(runner):
                 break
         else:
             self._try(_Runner(self._pool))
-            self._runner.thread.start()
+            self._runner.driver.start()
         self.taken = True
 
     def _try(self, runner: "_Runner") -> bool:
         self._runner = runner
-        self._claim = _Claim(weakref.ref(self, runner.inbox.put), self._finished, self._reuse)
+        self._claim = _Claim(weakref.ref(self, runner.driver.wake), self._finished, self._reuse)
         return self._pool.claims.setdefault(runner, self._claim) is self._claim
 
     def inherited(self) -> bool:
-        """Return whether this process is a fork of the one that took the lease."""
+        """Return whether this process is a fork of the one that borrowed the session."""
         return self._process != os.getpid()
 
     def check_process(self) -> None:
-        """Raise Skipped if the lease is inherited."""
+        """Raise TransactionEnded if the session is inherited."""
         if self.inherited():
-            raise Skipped("the transaction or worker belongs to the parent process: start another after a fork")
+            raise TransactionEnded(
+                "the transaction or worker belongs to the parent process: start another after a fork"
+            )
 
-    async def run(self, job: Callable[[Call], _T], obsolete: Callable[[], bool] = bool) -> _T:
-        """Run job on the session's thread, after all earlier jobs, and return its result or raise its exception.
+    async def run(self, action: Callable[[Job], Awaitable[_T]], obsolete: Callable[[], bool] = bool) -> _T:
+        """Run the action as a job, after all earlier ones, and return its result or raise its exception.
 
-        Raises Skipped if the lease has ended, or obsolete returns true, before the job starts. If the caller is
+        Raises TransactionEnded if its use has ended, or obsolete returns true, before the job starts. If the caller is
         interrupted, the job may still run, and can see that in its argument.
         """
         self.check_process()
@@ -146,130 +151,163 @@ class Lease:
         if not self.taken:
             self._take()
         claim = self._claim
-        call = Call(self._runner.session, job, lambda: claim.over() or obsolete(), self.waiter.mailbox())
+        events = self.waiter.mailbox()
+        job = Job(self._runner.session, action, lambda: claim.over() or obsolete(), events)
         try:
-            self._check(call)
-            self._runner.inbox.put(call)
+            self._check(job)
+            self._runner.submit(job)
             # The wait has a limit, because a signal that the system hands to another thread does not wake this one.
-            while (event := await call.events.get(POLL)) is not None:
+            while (event := await events.get(POLL)) is not None:
                 if event:
                     log.log(*event)
                 self.check_process()
-                self._check(call)
+                self._check(job)
         except BaseException:
-            call.interrupted_at = time.monotonic()
+            job.interrupted_at = time.monotonic()
             raise
-        if call.error is not None:
-            raise call.error
-        return cast(_T, call.result)
+        if job.error is not None:
+            raise job.error
+        if not job.returned:
+            raise TransactionEnded("an exception on the event loop has interrupted the connection", FORCED)
+        return cast(_T, job.result)
 
-    def _check(self, call: Call) -> None:
-        if call.obsolete() and not call.started:
+    def post(self, action: Callable[[Job], Awaitable[None]]) -> None:
+        """Queue a job that nobody waits for. run must have been called before. The next caller logs its lines."""
+        self._runner.submit(Job(self._runner.session, action, self._claim.over, None))
+
+    def has_later_job(self) -> bool:
+        """Tell a running job whether another waits behind it."""
+        return len(self._runner.jobs) > 1
+
+    def _check(self, job: Job) -> None:
+        if job.obsolete() and not job.started:
             raise too_late()
-        if not self._runner.alive() and call.events.empty():
-            raise Skipped("the connection's thread has ended", FORCED)
+        if not self._runner.alive() and job.events and job.events.empty():
+            raise TransactionEnded("the connection has ended", FORCED)
 
     async def end(self) -> None:
         """Wait for earlier jobs, and give the session back. It may be called again."""
         if self.taken:
-            with contextlib.suppress(Skipped):
+            with contextlib.suppress(TransactionEnded):
                 await self.run(self._claim.end)
 
 
 class _Claim:
-    """What a session's thread knows of a lease, without keeping it from the garbage collector."""
+    """What a runner knows of a BorrowedSession, without keeping it from the garbage collector."""
 
-    def __init__(self, lease: weakref.ref[Lease], finished: Callable[[], bool], reuse: bool) -> None:
+    def __init__(self, user: weakref.ref[BorrowedSession], finished: Callable[[], bool], reuse: bool) -> None:
         self.reuse = reuse
-        self._lease: Callable[[], Lease | None] = lease
+        self._user: Callable[[], BorrowedSession | None] = user
         self._finished = finished
         self._ended = False
 
-    def end(self, call: Call) -> None:
+    async def end(self, job: Job) -> None:
         self._ended = True
 
     def release(self) -> None:
-        """Drop the weak reference, whose callback would wake the thread for nothing."""
-        self._lease = lambda: None
+        """Drop the weak reference, whose callback would wake the runner for nothing."""
+        self._user = lambda: None
 
     def over(self) -> bool:
-        return self._ended or self._finished() or self._lease() is None
+        return self._ended or self._finished() or self._user() is None
 
 
 class _Runner:
-    """A session and its thread, which runs the jobs and sends heartbeats between them."""
+    """A session and its routine, which runs the jobs and sends heartbeats between them."""
 
     def __init__(self, pool: Pool) -> None:
         self.session = Session(pool.settings, self._log)
-        self.inbox: queue.SimpleQueue[object] = queue.SimpleQueue()
-        """The calls to run. Any other value only wakes the thread."""
-        self.thread = threading.Thread(target=self._serve, name="oncemq-connection", daemon=True)
-        self.process = os.getpid()
+        self.jobs: deque[Job] = deque()
+        """A job stays at the head until its caller has been told, so a routine that starts again loses none."""
+        self.driver = pool.waiter.driver(self._serve, "oncemq-connection")
+        self._process = os.getpid()
         self._pool = pool
-        self._call: Call | None = None
-        self._exited = False
+        self._lines: deque[tuple[int, str]] = deque()  # for the log of the next job that has a caller
 
     def alive(self) -> bool:
-        return not self._exited and self.process == os.getpid() and not sys.is_finalizing()
+        return not self.driver.done and self._process == os.getpid() and not sys.is_finalizing()
 
-    def leased(self) -> bool:
+    def borrowed(self) -> bool:
         claim = self._pool.claims.get(self)
         return claim is not None and not claim.over()
 
-    def _serve(self) -> None:
+    def submit(self, job: Job) -> None:
+        self.jobs.append(job)
+        self.driver.resume()
+
+    async def _serve(self) -> None:
         pool = self._pool
-        pool.runners.append(self)
         try:
-            while not pool.closed() or pool.claims.setdefault(self, None):
-                self._step()
-            self.session.close()
-        finally:
-            self._exited = True
-            self.session.abandon()
+            if self not in pool.runners:
+                pool.runners.append(self)
+            while True:
+                await self._free_if_over()
+                if self.jobs:
+                    await self._run_next()
+                elif pool.closed() and not pool.claims.setdefault(self, None):
+                    break
+                else:
+                    await pause(min(self.session.keep_alive(), _IDLE_CHECK))
+            await self.session.close()
             pool.runners.remove(self)
-
-    def _step(self) -> None:
-        try:
-            item = self.inbox.get(timeout=min(self.session.keep_alive(), _IDLE_CHECK))
-        except queue.Empty:
-            item = None
-        self._call = item if isinstance(item, Call) else None
-        if self._call:
-            self._run(self._call)
-        # The session is free before the caller goes on, so that its next transaction needs no second connection.
-        claim = self._pool.claims.get(self)
-        if claim and claim.over():
-            self._free(claim)
-        if self._call:
-            self._call.events.put(None)
-        self._call = None
-
-    def _run(self, call: Call) -> None:
-        call.started = True
-        try:
-            if call.obsolete():
-                raise too_late()
-            call.result = call.job(call)
-        except Error as error:
-            call.error = without_frames(error)
         except BaseException as error:
-            # After a MemoryError, say, Proton may hold half an operation, which must never reach the node.
-            self.session.abandon()
-            call.error = error
+            self.session.abandon(error)
+            raise
 
-    def _free(self, claim: _Claim) -> None:
+    async def _run_next(self) -> None:
+        job = self.jobs[0]
+        self._pass_lines_on()
+        if not job.started:
+            await self._run(job)
+        # The session is free before the caller goes on, so that its next transaction needs no second connection.
+        await self._free_if_over()
+        if job.events:
+            job.events.put(None)
+        self.jobs.popleft()
+
+    async def _run(self, job: Job) -> None:
+        job.started = True
+        try:
+            if job.obsolete():
+                raise too_late()
+            job.result = await job.action(job)
+            job.returned = True
+        except Error as error:
+            job.error = without_frames(error)
+        except BaseException as error:
+            unheard = job.interrupted() or not job.events
+            if isinstance(error, GeneratorExit) or unheard and self.driver.on_loop:  # it may be Ctrl-C
+                raise
+            self.session.abandon(error)
+            job.error = error
+            if not job.events:
+                self._log(logging.ERROR, f"giving up a connection after {error!r}")
+
+    async def _free_if_over(self) -> None:
+        claim = self._pool.claims.get(self)
+        if not claim or not claim.over():
+            return
         if not claim.reuse or self._pool.closed():
-            self.session.close()
+            await self.session.close()
         elif self.session.connection:
             self.session.connection.unsubscribe()
         claim.release()
         del self._pool.claims[self]
 
     def _log(self, level: int, text: str) -> None:
-        if self._call:
-            self._call.events.put((level, text))
+        self._lines.append((level, text))
+        self._pass_lines_on()
+
+    def _pass_lines_on(self) -> None:
+        if self._lines and (events := next((job.events for job in self.jobs.copy() if job.events), None)):
+            while self._lines:
+                events.put(self._lines.popleft())
 
 
-def too_late() -> Skipped:
+async def nothing(argument: object) -> None:
+    """An action for a caller that only wants to wait for what precedes it."""
+
+
+def too_late() -> TransactionEnded:
     """Return the error for an operation after the end of its transaction."""
-    return Skipped("the transaction has ended: start another")
+    return TransactionEnded("the transaction has ended: start another")

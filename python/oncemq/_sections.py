@@ -7,11 +7,10 @@ from decimal import Decimal
 from typing import Any
 from uuid import UUID
 
-from proton import symbol
-
 from ._identity import DUPLICATE_ID, id_of, inbox_id, is_wildcard, locate, name_of
 from ._message import Message, is_default_id, new_id
 from ._values import NULL, Reader, Writer, binary, fields, string
+from .types import symbol
 
 _VIA = symbol("x-opt-oncemq-via")
 _INBOX_ID = symbol("x-opt-oncemq-inbox-id")
@@ -24,6 +23,7 @@ MAX_TTL = (2**32 - 1) / 1000
 _PROPERTY_TYPES = (str, int, float, bytes, UUID, datetime, Decimal, type(None))
 
 _HEADER = 0x70
+_DELIVERY_ANNOTATIONS = 0x71
 _ANNOTATIONS = 0x72
 _PROPERTIES = 0x73
 _APPLICATION_PROPERTIES = 0x74
@@ -189,7 +189,7 @@ def decode(sections: bytes, source: str = "", datetimes: bool = False, key: byte
     while (descriptor := reader.section()) is not None:
         kind = _BY_NAME.get(descriptor, descriptor)
         reader.datetimes = datetimes and kind not in (_ANNOTATIONS, _PROPERTIES)
-        value = reader.value()
+        value: Any = reader.fields() if kind in (_HEADER, _PROPERTIES) else reader.value()
         if kind == _HEADER:
             _read_header(message, value + _ABSENT)
         elif kind == _PROPERTIES:
@@ -249,6 +249,17 @@ def _read_annotations(message: Message, annotations: dict[str, Any]) -> None:
         case [*_, {"reason": str(reason), "queue": str(queue), "time": int(at)} as last] if reason != "moved":
             text = str(last.get("description", "")).removeprefix("oncemq:rejected: ")
             message._death = (str(reason), text, queue, int(last.get("failures", 0)), int(at))
+
+
+def expires_in(sections: bytes) -> float:
+    """Return the seconds that a message had left when the node delivered it, or infinity."""
+    if b"x-opt-oncemq-expires-in" in sections:
+        reader = Reader(sections)
+        while reader.section() in (_HEADER, _DELIVERY_ANNOTATIONS):
+            match reader.value():
+                case {"x-opt-oncemq-expires-in": int(millis)}:
+                    return millis / 1000
+    return math.inf
 
 
 def target_of(sections: bytes) -> str:

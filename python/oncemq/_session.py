@@ -6,11 +6,12 @@ import itertools
 import logging
 import math
 import uuid
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
 from ._connection import Connection, Source
 from ._deadline import POLL, Deadline, back_off
+from ._driver import sleep
 from ._errors import (
     ConnectionLost,
     Misconfigured,
@@ -36,7 +37,7 @@ class Outcome(enum.Enum):
 
 
 class Session:
-    """A series of connections, and the transaction token that outlives them. Only its own thread may use it."""
+    """A series of connections, and the transaction token that outlives them. Only its own routine may use it."""
 
     def __init__(self, settings: Settings, log: Callable[[int, str], None]) -> None:
         self.log = log
@@ -47,7 +48,7 @@ class Session:
         self._identity, self._attempts = uuid.uuid4(), 0
         self._token: TransactionToken | None = None
 
-    def run(self, work: Callable[[Connection], _T], deadline: Deadline) -> _T:
+    async def run(self, work: Callable[[Connection], Awaitable[_T]], deadline: Deadline) -> _T:
         """Call work, which must be safe to repeat, on one node after the other until it returns.
 
         Raises Unavailable at the deadline.
@@ -55,50 +56,51 @@ class Session:
         nodes, problems = self.settings.nodes, dict[Node, Exception]()
         for failures in itertools.count(1):
             try:
-                return work(self.connection or self._connect(deadline))
+                return await work(self.connection or await self._connect(deadline))
             except ConnectionLost as error:
                 problems[nodes[(self._attempts - 1) % len(nodes)]] = without_frames(error)
-                self._give_up(error, deadline)
+                await self._give_up(error, deadline)
             if sum(isinstance(each, Misconfigured) for each in problems.values()) == len(set(nodes)):
                 raise Refused(f"check the scheme, the ports and the certificates: {_list(problems)}")
             if failures == 2 * len(nodes):
                 self.log(logging.WARNING, f"no node is available, still trying: {_list(problems)}")
             if failures % len(nodes) == 0:
-                deadline.sleep(back_off(failures // len(nodes), longest=1))
+                await sleep(back_off(failures // len(nodes), longest=1), deadline.passed)
             if deadline.passed():
                 break
         raise Unavailable(f"no node with a majority answered in time: {_list(problems)}")
 
-    def _connect(self, deadline: Deadline) -> Connection:
+    async def _connect(self, deadline: Deadline) -> Connection:
         nodes = self.settings.nodes
         self._attempts += 1
         connection = Connection(nodes[(self._attempts - 1) % len(nodes)], self.settings, self.log)
+        await connection.log_in(self._identity, self._attempts, deadline)
         self.connection = connection
         try:
-            connection.open(self._identity, self._attempts, deadline)
+            await connection.prepare(deadline)
         except (ConnectionLost, Refused):
-            self.close(wait=0)
+            self._leave()
             raise
         self.node = connection.node
-        keep_renewed(connection, self.settings)
+        await keep_renewed(connection, self.settings)
         self.log(logging.INFO, f"connected to {connection.node}")
         return connection
 
-    def subscribe(self, source: Source, deadline: Deadline, request: int) -> Connection:
+    async def subscribe(self, source: Source, deadline: Deadline, request: int) -> Connection:
         """Return a connection after Connection.subscribe on it. Raises Refused and Unavailable."""
-        return self.run(lambda connection: connection.subscribe(source, deadline, request), deadline)
+        return await self.run(lambda connection: connection.subscribe(source, deadline, request), deadline)
 
-    def cancel_request(self, source: Source, deadline: Deadline) -> None:
+    async def cancel_request(self, source: Source, deadline: Deadline) -> None:
         """Make sure that no message of source waits in the client."""
         try:
             if self.connection:
-                self.connection.cancel_request(source, deadline)
+                await self.connection.cancel_request(source, deadline)
         except ConnectionLost as error:
-            self._give_up(error, deadline)
+            await self._give_up(error, deadline)
 
-    def _give_up(self, cause: ConnectionLost, deadline: Deadline) -> None:
+    async def _give_up(self, cause: ConnectionLost, deadline: Deadline) -> None:
         if isinstance(cause, Overdue) and deadline.cancelled():  # the caller stopped waiting, and the node may be well
-            self.close(wait=POLL)
+            await self.close(wait=POLL)
         else:
             self.drop(cause)
 
@@ -106,25 +108,30 @@ class Session:
         """Give up the connection, if there is one. The next call of run starts with the next node."""
         if self.connection:
             self.log(logging.WARNING, f"leaving {self.connection.node}: {cause}")
-            self.close(wait=0)
+            self._leave()
 
-    def close(self, wait: float = 1) -> None:
-        """Close the connection cleanly, and wait some seconds for the node's answer.
-
-        If it may wait, it also gives the token back, unless that is in doubt.
-        """
+    async def close(self, wait: float = 1) -> None:
+        """Give the token back unless it is in doubt, and close the connection. Each waits some seconds for the node."""
         if self.connection:
-            if wait:
-                with contextlib.suppress(ConnectionLost):
-                    self._give_token_back(self.connection, Deadline(wait))
-            self.connection.close(wait)
+            with contextlib.suppress(ConnectionLost):
+                await self._give_token_back(self.connection, Deadline(wait))
+            await self.connection.close(wait)
         self.connection = None
         self.node = None
 
-    def abandon(self) -> None:
-        """Close the connection without writing another byte, after an exception that left it in an unknown state."""
+    def _leave(self) -> None:
         if self.connection:
-            self.connection.abandon()
+            self.connection.leave()
+        self.connection = None
+        self.node = None
+
+    def abandon(self, cause: BaseException) -> None:
+        """Give up the connection after an exception that may have left half an operation, which must not be sent.
+
+        Ctrl-C and an exit are no message's fault, so the node should not take them for a crash.
+        """
+        if self.connection:
+            self.connection.abandon(cleanly=not isinstance(cause, Exception))
         self.connection = None
         self.node = None
         self.retire_token()
@@ -133,30 +140,31 @@ class Session:
         """Send a heartbeat if one is due, and return the seconds until the next."""
         return self.connection.keep_alive() if self.connection else math.inf
 
-    def token(self, connection: Connection, deadline: Deadline) -> TransactionToken:
+    async def token(self, connection: Connection, deadline: Deadline) -> TransactionToken:
         """Return the token for the next transaction, and ask for one if necessary."""
         if self._token and not self._token.spent():
             return self._token
-        self._give_token_back(connection, deadline)
-        self._token = TransactionToken(str(connection.ask({"token": True}, deadline).body))
+        await self._give_token_back(connection, deadline)
+        answer = await connection.ask({"token": True}, deadline)
+        self._token = TransactionToken(str(answer.body))
         return self._token
 
-    def _give_token_back(self, connection: Connection, deadline: Deadline) -> None:
+    async def _give_token_back(self, connection: Connection, deadline: Deadline) -> None:
         token = self._token
         if not token or token.in_doubt():
             return
         self._token = None  # without an answer, it may be closed
-        if not connection.close_token(token.text, deadline):
+        if not await connection.close_token(token.text, deadline):
             self._token = token  # an older cluster keeps it anyway, so do not take one more
 
     def retire_token(self) -> None:
         """Use a new token from now on. The broker keeps the last 1,000 outcomes of the old one for 24 h."""
         self._token = None
 
-    def resolve(self, id: str, deadline: Deadline) -> Outcome:
+    async def resolve(self, id: str, deadline: Deadline) -> Outcome:
         """Return a transaction's outcome, and roll it back if it has none. Raises OutcomeUnknown and Refused."""
         try:
-            answer = self.run(lambda connection: connection.ask({"tx": id}, deadline), deadline)
+            answer = await self.run(lambda connection: connection.ask({"tx": id}, deadline), deadline)
         except Unavailable as error:
             raise OutcomeUnknown(f"the outcome of transaction {id} is unknown: {error}", id) from None
         outcome = answer.properties["outcome"]

@@ -35,10 +35,12 @@ class Settings:
     user: str | None
     password: str | None = field(repr=False)
     tokens: AccessTokens | None = None
-    plain: bool = False
-    """Whether the node needs the password itself, so that SCRAM is of no use."""
+    plain: bool | None = None
+    """True allows only PLAIN, None prefers it to SCRAM, and False prefers SCRAM."""
     allow_cleartext: bool = False
     datetimes: bool = False
+    heartbeat_thread: bool = False
+    """Whether connections that receive need _heartbeats."""
 
 
 def read_settings(
@@ -48,7 +50,7 @@ def read_settings(
     ca_file: str | os.PathLike[str] | None,
     tls: ssl.SSLContext | None,
     token: Callable[[], str] | None = None,
-    plain: bool = False,
+    plain: bool | None = None,
     allow_cleartext: bool = False,
     datetimes: bool = False,
 ) -> Settings:
@@ -74,7 +76,7 @@ def read_settings(
             raise ValueError(f"cannot read CA certificates from {ca_file}: {error}") from error
         tls.minimum_version = ssl.TLSVersion.TLSv1_3
     tokens = AccessTokens(token) if token else None
-    return Settings(nodes, tls, user, password, tokens, plain or bool(token), allow_cleartext, datetimes)
+    return Settings(nodes, tls, user, password, tokens, True if token else plain, allow_cleartext, datetimes)
 
 
 def _parse(urls: str) -> tuple[str, str, list[Node]]:

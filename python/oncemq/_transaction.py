@@ -2,28 +2,28 @@
 
 import contextlib
 import copy
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import replace
 
 from ._connection import Send, Source
 from ._deadline import Deadline
-from ._errors import Error, Failure, RolledBack
+from ._errors import Error, Failure, RolledBack, TransactionEnded
 from ._identity import Parts, TransactionSends, Uses, field_to, with_same_id
 from ._message import Message, as_message
-from ._pool import Call, Lease, Skipped, too_late
+from ._pool import BorrowedSession, Job, too_late
 from ._sections import check_target, encode
 from ._session import Outcome
-from ._work import Work, rolled_back
+from ._transaction_state import TransactionState, rolled_back
 
 _MAX_OPERATIONS = 100_000  # the broker's limit
 
 
 class TransactionCore:
-    """Queues the jobs of a Work. A signal's exception or a cancellation may interrupt any of its methods."""
+    """Queues the jobs of a TransactionState. A signal's exception or a cancellation may interrupt any method."""
 
-    def __init__(self, lease: Lease, work: Work) -> None:
-        self.lease = lease
-        self.work = work
+    def __init__(self, borrowed: BorrowedSession, state: TransactionState) -> None:
+        self.borrowed = borrowed
+        self.state = state
         self._reported = False  # whether commit or rollback has given the application a result
         self._parts = Parts(encode)
         self._sends = TransactionSends()
@@ -56,14 +56,14 @@ class TransactionCore:
 
     def add(self, send: Send) -> None:
         """Add an encoded message, or raise and add nothing."""
-        self.lease.check_process()
+        self.borrowed.check_process()
         self._sends.add()
         ticket = object()
         try:
-            if not self.work.add(ticket, send):
+            if not self.state.add(ticket, send):
                 raise too_late()
         except BaseException:
-            self.work.withdraw(ticket)
+            self.state.withdraw(ticket)
             raise
 
     async def receive(
@@ -72,19 +72,21 @@ class TransactionCore:
         """Return up to limit messages. Unless they reach the application, the caller must call undo_receive."""
         if not isinstance(limit, int) or not 1 <= limit <= _MAX_OPERATIONS:
             raise ValueError(f"max_messages is {limit!r}: want 1 to {_MAX_OPERATIONS:,}")
-        work = self.work
+        state = self.state
         source = Source(address, selector)
         deadline = Deadline(timeout)
-        messages = await self.lease.run(lambda call: work.receive(call, ticket, source, limit, deadline), work.ended)
+        messages = await self.borrowed.run(
+            lambda job: state.receive(job, ticket, source, limit, deadline), state.ended
+        )
         for message in messages:
             self.consumes(message)
         return messages
 
     async def undo_receive(self, ticket: object) -> None:
         """Return the messages of a receive, however far it got."""
-        work = self.work
-        with contextlib.suppress(Skipped):
-            await self.lease.run(lambda call: work.undo_receive(call, ticket), work.ended)
+        state = self.state
+        with contextlib.suppress(TransactionEnded):
+            await self.borrowed.run(lambda job: state.undo_receive(job, ticket), state.ended)
 
     async def leave(self, error: BaseException | None) -> None:
         """End a with block."""
@@ -99,32 +101,32 @@ class TransactionCore:
 
     async def commit(self, timeout: float | None) -> None:
         """Commit, or ask for the outcome again, and raise unless it is committed."""
-        work = self.work
+        state = self.state
         try:
             await self._commit(timeout)
         except BaseException as error:
             await self.abort(None, rolled_back(f"its commit was interrupted by {type(error).__name__}"))
             raise
-        result = work.result
+        result = state.result
         self._reported = True
-        work.reported()
+        state.reported()
         self._undo_if_failed()
         if isinstance(result, Error):
-            raise copy.copy(result)  # the original must not get a traceback, which would keep the lease alive
+            raise copy.copy(result)  # the original must not get a traceback, which would keep the session in use
         if result is not Outcome.COMMITTED:
             raise RolledBack("the transaction was rolled back by the application")
 
     async def _commit(self, timeout: float | None) -> None:
-        work = self.work
-        await self.finish(lambda call: work.commit(call, timeout))
+        state = self.state
+        await self.finish(lambda job: state.commit(job, timeout))
 
-    async def finish(self, job: Callable[[Call], None]) -> None:
+    async def finish(self, action: Callable[[Job], Awaitable[None]]) -> None:
         """Run a job that commits, unless the result is final."""
-        self.work.ending = True
+        self.state.ending = True
         try:
-            await self.lease.run(job, self.work.decided)
-        except Skipped:
-            if not self.work.ended():
+            await self.borrowed.run(action, self.state.decided)
+        except TransactionEnded:
+            if not self.state.ended():
                 raise
 
     async def rollback(self) -> None:
@@ -136,18 +138,18 @@ class TransactionCore:
             raise
         with contextlib.suppress(RolledBack):
             await self.commit(None)  # only reports the result
-            raise Error(f"transaction {self.work.id} is committed, and cannot be rolled back")
+            raise Error(f"transaction {self.state.id} is committed, and cannot be rolled back")
 
     async def abort(self, failure: Failure | None, result: Outcome | RolledBack = Outcome.ROLLED_BACK) -> None:
         """Wait for a commit that is in flight, and roll back if the transaction is still open."""
-        work = self.work
-        work.ending = True
-        if not self.lease.taken and not self.lease.inherited():  # no session's thread has seen the work
-            work.result = work.result or result
-        with contextlib.suppress(Skipped):
-            await self.lease.run(lambda call: work.abort(call, result, failure), work.decided)
+        state = self.state
+        state.ending = True
+        if not self.borrowed.taken and not self.borrowed.inherited():  # no job has seen the state
+            state.result = state.result or result
+        with contextlib.suppress(TransactionEnded):
+            await self.borrowed.run(lambda job: state.abort(job, result, failure), state.decided)
         self._undo_if_failed()
 
     def _undo_if_failed(self) -> None:
-        if self.work.result is not None and self.work.result is not Outcome.COMMITTED:
+        if self.state.result is not None and self.state.result is not Outcome.COMMITTED:
             self._parts.undo()

@@ -7,7 +7,7 @@ _KEPT_OUTCOMES = 1000
 
 
 class TransactionToken:
-    """A token and its last number. Any thread may call reported, and only the session's thread the other methods."""
+    """A token and its last number. Any thread may call reported, and only the session's routine the other methods."""
 
     def __init__(self, text: str) -> None:
         self.text = text

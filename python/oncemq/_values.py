@@ -1,7 +1,4 @@
-"""AMQP values as bytes (AMQP 1.0, part 1), with Proton's classes for the types that Python lacks.
-
-Proton's own codec holds at most 65,535 values, takes most of a message's CPU time, and must not be interrupted. This
-one may run on any thread.
+"""AMQP values as bytes (AMQP 1.0, part 1).
 
 Neither Go nor JMS can read AMQP's decimals, so a Decimal is a string. It has the 32-bit form although it is short,
 which means nothing to other clients, and lets a Reader restore it.
@@ -15,10 +12,12 @@ from decimal import Decimal, InvalidOperation
 from typing import Any
 from uuid import UUID
 
-import proton
-from proton import Array, Data, Described
+from . import types
+from .types import Array, Data, Described
 
 NULL = b"\x40"
+MALFORMED = (ArithmeticError, AttributeError, LookupError, RecursionError, TypeError, ValueError, struct.error)
+"""What reading invalid input can raise."""
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _MILLISECOND = timedelta(milliseconds=1)
@@ -45,28 +44,28 @@ def time_of(millis: int) -> datetime | None:
         return None
 
 
-# Proton's number for the type, its class, and the struct format of each of its codes, with the widest first.
+# The type's number in an Array, its class, and the struct format of each of its codes, with the widest first.
 _FIXED: list[tuple[int, type, dict[int, str]]] = [
     (Data.BOOL, bool, {0x56: "?"}),
-    (Data.UBYTE, proton.ubyte, {0x50: "B"}),
-    (Data.USHORT, proton.ushort, {0x60: "H"}),
-    (Data.UINT, proton.uint, {0x70: "I", 0x52: "B"}),
-    (Data.ULONG, proton.ulong, {0x80: "Q", 0x53: "B"}),
-    (Data.BYTE, proton.byte, {0x51: "b"}),
-    (Data.SHORT, proton.short, {0x61: "h"}),
-    (Data.INT, proton.int32, {0x71: "i", 0x54: "b"}),
+    (Data.UBYTE, types.ubyte, {0x50: "B"}),
+    (Data.USHORT, types.ushort, {0x60: "H"}),
+    (Data.UINT, types.uint, {0x70: "I", 0x52: "B"}),
+    (Data.ULONG, types.ulong, {0x80: "Q", 0x53: "B"}),
+    (Data.BYTE, types.byte, {0x51: "b"}),
+    (Data.SHORT, types.short, {0x61: "h"}),
+    (Data.INT, types.int32, {0x71: "i", 0x54: "b"}),
     (Data.LONG, int, {0x81: "q", 0x55: "b"}),
-    (Data.FLOAT, proton.float32, {0x72: "f"}),
+    (Data.FLOAT, types.float32, {0x72: "f"}),
     (Data.DOUBLE, float, {0x82: "d"}),
-    (Data.DECIMAL32, proton.decimal32, {0x74: "I"}),
-    (Data.DECIMAL64, proton.decimal64, {0x84: "Q"}),
-    (Data.DECIMAL128, proton.decimal128, {0x94: "16s"}),
-    (Data.CHAR, proton.char, {0x73: "I"}),
-    (Data.TIMESTAMP, proton.timestamp, {_TIMESTAMP: "q"}),
+    (Data.DECIMAL32, types.decimal32, {0x74: "I"}),
+    (Data.DECIMAL64, types.decimal64, {0x84: "Q"}),
+    (Data.DECIMAL128, types.decimal128, {0x94: "16s"}),
+    (Data.CHAR, types.char, {0x73: "I"}),
+    (Data.TIMESTAMP, types.timestamp, {_TIMESTAMP: "q"}),
     (Data.UUID, UUID, {0x98: "16s"}),
 ]
 _CONVERSIONS: dict[type, Callable[[Any], Any]] = {
-    proton.char: lambda number: proton.char(chr(number)),
+    types.char: lambda number: types.char(chr(number)),
     UUID: lambda raw: UUID(bytes=raw),
 }
 _LAYOUTS = {
@@ -74,7 +73,7 @@ _LAYOUTS = {
     for _, kind, codes in _FIXED
     for code, layout in codes.items()
 }
-_CONSTANTS = {0x40: None, 0x41: True, 0x42: False, 0x43: proton.uint(0), 0x44: proton.ulong(0)}
+_CONSTANTS = {0x40: None, 0x41: True, 0x42: False, 0x43: types.uint(0), 0x44: types.ulong(0)}
 _EMPTY_LIST = 0x45
 
 _CODE_OF_CLASS: dict[type, int] = {kind: next(iter(codes)) for _, kind, codes in _FIXED} | {
@@ -86,7 +85,7 @@ _CODE_OF_CLASS: dict[type, int] = {kind: next(iter(codes)) for _, kind, codes in
     memoryview: _BINARY,
     str: _STRING,
     Decimal: _STRING,
-    proton.symbol: _SYMBOL,
+    types.symbol: _SYMBOL,
     list: _LIST,
     tuple: _LIST,
     dict: _MAP,
@@ -170,7 +169,7 @@ class Writer:
             return _counted([self.value(item, depth) for pair in value.items() for item in pair])
         if code == _ARRAY:
             element = _CODE_OF_TYPE[value.type]
-            descriptor = b"" if value.descriptor is proton.UNDESCRIBED else b"\0" + self.value(value.descriptor, depth)
+            descriptor = b"" if value.descriptor is types.UNDESCRIBED else b"\0" + self.value(value.descriptor, depth)
             items = [self._content(element, item, depth + 1) for item in value.elements]
             return _counted(items, descriptor + element.to_bytes())
         return self.value(value.descriptor, depth) + self.value(value.value, depth)
@@ -213,16 +212,16 @@ def unix_millis(time: datetime) -> int:
 
 
 class Reader:
-    """Decodes one value after the other. Invalid input raises an Exception of any kind."""
+    """Decodes one value after the other. Invalid input raises one of MALFORMED."""
 
-    def __init__(self, data: bytes) -> None:
+    def __init__(self, data: bytes, empty_elements: int = _MAX_EMPTY_ELEMENTS) -> None:
         self.decimals = False
         """Whether the data is from a Writer that met a Decimal."""
         self.datetimes = False
-        """Whether a timestamp becomes a datetime, rather than Proton's integer."""
+        """Whether a timestamp becomes a datetime, rather than an integer."""
         self._data = data
         self._at = 0
-        self._elements_left = len(data) + _MAX_EMPTY_ELEMENTS
+        self._elements_left = len(data) + empty_elements
 
     def section(self) -> Any:
         """Read up to the value of a described value, and return its descriptor, or None at the end of the data."""
@@ -237,6 +236,52 @@ class Reader:
             return data[at + 2]
         self._at = at + 1
         return self.value()
+
+    def rest(self) -> bytes:
+        """Return what has not been read."""
+        return self._data[self._at :]
+
+    def fields(self) -> list[Any]:
+        """Return the next value, which must be a list. Its unsigned numbers and times may be plain integers.
+
+        Each message has three such lists, so the usual types are read here without a call.
+        """
+        data = self._data
+        at = self._at
+        if data[at] == 0xC0:
+            end = at + 2 + data[at + 1]
+            count = data[at + 2]
+            at += 3
+        elif data[at] == _LIST:
+            size, count = struct.unpack_from(">II", data, at + 1)
+            end = at + 5 + size
+            at += 9
+        elif self.value() == []:
+            return []
+        else:
+            raise ValueError("a list is missing")
+        items: list[Any] = []
+        for _ in range(count):
+            code = data[at]
+            if code in _CONSTANTS:
+                items.append(_CONSTANTS[code])
+                at += 1
+            elif code in (0xA0, 0xA1):  # a short binary or string
+                start = at + 2
+                at = start + data[at + 1]
+                items.append(data[start:at] if code == 0xA0 else data[start:at].decode())
+            elif code in (0x52, 0x70, _TIMESTAMP):
+                layout = _LAYOUTS[code][0]
+                items += layout.unpack_from(data, at + 1)
+                at += 1 + layout.size
+            else:
+                self._at = at
+                items.append(self.value())
+                at = self._at
+        if not at == end <= len(data):
+            raise ValueError("a list does not have its stated size")
+        self._at = at
+        return items
 
     def value(self) -> Any:
         """Return the next value."""
@@ -274,7 +319,7 @@ class Reader:
         if wide == _BINARY:
             return data[start:end]
         text = data[start:end].decode()
-        return text if wide == _STRING else proton.symbol(text)
+        return text if wide == _STRING else types.symbol(text)
 
     def _without_size(self, code: int) -> Any:
         if code == 0:
@@ -301,7 +346,7 @@ class Reader:
         self._elements_left -= count
         if self._elements_left < 0:
             raise ValueError("its arrays have too many elements")
-        descriptor: Any = proton.UNDESCRIBED
+        descriptor: Any = types.UNDESCRIBED
         if self._data[self._at] == 0:
             self._at += 1
             descriptor = self.value()

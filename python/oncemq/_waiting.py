@@ -1,4 +1,4 @@
-"""How an application waits for a session's thread.
+"""How an application waits for a session's jobs.
 
 The rules that run on the application's side are coroutines, which both interfaces share. They wait only through a
 Waiter. That of asyncio suspends them. The blocking one never does, so block can run them without an event loop.
@@ -9,6 +9,7 @@ from collections.abc import Callable, Coroutine
 from typing import Any, Literal, ParamSpec, Protocol, TypeVar
 
 from ._deadline import Deadline
+from ._driver import Driver, ThreadDriver
 
 _P = ParamSpec("_P")
 _T = TypeVar("_T")
@@ -18,7 +19,7 @@ Event = tuple[int, str] | None
 
 
 class Mailbox(Protocol):
-    """Carries the events of one job from the session's thread to its caller."""
+    """Carries the events of one job from its session to its caller."""
 
     def put(self, event: Event) -> None:
         """Add an event, from any thread."""
@@ -35,6 +36,8 @@ class Waiter(Protocol):
 
     threads: bool
     """Whether the callers are threads, rather than the tasks of one event loop."""
+    driver: type[Driver]
+    """What runs the sessions."""
 
     def mailbox(self) -> Mailbox:
         """Return a new mailbox for the caller."""
@@ -42,17 +45,24 @@ class Waiter(Protocol):
     async def sleep(self, seconds: float, deadline: Deadline) -> None:
         """Pause for some seconds, or until the deadline."""
 
+    async def let_others_run(self) -> None:
+        """Give the other tasks of an event loop a turn."""
+
 
 class Blocking:
     """The Waiter of threads."""
 
     threads = True
+    driver: type[Driver] = ThreadDriver
 
     def mailbox(self) -> Mailbox:
         return _BlockingMailbox()
 
     async def sleep(self, seconds: float, deadline: Deadline) -> None:
         deadline.sleep(seconds)
+
+    async def let_others_run(self) -> None:
+        pass
 
 
 class _BlockingMailbox:

@@ -21,13 +21,14 @@ from ._errors import (
 )
 from ._handler import Fatal, check_result
 from ._message import Message
-from ._pool import Call, Lease, log
+from ._pool import BorrowedSession, Job, log
 from ._session import Outcome
 from ._transaction import TransactionCore
-from ._work import Work
+from ._transaction_state import TransactionState
 
 Bind = Callable[[TransactionCore, Message], Callable[[], Any]]
 """Returns the application's handler with its arguments bound. For asyncio, that is a coroutine function."""
+Stopping = Callable[[], bool]
 
 _LONGEST_PAUSE = 5.0
 _REMEMBERED_RETRIES = 1000
@@ -47,23 +48,23 @@ class Worker:
     """
 
     def __init__(
-        self, lease: Lease, source: Source, bind: Bind, timeout: float, stopping: Callable[[], bool]
+        self, borrowed: BorrowedSession, source: Source, bind: Bind, timeout: float, stopping: Stopping
     ) -> None:
-        self._lease = lease
+        self._borrowed = borrowed
         self._source = source
         self._bind = bind
         self._timeout = timeout
-        self._stopping = stopping
-        self._until_stopped = Deadline(None, stopping)
+        self._interrupted = False
+        self._told_to_stop = stopping
         self._passing = {FULL}  # the refusals to wait out
         self._retries: dict[bytes, _Retry] = {}
         self._setbacks = 0  # refusals, and different messages to retry, in a row
-        self._ahead: tuple[Work, Message | None] | None = None  # what the last commit's job has received
+        self._ahead: tuple[TransactionState, Message | None] | None = None  # what the last commit's job has received
 
     async def run(self) -> None:
         """Work until stopping returns true. Raises Refused if trying again cannot help.
 
-        The caller must end the lease, which returns a message that an exception has left with the worker.
+        The caller must end the borrowed session, which returns a message that an exception has left there.
         """
         while not self._stopping():
             try:
@@ -77,24 +78,33 @@ class Worker:
                 self._setbacks += 1
                 await self._pause()
 
-    async def _next(self) -> None:
-        work, message = await self._lease.run(self._receive) if self._ahead is None else self._ahead
+    def _stopping(self) -> bool:
+        return self._interrupted or self._told_to_stop()
+
+    async def _take(self) -> tuple[TransactionState, Message | None]:
+        """Return the next transaction, with its message if there is one."""
+        taken = self._ahead or await self._borrowed.run(self._receive)
         self._ahead = None
-        tx = TransactionCore(self._lease, work)
-        if not message or not work.subject or self._stopping():
+        return taken
+
+    async def _next(self) -> None:
+        state, message = await self._take()
+        tx = TransactionCore(self._borrowed, state)
+        if not message or not state.subject or self._stopping():
             return
-        key = work.subject.key
+        key = state.subject.key
         wait = self._retries.get(key, _Retry()).due - time.monotonic()
         if wait > 0:
-            await self._sleep(min(wait, work.subject.settle_timeout / 4))
+            await self._sleep(min(wait, state.subject.settle_timeout / 4))
             await tx.abort(None)  # the broker checks whether it has expired meanwhile
             return
         try:
             error = await self._handle(tx, message)
         except BaseException:
+            self._interrupted = True
             await tx.abort(None)
             raise
-        error = await self._await_outcome(work) or error
+        error = await self._await_own_outcome(state) or error
         attempts = self._retries.pop(key, _Retry()).attempts
         if error is not None:
             self._report(error)
@@ -103,21 +113,24 @@ class Worker:
         else:
             self._setbacks = 0
 
-    def _receive(self, call: Call) -> tuple[Work, Message | None]:
-        call.session.subscribe(self._source, call.deadline(None, self._stopping), request=1)
+    async def _subscribe(self, job: Job) -> None:
+        await job.session.subscribe(self._source, job.deadline(None, self._stopping), request=1)
         self._passing = ENVIRONMENTAL - {UNAUTHORIZED}  # a missing queue is no longer a typo, and may come back
-        work = Work(self._timeout, self._stopping)
-        return work, work.receive_subject(call, self._source)
+
+    async def _receive(self, job: Job) -> tuple[TransactionState, Message | None]:
+        await self._subscribe(job)
+        state = TransactionState(self._timeout, self._stopping)
+        return state, await state.receive_subject(job, self._source)
 
     async def _handle(self, tx: TransactionCore, message: Message) -> Exception | None:
         """Run the handler and end its transaction. Return the handler's error if the message is not to blame."""
-        awaited = not self._lease.waiter.threads
+        awaited = not self._borrowed.waiter.threads
         tx.consumes(message)
         handler = self._bind(tx, message)
         try:
             result = await handler() if awaited else handler()
         except Exception as error:
-            if isinstance(error, Fatal) or self._lease.inherited():
+            if isinstance(error, Fatal) or self._borrowed.inherited():
                 raise
             await tx.abort(Failure.of(error))
             if is_blameless(error):
@@ -128,27 +141,35 @@ class Worker:
                 log.exception("the handler of %r failed", self._source.address)
             return None
         check_result(result, awaited)
-        work = tx.work
-        if not work.decided():
-            await tx.finish(lambda call: self._commit(call, work))
+        if not tx.state.decided():
+            await self._finish(tx)
         return None
 
-    def _commit(self, call: Call, work: Work) -> None:
+    async def _finish(self, tx: TransactionCore) -> None:
+        """Commit the transaction of a handler that has returned."""
+        state = tx.state
+        await tx.finish(lambda job: self._commit(job, state))
+
+    async def _commit(self, job: Job, state: TransactionState) -> None:
         """Commit, and receive the next message in the same job, which saves two switches between threads."""
         # Only this commit asks for the next message, so that none waits behind a handler that commits by itself.
-        work.commit(call, None, request=None if self._stopping() else self._source)
-        work.reported()  # now, because the next receive closes the session if the worker stops
-        if work.result is Outcome.COMMITTED and not self._stopping() and not call.interrupted():
-            self._ahead = self._receive(call)
+        await state.commit(job, None, request=None if self._stopping() else self._source)
+        state.reported()  # now, because the next receive closes the session if the worker stops
+        if state.result is Outcome.COMMITTED and not self._stopping() and not job.interrupted():
+            self._ahead = await self._receive(job)
 
-    async def _await_outcome(self, work: Work) -> Error | None:
+    async def _await_own_outcome(self, state: TransactionState) -> Error | None:
+        """Return the error of a handler's transaction, if the next handler has to wait for that."""
+        return await self._await_outcome(state)
+
+    async def _await_outcome(self, state: TransactionState) -> Error | None:
         """Ask until the outcome is known or has expired, or the worker stops. Return the commit's error."""
-        while isinstance(result := work.result, OutcomeUnknown):
+        while isinstance(result := state.result, OutcomeUnknown):
             if isinstance(result, OutcomeExpired) or self._stopping():
                 break
             self._report(result)
             await self._sleep(1)
-            await self._lease.run(lambda call: work.commit(call, None))
+            await self._borrowed.run(lambda job: state.commit(job, None))
         return result if isinstance(result, Error) else None
 
     async def _retry_later(self, key: bytes, attempts: int) -> None:
@@ -162,11 +183,11 @@ class Worker:
 
     async def _pause(self) -> None:
         source = self._source
-        await self._lease.run(lambda call: call.session.cancel_request(source, call.deadline(None, self._stopping)))
+        await self._borrowed.run(lambda job: job.session.cancel_request(source, job.deadline(None, self._stopping)))
         await self._sleep(back_off(self._setbacks, _LONGEST_PAUSE))
 
     async def _sleep(self, seconds: float) -> None:
-        await self._lease.waiter.sleep(seconds, self._until_stopped)
+        await self._borrowed.waiter.sleep(seconds, Deadline(None, self._stopping))
 
     def _report(self, error: Exception) -> None:
         log.warning("consuming %r: %s", self._source.address, error)

@@ -13,24 +13,25 @@ import asyncio
 import os
 import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Generator, Sequence
+from dataclasses import replace
 from functools import partial
 from types import TracebackType
 from typing import Any, Self
 
 from ._browser import Browser
 from ._connection import Source
-from ._core import ClientCore, Crew, check_timeout
+from ._core import ClientCore, WorkerGroup, check_timeout
 from ._errors import Unavailable
 from ._handler import NOT_ASYNC, check_handler
 from ._loop import Suspending, Turns
 from ._message import Message
-from ._pool import Lease
+from ._pool import BorrowedSession
 from ._request import request
 from ._session import Outcome
 from ._settings import Settings, read_settings
 from ._sigterm_tasks import stop_on_sigterm
 from ._transaction import TransactionCore
-from ._work import Work, rolled_back
+from ._transaction_state import TransactionState, rolled_back
 
 __all__ = ["Client", "Transaction", "connect"]
 
@@ -42,7 +43,7 @@ def connect(
     *,
     user: str | None = None,
     password: str | None = None,
-    plain: bool = False,
+    plain: bool | None = None,
     token: Callable[[], str] | None = None,
     ca_file: str | os.PathLike[str] | None = None,
     tls: ssl.SSLContext | None = None,
@@ -50,21 +51,22 @@ def connect(
     timeout: float = 30,
     datetimes: bool = False,
     max_in_flight: int = 32,
+    heartbeat_thread: bool = True,
 ) -> "Client":
     """Return a client that connects when it is awaited, or entered with async with. See oncemq.connect.
 
     token is a plain function, and is called on other threads. max_in_flight limits the commits of transactions that
     only send, and apart from them the requests. Further ones wait for their turn, within their timeout.
+
+    Once a client receives, one thread for the whole process sends the heartbeats that a blocked loop would miss. With
+    heartbeat_thread=False there is none, and blocking the loop for the node's idle-timeout counts as a crash.
     """
     settings = read_settings(urls, user, password, ca_file, tls, token, plain, allow_cleartext, datetimes)
-    return Client(settings, timeout, max_in_flight)
+    return Client(replace(settings, heartbeat_thread=heartbeat_thread), timeout, max_in_flight)
 
 
 class Client:
-    """A client of one cluster, which the tasks of one event loop may share.
-
-    Each connection has a thread, so a loop that is blocked for a while loses none.
-    """
+    """A client of one cluster, which the tasks of one event loop may share. Its connections run on that loop."""
 
     def __init__(self, settings: Settings, timeout: float, max_in_flight: int) -> None:
         """Use connect instead."""
@@ -115,6 +117,7 @@ class Client:
         selector: str | None = None,
         subscription: str | None = None,
         concurrency: int = 1,
+        prefetch: int = 1,
     ) -> None:
         """Await handler(tx, message) for each message, in concurrency tasks, until stop or SIGTERM.
 
@@ -123,9 +126,11 @@ class Client:
         """
         source = Source(address, selector, subscription)
         check_handler(handler, awaited=True)
-        crew = Crew(self._core, source, lambda tx, message: partial(_call, handler, tx, message), concurrency)
+        workers = WorkerGroup(
+            self._core, source, lambda tx, message: partial(_call, handler, tx, message), concurrency, prefetch
+        )
         with stop_on_sigterm(self.stop):
-            await _run_in_tasks(crew, concurrency)
+            await _run_in_tasks(workers, concurrency)
 
     async def resolve(self, id: str, timeout: float | None = None) -> Outcome:
         """Return the final outcome of the transaction with that ID."""
@@ -158,12 +163,12 @@ async def _call(handler: Handler, tx: TransactionCore, message: Message) -> obje
         raise RuntimeError("the handler awaited something that was cancelled") from error
 
 
-async def _run_in_tasks(crew: Crew, count: int) -> None:
+async def _run_in_tasks(workers: WorkerGroup, count: int) -> None:
     errors: list[BaseException] = []
 
     async def work() -> None:
         try:
-            await crew.work()
+            await workers.work()
         except (Exception, SystemExit) as error:  # consume raises it, once the other workers have finished
             errors.append(error)
 
@@ -171,7 +176,7 @@ async def _run_in_tasks(crew: Crew, count: int) -> None:
         try:
             await asyncio.wait([group.create_task(work(), name="oncemq-worker") for _ in range(count)])
         finally:
-            crew.halted = True  # for a handler that swallows its cancellation
+            workers.halted = True  # for a handler that swallows its cancellation
     if errors:
         raise errors[0]
 
@@ -180,15 +185,15 @@ class _TakingTurns(TransactionCore):
     """A transaction whose commit waits for a turn, unless it already has a connection."""
 
     def __init__(self, client: ClientCore, turns: Turns) -> None:
-        work = Work(client.timeout)
-        super().__init__(Lease(client.pool, finished=work.decided), work)
+        state = TransactionState(client.timeout)
+        super().__init__(BorrowedSession(client.pool, finished=state.decided), state)
         self._timeout = client.timeout
         self._turns = turns
 
     async def _commit(self, timeout: float | None) -> None:
-        if self.lease.taken or self.work.ended():
+        if self.borrowed.taken or self.state.ended():
             return await super()._commit(timeout)
-        self.work.ending = True
+        self.state.ending = True
         try:
             async with self._turns.take(self._timeout if timeout is None else timeout) as seconds:
                 await super()._commit(seconds)
@@ -206,7 +211,7 @@ class Transaction:
     @property
     def id(self) -> str | None:
         """The ID for Client.resolve. If it is None after a cancelled commit, that commit never takes effect."""
-        return self._core.work.id
+        return self._core.state.id
 
     async def __aenter__(self) -> Self:
         return self

@@ -21,10 +21,9 @@ def cluster(add_cleanup, size, *flags, dev=True):
 
 def tolerate_silence(add_cleanup, seconds):
     """Keep this process's clients on a node that is merely slow. add_cleanup registers the function that undoes it."""
-    for module in ("_channel", "_connection", "_wire"):
-        patch = mock.patch(f"oncemq.{module}.SILENCE", seconds)
-        patch.start()
-        add_cleanup(patch.stop)
+    patch = mock.patch("oncemq._channel.SILENCE", seconds)
+    patch.start()
+    add_cleanup(patch.stop)
 
 
 def start(add_cleanup, command):

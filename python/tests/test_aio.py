@@ -12,7 +12,7 @@ from unittest import mock
 import nodes
 import oncemq.aio
 from oncemq._connection import Connection
-from oncemq._work import Work
+from oncemq._transaction_state import TransactionState
 
 WAIT = 120
 
@@ -23,7 +23,7 @@ def setUpModule():
     nodes.tolerate_silence(unittest.addModuleCleanup, WAIT)
 
 
-async def cancel_at(call, owner, method, after, times=1):
+async def cancel_at(job, owner, method, after, times=1):
     """Cancel the call while the connection's thread stands before or after the method."""
     loop = asyncio.get_running_loop()
     reached = asyncio.Event()
@@ -37,7 +37,7 @@ async def cancel_at(call, owner, method, after, times=1):
         return result if after else original(*arguments)
 
     with mock.patch.object(owner, method, pausing):
-        task = asyncio.create_task(call)
+        task = asyncio.create_task(job)
         await reached.wait()
     for _ in range(times):
         task.cancel()
@@ -71,7 +71,7 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
 
     async def test_cancelled_commit_has_a_true_outcome_and_keeps_its_id(self):
         self.enterContext(mock.patch("oncemq._pool._GRACE", WAIT))
-        places = [(Work, "commit"), (Connection, "stage"), (Connection, "commit")]
+        places = [(TransactionState, "commit"), (Connection, "stage"), (Connection, "commit")]
         outcomes = set()
         for place, after, times in itertools.product(places, [False, True], [1, 3]):
             await self.client.send(self.queue, "original")
@@ -108,7 +108,7 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
         for after, times in itertools.product([False, True], [1, 3]):
             await self.client.send(self.queue, "x")
             async with self.client.transaction() as tx:
-                await cancel_at(tx.receive(self.queue), Work, "receive", after, times)
+                await cancel_at(tx.receive(self.queue), TransactionState, "receive", after, times)
             self.assertEqual(cluster.depth(self.queue), 1)
             self.assertEqual(await self.take_all(), ["x"])
 

@@ -100,15 +100,15 @@ class ClientTest(unittest.TestCase):
                 with self.client.transaction() as tx:
                     tx.send(self.queue, "m")
                 ids.append(tx.id)
-                block(self.client._core._run, lambda call: call.session.close())  # as the end of consume does
+                block(self.client._core._run, lambda job: job.session.close())  # as the end of consume does
         self.assertEqual(ids[0].split("/")[0], ids[1].split("/")[0])
 
     def test_send_is_repeated_after_its_token_was_removed(self):
         with self.client.transaction() as tx:
             tx.send(self.queue, "a")
 
-        def remove(call):  # the session is not told, as after "leftover rm"
-            self.assertTrue(call.session.connection.close_token(tx.id.split("/")[0], Deadline(WAIT)))
+        async def remove(job):  # the session is not told, as after "leftover rm"
+            self.assertTrue(await job.session.connection.close_token(tx.id.split("/")[0], Deadline(WAIT)))
 
         block(self.client._core._run, remove)
         self.client.send(self.queue, "b")

@@ -16,7 +16,7 @@ def before_next_commit(action):
     def interrupted(connection, handle, deadline, request):
         if actions:
             actions.pop()(connection, deadline)
-        commit(connection, handle, deadline, request)
+        return commit(connection, handle, deadline, request)
 
     return mock.patch.object(Connection, "commit", interrupted)
 

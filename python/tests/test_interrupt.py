@@ -18,9 +18,9 @@ from unittest import mock
 import nodes
 import oncemq
 import proton
-from oncemq._pool import Call
+from oncemq._pool import Job
+from oncemq._transaction_state import TransactionState
 from oncemq._wire import Wire
-from oncemq._work import Work
 
 WAIT = 120
 KINDS = [KeyboardInterrupt, SystemExit, TimeoutError]
@@ -173,7 +173,7 @@ class ApplicationThreadTest(Sweep):
     def test_commit_that_is_staged_is_withdrawn_without_a_failure(self):
         cluster.run("policy", "set", self.queue, "max-failures=1")
         tx = self.begin()
-        with mock.patch.object(Call, "interrupted", lambda call: bool(tx.id)):
+        with mock.patch.object(Job, "interrupted", lambda job: bool(tx.id)):
             self.assertFalse(self.outcome(tx))
         self.expect(["original"])
 
@@ -335,7 +335,7 @@ class ConnectionThreadTest(Sweep):
     """No signal handler runs on this thread, but memory can run out on it, and gevent makes it a greenlet."""
 
     def test_commit_writes_nothing_after_the_exception(self):
-        commit = Work.commit
+        commit = TransactionState.commit
         exchange = Wire.exchange
 
         def watch(wire, *arguments):
@@ -347,7 +347,7 @@ class ConnectionThreadTest(Sweep):
             self.wire = None
             tx = self.begin()
             self.wire = tx._core.lease._runner.session.connection._wire
-            trapped = mock.patch.object(Work, "commit", lambda *arguments: self.trap.call(commit, *arguments))
+            trapped = mock.patch.object(TransactionState, "commit", lambda *arguments: self.trap.call(commit, *arguments))
             with trapped, contextlib.suppress(type(self.trap.error)):
                 tx.commit()
             self.expect_outcome(tx)

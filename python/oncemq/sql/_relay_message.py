@@ -2,8 +2,7 @@
 
 from typing import Any
 
-import proton
-
+from .. import types
 from .._sections import _ANNOTATIONS, _BY_NAME, _DELAY, _HEADER, _PROPERTIES, _SECTION
 from .._values import Reader, Writer
 
@@ -26,10 +25,10 @@ def aged(sections: bytes, millis: int) -> bytes:
     if isinstance(delay, int):
         head[_ANNOTATIONS][_DELAY] = max(int(delay) - millis, 0)
     if ttl and ttl > millis:
-        header[_TTL] = proton.uint(ttl - millis)
+        header[_TTL] = types.uint(ttl - millis)
     elif ttl:  # a TTL cannot say that no time is left
         header[_TTL] = None
         properties = head[_PROPERTIES]
         properties += [None] * (_EXPIRY + 1 - len(properties))
-        properties[_EXPIRY] = proton.timestamp(1)  # past by every clock
-    return b"".join(_SECTION % (kind, Writer().value(value)) for kind, value in head.items()) + sections[reader._at :]
+        properties[_EXPIRY] = types.timestamp(1)  # past by every clock
+    return b"".join(_SECTION % (kind, Writer().value(value)) for kind, value in head.items()) + reader.rest()

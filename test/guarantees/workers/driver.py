@@ -13,10 +13,11 @@ import time
 from collections.abc import AsyncIterator, Iterator
 
 import oncemq
-from oncemq import _channel, _wire
+from oncemq import _channel
 
 PID = os.getpid()
 EXIT_STATUS = 3
+SILENCE = _channel.SILENCE
 ERRORS = {"fail": ValueError, "panic": AssertionError, "retry": oncemq.RetryLater, "reject": oncemq.Reject}
 numbers = itertools.count(1)
 
@@ -56,7 +57,7 @@ class Worker:
         self.settings = settings
         self.steps: dict[str, queue.SimpleQueue[list[str]]] = {}
         self.transactions: dict[str, oncemq.Transaction] = {}
-        _channel.SILENCE = int(settings.get("silence", 0)) / 1000 or _wire.SILENCE  # connect has no such option
+        _channel.SILENCE = int(settings.get("silence", 0)) / 1000 or SILENCE  # connect has no such option
         self.client = self.connect(
             "amqp://" + settings["nodes"], user=settings.get("user"), password=settings.get("password")
         )

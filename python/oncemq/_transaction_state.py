@@ -1,8 +1,8 @@
-"""The part of a transaction that runs on its session's thread."""
+"""The part of a transaction that runs in its session's jobs."""
 
 import logging
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 
 from ._connection import Arrival, Connection, Received, Send, Source
 from ._deadline import Deadline
@@ -18,16 +18,17 @@ from ._errors import (
     without_frames,
 )
 from ._message import Message
-from ._pool import Call
-from ._sections import decode
+from ._pool import Job
+from ._sections import decode, expires_in
 from ._session import Outcome, Session
 from ._transaction_token import TransactionToken
+from ._values import MALFORMED
 
 _GRACE = 3.0  # seconds that a commit may still wait once its worker is stopping
 _DELIVERIES_LOST = "the connection was lost, and the received messages went back to their queues"
 
 
-class Work:
+class TransactionState:
     """The operations and the result of one transaction.
 
     Other threads may read id and result, set ending, and call add, withdraw and reported. The caller names each
@@ -45,7 +46,9 @@ class Work:
         """The message that a worker's handler was called for."""
         self.reply_address = ""
         """If set, the transaction commits only on the connection that has this queue for replies."""
+        self.before_receive: Callable[[Job], Awaitable[None]] | None = None
         self._timeout = timeout
+        self._members: list[TransactionState] = []  # the absorbed transactions, which share its ID and result
         self._stopping = stopping
         self._sends: dict[object, Send] = {}
         self._taken = False  # whether a commit has begun to take the sends
@@ -79,30 +82,56 @@ class Work:
         """Remove and return a message that was added, unless a commit has taken it."""
         return self._sends.pop(ticket, None)
 
-    def receive_subject(self, call: Call, source: Source) -> Message | None:
+    def add_subject(self, received: Received) -> None:
+        """Add the message for a worker's handler, before any job has seen the transaction."""
+        self.subject = received
+        self._received[received] = None
+
+    def only_consumes(self) -> bool:
+        """Return whether it is open, and its only operation is to consume its subject."""
+        return self.result is None and not self._sends and len(self._received) == 1
+
+    def absorb(self, other: "TransactionState") -> None:
+        """Take over a transaction that only consumes, unless it has ended."""
+        if not other.ended():
+            other._taken = True
+            self._members.append(other)
+            self._received.update(other._received)
+
+    async def receive_ahead(self, job: Job, source: Source, limit: int) -> list[tuple[Received, Message]]:
+        """Return up to limit messages for add_subject of other transactions, or none if the worker is stopping."""
+        messages = await self.receive(job, object(), source, limit, Deadline(None, self._stopping), ahead=True)
+        return list(zip(self._received, messages, strict=True))
+
+    async def receive_subject(self, job: Job, source: Source) -> Message | None:
         """Return the message for a worker's handler, or None if the worker is stopping."""
-        messages = self.receive(call, object(), source, 1, Deadline(None, self._stopping))
+        messages = await self.receive(job, object(), source, 1, Deadline(None, self._stopping))
         self.subject = next(iter(self._received), None)
         return messages[0] if messages else None
 
-    def receive(self, call: Call, ticket: object, source: Source, limit: int, deadline: Deadline) -> list[Message]:
+    async def receive(
+        self, job: Job, ticket: object, source: Source, limit: int, deadline: Deadline, ahead: bool = False
+    ) -> list[Message]:
         """Add and return up to limit messages, or none at the deadline. Raises Refused, Unavailable and RolledBack."""
-        session = call.session
-        patience = Deadline(None, lambda: deadline.passed() or call.interrupted() or self.ending)
+        session = job.session
+        if self.before_receive:
+            await self.before_receive(job)
+        patience = Deadline(None, lambda: deadline.passed() or job.interrupted() or self.ending)
         while True:
             request = 0 if self._received else limit
-            connection = session.subscribe(source, call.deadline(self._timeout, self._stopping), request)
+            connection = await session.subscribe(source, job.deadline(self._timeout, self._stopping), request)
             if not connection.holds(self._received):
-                self._end(session, rolled_back(_DELIVERIES_LOST))
+                await self._end(session, rolled_back(_DELIVERIES_LOST))
                 raise rolled_back(_DELIVERIES_LOST)
             try:
-                arrivals = connection.receive(source, limit, patience, call.deadline(None, deadline.cancelled))
+                answer_by = job.deadline(None, deadline.cancelled)
+                arrivals = await connection.receive(source, limit, patience, answer_by, ahead)
             except ConnectionLost as error:
                 if deadline.cancelled():  # the worker is stopping, and waits for no answer
-                    session.close()
+                    await session.close()
                     return []
                 session.drop(error)
-                if call.interrupted():
+                if job.interrupted():
                     return []
                 continue
             messages = []
@@ -110,17 +139,19 @@ class Work:
                 if message := _decode(session, connection, source, arrival):
                     self._received[arrival[0]] = ticket
                     messages.append(message)
+                    if ahead:
+                        arrival[0].expires_in = expires_in(arrival[1])
             if messages or not arrivals:
                 return messages
 
-    def undo_receive(self, call: Call, ticket: object) -> None:
+    async def undo_receive(self, job: Job, ticket: object) -> None:
         """Take back a receive, if it happened."""
         for received in [each for each, owner in self._received.items() if owner is ticket]:
             del self._received[received]
-            if call.session.connection:
-                call.session.connection.give_back(received, None)
+            if job.session.connection:
+                job.session.connection.give_back([received], None)
 
-    def commit(self, call: Call, timeout: float | None, request: Source | None = None) -> None:
+    async def commit(self, job: Job, timeout: float | None, request: Source | None = None) -> None:
         """Commit, or ask for the outcome of an earlier commit, and set the result.
 
         The commit also asks for the next message of request.
@@ -128,46 +159,47 @@ class Work:
         if self.decided():  # by a thread that shares the transaction
             return
         began = time.monotonic()
-        deadline = call.deadline(
+        deadline = job.deadline(
             self._timeout if timeout is None else timeout,
             lambda: self._stopping() and time.monotonic() > began + _GRACE,
         )
-        result = self._resolve(call, deadline) if self.ended() else self._commit(call, deadline, request)
-        self._end(call.session, result, Failure.of(result) if isinstance(result, Error) else None)
+        result = await self._resolve(job, deadline) if self.ended() else await self._commit(job, deadline, request)
+        await self._end(job.session, result, Failure.of(result) if isinstance(result, Error) else None)
 
-    def _commit(self, call: Call, deadline: Deadline, request: Source | None) -> Outcome | Error:
-        session = call.session
+    async def _commit(self, job: Job, deadline: Deadline, request: Source | None) -> Outcome | Error:
+        session = job.session
         self.ending = True
         if self._taken:  # an exception ended an earlier attempt, which had the sends
             return rolled_back("its commit was interrupted")
         self._taken = True
         sends = [send for ticket in self._sends.copy() if (send := self.withdraw(ticket))]
 
-        def stage(connection: Connection) -> tuple[Connection, str, bytes]:
+        async def stage(connection: Connection) -> tuple[Connection, str, bytes]:
             if not connection.holds(self._received):
                 raise rolled_back(_DELIVERIES_LOST)
             if self.reply_address and self.reply_address != connection.reply_address:
                 raise rolled_back("the connection was lost")
             connection.check()
-            self._token = session.token(connection, deadline)
+            self._token = await session.token(connection, deadline)
             id = self._token.next_id(self._ticket)
-            return connection, id, connection.stage(id, sends, self._received, deadline)
+            return connection, id, await connection.stage(id, sends, self._received, deadline)
 
         if not sends and not self._received:
             return Outcome.COMMITTED
-        while not call.interrupted():
+        while not job.interrupted():
             try:
-                connection, self.id, handle = session.run(stage, deadline)
+                connection, id, handle = await session.run(stage, deadline)
             except RolledBack as error:
                 return error
             except (Refused, Unavailable) as error:
                 return rolled_back(error, error.condition)
-            self.result = OutcomeUnknown(f"the commit of transaction {self.id} was interrupted", self.id)
+            unknown = OutcomeUnknown(f"the commit of transaction {id} was interrupted", id)
+            self._publish(id, unknown)
             try:
-                if call.interrupted():  # checked after id is set, so a caller that sees no ID knows the outcome
-                    connection.roll_back(handle)
+                if job.interrupted():  # checked after id is set, so a caller that sees no ID knows the outcome
+                    await connection.roll_back(handle)
                     break
-                connection.commit(handle, deadline, request)
+                await connection.commit(handle, deadline, request)
                 return Outcome.COMMITTED
             except RolledBack as error:
                 if error.condition != "oncemq:transaction:decided":
@@ -176,40 +208,46 @@ class Work:
                 result: Outcome | Error = error
             except ConnectionLost as error:
                 session.drop(error)
-                result = self.result if call.interrupted() else self._resolve(call, deadline)
+                result = unknown if job.interrupted() else await self._resolve(job, deadline)
             # Sends alone can be repeated, under a new ID.
             if not isinstance(result, RolledBack) or self._received or deadline.passed():
                 return result
         return rolled_back("its commit was interrupted")
 
-    def _resolve(self, call: Call, deadline: Deadline) -> Outcome | Error:
+    async def _resolve(self, job: Job, deadline: Deadline) -> Outcome | Error:
         assert self.id
         try:
-            outcome = call.session.resolve(self.id, deadline)
+            outcome = await job.session.resolve(self.id, deadline)
         except OutcomeUnknown as error:
             return error
         except Refused as error:
             return OutcomeUnknown(f"the outcome of transaction {self.id} is unknown: {error}", self.id)
         return outcome if outcome is Outcome.COMMITTED else rolled_back("the connection was lost")
 
-    def abort(self, call: Call, result: Outcome | RolledBack, failure: Failure | None) -> None:
+    async def abort(self, job: Job, result: Outcome | RolledBack, failure: Failure | None) -> None:
         """Roll back with the given result, unless the transaction has ended."""
         if not self.ended():
-            self._end(call.session, result, failure)
+            await self._end(job.session, result, failure)
 
-    def _end(self, session: Session, result: Outcome | Error, failure: Failure | None = None) -> None:
+    async def _end(self, session: Session, result: Outcome | Error, failure: Failure | None = None) -> None:
         self.ending = True
         if isinstance(result, OutcomeUnknown):
             session.retire_token()
-            session.close()  # the application may never come back to this transaction
+            await session.close()  # the application may never come back to this transaction
         if session.connection:
-            for received in self._received:
-                # A Reject does not say which of several messages is bad.
-                meant = received is self.subject or len(self._received) == 1
-                session.connection.give_back(received, failure and Failure(failure.text, failure.final and meant))
-        self.result = without_frames(result) if isinstance(result, Error) else result
+            # A Reject does not say which of several messages is bad.
+            if failure and failure.final and len(self._received) > 1:
+                session.connection.give_back([self.subject] if self.subject else [], failure)
+                failure = Failure(failure.text)
+            session.connection.give_back(self._received, failure)
+        self._publish(self.id, without_frames(result) if isinstance(result, Error) else result)
         self._sends.clear()
         self._received.clear()
+
+    def _publish(self, id: str | None, result: Outcome | Error) -> None:
+        for each in (self, *self._members):
+            each.id = id
+            each.result = result
 
 
 def _decode(session: Session, connection: Connection, source: Source, arrival: Arrival) -> Message | None:
@@ -218,12 +256,10 @@ def _decode(session: Session, connection: Connection, source: Source, arrival: A
     try:
         name = f"{source.address}::{source.subscription}" if source.subscription else source.address
         return decode(sections, name, session.settings.datetimes, received.key)
-    except MemoryError:
-        raise
-    except Exception as error:
+    except MALFORMED as error:
         why = f"the Python client cannot decode it: {error}"
     session.log(logging.ERROR, f"a message of {source.address!r} becomes a dead letter: {why}")
-    connection.give_back(received, Failure(why, final=True))
+    connection.give_back([received], Failure(why, final=True))
     return None
 
 
