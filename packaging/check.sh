@@ -18,9 +18,9 @@ done
 
 # The wheel works by itself, outside the source tree.
 python=$PWD/.cache/proton/bin/python
-"$python" -m pip install -q --disable-pip-version-check --no-deps --target "$work/python" dist/oncemq-*-py3-none-any.whl
+"$python" -m pip install -q --disable-pip-version-check --no-index --target "$work/python" dist/oncemq-*-py3-none-any.whl
 test -f "$work/python/oncemq/py.typed"
-env -C "$work/python" "$python" -c 'import oncemq; oncemq.connect'
+env -C "$work/python" "$python" -S -c 'import oncemq.aio, oncemq.sql' # -S hides all other packages
 
 dpkg-deb --extract dist/*_"$arch".deb "$work"
 oncemq=$work/usr/bin/oncemq

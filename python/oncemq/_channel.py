@@ -70,11 +70,7 @@ class Channel:
             return [*plain, *HASHES]
         return plain if self._settings.plain else [*HASHES, *plain]
 
-    def _explain(self, login: Login, user: str, private: bool) -> Exception:
-        for offer in login.offered:
-            if kind := offer.partition("WRONG-PORT-")[2].lower():
-                why = "this port needs amqps://" if kind == "needs-tls" else f"this is the node's {kind} port"
-                return Misconfigured(why)
+    def _explain(self, login: Login, user: str, private: bool) -> Refused:
         if login.mechanism and self._settings.tokens:
             why = "the access token is not valid, or gives no role"
         elif login.mechanism:
@@ -130,6 +126,8 @@ class Channel:
             if not self._failure and (received := self.wire.read()):
                 self._engine.feed(received)
                 return True
+        except Misconfigured:
+            raise
         except ConnectionLost as error:
             self._failure = str(error)
         return False

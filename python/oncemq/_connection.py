@@ -254,8 +254,8 @@ class Connection(Channel):
 
     async def ask(self, properties: dict[str, Any], deadline: Deadline) -> Message:
         """Return the answer of $oncemq.outcome. Raises Refused."""
-        request = question(self._answers.address, properties)
-        if isinstance(refusal := await self._outcome(self._engine.request(self._questions, request), deadline), Condition):
+        request = self._engine.request(self._questions, question(self._answers.address, properties))
+        if isinstance(refusal := await self._outcome(request, deadline), Condition):
             raise refused(refusal)
         answer = decode(await self._take(self._answers, deadline))
         if "error" in answer.properties:

@@ -126,9 +126,13 @@ class ThreadDriver:
             with contextlib.closing(routine()) as coroutine, contextlib.suppress(StopIteration):
                 wanted = coroutine.send(None)
                 while True:
-                    if wanted:
-                        self._wait(wanted)
-                    wanted = coroutine.send(self)
+                    try:
+                        if wanted:
+                            self._wait(wanted)
+                    except BaseException as error:  # the routine decides what becomes of its connection
+                        wanted = coroutine.throw(error)
+                    else:
+                        wanted = coroutine.send(self)
         finally:
             self.done = True
 

@@ -14,7 +14,7 @@ from ._transaction_state import TransactionState
 from ._worker import Bind, Stopping, Worker
 
 _GATHER = 0.01  # seconds for which a finished transaction waits for others
-_SLOW = 0.1  # seconds from which a handler gains too little from not waiting for its commit
+_SLOW = 0.1  # seconds from which a handler gains too little to keep messages from other workers
 _GROWTH = 10  # the factor by which the window grows while all goes well
 
 
@@ -116,8 +116,9 @@ class PrefetchingWorker(Worker):
         state = tx.state
         assert state.subject
         state.ending = True  # from here on, no other thread can add a send
-        slow = time.monotonic() > state.subject.arrived + _SLOW
-        if slow or self._alone or self._restart or not state.only_consumes():
+        if time.monotonic() > state.subject.arrived + _SLOW:
+            self._restart = True
+        if self._alone or self._restart or not state.only_consumes():
             return await super()._finish(tx)
         self._borrowed.check_process()
         self._current = None

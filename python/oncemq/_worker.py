@@ -83,7 +83,7 @@ class Worker:
 
     async def _take(self) -> tuple[TransactionState, Message | None]:
         """Return the next transaction, with its message if there is one."""
-        taken = self._ahead or await self._borrowed.run(self._receive)
+        taken = await self._borrowed.run(self._receive) if self._ahead is None else self._ahead
         self._ahead = None
         return taken
 

@@ -5,6 +5,7 @@ import contextlib
 import inspect
 import itertools
 import signal
+import socket
 import threading
 import unittest
 from unittest import mock
@@ -12,7 +13,9 @@ from unittest import mock
 import nodes
 import oncemq.aio
 from oncemq._connection import Connection
+from oncemq._driver import ThreadDriver, sleep
 from oncemq._transaction_state import TransactionState
+from oncemq.testing import _free_address
 
 WAIT = 120
 
@@ -24,17 +27,16 @@ def setUpModule():
 
 
 async def cancel_at(job, owner, method, after, times=1):
-    """Cancel the call while the connection's thread stands before or after the method."""
-    loop = asyncio.get_running_loop()
+    """Cancel the call while the connection's routine stands before or after the method."""
     reached = asyncio.Event()
-    cancelled = threading.Event()
+    cancelled = asyncio.Event()
     original = getattr(owner, method)
 
-    def pausing(*arguments):
-        result = original(*arguments) if after else None
-        loop.call_soon_threadsafe(reached.set)
-        cancelled.wait(WAIT)
-        return result if after else original(*arguments)
+    async def pausing(*arguments):
+        result = await original(*arguments) if after else None
+        reached.set()
+        await sleep(WAIT, cancelled.is_set, poll=0.001)
+        return result if after else await original(*arguments)
 
     with mock.patch.object(owner, method, pausing):
         task = asyncio.create_task(job)
@@ -95,7 +97,7 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
         await tx.send(self.queue, "in doubt")
         commit = Connection.commit
         self.addCleanup(cluster.nodes[0].resume)
-        with mock.patch.object(Connection, "commit", lambda *all: (cluster.nodes[0].pause(), commit(*all))):
+        with mock.patch.object(Connection, "commit", lambda *all: (cluster.nodes[0].pause(), commit(*all))[1]):
             await cancel_at(tx.commit(), Connection, "commit", after=False)
         with self.assertRaises(oncemq.OutcomeUnknown) as caught:
             await tx.commit(timeout=0.1)
@@ -173,6 +175,58 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
         self.assertEqual([reply.body for reply in replies], [str(n) * 2 for n in range(20)])
         self.client.stop()
         await service
+
+    async def test_calls_start_no_thread_and_leave_no_task(self):
+        self.enterContext(mock.patch.object(threading.Thread, "start", side_effect=AssertionError))
+        async with oncemq.aio.connect(cluster.urls, heartbeat_thread=False) as client:
+            service = asyncio.create_task(client.consume(self.queue, lambda tx, m: tx.reply(m, "y"), concurrency=3))
+            self.assertEqual((await client.request(self.queue, "x")).body, "y")
+            client.stop()
+            await service
+            self.assertEqual(asyncio.all_tasks(), {asyncio.current_task()})
+
+    async def test_slow_look_up_of_a_name_lets_the_loop_run(self):
+        def look_up(host, port, type, flags=0):
+            if flags:
+                raise socket.gaierror
+            asyncio.run_coroutine_threadsafe(asyncio.sleep(0), loop).result(WAIT)
+            return addresses
+
+        loop = asyncio.get_running_loop()
+        both = (_free_address(), cluster.nodes[0].address)
+        addresses = [socket.getaddrinfo(*each.split(":"), type=socket.SOCK_STREAM)[0] for each in both]
+        with mock.patch("socket.getaddrinfo", look_up):
+            async with oncemq.aio.connect("mq.invalid") as client:
+                self.assertTrue(await client.is_connected(WAIT))
+
+    async def test_loop_that_cannot_watch_sockets_gets_threads(self):
+        self.enterContext(mock.patch("oncemq._loop.Suspending.driver", ThreadDriver))
+        self.enterContext(mock.patch.object(asyncio.get_running_loop(), "add_reader", side_effect=NotImplementedError))
+        async with oncemq.aio.connect(cluster.urls) as client:
+            await client.send(self.queue, "x")
+        self.assertEqual(cluster.depth(self.queue), 1)
+
+    async def test_client_and_transaction_may_change_loops(self):
+        await asyncio.to_thread(asyncio.run, self.client.send(self.queue, "x"))
+        tx = self.client.transaction()
+        await tx.receive(self.queue)
+        await tx.send(self.queue, "y")
+        await asyncio.to_thread(asyncio.run, tx.commit())
+        other = oncemq.aio.connect(cluster.urls)
+        tx = other.transaction()
+        self.assertEqual((await asyncio.to_thread(asyncio.run, tx.receive(self.queue))).body, "y")
+        await tx.commit()
+        await other.close()
+        self.assertEqual(cluster.depth(self.queue), 0)
+
+    async def test_forgotten_transaction_of_a_closed_loop_lets_go(self):
+        await self.client.send(self.queue, "x")
+        other = oncemq.aio.connect(cluster.urls)
+        self.addAsyncCleanup(other.close)
+        tx = other.transaction()
+        await asyncio.to_thread(asyncio.run, tx.receive(self.queue))
+        del tx
+        self.assertEqual(await self.take_all(), ["x"])
 
     async def exit_code_after_sigterm(self, main):
         await self.client.send(self.queue, "x")

@@ -192,7 +192,7 @@ class ClientTest(unittest.TestCase):
                 tx.send(self.queue, str(n))
         self.assertIs(self.client.resolve(tx.id), oncemq.Outcome.COMMITTED)
         self.assertRaisesRegex(oncemq.Error, "is committed", tx.rollback)
-        self.assertRaisesRegex(oncemq.Error, "has ended", tx.send, self.queue, "late")
+        self.assertRaisesRegex(oncemq.TransactionEnded, "has ended", tx.send, self.queue, "late")
         with self.assertRaises(KeyError), self.client.transaction() as tx:
             self.assertEqual([tx.receive(self.queue).body for _ in range(2)], ["0", "1"])
             tx.send(self.queue, "never")

@@ -1,5 +1,6 @@
 """Addresses, TLS and logins. $CERTIFICATES names the CA file, the node's certificate and key, and those of "shop"."""
 
+import asyncio
 import os
 import re
 import ssl
@@ -7,9 +8,9 @@ import unittest
 from unittest import mock
 
 import nodes
-import oncemq
-import proton
+import oncemq.aio
 from oncemq._settings import read_settings
+from oncemq._wire import Wire
 from oncemq.testing import _free_address
 
 CA, NODE_CERT, NODE_KEY, SHOP_CERT, SHOP_KEY = os.environ["CERTIFICATES"].split(os.pathsep)
@@ -58,14 +59,32 @@ class LoginTest(unittest.TestCase):
         with self.connect(user=None, password=None, ca_file=None, tls=tls).transaction() as tx:
             self.assertTrue(tx.receive("orders").body == large)
 
-    def test_tls_does_not_need_protons(self):
-        with mock.patch.object(proton.Transport, "ssl", side_effect=proton.SSLUnavailable):
-            self.connect()
+    def test_asyncio_has_tls_and_scram(self):
+        async def echo(body):
+            async with oncemq.aio.connect(self.url, user="shop", password=PASSWORD, ca_file=CA, plain=False) as client:
+                await client.send("orders", body)
+                async with client.transaction() as tx:
+                    return (await tx.receive("orders")).body
+
+        large = os.urandom(8 << 20)
+        self.assertTrue(asyncio.run(echo(large)) == large)
+
+    def test_scram_normalizes_and_escapes_as_the_node_does(self):
+        password = "u\N{COMBINING DIAERESIS}\N{NO-BREAK SPACE}\N{ROMAN NUMERAL NINE} and\N{ZERO WIDTH SPACE}more"
+        self.node.run("user", "add", "a=b,c", "--password-file", "-", stdin=password)
+        self.node.run("grant", "set", "a=b,c", "orders=send")
+        self.assertTrue(self.connect(user="a=b,c", password=password, plain=False).is_connected(120))
+
+    def sends_password(self, url, **changes):
+        with mock.patch.object(Wire, "write", autospec=True, side_effect=Wire.write) as write:
+            self.connect(url, **changes)
+        return any(PASSWORD.encode() in call.args[1] for call in write.call_args_list)
 
     def test_mistakes_are_named(self):
         plain = self.url.replace("amqps", "amqp")
         for kind, text, url, changes in [
             (oncemq.Refused, "'shop' or its password is wrong", None, {"password": "wrong"}),
+            (oncemq.Refused, "'shop' or its password is wrong", None, {"password": "wrong", "plain": False}),
             (oncemq.Refused, "needs a user and password", None, {"user": None, "password": None}),
             (oncemq.Refused, "certificate verify failed", None, {"ca_file": None}),
             (oncemq.Refused, "not valid for 'localhost'", self.url.replace("127.0.0.1", "localhost"), {}),
@@ -80,11 +99,15 @@ class LoginTest(unittest.TestCase):
             with self.subTest(text), self.assertRaisesRegex(kind, text):
                 self.connect(url, **changes)
 
-    @unittest.skipIf(proton.SASL.extended(), "this Proton has SCRAM")
     def test_password_goes_to_another_machine_in_clear_only_if_allowed(self):
         with mock.patch("ipaddress.IPv4Address.is_loopback", False):
-            self.assertRaisesRegex(oncemq.Refused, "allow_cleartext", self.connect, self.node.urls, ca_file=None)
-            self.connect(self.node.urls, ca_file=None, allow_cleartext=True)
+            with self.assertRaisesRegex(oncemq.Refused, "allow_cleartext"):
+                self.connect(self.node.urls, ca_file=None, plain=True)
+            self.assertFalse(self.sends_password(self.node.urls, ca_file=None))
+            self.assertTrue(self.sends_password(self.node.urls, ca_file=None, allow_cleartext=True))
+
+    def test_password_goes_over_tls_unless_scram_is_preferred(self):
+        self.assertEqual([self.sends_password(self.url, plain=each) for each in (None, False)], [True, False])
 
     def test_stamped_sender_is_read(self):
         self.node.run("policy", "set", "orders", "stamp-sender=true")
@@ -98,7 +121,9 @@ class LoginTest(unittest.TestCase):
         self.assertRaisesRegex(oncemq.RolledBack, "send.*salaries", client.send, "salaries", "x")
         self.assertRaisesRegex(oncemq.Refused, "consume.*salaries", client.consume, "salaries", print)
 
-    @unittest.skipIf(proton.SASL.extended(), "this Proton has SCRAM")
-    def test_node_without_plain_is_explained(self):
+    def test_node_without_plain_takes_scram(self):
         node = nodes.cluster(self.addCleanup, 1, "--sasl-plain=false", dev=False)
-        self.assertRaisesRegex(oncemq.Refused, "sasl-plain", self.connect, node.urls, ca_file=None)
+        self.assertRaisesRegex(oncemq.Refused, "sasl-plain", self.connect, node.urls, ca_file=None, plain=True)
+        node.run("user", "add", "shop", "--password-file", "-", stdin=PASSWORD)
+        node.run("grant", "set", "shop", "orders=send")
+        self.assertFalse(self.sends_password(node.urls, ca_file=None))

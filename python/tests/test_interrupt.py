@@ -4,6 +4,7 @@ Most tests turn one message into two copies. Each is repeated until every line t
 of exception take turns. The long form covers more calls, and each line raises each kind, for more of its callers.
 """
 
+import asyncio
 import contextlib
 import faulthandler
 import itertools
@@ -16,8 +17,8 @@ import unittest
 from unittest import mock
 
 import nodes
-import oncemq
-import proton
+import oncemq.aio
+from oncemq._amqp import frames as amqp
 from oncemq._pool import Job
 from oncemq._transaction_state import TransactionState
 from oncemq._wire import Wire
@@ -25,7 +26,7 @@ from oncemq._wire import Wire
 WAIT = 120
 KINDS = [KeyboardInterrupt, SystemExit, TimeoutError]
 PACKAGE = (os.path.dirname(oncemq.__file__),)
-PROTON = (os.path.dirname(proton.__file__), sys.modules["cproton"].__file__)
+ENGINE = os.path.join(PACKAGE[0], "_amqp")
 
 
 def setUpModule():
@@ -41,27 +42,35 @@ def stack(frame):
         frame = frame.f_back
 
 
+def commits(commit):
+    try:
+        commit()
+    except oncemq.RolledBack:
+        return False
+    return True
+
+
 class Trap:
     """Raises error at the first place that is not in visited, and adds that place. depth frames make a place."""
 
     def __init__(self, error, visited, depth):
         self.error = error
         self.place = None
-        self.ran_proton = False
+        self.ran_engine = False
         self._visited = visited
         self._depth = depth
 
     def call(self, function, *arguments):
-        sys.settrace(self._enter)
+        sys.settrace(self.enter)
         try:
             return function(*arguments)
         finally:
             sys.settrace(None)
 
-    def _enter(self, frame, event, argument):
+    def enter(self, frame, event, argument):
         file = frame.f_code.co_filename
-        self.ran_proton |= file.startswith(PROTON)
-        return self._step if file.startswith(PACKAGE + PROTON) else None
+        self.ran_engine |= file.startswith(ENGINE)
+        return self._step if file.startswith(PACKAGE) else None
 
     def _step(self, frame, event, argument):
         if event != "line":
@@ -72,8 +81,8 @@ class Trap:
         line = linecache.getline(frame.f_code.co_filename, frame.f_lineno)
         if isinstance(self.error, Exception) and "handler()" in line:
             return self._step  # it would be the handler's own error, which consume logs
-        # Python discards an exception in a finalizer or a callback from C.
-        if any(each.f_code.co_name.startswith(("__del__", "pn_pyref")) for each in stack(frame)):
+        # Python discards an exception in a finalizer or a weak reference's callback.
+        if any(each.f_code.co_name in ("__del__", "wake") for each in stack(frame)):
             return None
         self._visited.add(place)
         self.place = place
@@ -119,11 +128,7 @@ class Sweep(unittest.TestCase):
 
     def outcome(self, tx):
         """Return whether tx is committed, by its own account and by its ID's."""
-        try:
-            tx.commit()
-            committed = True
-        except oncemq.RolledBack:
-            committed = False
+        committed = commits(tx.commit)
         self.assertEqual(bool(tx.id) and self.observer.resolve(tx.id) is oncemq.Outcome.COMMITTED, committed)
         return committed
 
@@ -157,7 +162,7 @@ class ApplicationThreadTest(Sweep):
         except type(self.trap.error) as error:
             caught = error.with_traceback(None)
         self.assertIs(caught, self.trap.place and self.trap.error)
-        self.assertFalse(self.trap.ran_proton)
+        self.assertFalse(self.trap.ran_engine)
         return bool(caught)
 
     def test_commit(self):
@@ -315,12 +320,30 @@ class ApplicationThreadTest(Sweep):
 
         self.sweep(scenario, depth=None if nodes.LONG else 2)
 
+    @nodes.long_only
+    def test_consume_with_prefetch(self):
+        def scenario():
+            def handle(tx, message):
+                handled[message.body] = tx
+                client._core.stopping = message.body == "c"
+
+            handled = {}
+            with self.client.transaction() as tx:
+                for body in "abcd":
+                    tx.send(self.queue, body)
+            with oncemq.connect(cluster.urls) as client:
+                self.interrupt(lambda: client.consume(self.queue, handle, prefetch=5))
+                self.expect([body for body in "abcd" if body not in handled or not commits(handled[body].commit)])
+
+        self.enterContext(mock.patch("oncemq._prefetch._SLOW", WAIT))
+        self.sweep(scenario, [KeyboardInterrupt], depth=2)
+
     def test_close(self):
         def scenario():
             self.client = oncemq.connect(cluster.urls)
             tx = self.begin()
             self.client.transaction().commit()  # leaves a free session
-            threads = [runner.thread for runner in self.client._core.pool.runners]
+            threads = [runner.driver.thread for runner in self.client._core.pool.runners]
             self.interrupt(self.client.__exit__)
             self.client.close()
             tx.commit()
@@ -336,24 +359,82 @@ class ConnectionThreadTest(Sweep):
 
     def test_commit_writes_nothing_after_the_exception(self):
         commit = TransactionState.commit
-        exchange = Wire.exchange
+        write = Wire.write
 
-        def watch(wire, *arguments):
-            if self.trap.place and wire is self.wire:
-                late.append(arguments)
-            return exchange(wire, *arguments)
+        async def trapped(*arguments):
+            sys.settrace(self.trap.enter)
+            try:
+                await commit(*arguments)
+            finally:
+                sys.settrace(None)
+
+        def watch(wire, frames):
+            if self.trap.place and wire is self.wire and frames != amqp.frame(amqp.CLOSE):
+                late.append(frames)
+            return write(wire, frames)
 
         def scenario():
             self.wire = None
             tx = self.begin()
-            self.wire = tx._core.lease._runner.session.connection._wire
-            trapped = mock.patch.object(TransactionState, "commit", lambda *arguments: self.trap.call(commit, *arguments))
-            with trapped, contextlib.suppress(type(self.trap.error)):
+            self.wire = tx._core.borrowed._runner.session.connection.wire
+            with mock.patch.object(TransactionState, "commit", trapped), contextlib.suppress(type(self.trap.error)):
                 tx.commit()
             self.expect_outcome(tx)
             self.assertEqual(late, [])
 
         late = []
-        self.enterContext(mock.patch.object(Wire, "exchange", watch))
-        self.enterContext(mock.patch("sys.unraisablehook", bool))  # Proton's finalizers fail on half-built objects
+        self.enterContext(mock.patch.object(Wire, "write", watch))
         self.sweep(scenario, [MemoryError, KeyboardInterrupt], depth=3 if nodes.LONG else 1)
+
+
+@nodes.long_only
+class EventLoopTest(Sweep):
+    """With asyncio, the engine and its driver run on the thread that signals interrupt."""
+
+    def setUp(self):
+        super().setUp()
+        self.enterContext(mock.patch("oncemq._pool._GRACE", WAIT))
+        self.loop = self.enterContext(contextlib.closing(asyncio.new_event_loop()))
+        self.loop.set_exception_handler(lambda loop, context: None)
+        self.finish = self.loop.run_until_complete
+        self.client = oncemq.aio.connect(cluster.urls)
+        self.addCleanup(lambda: self.finish(self.client.close()))
+
+    def interrupt(self, call):
+        """Run the call under the trap, and then cancel it as asyncio.run does. Return whether it has succeeded."""
+        task = self.loop.create_task(call)
+        task.add_done_callback(lambda task: self.loop.stop())
+        with contextlib.suppress(type(self.trap.error)):
+            self.trap.call(self.loop.run_forever)
+        task.cancel()
+        ended = self.loop.create_task(asyncio.wait([task]))
+        while not ended.done():
+            with contextlib.suppress(type(self.trap.error)):
+                self.loop.stop()  # after one round
+                self.loop.run_forever()
+        return not task.cancelled() and not task.exception()
+
+    def test_commit_on_the_loop(self):
+        def scenario():
+            self.observer.send(self.queue, "original")
+            tx = self.client.transaction()
+            self.finish(tx.receive(self.queue))
+            for _ in range(2):
+                self.finish(tx.send(self.queue, "copy"))
+            returned = self.interrupt(tx.commit())
+            committed = commits(lambda: self.finish(tx.commit()))
+            self.assertTrue(committed or not returned)
+            self.assertEqual(bool(tx.id) and self.observer.resolve(tx.id) is oncemq.Outcome.COMMITTED, committed)
+            self.expect(["copy", "copy"] if committed else ["original"])
+
+        self.sweep(scenario, [KeyboardInterrupt, TimeoutError], depth=2)
+
+    def test_receive_on_the_loop(self):
+        def scenario():
+            self.observer.send(self.queue, "original")
+            tx = self.client.transaction()
+            received = self.interrupt(tx.receive(self.queue))
+            committed = commits(lambda: self.finish(tx.commit()))
+            self.expect([] if received and committed else ["original"])
+
+        self.sweep(scenario, [KeyboardInterrupt, TimeoutError], depth=1)

@@ -3,6 +3,8 @@
 import collections
 import enum
 import random
+import subprocess
+import sys
 import unittest
 import uuid
 from datetime import UTC, datetime, timedelta, timezone
@@ -72,6 +74,20 @@ class ValuesTest(unittest.TestCase):
             ours = Data()
             ours.decode(Writer().value(value))
             self.assertEqual(ours.encode(), theirs.encode(), seed)
+
+    def test_every_type_is_passed_on_unchanged_without_proton(self):
+        program = """import sys
+sys.modules["proton"] = None
+import copy, oncemq.aio, oncemq.sql.aio, oncemq.testing
+from oncemq._values import Reader, Writer
+sys.stdout.buffer.write(Writer().value(copy.deepcopy(Reader(sys.stdin.buffer.read()).value())))"""
+        sent = Writer().value([any_value(random.Random(seed)) for seed in range(300)])
+        self.assertEqual(subprocess.check_output([sys.executable, "-c", program], input=sent), sent)
+
+    def test_body_is_checked_against_a_type(self):
+        message = oncemq.Message[str]("x")
+        self.assertEqual(oncemq.Message(**vars(message)).body_as(str), "x")
+        self.assertRaisesRegex(TypeError, "str, not bytes", message.body_as, bytes)
 
     def test_proton_reads_every_field(self):
         fields = {"id": 7, "correlation_id": uuid.uuid4(), "reply_to": "r", "subject": "s", "content_type": "a/b"}

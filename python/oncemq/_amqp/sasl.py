@@ -4,7 +4,7 @@ import secrets
 from collections.abc import Sequence
 from typing import Any
 
-from .._errors import ConnectionLost
+from .._errors import ConnectionLost, Misconfigured
 from .._values import binary
 from ..types import Array
 from . import frames
@@ -23,7 +23,6 @@ class Login:
     """One login, with the first of the mechanisms that the node offers."""
 
     def __init__(self, mechanisms: Sequence[str], user: str = "", password: str = "") -> None:
-        self.offered: list[str] = []
         self.mechanism = ""
         """The one that was chosen."""
         self.done = False
@@ -50,9 +49,12 @@ class Login:
         return b""
 
     def _start(self, offer: object) -> bytes:
-        if offer is not None:
-            self.offered = [expect(each, str) for each in (offer if isinstance(offer, Array) else [offer])]
-        self.mechanism = next((each for each in self._mechanisms if each in self.offered), "")
+        offered = [expect(each, str, "") for each in (offer if isinstance(offer, Array) else [offer])]
+        for each in offered:
+            if kind := each.partition("WRONG-PORT-")[2].lower():
+                why = "this port needs amqps://" if kind == "needs-tls" else f"this is the node's {kind} port"
+                raise Misconfigured(why)
+        self.mechanism = next((each for each in self._mechanisms if each in offered), "")
         if not self.mechanism:
             raise LoginFailed
         response = b""

@@ -3,8 +3,9 @@
 import contextlib
 import logging
 from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from datetime import datetime
-from typing import Any, TypeVar
+from typing import Any, TypeVar, overload
 
 from .._errors import RetryLater
 from .._handler import check_handler
@@ -22,7 +23,11 @@ from ._scope import ScopeChanges
 from ._table import Table
 
 _DB = TypeVar("_DB")
-_Work = Callable[[Any, Message], object]
+_Connect = Callable[[], _DB]
+_Work = Callable[[_DB, Message], object]
+_AsyncWork = Callable[[_DB, Message], Awaitable[object]]
+_Handler = Callable[[object, Message], None]
+_AsyncHandler = Callable[[object, Message], Awaitable[None]]
 
 
 class _Core:
@@ -48,7 +53,7 @@ class _Core:
         }
         await self._table.create(adapt(db, self._awaited), definitions)
 
-    def _handler(self, connect: Callable[[], Any], work: _Work) -> Callable[[object, Message], Any]:
+    def _handler(self, connect: Callable[[], Any], work: _Work[Any]) -> Callable[[object, Message], Any]:
         check_handler(work, self._awaited, "(db, message)")
         connections = Connections(connect, self._awaited)
 
@@ -57,7 +62,7 @@ class _Core:
 
         return handle
 
-    async def _handle(self, db: Any, message: Message, work: _Work) -> bool:
+    async def _handle(self, db: Any, message: Message, work: _Work[Any]) -> bool:
         @contextlib.asynccontextmanager
         async def borrow() -> AsyncIterator[Database]:
             refuse_closed(db)
@@ -67,7 +72,7 @@ class _Core:
         self._late_sends.watch(message)
         return new
 
-    async def _run(self, borrow: Borrow, message: Message, work: _Work, callers_db: Any = None) -> bool:
+    async def _run(self, borrow: Borrow, message: Message, work: _Work[Any], callers_db: Any = None) -> bool:
         entry = Entry(self._table, self._consumer, message)
         attempt = Attempt(entry, message, work, self._awaited, self._scope_changes)
         try:
@@ -136,7 +141,13 @@ class Inbox(_Core):
         """Create the table if it is missing, and commit. If it exists, this needs no lock and no permission."""
         block(self._create_table, db)
 
-    def handler(self, connect: Callable[[], Any], work: _Work) -> Callable[[object, Message], None]:
+    @overload
+    def handler(self, connect: _Connect[AbstractContextManager[_DB]], work: _Work[_DB]) -> _Handler: ...
+
+    @overload
+    def handler(self, connect: _Connect[_DB], work: _Work[_DB]) -> _Handler: ...
+
+    def handler(self, connect: _Connect[Any], work: _Work[Any]) -> _Handler:
         """Return a handler for Client.consume that does what handle does, and waits through outages of the database.
 
         connect returns a connection or session, or a context manager for one. What comes from a pool goes back after
@@ -185,9 +196,16 @@ class AsyncInbox(_Core):
         """Create the table if it is missing, and commit."""
         await self._create_table(db)
 
-    def handler(
-        self, connect: Callable[[], Any], work: Callable[[Any, Message], Awaitable[object]]
-    ) -> Callable[[object, Message], Awaitable[None]]:
+    @overload
+    def handler(self, connect: _Connect[AbstractAsyncContextManager[_DB]], work: _AsyncWork[_DB]) -> _AsyncHandler: ...
+
+    @overload
+    def handler(self, connect: _Connect[Awaitable[_DB]], work: _AsyncWork[_DB]) -> _AsyncHandler: ...
+
+    @overload
+    def handler(self, connect: _Connect[_DB], work: _AsyncWork[_DB]) -> _AsyncHandler: ...
+
+    def handler(self, connect: _Connect[Any], work: _AsyncWork[Any]) -> _AsyncHandler:
         """Return a handler for consume. connect may also return an awaitable, or an asynchronous context manager."""
         return self._handler(connect, work)
 

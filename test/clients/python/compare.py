@@ -4,7 +4,9 @@
 """
 
 import argparse
+import asyncio
 import datetime
+import itertools
 import os
 import re
 import signal
@@ -13,9 +15,10 @@ import subprocess
 import tempfile
 import textwrap
 import time
+from functools import partial
 from pathlib import Path
 
-import oncemq
+import oncemq.aio
 import pika
 from oncemq.testing import Cluster
 
@@ -29,7 +32,12 @@ WORKLOADS = [
     ("send_batches", 10_000, False, "100 sends in a transaction", "the same"),
     ("work", 1000, True, "`consume`, with a send", "publish with a confirm, then ack"),
     ("receive_batches", 10_000, True, "`receive_batch` of 100", "100 messages, then one ack"),
-    ("receive", 1500, True, "`consume`, without a send", "ack each, without waiting"),
+    ("receive", 10_000, True, "`consume` without a send, `prefetch=100`", "ack each, without waiting"),
+    ("receive_singly", 1000, True, "`consume` without a send", "ack each in a transaction"),
+]
+ASYNCIO_WORKLOADS = [
+    ("work", 1000, True, "asyncio's `consume`, with a send", "our blocking one"),
+    ("receive", 10_000, True, "asyncio's `consume`, `prefetch=100`", "our blocking one"),
 ]
 
 
@@ -38,7 +46,8 @@ class Ours:
         self.cluster = cluster
         for queue in ("in", "out"):
             cluster.run("queue", "create", queue)
-        self.client = oncemq.connect(cluster.leader().address)
+        self.address = cluster.leader().address
+        self.client = oncemq.connect(self.address)
 
     def send(self, count: int) -> None:
         for _ in range(count):
@@ -50,7 +59,7 @@ class Ours:
                 for _ in range(BATCH):
                     tx.send("in", BODY)
 
-    def work(self, count: int, forward: bool = True) -> None:
+    def work(self, count: int, forward: bool = True, prefetch: int = 1) -> None:
         def handle(tx: oncemq.Transaction, message: oncemq.Message) -> None:
             nonlocal count
             if forward:
@@ -59,9 +68,12 @@ class Ours:
             if not count:
                 self.client.stop()
 
-        self.client.consume("in", handle)
+        self.client.consume("in", handle, prefetch=prefetch)
 
     def receive(self, count: int) -> None:
+        self.work(count, forward=False, prefetch=BATCH)
+
+    def receive_singly(self, count: int) -> None:
         self.work(count, forward=False)
 
     def receive_batches(self, count: int) -> None:
@@ -76,6 +88,24 @@ class Ours:
         for queue in ("in", "out"):
             self.cluster.run("queue", "delete", queue, "--yes")
         return left
+
+
+class OursWithAsyncio(Ours):
+    def work(self, count: int, forward: bool = True, prefetch: int = 1) -> None:
+        async def handle(tx: oncemq.aio.Transaction, message: oncemq.Message) -> None:
+            nonlocal count
+            if forward:
+                await tx.send("out", message.body)
+            count -= 1
+            if not count:
+                client.stop()
+
+        async def consume() -> None:
+            async with client:
+                await client.consume("in", handle, prefetch=prefetch)
+
+        client = oncemq.aio.connect(self.address)
+        asyncio.run(consume())
 
 
 class Pika:
@@ -115,6 +145,13 @@ class Pika:
 
     def receive_batches(self, count: int) -> None:
         self.work(count, forward=False, batch=BATCH)
+
+    def receive_singly(self, count: int) -> None:
+        self.transacted.basic_qos(prefetch_count=BATCH)
+        for method, _, _ in itertools.islice(self.transacted.consume("in"), count):
+            self.transacted.basic_ack(method.delivery_tag)
+            self.transacted.tx_commit()
+        self.transacted.cancel()
 
     def close(self) -> int:
         left = sum(self.channel.queue_delete(queue).method.message_count for queue in ("in", "out"))
@@ -164,12 +201,17 @@ def measure(side: Ours | Pika, method: str, count: int, filled: bool) -> tuple[f
     return result
 
 
-def compare(cluster: Cluster, pairs: int) -> str:
+def compare(cluster: Cluster, pairs: int, scale: float, only: str) -> str:
     lines = ["| Ours | pika's | Messages a second | Ratio (range) | Client's CPU, µs |", "|---|---|---|---|---|"]
-    for method, count, filled, our_way, its_way in WORKLOADS:
+    rows = [(partial(Ours, cluster), Pika, *each) for each in WORKLOADS]
+    rows += [(partial(OursWithAsyncio, cluster), partial(Ours, cluster), *each) for each in ASYNCIO_WORKLOADS]
+    for our_side, its_side, method, full_count, filled, our_way, its_way in rows:
+        if not re.search(only, our_way):
+            continue
+        count = max(round(full_count * scale / BATCH), 1) * BATCH
         ours = []
         theirs = []
-        turns = [(ours, lambda: Ours(cluster)), (theirs, Pika)]
+        turns = [(ours, our_side), (theirs, its_side)]
         for _, connect in turns:
             measure(connect(), method, 3 * BATCH, filled)  # warms up
         for _ in range(pairs):
@@ -202,6 +244,8 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("rabbit", type=Path, help="the conda environment with RabbitMQ")
     parser.add_argument("--pairs", type=int, default=5)
+    parser.add_argument("--scale", type=float, default=1, help="a factor for the number of messages")
+    parser.add_argument("--only", default="", help="a pattern for the first column of the rows to measure")
     parser.add_argument("--page", type=Path, help="the page whose figures to replace")
     options = parser.parse_args()
     if os.getpid() != 1:
@@ -210,7 +254,7 @@ def main() -> None:
     tempfile.tempdir = "/var/tmp"  # /tmp may be a tmpfs
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as scratch, Cluster(3) as cluster:
         start_rabbit(options.rabbit, Path(scratch))
-        figures = f"\n{compare(cluster, options.pairs)}\n\n{about}\n\n"
+        figures = f"\n{compare(cluster, options.pairs, options.scale, options.only)}\n\n{about}\n\n"
         for file in Path(scratch).glob("rabbit*/pid"):
             os.kill(int(file.read_text()), signal.SIGKILL)  # or it would write while its directory is deleted
     if options.page:

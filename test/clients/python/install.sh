@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs the committed Python package in each way that docs/clients/python.md shows, and runs a test with its pytest
-# fixtures against the binary in $ONCEMQ. It needs root, for Debian's Proton.
+# fixtures against the binary in $ONCEMQ.
 set -euo pipefail
 root=$(git rev-parse --show-toplevel)
 work=$(mktemp -d)
@@ -17,25 +17,33 @@ import oncemq.aio, oncemq.sql, pytest
 def test_send(oncemq_cluster, oncemq_client):
     oncemq_client.send("orders", "a plum")
     assert (len(oncemq_cluster.nodes), oncemq_cluster.depth("orders")) == (1, 1)
+    with oncemq_client.transaction() as tx:
+        assert tx.receive("orders").body == "a plum"
 END
 
 check() {
 	echo "installed from $1:"
 	"$1/bin/pip" install --no-compile -c "$root/python/tests/requirements.txt" pytest
-	"$1/bin/pytest" -q -x --strict-markers -p no:cacheprovider test_installed.py "${@:2}"
+	"$1/bin/pytest" -q -x --strict-markers -p no:cacheprovider test_installed.py
+}
+
+# Only git is on pip's path, so there is no compiler.
+mkdir path
+ln -s "$(command -v git)" path/
+bare() {
+	PATH=$work/path CC=false "$@"
 }
 
 python3 -m venv git
-git/bin/pip install "$url"
+bare git/bin/pip install "$url"
+test "$(git/bin/pip freeze | wc -l)" = 1 # it has brought no other package
 check git
 
-git/bin/pip wheel --wheel-dir wheels "$url"
+bare git/bin/pip wheel --wheel-dir wheels "$url"
 python3 -m venv wheel
-CC=false wheel/bin/pip install --no-index --find-links wheels oncemq
+bare wheel/bin/pip install --no-index wheels/oncemq-*-py3-none-any.whl
 check wheel
 
-# This Proton is older and has other bindings, so it runs the package's own tests too.
-"$root/test/harness/apt/apt.sh" install python3-qpid-proton python3-venv >/dev/null
-/usr/bin/python3 -m venv --system-site-packages debian
-CC=false debian/bin/pip install --no-deps "$url"
-check debian "$root"/python/tests/test_{aio,client,failover,patterns}.py
+wheel/bin/pip install "$(echo wheels/oncemq-*.whl)[proton]"
+wheel/bin/python -c 'import oncemq.types, proton; assert oncemq.types.int32 is proton.int32'
+echo "oncemq[proton] has Proton's types"

@@ -16,6 +16,7 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 	"github.com/oncemq/oncemq/test/harness/jms"
+	"github.com/oncemq/oncemq/test/harness/oldversions"
 )
 
 func run(t *testing.T, cmd *exec.Cmd) {
@@ -34,12 +35,16 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func TestPackage(t *testing.T) {
-	t.Parallel()
+// certificates returns the environment variable that test_connect.py needs.
+func certificates(t *testing.T) string {
 	ca := certstest.New(t)
 	nodeCert, nodeKey := ca.Issue("node", "127.0.0.1")
 	shopCert, shopKey := ca.Issue("shop", "shop")
-	certificates := strings.Join([]string{ca.File, nodeCert, nodeKey, shopCert, shopKey}, ":")
+	return "CERTIFICATES=" + strings.Join([]string{ca.File, nodeCert, nodeKey, shopCert, shopKey}, ":")
+}
+
+func TestPackage(t *testing.T) {
+	t.Parallel()
 	files := must(filepath.Glob("../../../python/tests/test_*.py"))
 	if len(files) == 0 {
 		t.Fatal("python/tests has no tests")
@@ -49,10 +54,19 @@ func TestPackage(t *testing.T) {
 		t.Run(module, func(t *testing.T) {
 			t.Parallel()
 			cmd := cluster.Python(t, "-m", "unittest", "-v", module)
-			cmd.Env = append(cmd.Env, "CERTIFICATES="+certificates)
+			cmd.Env = append(cmd.Env, certificates(t))
 			run(t, cmd)
 		})
 	}
+}
+
+func TestReleasedTestsStillPass(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	tests := oldversions.Tree(t, "78410a60") + "/python/tests"
+	cmd := cluster.Python(t, "released.py", tests, "--ignore", tests+"/database") // test/guarantees/database runs those
+	cmd.Env = append(cmd.Env, certificates(t))
+	run(t, cmd)
 }
 
 // Text and bytes go from Go through Python to JMS, and back through Python to Go. Each client builds new messages

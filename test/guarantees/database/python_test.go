@@ -17,6 +17,7 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/oncesql"
 	"github.com/oncemq/oncemq/test/harness/cluster"
+	"github.com/oncemq/oncemq/test/harness/oldversions"
 )
 
 const pythonLibraries = "../../../.cache/proton/libraries"
@@ -32,8 +33,19 @@ func (db database) forPython() string {
 
 func TestPythonInboxAndOutbox(t *testing.T) {
 	t.Parallel()
+	runPytest(t, "-m", "pytest", "../../../python/tests/database")
+}
+
+func TestReleasedPythonTestsStillPass(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	runPytest(t, "../../clients/python/released.py", oldversions.Tree(t, "78410a60")+"/python/tests/database")
+}
+
+// runPytest runs Python with the arguments, and with new databases in its environment.
+func runPytest(t *testing.T, args ...string) {
 	cluster.NeedSetup(t, pythonLibraries)
-	cmd := cluster.Python(t, "-m", "pytest", "../../../python/tests/database")
+	cmd := cluster.Python(t, args...)
 	cmd.Env = append(cmd.Env, "POSTGRES="+newDatabase(t, "pgx").forPython())
 	if testkit.Long() {
 		cmd.Env = append(cmd.Env, "MARIADB="+newDatabase(t, "mysql").forPython())
