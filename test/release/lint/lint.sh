@@ -164,6 +164,7 @@ while read -r file; do
     .github/workflows/*) workflows+=("$file") ;;
     *.js) javascript+=("$file") ;;
     *.sh | *.bash) shell+=("$file") ;;
+    test/clients/python/typed.py) python+=("$file") typed+=("$file") ;;
     test/*.py | */test/*.py | */tests/*.py | */test_*.py | *_test.py) python+=("$file") ;;
     *.py) python+=("$file") typed+=("$file") ;;
     *) if grep -qIzP '\A#!.*\b(ba|da)?sh\b' "$file"; then shell+=("$file"); fi ;;
