@@ -136,6 +136,7 @@ func samples() []Command {
 		&TokenClose{Conn: conn, Request: 8, Token: session},
 		&LeftoversRemove{Request: 8, User: "anna", IdleMillis: 600_000},
 		&TemporaryWatch{Requester{5, 8}},
+		&BackupRecord{Request: 8, Cluster: [16]byte{1, 15: 2}, Timeline: 3, Created: 1_800_000_000_000},
 		&UserPut{Rule: UserChange, Name: "anna", Keys: ScramKeys{
 			Iterations: 4096, Previous: PreviousKeys{[32]byte{1, 31: 2}, [64]byte{3, 63: 4}, [16]byte{5, 15: 6}},
 		}},

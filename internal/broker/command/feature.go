@@ -232,6 +232,8 @@ const (
 	UnconfirmedTimes Feature = Level6
 	// TokenLifetimes counts an API token's lifetime like a TTL, so that a wrong clock does not change it.
 	TokenLifetimes Feature = Level6
+	// RecordedBackups keeps the time of the last backup that was stored and verified.
+	RecordedBackups Feature = Level6
 	// SweepKeepsLaterBackOffs keeps a change of policy from shortening a back-off that began after it.
 	SweepKeepsLaterBackOffs Feature = Level6
 	// AbandonedLinks ends a receiver that was closed during an outage when its session resumes, instead of after the

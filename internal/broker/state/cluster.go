@@ -28,6 +28,7 @@ type clusterState struct {
 	bootstrapped bool // ClusterInit has been applied
 	level        level
 	wall         wallClock
+	backup       lastBackup
 	uptime       int64  // cluster uptime, in ms
 	loaded       uint32 // the value of second() at the time of Load
 	skips        []Skipped

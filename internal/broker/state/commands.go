@@ -84,6 +84,7 @@ func (m *Machine) addHandlers() {
 		on(m.members.checkSwitchover, m.members.changeSwitchover),
 		on(m.operator.checkFinalize, m.operator.changeFinalize),
 		on(m.cluster.checkSetTime, m.operator.changeSetTime),
+		answered(m.entry, m.cluster.checkBackupRecord, m.cluster.changeBackupRecord),
 
 		// The leader's system commands.
 		on(m.members.checkClusterInit, m.members.changeClusterInit),

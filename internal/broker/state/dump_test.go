@@ -43,6 +43,7 @@ func (m *Machine) dump() string {
 		len(m.store.valueHashes)+u.pagedValues)
 	m.pageAllIn()
 	p("capacity %+v kept %d parts %d", m.CapacityInfo(), m.totals.recordBytes, m.totals.partBytes)
+	p("backup %+v", m.cluster.backup)
 	p("seed %x %v %v %d", m.access.userSeed, m.access.requireUser, m.access.offersPlain, m.access.externals)
 	for _, name := range sortedKeys(m.access.users) {
 		u := m.access.users[name]

@@ -16,6 +16,7 @@ func (m *Machine) flush() {
 	m.cluster.flushTimeSet()
 	m.cluster.flushUnconfirmed()
 	m.cluster.flushSkips()
+	m.cluster.flushBackup()
 	m.members.flushNodes()
 	m.clients.flushConns()
 	m.members.flushMembers()

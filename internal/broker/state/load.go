@@ -98,6 +98,8 @@ func (m *loader) record(kind byte, k, v *varint.Reader) error {
 		readConfiguration(v, &m.members.configuration)
 	case keys.TimeSet:
 		m.timeSet(v)
+	case keys.Backup:
+		m.lastBackup(v)
 	case keys.UnconfirmedTime:
 		m.cluster.wall.unconfirmed, m.cluster.wall.unconfirmedStored = true, true
 	case keys.Skip:

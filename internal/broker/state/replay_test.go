@@ -113,6 +113,9 @@ func siteAndLoginScenario(b *testBroker) {
 	for _, name := range []string{"ldap:anna", "oidc:7", "ldap:anna", "anna"} {
 		b.do(1, &command.ExternalUserPut{Request: 2, Name: name, AsOf: 1000, Roles: []string{"client"}})
 	}
+	for _, age := range []int64{2000, 3000, 1000} {
+		b.do(1, backupOf(b, age))
+	}
 }
 
 // replayed counts what a recording contained.
