@@ -2,12 +2,15 @@ package admin
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"strconv"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // Backups takes backups of the node's state. Its methods are safe for concurrent use.
@@ -62,6 +65,31 @@ func (a *api) backup(w http.ResponseWriter, r *http.Request) {
 		panic(http.ErrAbortHandler) // the status has been sent, so only a broken stream can signal the error
 	}
 	a.Process.BackedUp(a.now())
+}
+
+// GoodBackup identifies a backup that is stored and verified, with the values that "oncemq backup verify" prints.
+type GoodBackup struct {
+	Cluster  string    `json:"cluster"`
+	Timeline uint16    `json:"timeline"`
+	Created  time.Time `json:"created"`
+}
+
+// recordBackup takes the client's word, because a node cannot know what became of the stream that it sent.
+func (a *api) recordBackup(w http.ResponseWriter, r *http.Request) {
+	var good GoodBackup
+	err := bodyOf(r, &good)
+	c := &command.BackupRecord{Timeline: uint64(good.Timeline), Created: good.Created.UnixMilli()}
+	id, badID := hex.DecodeString(good.Cluster)
+	if err != nil || badID != nil || len(id) != len(c.Cluster) {
+		writeError(w, http.StatusBadRequest,
+			errors.New(`want {"cluster": ID, "timeline": N, "created": TIME}, as from "oncemq backup verify -o json"`))
+		return
+	}
+	copy(c.Cluster[:], id)
+	eff, err := a.Node.Request(r.Context(), c)
+	if succeeded(w, eff, err, "retry") {
+		writeJSON(w, http.StatusOK, good)
+	}
 }
 
 // deadlineWriter sets a new deadline for each write, so that a long stream fails only if it stalls.

@@ -79,6 +79,8 @@ type Cluster struct {
 	// set-time", if there was one.
 	Skipped []uint64 `json:"skipped,omitempty"`
 	TimeSet *TimeSet `json:"time_set,omitempty"`
+	// BackupAge is the age in seconds of the last backup of this timeline that was stored and verified, if any.
+	BackupAge *float64 `json:"backup_age_seconds,omitempty"`
 	// Tokens lists the unused join tokens.
 	Tokens []OpenToken `json:"tokens"`
 }

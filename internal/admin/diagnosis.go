@@ -162,4 +162,13 @@ type Finding struct {
 	Status string             `json:"status"`
 	Text   string             `json:"text"`
 	Values map[string]float64 `json:"values"`
+	// Parts has the details of a check that covers several subjects.
+	Parts []FindingPart `json:"parts,omitempty"`
+}
+
+// FindingPart is one line of a Finding's details. Its fields are as in Finding.
+type FindingPart struct {
+	Check  string `json:"check"`
+	Status string `json:"status"`
+	Text   string `json:"text"`
 }

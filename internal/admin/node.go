@@ -51,6 +51,9 @@ type Status struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// PeerAlarms has a sentence for each other node that is slow. They fail no check of this node.
 	PeerAlarms []string `json:"peer_alarms,omitempty"`
+	// MemoryUsed and MemoryLimit are as in [Resources]. The API adds them; [Node.Status] does not.
+	MemoryUsed  uint64 `json:"memory_used_bytes,omitempty"`
+	MemoryLimit uint64 `json:"memory_limit_bytes,omitempty"`
 }
 
 // Scrub reports on the background scan that reads the log and the state to detect corruption.

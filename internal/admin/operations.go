@@ -213,6 +213,8 @@ func clusterOperations() []operation {
 	return []operation{
 		op("getBackup", "GET /api/v1/backup", "Download a backup (format: docs/format/backup.md)",
 			manager, (*api).backup, nil, stream("application/octet-stream"), "rate stale"),
+		op("recordBackup", "PUT /api/v1/backup/last", "Record that a backup is stored and verified",
+			manager, (*api).recordBackup, GoodBackup{}, GoodBackup{}, ""),
 		op("getCluster", "GET /api/v1/cluster", "List the members",
 			viewer, (*api).showCluster, nil, Cluster{}, ""),
 		op("listSessions", "GET /api/v1/cluster/sessions", "List the sessions of all nodes' clients",

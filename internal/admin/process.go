@@ -32,6 +32,8 @@ type Setting struct {
 	Value   string `json:"value"`
 	Origin  string `json:"origin"`
 	Reloads bool   `json:"reloads"`
+	// Default is the value that applies if Value is empty, or a description of it.
+	Default string `json:"default,omitempty"`
 	// ReplacedBy is set if Name is an old name. The setting is then also listed under this, its documented name.
 	ReplacedBy string `json:"replaced_by,omitempty"`
 }
@@ -50,7 +52,12 @@ type Health struct {
 }
 
 func (a *api) status(w http.ResponseWriter, _ *http.Request) {
-	writeJSON(w, http.StatusOK, a.Node.Status())
+	status := a.Node.Status()
+	if a.Resources != nil {
+		own := a.Resources()
+		status.MemoryUsed, status.MemoryLimit = own.MemoryUsed, own.MemoryLimit
+	}
+	writeJSON(w, http.StatusOK, status)
 }
 
 func (a *api) live(w http.ResponseWriter, _ *http.Request) {

@@ -23,6 +23,8 @@ type Resources struct {
 	// Drained reports that the node refuses clients, and Behind that it has no leader or lags.
 	Drained bool `json:"drained,omitempty"`
 	Behind  bool `json:"behind,omitempty"`
+	// Setup is nil for a node of an older release.
+	Setup *Setup `json:"setup,omitempty"`
 }
 
 // EncodeResources returns a node's response to another node's [Config.PeerActivity] for [ResourcesList].

@@ -3,13 +3,16 @@ package cli
 import (
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cli/terminal"
 	"github.com/oncemq/oncemq/internal/cluster/backup"
 	"github.com/oncemq/oncemq/internal/config"
@@ -19,7 +22,7 @@ import (
 // backupFlags holds the flags of the backup commands.
 type backupFlags struct {
 	rate, keepFree    string
-	stale             bool
+	stale, record     bool
 	data, node, peers string
 	recipients        []string
 	identity          string
@@ -42,7 +45,8 @@ anyone who has the file can read the messages and try to guess the passwords.`,
 		Use: "create [FILE|-]", Short: "Back up everything that the cluster has acknowledged",
 		Long: `Create a backup through the admin API of any ready node. It is written to a new FILE, or to
 standard output (-). The file appears only once the backup is complete and verified. Without
-FILE, it is named after the current time.`,
+FILE, it is named after the current time. The cluster records it as its last good backup, except
+with --stale or -.`,
 		Args: oneFile(true),
 		RunE: func(c *cobra.Command, args []string) error { return createBackup(c, f, append(args, "")[0]) },
 	}
@@ -64,11 +68,18 @@ FILE, it is named after the current time.`,
 				if err != nil {
 					return err
 				}
+				if f.record {
+					if err := recordBackup(c, &info); err != nil {
+						return err
+					}
+				}
 				return printBackup(c, "intact", args[0], &info)
 			})
 		},
 	}
 	addIdentityFlag(verify, &f)
+	withTarget(verify, anyNode)
+	verify.Flags().BoolVar(&f.record, "record", false, "tell the cluster that this backup is good; only this needs a node")
 	for _, x := range []*cobra.Command{create, verify, restoreCommand()} {
 		c.AddCommand(withOutput(x))
 	}
@@ -165,7 +176,34 @@ func createBackup(c *cobra.Command, f backupFlags, file string) error {
 	if err != nil {
 		return err
 	}
+	if info.Unchecked == nil && !f.stale {
+		noteGoodBackup(c, file, &info)
+	}
 	return printBackup(c, "created", file, &info)
+}
+
+// noteGoodBackup tells "backup prune" and the cluster of a backup. A failure is only a warning, because the file is
+// usable, and the backup's age then errs on the safe side.
+func noteGoodBackup(c *cobra.Command, file string, info *backup.Info) {
+	if _, prunable := timeInBackupName(filepath.Base(file)); prunable {
+		if err := backup.MarkGood(file, info); err != nil {
+			c.PrintErrln("warning: cannot write the backup's checksum file:", err)
+		}
+	}
+	err := recordBackup(c, info)
+	tooOld := admin.StatusOf(err) == http.StatusNotFound || admin.StatusOf(err) == http.StatusNotImplemented
+	if err != nil && !tooOld {
+		c.PrintErrf("warning: %v; run \"oncemq backup verify --record\" on it\n", err)
+	}
+}
+
+func recordBackup(c *cobra.Command, info *backup.Info) error {
+	m := &info.Manifest
+	good := admin.GoodBackup{Cluster: fmt.Sprintf("%x", m.Cluster), Timeline: m.Timeline, Created: info.Made}
+	if err := callAPI(c, http.MethodPut, admin.Path("backup", "last"), good, nil); err != nil {
+		return fmt.Errorf("the backup is intact, but recording it failed: %w", err)
+	}
+	return nil
 }
 
 // prepareTempDir sets TMPDIR to the local node's data directory if it is not set and /tmp cannot be written. In a
@@ -224,7 +262,7 @@ func restoreBackup(c *cobra.Command, f backupFlags, file string) error {
 func printBackup(c *cobra.Command, what, file string, i *backup.Info) error {
 	if i.Unchecked != nil {
 		c.PrintErrf("warning: the backup is complete, but was not checked for data that was corrupt on the node: %v; "+
-			"run \"oncemq backup verify\" on it\n", i.Unchecked)
+			"run \"oncemq backup verify --record\" on it\n", i.Unchecked)
 	}
 	m, created := &i.Manifest, i.Made.UTC().Format(time.RFC3339Nano)
 	return printResult(c, object{

@@ -1,13 +1,16 @@
 package cli
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/oncemq/oncemq/internal/cluster/backup"
 	"github.com/oncemq/oncemq/internal/config"
 )
 
@@ -50,7 +53,8 @@ func nextBackupName(c *cobra.Command, dir string, now time.Time) string {
 
 func pruneBackupsCommand() *cobra.Command {
 	c := local("prune DIR", `Delete all but the newest backups in a directory
-It deletes only files with the names that "backup create" chooses if it is given no FILE.`, pruneBackups)
+It deletes only backups with the names that "backup create" chooses if it is given no FILE. It also
+keeps the newest one that is intact, and deletes nothing if it finds none.`, pruneBackups)
 	c.Flags().Uint64("keep", 0, "keep the newest `N` backups; at least 1")
 	return c
 }
@@ -64,12 +68,45 @@ func pruneBackups(c *call) error {
 	if err != nil {
 		return err
 	}
-	old := names[:uint64(len(names))-min(keep, uint64(len(names)))]
+	path := func(name string) string { return filepath.Join(c.args[0], name) }
+	names = slices.DeleteFunc(names, func(name string) bool {
+		foreign := !backup.Is(path(name))
+		if foreign {
+			c.PrintErrf("warning: %s is not a readable backup, so it is neither counted nor deleted\n", name)
+		}
+		return foreign
+	})
+	surplus := uint64(len(names)) - min(keep, uint64(len(names)))
+	old, kept := slices.Clone(names[:surplus]), names[surplus:]
+	if len(old) > 0 {
+		good, err := c.newestGoodBackup(c.args[0], names)
+		if err != nil {
+			return err
+		}
+		if good < len(old) {
+			kept = append([]string{names[good]}, kept...)
+			old = slices.Delete(old, good, good+1)
+		}
+	}
 	for _, name := range old {
-		if err := os.Remove(filepath.Join(c.args[0], name)); err != nil {
+		if err := backup.Remove(path(name)); err != nil {
 			return err
 		}
 	}
-	return c.printResult(object{"deleted": old, "kept": names[len(old):]}, "deleted %s and kept %d",
-		counted(len(old), "backup"), len(names)-len(old))
+	return c.printResult(object{"deleted": old, "kept": kept}, "deleted %s and kept %d",
+		counted(len(old), "backup"), len(kept))
+}
+
+// newestGoodBackup returns the index of the last of the named backups that is intact, and warns of those after it.
+func (c *call) newestGoodBackup(dir string, names []string) (int, error) {
+	prepareTempDir(c.Command)
+	for i, name := range slices.Backward(names) {
+		err := backup.Check(c.Context(), filepath.Join(dir, name))
+		if err == nil || c.Context().Err() != nil {
+			return i, c.Context().Err()
+		}
+		c.PrintErrf("warning: %s: %v\n", name, err)
+	}
+	return 0, fmt.Errorf(`nothing was deleted, because no backup in %s is known to be intact; `+
+		`run "oncemq backup create" there first`, dir)
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -8,33 +9,81 @@ import (
 	"testing"
 	"time"
 
+	"filippo.io/age"
 	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
-func TestPruneDeletesOnlyOldBackups(t *testing.T) {
+func TestPruneKeepsForeignFilesAndTheLastGoodBackup(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	want := []string{
-		"friday.backup", "oncemq-20260102-000000.backup", "oncemq-20260103-000000.backup",
-		"oncemq-20260104-000000.backup.part",
-	}
-	for _, name := range append([]string{"oncemq-20260101-000000.backup"}, want...) {
-		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
-			t.Fatal(err)
+	n := startNode(t, t.TempDir())
+	key, err := age.GenerateHybridIdentity()
+	testkit.Must(t, err)
+	for suffix, flags := range map[string][]string{"": nil, ".age": {"--recipient", key.Recipient().String()}} {
+		dir := t.TempDir()
+		day := func(d int) string {
+			return filepath.Join(dir, fmt.Sprintf("oncemq-2026010%d-000000.backup%s", d, suffix))
 		}
+		friday := filepath.Join(dir, "friday.backup")
+		for _, file := range []string{friday, day(2), day(3), day(4), day(5), day(6)} {
+			execute(t, exitOK, append([]string{"backup", "create", file, "--admin", n.admin}, flags...)...)
+		}
+		foreign := []string{day(1), day(8), day(9) + ".part"}
+		for _, file := range foreign {
+			testkit.Must(t, os.WriteFile(file, []byte(strings.Repeat("not a backup", 9)), 0o600))
+		}
+		prune := func(status int, keep string, days ...int) {
+			t.Helper()
+			execute(t, status, "backup", "prune", dir, "--keep", keep)
+			want := append([]string{friday}, foreign...)
+			for _, d := range days {
+				want = append(want, day(d), filepath.Join(dir, "."+filepath.Base(day(d))+".sha256"))
+			}
+			slices.Sort(want)
+			if left, err := filepath.Glob(filepath.Join(dir, "*")); err != nil || !slices.Equal(left, want) {
+				t.Fatalf("--keep %s left %v, %v; want %v", keep, left, err, want)
+			}
+		}
+		prune(exitWrong, "0", 2, 3, 4, 5, 6)
+		prune(exitOK, "9", 2, 3, 4, 5, 6)
+		prune(exitOK, "4", 3, 4, 5, 6)
+		testkit.Must(t, os.Truncate(day(5), 500))
+		testkit.Must(t, os.Truncate(day(6), 500))
+		prune(exitOK, "1", 4, 6)
+		testkit.Must(t, os.Truncate(day(4), 500))
+		prune(exitFailed, "1", 4, 6)
 	}
-	execute(t, exitWrong, "backup", "prune", dir)
-	execute(t, exitOK, "backup", "prune", dir, "--keep", "9")
-	out, _ := execute(t, exitOK, "backup", "prune", dir, "--keep", "2")
-	wantText(t, "prune", out, "deleted 1 backup and kept 2")
-	entries, err := os.ReadDir(dir)
-	var left []string
-	for _, e := range entries {
-		left = append(left, e.Name())
+}
+
+func TestOnlyAStoredAndVerifiedBackupIsRecorded(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, t.TempDir())
+	file := filepath.Join(t.TempDir(), "b")
+	on := func(n testNode, status int, args ...string) string {
+		t.Helper()
+		out, _ := execute(t, status, append(args, "--admin", n.admin)...)
+		return out
 	}
-	if err != nil || !slices.Equal(left, want) {
-		t.Errorf("left %v, %v; want %v", left, err, want)
-	}
+	stream := on(n, exitOK, "backup", "create", "-")
+	on(n, exitOK, "backup", "create", file+".stale", "--stale")
+	on(n, exitFailed, "backup", "create", file, "--keep-free", "1000000TiB")
+	testkit.Must(t, os.WriteFile(file, []byte(stream[:len(stream)-1]), 0o600))
+	on(n, exitFailed, "backup", "verify", file, "--record")
+	testkit.Must(t, os.WriteFile(file, []byte(stream), 0o600))
+	on(n, exitOK, "backup", "verify", file)
+	wantText(t, "before", on(n, exitWrong, "check", "production"), "no good backup", "add nodes", "setting dev")
+	on(n, exitOK, "backup", "verify", file, "--record")
+	wantText(t, "after", on(n, exitWrong, "check", "production"), "OK backup")
+
+	on(n, exitOK, "backup", "create", file+".2") // this one contains the record
+	data := filepath.Join(t.TempDir(), "restored")
+	execute(t, exitOK, "backup", "restore", file+".2", "--data", data)
+	restored := startNode(t, data)
+	on(restored, exitFailed, "backup", "verify", file, "--record")
+	wantText(t, "restored", on(restored, exitWrong, "check", "production"), "no good backup")
+	on(restored, exitOK, "backup", "create", file+".3")
+	wantText(t, "its own", on(restored, exitWrong, "check", "production"), "OK backup")
 }
 
 func TestNewBackupSortsLastWhateverTheClockShows(t *testing.T) {

@@ -35,7 +35,7 @@ func checkCommand() *cobra.Command {
 	disk := checker(thisNode, "disk", "Check the node's free disk space", diagnoseHealth)
 	disk.Flags().Uint64("min-free", admin.DefaultMinFree, "critical below `PERCENT` free")
 	return noun("check", "Run health checks for monitoring systems\nExit status: 0 OK, 2 critical, 3 unknown.", queue,
-		cert, disk,
+		cert, disk, productionCommand(),
 		checker(thisNode, "node", "Check that the node is running and has no alarms", diagnoseHealth),
 		checker(thisNode, "ready", "Check that the node is ready for clients; needs no API token", diagnoseHealth),
 		checker(anyNode, "cluster", "Check that there is a leader and that all members are up", diagnoseHealth),
@@ -81,6 +81,10 @@ func printFinding(c *call, f *admin.Finding, format string) error {
 	switch format {
 	case "json":
 		return json.NewEncoder(c.OutOrStdout()).Encode(f)
+	case "text":
+		for _, part := range f.Parts {
+			text += fmt.Sprintf("\n  %s %s: %s", part.Status, part.Check, quoteIfUnsafe(part.Text))
+		}
 	case "nagios":
 		text = strings.ReplaceAll(text, "|", "/") + " |"
 		for _, name := range names {

@@ -52,7 +52,7 @@ var errCheck = errors.New("oncemq: a check failed")
 
 // rootCommand returns the whole command tree.
 func rootCommand(stdout io.Writer) *cobra.Command {
-	root := noun("oncemq", "A highly available transactional message broker that never leaves a commit in doubt",
+	root := noun("oncemq", "A highly available transactional message broker that records the outcome of a commit",
 		versionCommand(), manCommand(), contextCommand())
 	root.SilenceUsage = true
 	root.SilenceErrors = true

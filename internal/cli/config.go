@@ -142,12 +142,38 @@ func showConfig(c *call) error {
 	return c.settingsTable(slices.DeleteFunc(node.ShowSettings(values), omitted), columns)
 }
 
-// settingsTable prints settings. Only JSON and YAML, which programs read, keep the rows with old names.
+// settingsTable prints settings. JSON and YAML, which programs read, have the rows as they are.
 func (c *call) settingsTable(all []admin.Setting, columns string) error {
 	if format := c.text("output"); format != "json" && format != "yaml" {
-		all = slices.DeleteFunc(all, func(s admin.Setting) bool { return s.ReplacedBy != "" })
+		all = readableSettings(all)
 	}
 	return c.table("settings", all, columns)
+}
+
+// readableSettings drops old names, sorts by subject, and fills in the defaults. A description is in parentheses.
+func readableSettings(all []admin.Setting) []admin.Setting {
+	all = slices.DeleteFunc(all, func(s admin.Setting) bool { return s.ReplacedBy != "" })
+	rank := map[string]int{}
+	for _, subject := range config.Subjects() {
+		for _, s := range subject.Settings {
+			rank[s.Name] = len(rank)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b admin.Setting) int { return cmp.Compare(rank[a.Name], rank[b.Name]) })
+	for i, s := range all {
+		if s.Value != "" || s.Origin != config.FromDefault {
+			continue
+		}
+		text, _, hasExceptions := strings.Cut(s.Default, "; ")
+		if hasExceptions {
+			text += ", with exceptions"
+		}
+		if strings.Contains(text, " ") || strings.HasPrefix(text, "--") {
+			text = "(" + text + ")"
+		}
+		all[i].Value = text
+	}
+	return all
 }
 
 func checkConfig(c *call) error {

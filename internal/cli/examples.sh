@@ -202,6 +202,7 @@ oncemq cluster switchover main
 oncemq backup create friday.backup
 oncemq backup verify friday.backup
 oncemq backup prune . --keep 7
+oncemq check production --max-backup-age 2h || test $? = 2 # a trial cluster has findings
 oncemq backup restore friday.backup --data restored
 	next=$(($(oncemq backup verify friday.backup -o yaml | sed -n 's/^entry: //p') + 1000)); kill $(jobs -p); wait
 	oncemq serve -c dr1.yaml & oncemq check node -c dr1.yaml --wait 1m

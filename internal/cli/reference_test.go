@@ -21,7 +21,7 @@ func TestReferenceIsCurrent(t *testing.T) {
 		page, name string
 		generate   func(*testing.T) string
 	}{
-		{"settings.md", "settings", settingsTable},
+		{"settings.md", "settings", settingsTables},
 		{"commands.md", "commands", commandSections},
 		{"metrics.md", "metrics", metricsTables},
 		{"errors.md", "Go errors", goErrorsTable},
@@ -89,9 +89,16 @@ func inCode(text string) string {
 	return "`" + text + "`"
 }
 
-func settingsTable(*testing.T) string {
+func settingsTables(*testing.T) (text string) {
+	for _, subject := range config.Subjects() {
+		text += "### " + subject.Title + "\n\n" + settingsTable(subject.Settings) + "\n"
+	}
+	return text
+}
+
+func settingsTable(settings []config.Setting) string {
 	table := newTable("Setting", "Default", "Reloads", "Description")
-	for _, s := range config.Settings() {
+	for _, s := range settings {
 		if s.Traits&config.Hidden != 0 {
 			continue
 		}

@@ -47,6 +47,7 @@ ends by SIGABRT, which a shell reports as 134.`,
 		RunE: serve,
 	}
 	startsNodes.mark(c)
+	groupSettingsInHelp(c)
 	return withSettings(c, true)
 }
 

@@ -121,8 +121,8 @@ func (r *rates) draw(c *call, columns int) error {
 		if len(st.Alarms) > 0 {
 			alarms = counted(len(st.Alarms), "alarm") + ":"
 		}
-		c.writeWrapped(out, "  ", fmt.Sprintf("memory %d of %d MiB", st.Capacity.MemoryUsed>>20,
-			st.Capacity.MemoryBudget>>20),
+		c.writeWrapped(out, "  ", "memory "+cmp.Or(shareOf(st.MemoryUsed, st.MemoryLimit), "-"),
+			"state "+cmp.Or(shareOf(st.Capacity.MemoryUsed, st.Capacity.MemoryBudget), "-"),
 			fmt.Sprintf("disk %d MiB free", st.Capacity.DiskFree>>20), alarms)
 		for _, alarm := range st.Alarms {
 			c.writeWrapped(out, " ", strings.Fields(alarm)...)

@@ -123,7 +123,7 @@ func (n *Node) resources() admin.Resources {
 		Node: uint64(n.replica.Status().Node), Version: n.opts.Version,
 		MemoryUsed: residentMemory(), MemoryLimit: uint64(PlanMemory(n.opts.Config.Sizes).Total),
 		Disk: capacity.Disk, DiskFree: capacity.DiskFree, DiskTotal: capacity.DiskTotal,
-		Drained: n.service.drained(), Behind: n.replica.Ready() != nil,
+		Drained: n.service.drained(), Behind: n.replica.Ready() != nil, Setup: n.setup(),
 	}
 }
 

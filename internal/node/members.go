@@ -32,6 +32,9 @@ func (m *members) Cluster(ctx context.Context) (admin.Cluster, error) {
 			c.Members = append(c.Members, member(&x, counts[i].connections))
 		}
 		addVersions(v, &c)
+		if age, ok := v.BackupAge(r.ClusterTime(time.Now()).UnixMilli()); ok {
+			c.BackupAge = new(float64(age) / 1000)
+		}
 		c.Site = v.ActiveSite()
 		for _, t := range v.Tokens() {
 			c.Tokens = append(c.Tokens, admin.OpenToken{Expires: time.UnixMilli(t.Expires).UTC(), Replace: uint64(t.Replace)})

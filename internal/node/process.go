@@ -100,6 +100,7 @@ func ShowSettings(values config.Values) (all []admin.Setting) {
 	for _, v := range values {
 		if v.Traits&config.Hidden == 0 || v.Origin != config.FromDefault {
 			s := admin.Setting{Name: v.Name, Value: v.Text, Origin: v.Origin, Reloads: v.Traits&config.Reloads != 0}
+			s.Default = v.DefaultText()
 			all = append(all, s)
 			if v.OldName() != "" {
 				s.Name, s.ReplacedBy = v.OldName(), v.Name

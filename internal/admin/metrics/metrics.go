@@ -30,6 +30,7 @@ type Metrics struct {
 	registry                         *prometheus.Registry
 	sync, group, duration, discharge prometheus.Histogram
 	bytes                            prometheus.Counter
+	latest                           latestSyncs
 }
 
 // New returns Metrics with all counts at zero.
@@ -54,6 +55,7 @@ func New() *Metrics {
 // Synced records one synced append to the log. It implements replica.Options.Synced.
 func (m *Metrics) Synced(took time.Duration, entries, bytes int) {
 	m.sync.Observe(took.Seconds())
+	m.latest.add(took)
 	m.group.Observe(float64(entries))
 	m.bytes.Add(float64(bytes))
 }
@@ -196,8 +198,8 @@ func (n *Node) collect(s series) {
 		s.put("login_source_up", "1 if the directory (ldap) or all identity providers (oidc) pass this node's checks.",
 			zeroOrOne(err == nil), "source", source)
 	}
-	s.put("backup_last_success_timestamp_seconds", "Time when this process last completed a backup; 0 if never.",
-		float64(n.BackedUp))
+	s.put("backup_last_success_timestamp_seconds",
+		"Time when this process last sent a whole backup, stored or not; 0 if never.", float64(n.BackedUp))
 }
 
 func (n *Node) collectStages(s series) {

@@ -5,12 +5,14 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"math"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
@@ -25,6 +27,8 @@ type State struct {
 	bridges   []state.BridgeInfo
 	routes    []state.RouteInfo
 	leftovers []state.LeftoverInfo
+	// backupAge is in seconds, and nil if the feature level records no backups.
+	backupAge *float64
 }
 
 // Look copies the figures out of a state machine. at is the cluster's time.
@@ -33,7 +37,18 @@ func Look(v *state.View, at time.Time) *State {
 	return &State{
 		counters: v.Counters(), traffic: v.Traffic(), branches: v.Branches(), all: v.WatchAll(now),
 		quotas: quotasOf(v, now), bridges: v.Bridges(now), routes: v.Routes(), leftovers: v.Leftovers(now),
+		backupAge: backupAgeOf(v, now),
 	}
+}
+
+func backupAgeOf(v *state.View, now int64) *float64 {
+	if level, _ := v.Level(); !command.RecordedBackups.In(level) {
+		return nil
+	}
+	if age, ok := v.BackupAge(now); ok {
+		return new(float64(age) / 1000)
+	}
+	return new(math.Inf(1))
 }
 
 // Choose selects the queues that get their own series: the deepest ones, up to limit, among those that match
@@ -92,6 +107,10 @@ func (x *State) collect(s series) {
 	}
 	s.put("leftover_bytes", "Memory of transaction tokens, and of sessions and resend windows without a connection.",
 		float64(leftoverBytes))
+	if x.backupAge != nil {
+		s.put("backup_age_seconds", "Age of the last backup that was stored and verified; +Inf if there is none.",
+			*x.backupAge)
+	}
 	for i := range x.quotas {
 		x.quotas[i].collect(s)
 	}

@@ -54,6 +54,8 @@ type Info struct {
 	// Unchecked is nil, or the reason why Save or Copy could verify only the stream and not the contents of its
 	// files.
 	Unchecked error
+
+	fileSum []byte // the SHA-256 of the file that Save has written
 }
 
 func (i *Info) header() []byte {

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -33,16 +34,19 @@ func Save(r io.Reader, path string, keepFree uint64, recipients ...age.Recipient
 	if err := Absent(path); err != nil {
 		return Info{}, err
 	}
-	temp := path + ".part"
-	f, err := os.OpenFile(temp, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	// The name is unique, because the timers of several nodes may write to one directory in the same second.
+	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.part")
 	if err != nil {
 		return Info{}, err
 	}
+	temp := f.Name()
 	check := &precheck{parent: filepath.Dir(path), keepFree: keepFree, destination: filepath.Dir(path)}
 	if len(recipients) > 0 {
 		check.parent = os.TempDir()
 	}
-	info, err := readInto(&syncingWriter{file: f}, r, check, recipients)
+	sum := sha256.New()
+	info, err := readInto(io.MultiWriter(&syncingWriter{file: f}, sum), r, check, recipients)
+	info.fileSum = sum.Sum(nil)
 	check.close()
 	if err == nil {
 		err = f.Sync()

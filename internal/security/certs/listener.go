@@ -152,6 +152,12 @@ func (l *Listener) trust(now time.Time) trust {
 // Expires returns the expiry time of the current certificate.
 func (l *Listener) Expires() time.Time { return expiry(&l.current(time.Now()).Certificates[0]) }
 
+// ValidFor reports whether the current certificate names a host.
+func (l *Listener) ValidFor(host string) bool {
+	leaf, err := x509.ParseCertificate(l.current(time.Now()).Certificates[0].Certificate[0])
+	return err == nil && leaf.VerifyHostname(host) == nil
+}
+
 // current returns a new configuration for the current files, which it checks at most once per checkInterval.
 func (l *Listener) current(now time.Time) *tls.Config {
 	c := l.files.Load().current(now).config.Clone()

@@ -92,6 +92,8 @@ func TestOptionalValues(t *testing.T) {
 	newest, err := os.ReadFile(backups[1])
 	r.check(err)
 	r.wantText(r.feed("mq-0", "backup verify -", string(newest)), "intact")
+	// All pods share one busy disk here.
+	r.wantText(r.oncemq("mq-2", "check production --max-sync 1m --wait 2m"), "OK production", "OK backup")
 	l.finish(commitLimit)
 }
 

@@ -166,6 +166,7 @@ newer=1 json migrate openmq config.properties
 json backup create friday.backup
 json backup verify friday.backup
 json backup restore friday.backup --data restored
+newer=1 record 2 check production -o json
 
 json conn close "$connection"
 kill $client

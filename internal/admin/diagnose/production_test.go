@@ -1,0 +1,85 @@
+package diagnose
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// reports holds the answers of a cluster. The embedded Setup is that of its last node.
+type reports struct {
+	admin.Cluster
+	*admin.Setup
+	nodes []admin.Resources
+}
+
+func goodReports() *reports {
+	r := &reports{Cluster: admin.Cluster{Level: command.Level, BackupAge: new(60.0)}}
+	end := time.Now().AddDate(1, 0, 0)
+	for id := uint64(1); id <= 3; id++ {
+		name := fmt.Sprint("mq", id)
+		r.Members = append(r.Members,
+			admin.Member{Node: id, Name: name, Role: "voter", Up: true, Peer: name + ":5673", AMQPS: name + ":5671"})
+		r.Setup = &admin.Setup{
+			MachineMemory: 2 << 30, SyncSeconds: 0.002,
+			Certificates: []admin.Certificate{{For: "nodes", Expires: end}, {For: "clients", Expires: end}},
+		}
+		r.nodes = append(r.nodes, admin.Resources{Node: id, MemoryLimit: 1536 << 20, Setup: r.Setup})
+	}
+	return r
+}
+
+func (r *reports) check(skip ...string) admin.Finding {
+	p := Production{MaxBackupAge: time.Hour, MaxSync: 50 * time.Millisecond, CertDays: 14, Skip: skip}
+	return p.survey(r.Cluster, r.nodes).judge()
+}
+
+func TestProductionCheckFindsEachMistakeAlone(t *testing.T) {
+	for _, c := range []struct {
+		part, advice string
+		plant        func(*reports)
+	}{
+		{"voters", "add nodes", func(r *reports) { r.Members = r.Members[:1] }},
+		{"voters", "add nodes", func(r *reports) { r.Members[2].Role = admin.RoleStandby }},
+		{"voters", "mq3 is down or behind", func(r *reports) { r.nodes[2].Behind = true }},
+		{"addresses", "set advertise-tls", func(r *reports) { r.Unadvertised = []string{"advertise-tls"} }},
+		{"addresses", "set listen-tls", func(r *reports) { r.Members[2].AMQPS = "localhost:5671" }},
+		{"certificates", "tls-cert", func(r *reports) { r.Certificates = r.Certificates[:1] }},
+		{"certificates", "cluster init", func(r *reports) { r.Certificates = r.Certificates[1:] }},
+		{"certificates", "renew", func(r *reports) { r.Certificates[0].Expires = time.Now().AddDate(0, 0, 13) }},
+		{"certificates", "add that name", func(r *reports) { r.UncertifiedHost = "mq3" }},
+		{"security", "dev: remove", func(r *reports) { r.Insecure = []string{"dev"} }},
+		{"clocks", "mq3: check NTP", func(r *reports) { r.ClockAlarms = []string{"check NTP"} }},
+		{"memory", "1152MiB or less", func(r *reports) { r.MachineMemory = 1536 << 20 }},
+		{"memory", "the same", func(r *reports) { r.nodes[2].MemoryLimit = 512 << 20 }},
+		{"disks", "SSD", func(r *reports) { r.SyncSeconds = 0.051 }},
+		{"backup", "schedule", func(r *reports) { r.BackupAge = nil }},
+		{"backup", "1h0m1s old", func(r *reports) { r.BackupAge = new(3601.0) }},
+		{"backup", "finalize", func(r *reports) { r.Level = command.Level5 }},
+		{"alarms", "mq3: free space", func(r *reports) { r.OtherAlarms = []string{"free space"} }},
+	} {
+		r := goodReports()
+		c.plant(r)
+		f := r.check()
+		bad := slices.DeleteFunc(f.Parts, func(p admin.FindingPart) bool { return p.Status == admin.CheckOK })
+		if f.Status != admin.CheckCritical || len(bad) != 1 || !strings.Contains(bad[0].Text, c.advice) {
+			t.Errorf("want %q, got %s: %v", c.advice, f.Status, bad)
+		}
+		if f := r.check(c.part); f.Status != admin.CheckOK {
+			t.Errorf("without the part %s: %v", c.part, f)
+		}
+	}
+}
+
+func TestProductionCheckDoesNotPassANodeThatReportsNothing(t *testing.T) {
+	r := goodReports()
+	r.nodes[1].Setup = nil // as from an older release
+	if f := r.check(); f.Status != admin.CheckUnknown {
+		t.Errorf("%v", f)
+	}
+}

@@ -1,0 +1,20 @@
+package admin
+
+// Setup is what "oncemq check production" needs to know of one node.
+type Setup struct {
+	// MachineMemory is the machine's memory, or the container's limit if that is lower. It is 0 if unknown.
+	MachineMemory uint64 `json:"machine_memory_bytes"`
+	// SyncSeconds is the median time of the node's latest appends to its log, or 0 if there was none.
+	SyncSeconds float64 `json:"sync_seconds"`
+	// Unadvertised names the settings that listeners on all interfaces lack: advertise, advertise-tls.
+	Unadvertised []string `json:"unadvertised,omitempty"`
+	// Insecure names the settings that give up authentication, encryption or durability.
+	Insecure []string `json:"insecure,omitempty"`
+	// Certificates are as in [Status].
+	Certificates []Certificate `json:"certificates,omitempty"`
+	// UncertifiedHost is the host that the node advertises for TLS, if its certificate is not valid for it.
+	UncertifiedHost string `json:"uncertified_host,omitempty"`
+	// ClockAlarms and OtherAlarms together are the alarms of [Status].
+	ClockAlarms []string `json:"clock_alarms,omitempty"`
+	OtherAlarms []string `json:"other_alarms,omitempty"`
+}

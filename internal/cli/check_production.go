@@ -1,0 +1,36 @@
+package cli
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/diagnose"
+	"github.com/oncemq/oncemq/internal/config"
+)
+
+// productionCommand has the same default limits as the alerts in packaging/watch.
+func productionCommand() *cobra.Command {
+	var p diagnose.Production
+	parts := strings.Join(diagnose.ProductionParts(), ", ")
+	c := checker(anyNode, "production", "Check that all nodes are set up for production\nIts parts are: "+parts+".",
+		func(c *call) admin.Finding { return p.Check(c.Context(), c.api) })
+	c.Flags().DurationVar(&p.MaxBackupAge, "max-backup-age", 26*time.Hour,
+		"critical if the last good backup is older than `TIME`")
+	c.Flags().DurationVar(&p.MaxSync, "max-sync", 50*time.Millisecond,
+		"critical if the median of a disk's latest syncs is above `TIME`")
+	c.Flags().Uint64Var(&p.CertDays, "days", admin.DefaultCertDays, "critical if a certificate expires within `N` days")
+	c.Flags().StringSliceVar(&p.Skip, "skip", nil, "comma-separated `PARTS` to leave out")
+	c.PreRunE = func(*cobra.Command, []string) error {
+		for _, name := range p.Skip {
+			if !slices.Contains(diagnose.ProductionParts(), name) {
+				return config.Fault("skip", name, "not a part of this check", parts)
+			}
+		}
+		return nil
+	}
+	return c
+}

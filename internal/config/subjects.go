@@ -1,0 +1,51 @@
+package config
+
+import "strings"
+
+// Subject is a group of settings, for help and the reference.
+type Subject struct {
+	Title    string
+	Settings []Setting
+}
+
+// subjects lists the names of each subject's settings. A name that ends in "-" is a prefix.
+var subjects = []struct{ title, names string }{
+	{"Node and cluster", "name data members cluster-secret-file admin-password-file peer-listen advertise-peer " +
+		"peer-hints bootstrap join-token-file node peers bridge-secrets"},
+	{"Listeners", "listen listen-tls advertise advertise-tls listen-ws listen-wss ws-origin listen-openmq listen-core " +
+		"protocols admin admin-tls proxy-networks"},
+	{"TLS", "tls-"},
+	{"Logins", "sasl- openmq-login cleartext-networks"},
+	{"LDAP", "ldap- login-recheck"},
+	{"OpenID Connect", "oidc-"},
+	{"Memory and disk", "memory max-message-size disk-reserve retain-log snapshot-rate scrub- log-segment flush-log"},
+	{"Time limits", "idle-timeout tx- prepared-timeout"},
+	{"Logs and metrics", "log-format log-level audit-log metrics-queues"},
+	{"Unsafe modes", "dev insecure- safety"},
+}
+
+// Subjects returns all settings, grouped by subject.
+func Subjects() (all []Subject) {
+	settings := Settings()
+	for _, subject := range subjects {
+		group := Subject{Title: subject.title}
+		for name := range strings.FieldsSeq(subject.names) {
+			for _, s := range settings {
+				if s.Name == name || strings.HasSuffix(name, "-") && strings.HasPrefix(s.Name, name) {
+					group.Settings = append(group.Settings, s)
+				}
+			}
+		}
+		all = append(all, group)
+	}
+	return all
+}
+
+// DefaultText returns what applies if the setting is not given: a value, or a description if that depends on the
+// machine or on other settings. It returns "" if the setting is then off.
+func (s Setting) DefaultText() string {
+	if _, text, ok := strings.Cut(s.Usage, " (default: "); ok && text != "none)" {
+		return strings.TrimSuffix(text, ")")
+	}
+	return s.Default
+}
