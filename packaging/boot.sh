@@ -10,7 +10,7 @@ mmdebstrap --quiet --variant=essential --include=systemd,dbus,adduser bookworm "
 cp dist/oncemq_*_"$(dpkg --print-architecture)".deb "$root/oncemq.deb"
 cat >"$root/trial" <<'END'
 exec >/trial.log 2>&1
-trap 'test -e /passed || journalctl -u oncemq -n 30' EXIT
+trap 'test -e /passed || journalctl -u oncemq -u oncemq-backup -n 30' EXIT
 set -ex
 dpkg -i /oncemq.deb
 systemctl enable --now oncemq
@@ -30,9 +30,18 @@ kill -ABRT $(systemctl show -P MainPID oncemq)
 timeout 60 sh -c 'until test $(systemctl show -P NRestarts oncemq) = 2; do sleep 0.2; done'
 oncemq check ready --wait 30s
 oncemq msg browse orders | grep pears
+test "$(systemctl is-enabled oncemq-backup.timer)" = disabled
+systemctl start oncemq-backup && exit 1
+install -d -o oncemq '/srv/mq backups'
+printf 'BACKUP_DIR=/srv/mq backups\nBACKUP_KEEP=2\nBACKUP_OPTIONS=--rate 0\n' >>/etc/oncemq/backup.env
+for _ in 1 2 3; do systemctl start oncemq-backup; done
+test "$(ls '/srv/mq backups' | wc -l)" = 2
+oncemq check production | grep 'OK backup'
+systemctl enable --now oncemq-backup.timer
 systemctl stop oncemq
 test $(systemctl show -P Result oncemq) = success
 dpkg --purge oncemq
+systemctl is-active oncemq-backup.timer && exit 1
 test -n "$(ls /var/lib/oncemq)"
 touch /passed
 END

@@ -76,9 +76,11 @@ if [ "$(id -u)" = 0 ]; then
 fi
 
 if have systemd-analyze; then
-	sed "s#/usr/bin/oncemq#$oncemq#" packaging/oncemq.service > "$work/oncemq.service"
-	said=$(systemd-analyze verify --man=no "$work/oncemq.service" 2>&1)
-	if grep oncemq.service <<<"$said"; then exit 1; fi
+	for unit in oncemq.service oncemq-backup.service oncemq-backup.timer; do
+		sed "s#/usr/bin/oncemq#$oncemq#" "$work/lib/systemd/system/$unit" > "$work/$unit"
+		said=$(systemd-analyze verify --man=no "$work/$unit" 2>&1)
+		if grep "$unit" <<<"$said"; then exit 1; fi
+	done
 	systemd-analyze security --offline=yes --threshold=20 "$work/oncemq.service" | tail -n 1
 fi
 

@@ -71,7 +71,7 @@ groups:
         expr: max without (stage) (rate(oncemq_stage_busy_seconds_total[5m])) > 0.7
         for: 15m
         labels: {severity: warning}
-        annotations: {summary: "A serial stage of {{ $labels.instance }} is over 70 % busy. See Tuning, The highest rate."}
+        annotations: {summary: "A serial stage of {{ $labels.instance }} is over 70 % busy. See Sizing, The highest rate."}
       - alert: OncemqQueueStuck
         expr: max without (instance, pod) (oncemq_queue_oldest_message_age_seconds{queue!~"DLQ[.].*"}) > 900
         for: 5m
@@ -107,6 +107,12 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "A certificate expires within 14 days."}
+      # Only the leader reports the age. The range keeps a failover from ending the alert.
+      - alert: OncemqBackupOld
+        expr: min without (instance, pod) (last_over_time(oncemq_backup_age_seconds[15m])) > 26 * 3600
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "There is no good backup from the last 26 hours. See the log of its timer or job."}
       - alert: OncemqInsecure
         expr: oncemq_insecure == 1
         for: 10m

@@ -28,6 +28,7 @@ tests:
       - {series: 'oncemq_bridge_state{bridge="b", state="halted"}', values: 0x59 1x30}
       - {series: 'oncemq_route_suspended{route="r"}', values: 0x59 1x30}
       - {series: 'oncemq_insecure', values: 0x59 1x30}
+      - {series: 'oncemq_backup_age_seconds', values: 90000+60x90}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 55m, exp_samples: []}
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
@@ -54,6 +55,7 @@ tests:
           - {labels: '{alertname="OncemqLoginSourceDown"}', value: 1}
           - {labels: '{alertname="OncemqCertificateEnds"}', value: 1}
           - {labels: '{alertname="OncemqInsecure"}', value: 1}
+          - {labels: '{alertname="OncemqBackupOld"}', value: 1}
   # With the chart's labels, one release is down beside a healthy one, whose leader moves to another pod.
   - interval: 1m
     input_series:
@@ -73,3 +75,16 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 50m
         exp_samples: [{labels: '{alertname="OncemqClusterDown"}', value: 1}]
+  # Cluster a has an old backup, loses its leader for five minutes, and is then backed up. Cluster b never is.
+  - interval: 1m
+    input_series:
+      - {series: 'oncemq_backup_age_seconds{service="a", instance="0", pod="a-0"}', values: 99000+60x19 stale}
+      - {series: 'oncemq_backup_age_seconds{service="a", instance="1", pod="a-1"}', values: _x25 100500+60x4 0+60x9}
+      - {series: 'oncemq_backup_age_seconds{service="b", instance="2", pod="b-0"}', values: Inf+0x39}
+    promql_expr_test:
+      - expr: count by (service) (ALERTS{alertname="OncemqBackupOld", alertstate="firing"})
+        eval_time: 26m
+        exp_samples: [{labels: '{service="a"}', value: 1}, {labels: '{service="b"}', value: 1}]
+      - expr: count by (service) (ALERTS{alertname="OncemqBackupOld"})
+        eval_time: 31m
+        exp_samples: [{labels: '{service="b"}', value: 1}]

@@ -41,8 +41,13 @@ func TestOutageShowsInDashboardAndAlerts(t *testing.T) {
 	t.Run("as in the manual", func(t *testing.T) { watchOutage(t, labels{"job": "oncemq"}, nil) })
 	t.Run("from the chart, beside a healthy release", func(t *testing.T) {
 		other := cluster.StartWith(t, localcluster.Config{Dir: t.TempDir(), Nodes: 1})
+		backUp(t, other)
 		watchOutage(t, chartLabels(t, "mq"), targetsOf(other, chartLabels(t, "other")))
 	})
+}
+
+func backUp(t *testing.T, c *cluster.Cluster) {
+	cluster.CLI(t, c.Leader().Admin, "", "backup", "create", filepath.Join(t.TempDir(), "backup"))
 }
 
 // target is an item of Prometheus's static_configs.
@@ -80,6 +85,7 @@ func watchOutage(t *testing.T, chosen labels, bystanders []target) {
 			t.Fatal(err)
 		}
 	}
+	backUp(t, c) // every later leader must know of it, or an alert appears
 	p := startPrometheus(t, chosen, append(targetsOf(c, chosen), bystanders...))
 	p.await("all nodes up", picture{rest: anyValue, panels: map[string]string{
 		"Nodes with a leader": "3", "Nodes down": "0", "Messages": "1",
