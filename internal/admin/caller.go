@@ -193,6 +193,12 @@ func (a *api) auditLogin(r *http.Request, c caller) {
 // require checks an additional permission, such as one on an address in the body. On failure it writes the
 // response.
 func (a *api) require(w http.ResponseWriter, r *http.Request, right command.Permission, address string) bool {
+	// A history has the permissions of its address, and removing its records is for those who could turn it off.
+	if origin, ok := command.CutHistory(address); ok && right == command.PermConsume {
+		right, address = command.PermManage, origin
+	} else if ok {
+		address = origin
+	}
 	ok := callerOf(r).permit.Allows(right, address)
 	if !ok {
 		a.deny(w, r, right, address)

@@ -23,6 +23,8 @@ func noAddress(noun, name, advice string) error {
 	switch {
 	case strings.Contains(name, "::"):
 		advice = "a name with :: is a subscription's: see oncemq sub --help, or read it with an AMQP browser"
+	case strings.HasPrefix(name, command.HistoryPrefix):
+		advice = "a history needs the policy setting history on its queue or topic: see oncemq queue histories"
 	case command.IsWildcard(name):
 		advice = "a wildcard name exists only while it has subscriptions, and a consumer must create the first"
 	}

@@ -119,10 +119,12 @@ func (a *api) mayOpen(w http.ResponseWriter, r *http.Request) bool {
 type sliceQuery struct {
 	incarnation, after uint64
 	filter             *selector.Selector
+	reader             state.Reader
 }
 
 // sliceQueryOf parses a request's parameters. On failure it writes the response.
 func sliceQueryOf(w http.ResponseWriter, r *http.Request) (q sliceQuery, ok bool) {
+	q.reader = state.Reader{User: callerOf(r).name, Permit: callerOf(r).permit}
 	var err error
 	for key, number := range map[string]*uint64{"life": &q.incarnation, "after": &q.after} {
 		if plain := plainKeys[key]; plain != "" && r.FormValue(plain) != "" {
@@ -145,8 +147,8 @@ func sliceQueryOf(w http.ResponseWriter, r *http.Request) (q sliceQuery, ok bool
 
 // read returns the slice without the message bodies, which are not in memory [4.7].
 func (q sliceQuery) read(v *state.View, queue string) (Slice, bool) {
-	list, of, next, more, ok := v.Browse(nil, queue, command.Incarnation(q.incarnation), q.after, command.MaxMoved,
-		q.filter)
+	list, of, next, more, ok := v.BrowseAs(&q.reader, nil, queue, command.Incarnation(q.incarnation), q.after,
+		command.MaxMoved, q.filter)
 	s := Slice{Incarnation: uint64(of), Next: next, More: more}
 	for _, x := range list {
 		s.Messages = append(s.Messages, Message{

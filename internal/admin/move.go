@@ -55,6 +55,13 @@ func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) {
 		From: r.PathValue("name"), Incarnation: command.Incarnation(cmp.Or(body.PlainKey, body.Incarnation)), To: to,
 		Keep: body.Keep, User: callerOf(r).withQuotas(),
 	}
+	recorded, ok := read(a, w, r, func(v *state.View) bool { return v.History(c.From).Retention != 0 })
+	if !ok {
+		return
+	}
+	if recorded {
+		c.User, c.Consumes = callerOf(r).name, to == "" && r.URL.Query().Get("consumed") == "true"
+	}
 	batches := [][]uint64{body.Positions}
 	if qualified || body.Subscription != "" {
 		target, ok := a.moveTarget(w, r, to, name, body.Subscription)
@@ -76,6 +83,9 @@ func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) {
 		if done = (Moved{done.Messages + e.Number, done.Displaced + uint64(e.Count), e.Pending}); done.Full {
 			break
 		}
+	}
+	if _, erased := command.CutHistory(c.From); erased {
+		a.logQueueChange(c.From, fmt.Sprintf("%d records erased", done.Messages))
 	}
 	writeJSON(w, http.StatusOK, done)
 }

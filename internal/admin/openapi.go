@@ -12,6 +12,7 @@ type object = map[string]any
 var parameterDocs = map[string]string{
 	"kind":     "queue or topic; the request is refused if the address exists and is of the other kind",
 	"id":       "a duplicate ID to look up",
+	"consumed": "true makes the queue's history record removed messages as consumed",
 	"after":    "the next value from the previous response",
 	"selector": "only messages that match this JMS selector",
 	"bodies":   "false returns only positions and overlays, without the messages",

@@ -12,9 +12,13 @@ import (
 
 // AtRisk estimates how many of an address's stored messages may be dropped if the policies before are replaced by
 // those after: by a ring's limit, a shorter TTL, or a new last-value key. It is meant for a warning, and errs on the
-// high side because it does not look at the messages.
+// high side because it does not look at the messages. q may also be a history.
 func AtRisk(q *Queue, before, after []Policy) uint64 {
-	was, now := settingsFor(q.Name, before), settingsFor(q.Name, after)
+	address, isHistory := command.CutHistory(q.Name)
+	was, now := settingsFor(address, before), settingsFor(address, after)
+	if isHistory {
+		return recordsAtRisk(q, was, now)
+	}
 	lowered := func(name string) bool {
 		return now.number(name) != 0 && (was.number(name) == 0 || now.number(name) < was.number(name))
 	}

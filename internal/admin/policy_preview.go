@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -69,11 +70,12 @@ func previewPolicy(a *api, w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	type snapshot struct {
-		policies []state.PolicyInfo
-		queues   []state.Watched
+		policies  []state.PolicyInfo
+		queues    []state.Watched
+		histories []state.HistoryInfo
 	}
 	now, ok := read(a, w, r, func(v *state.View) snapshot {
-		return snapshot{v.Policies(), v.WatchAll(a.now().UnixMilli())}
+		return snapshot{v.Policies(), v.WatchAll(a.now().UnixMilli()), v.Histories("", math.MaxInt)}
 	})
 	if !ok {
 		return
@@ -81,7 +83,8 @@ func previewPolicy(a *api, w http.ResponseWriter, r *http.Request) {
 	before := showAll(now.policies, func(p *state.PolicyInfo) Policy { shown, _ := showPolicy(p); return shown })
 	after := slices.DeleteFunc(slices.Clone(before), func(p Policy) bool { return p.Pattern == pattern })
 	after = append(after, Policy{Pattern: pattern, Settings: settings})
-	queues := slices.DeleteFunc(showAll(now.queues, showQueue), func(q Queue) bool {
+	histories := showAll(now.histories, func(h *state.HistoryInfo) Queue { return showHistory(h).asQueue() })
+	queues := slices.DeleteFunc(append(showAll(now.queues, showQueue), histories...), func(q Queue) bool {
 		return q.Depth == 0 || !callerOf(r).canView(q.Name)
 	})
 	writeJSON(w, http.StatusOK, PolicyPreview{settings, RiskOf(queues, before, after)})

@@ -16,7 +16,7 @@ import (
 // timeSettings are the policy settings that are stored in milliseconds.
 var timeSettings = []command.Setting{
 	command.RedeliveryDelay, command.MaxRedeliveryDelay, command.DefaultTTL, command.MaxTTL,
-	command.DuplicateRetention, command.SettleTimeout,
+	command.DuplicateRetention, command.SettleTimeout, command.History,
 }
 
 // unitOf returns " of" and the unit of a number, or "" for a count.
@@ -24,7 +24,7 @@ func unitOf(info *command.SettingInfo) string {
 	switch {
 	case slices.Contains(timeSettings, info.Setting):
 		return " of milliseconds"
-	case info.Setting == command.MaxBytes:
+	case info.Setting == command.MaxBytes, info.Setting == command.HistoryBytes:
 		return " of bytes"
 	case info.Setting == command.RedeliveryJitter:
 		return " of percent"
@@ -108,7 +108,7 @@ func readNumber(info *command.SettingInfo, text string) (_ json.Number, err erro
 	case slices.Contains(timeSettings, info.Setting):
 		n, err = input.Milliseconds(text)
 		limit = fmt.Sprintf("%dd, which is %s milliseconds", info.Max/(24*3_600_000), limit)
-	case info.Setting == command.MaxBytes:
+	case info.Setting == command.MaxBytes, info.Setting == command.HistoryBytes:
 		var size int64
 		size, err = input.Size(text)
 		n, limit = uint64(size), input.FormatSize(int64(info.Max))

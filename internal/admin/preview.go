@@ -132,7 +132,7 @@ func showMessage(a *api, w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("name")
 	gone := fmt.Errorf("queue %.300q has no message at position %d: it was consumed, moved or has expired", name, position)
 	found, ok := find(a, w, r, gone,
-		func(v *state.View) (Slice, bool) { return messageAt(v, name, q.incarnation, position) })
+		func(v *state.View) (Slice, bool) { return q.messageAt(v, name, position) })
 	if !ok {
 		return
 	}
@@ -153,8 +153,8 @@ func showMessage(a *api, w http.ResponseWriter, r *http.Request) {
 }
 
 // messageAt returns a slice whose only message is at the position.
-func messageAt(v *state.View, queue string, incarnation, position uint64) (Slice, bool) {
-	s, _ := sliceQuery{incarnation: incarnation, after: Before(position)}.read(v, queue)
+func (q sliceQuery) messageAt(v *state.View, queue string, position uint64) (Slice, bool) {
+	s, _ := sliceQuery{incarnation: q.incarnation, reader: q.reader, after: Before(position)}.read(v, queue)
 	s.Messages = slices.DeleteFunc(s.Messages, func(x Message) bool { return x.Position != position })
 	return s, len(s.Messages) == 1
 }

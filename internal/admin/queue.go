@@ -42,6 +42,8 @@ type Queue struct {
 	// address that uses the most of it.
 	HeldBack bool `json:"held_back,omitempty"`
 	Heaviest bool `json:"heaviest,omitempty"`
+	// History is absent unless a policy turns it on. The key history is taken: see plainKeys.
+	History *QueueHistory `json:"message_history,omitempty"`
 }
 
 // Ages is the JSON form of state.Ages.
@@ -74,6 +76,7 @@ func showQueue(q *state.Watched) Queue {
 		Temporary:     q.Temporary,
 		HeldBack:      q.HeldBack,
 		Heaviest:      q.Heaviest,
+		History:       showHistory(&q.History),
 	}
 }
 

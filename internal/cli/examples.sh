@@ -93,6 +93,7 @@ oncemq leftover rm anna --idle 1h
 oncemq queue ls
 oncemq queue ls '^orders' --where 'depth>0' --sort -depth --limit 10 -o wide
 oncemq queue info orders
+oncemq queue histories
 oncemq queue pause orders
 oncemq queue why orders
 	says 'it is paused.*max-failures +3 +orders' oncemq queue why orders

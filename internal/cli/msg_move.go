@@ -176,7 +176,11 @@ func (c *call) moveOnce(queue string, m admin.Move) (done admin.Moved, err error
 	if c.is("dry-run") {
 		return admin.Moved{Messages: uint64(len(m.Positions))}, nil
 	}
-	err = c.do(http.MethodPost, admin.Path("queues", queue, "move"), m, &done)
+	path := admin.Path("queues", queue, "move")
+	if c.Name() == "recv" {
+		path += "?consumed=true" // a parameter, because released nodes refuse an unknown key
+	}
+	err = c.do(http.MethodPost, path, m, &done)
 	if err == nil && done.Full {
 		err = fmt.Errorf("%s %s %w", map[bool]string{true: "queue", false: "topic"}[m.Subscription == ""], m.To, errFull)
 	}

@@ -133,8 +133,8 @@ func (c *call) writeWrapped(out io.Writer, separator string, parts ...string) {
 	fmt.Fprintln(out, line)
 }
 
-// details prints one item, with one field on each line.
-func (c *call) details(item any, columns string) error {
+// details prints one item, with one field on each line. moreLines follow in the text form.
+func (c *call) details(item any, columns string, moreLines ...string) error {
 	row := viaJSON[object](item)
 	return show(c.Command, item, func(out io.Writer) error {
 		if c.text("output") == "name" {
@@ -143,6 +143,9 @@ func (c *call) details(item any, columns string) error {
 		w := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
 		for name := range strings.FieldsSeq(strings.ReplaceAll(columns, "|", "")) {
 			fmt.Fprintf(w, "%s:\t%s\n", heading(name), cell(name, row[name]))
+		}
+		for _, line := range moreLines {
+			fmt.Fprintln(w, line)
 		}
 		return w.Flush()
 	})

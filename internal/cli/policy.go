@@ -101,10 +101,11 @@ func (c *call) confirmPolicies(change func([]admin.Policy) []admin.Policy) error
 	}
 	before, err := list[admin.Policy](c, "policies")
 	queues, err2 := list[admin.Queue](c, "queues", "depth>0")
-	if err = cmp.Or(err, err2); err != nil && admin.StatusOf(err) != http.StatusForbidden {
+	histories, err3 := admin.HistoryQueues(c.Context(), c.api)
+	if err = cmp.Or(err, err2, err3); err != nil && admin.StatusOf(err) != http.StatusForbidden {
 		return err
 	}
-	risk := admin.RiskOf(queues, before, change(slices.Clone(before)))
+	risk := admin.RiskOf(append(queues, histories...), before, change(slices.Clone(before)))
 	messages, names := risk.Messages, risk.Addresses
 	if len(names) == 0 {
 		return nil

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -17,6 +18,7 @@ const (
 		"delayed bytes unsettled_s full stored delivered redelivered consumed"
 	topicColumns = "name subscriptions depth consumers oldest_s paused | " +
 		"in_flight bytes unsettled_s stored delivered consumed"
+	historyColumns = "name records bytes oldest | retention_ms max_bytes"
 )
 
 // addressCommand returns the command queue or topic, according to kind.
@@ -37,7 +39,7 @@ func addressCommand(kind, columns string) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return c.details(q, columns)
+			return c.details(q, columns, historyLines(q.History)...)
 		})),
 		onCluster("create"+arg, "Create a "+kind+" if it does not exist", func(c *call) error {
 			var done admin.Done
@@ -60,6 +62,18 @@ func addressCommand(kind, columns string) *cobra.Command {
 			func(c *call) error { return why(c, kind) }))
 }
 
+// historyLines returns the lines of "queue info" that say how far back a history reaches, if there is one.
+func historyLines(h *admin.QueueHistory) []string {
+	switch {
+	case h == nil:
+		return nil
+	case h.Records == 0:
+		return []string{"history:\tno records"}
+	}
+	return []string{fmt.Sprintf("history:\t%s of %s, back to %s", counted(h.Records, "record"), counted(h.Bytes, "byte"),
+		cell("oldest", h.Oldest.UTC().Format(time.RFC3339)))}
+}
+
 // creation says what a create command has done.
 func creation(existed, madePermanent bool) string {
 	switch {
@@ -73,7 +87,9 @@ func creation(existed, madePermanent bool) string {
 
 func queueCommand() *cobra.Command {
 	c := addressCommand(admin.KindQueue, queueColumns)
-	c.AddCommand(dedupCommand())
+	histories := lister("histories", "List the histories of queues and topics, also of deleted ones", historyColumns)
+	histories.Use, histories.Aliases = "histories", nil
+	c.AddCommand(dedupCommand(), histories)
 	return c
 }
 

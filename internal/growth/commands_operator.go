@@ -26,6 +26,20 @@ func addressCommands() []operation {
 			from, _ := b.Machine.Queue(b.stocked())
 			return &command.Move{From: from.Name, Incarnation: from.Incarnation, To: queue, Positions: []uint64{1}}
 		}),
+		entry("QueueDelete that adds a record", 0, func(b *broker) command.Command {
+			b.must(b.send(keptQueue, plain()))
+			return &command.QueueDelete{Name: keptQueue}
+		}),
+		entry("Move that erases a record", 0, func(b *broker) command.Command {
+			b.addRecord(keptQueue)
+			h := b.Machine.History(keptQueue)
+			return &command.Move{From: command.HistoryName(h.Name), Incarnation: h.Incarnation, Positions: []uint64{h.First}}
+		}),
+		entry("PolicyPut that shrinks a history", 0, func(b *broker) command.Command {
+			name := b.name("kept")
+			b.addRecord(name)
+			return keep(name, 1)
+		}),
 		entry("SubscriptionCreate", 0, func(b *broker) command.Command {
 			return &command.SubscriptionCreate{Topic: crowdedTopic, User: user, Name: b.name("subscription"), Shared: true}
 		}),

@@ -27,7 +27,9 @@ const (
 	tokens
 	prepared
 	groups
-	messages // of one queue, with duplicate IDs
+	histories // of deleted queues
+	records   // of one history
+	messages  // of one queue, with duplicate IDs
 
 	allDimensions = messages<<1 - 1
 	// addresses are the dimensions that have an address for each object.
@@ -39,6 +41,7 @@ const (
 	crowdedTopic = "news"
 	idleQueue    = "quiet"
 	groupedQueue = "grouped"
+	keptQueue    = "kept.deep"
 	deepQueue    = "backlog"
 )
 
@@ -86,6 +89,10 @@ func (b *broker) add(d dimension) {
 		b.must(&command.Prepare{Commit: *b.commit(deepQueue), XID: b.name("xid")})
 	case groups:
 		b.addGroup()
+	case histories:
+		b.addRecord(b.name("kept"))
+	case records:
+		b.addRecord(keptQueue)
 	case messages:
 		b.must(b.send(deepQueue, withID(b.name("id"))))
 	default:
@@ -116,6 +123,22 @@ func (b *broker) addFullQueue() {
 		b.must(limit("full.#"))
 	}
 	b.must(b.send(b.name("full"), plain()))
+}
+
+// keep returns a policy that turns history on.
+func keep(pattern string, bytes uint64) *command.PolicyPut {
+	return &command.PolicyPut{Pattern: pattern, Values: []command.PolicyValue{
+		{Setting: command.History, Number: 1 << 34}, {Setting: command.HistoryBytes, Number: bytes},
+	}}
+}
+
+// addRecord adds a record to the history of a queue below kept, and deletes the queue.
+func (b *broker) addRecord(name string) {
+	if b.Machine.History(name).Retention == 0 {
+		b.must(keep("kept.#", 0))
+	}
+	b.must(b.send(name, plain()))
+	b.must(&command.QueueDelete{Name: name})
 }
 
 // addGroup sends a message of a new group to a queue with two consumers.

@@ -22,6 +22,7 @@ func pages() []operation {
 		page("listQueues as in queue ls", 0, "queues?limit=5&offset=20&where=kind%3Dqueue&sort=&fields=name,depth"),
 		page("listQueueRates", 0, "queue-rates?limit=5&sort=name"),
 		page("getQueue", 0, "queues/"+queue),
+		page("getQueue of a history", 0, "queues/"+command.HistoryName(keptQueue)),
 		page("getDuplicateIDs", 0, "queues/"+deepQueue+"/duplicates"),
 		page("browseMessages", 0, "queues/{stocked}/messages"),
 		page("listMessagePreviews", 0, "queues/{stocked}/previews"),
@@ -58,6 +59,7 @@ func pages() []operation {
 
 		// These read their whole list, although they show only a page of it.
 		page("listConnections", connections|relays, "connections?limit=5"),
+		page("listHistories", histories, "histories?limit=5"),
 		page("listLeftovers", users, "leftovers?limit=5"),
 	}
 }

@@ -3,6 +3,7 @@ package message
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 )
 
 // MaxOverlay limits an overlay in bytes. An overlay is an encoded map that is merged over a message's annotations when
@@ -55,16 +56,24 @@ type MapBuilder struct {
 }
 
 // MapWithout returns a builder with the entries of an encoded map, except the one with the given name.
-func MapWithout(encoded Encoded, name string) (m MapBuilder) {
+func MapWithout(encoded Encoded, name string) MapBuilder {
+	return MapWhere(encoded, func(key []byte) bool { return string(key) != name })
+}
+
+// MapWhere returns a builder with those entries of an encoded map whose names keep accepts.
+func MapWhere(encoded Encoded, keep func(name []byte) bool) (m MapBuilder) {
 	entries := encoded.Entries()
 	for key, value := entries.NextPair(); key != nil; key, value = entries.NextPair() {
-		if string(key.Name()) != name {
+		if keep(key.Name()) {
 			m.entries = append(append(m.entries, key...), value...)
 			m.count += 2
 		}
 	}
 	return m
 }
+
+// Grow makes space for n more bytes of entries.
+func (m *MapBuilder) Grow(n int) { m.entries = slices.Grow(m.entries, n) }
 
 // key counts a new entry and returns the entries with its key appended.
 func (m *MapBuilder) key(name string) []byte {

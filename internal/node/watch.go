@@ -112,16 +112,17 @@ type observation struct {
 	at       time.Time
 	dead     uint64
 	branches []state.BranchInfo
+	history  state.HistoryTotals
 }
 
-// poll logs new dead letters and newly overdue prepared transactions since last, which may be nil. It also
-// rolls back prepared transactions that have exceeded prepared-timeout. It returns nil on a follower.
+// poll logs new dead letters, dropped history and newly overdue prepared transactions since last, which may be nil.
+// It also rolls back prepared transactions that have exceeded prepared-timeout. It returns nil on a follower.
 func (n *Node) poll(ctx context.Context, last *observation) *observation {
 	if !n.leads() {
 		return nil
 	}
 	now, _ := admin.Ask(ctx, n.replica.ReadStale, func(v *state.View) *observation {
-		return &observation{n.replica.ClusterTime(time.Now()), v.Counters().DeadLettered, v.Branches()}
+		return &observation{n.replica.ClusterTime(time.Now()), v.Counters().DeadLettered, v.Branches(), v.HistoryTotals()}
 	})
 	if now == nil || last == nil {
 		return now
@@ -129,6 +130,11 @@ func (n *Node) poll(ctx context.Context, last *observation) *observation {
 	log, timeout := n.opts.Logger, n.opts.process.watch.Load().PreparedTimeout
 	if now.dead > last.dead {
 		log.Warn("messages were dead-lettered", "event", "message.dead-lettered", "messages", now.dead-last.dead)
+	}
+	disk, memory := now.history.ShedForDisk-last.history.ShedForDisk, now.history.ShedForMemory-last.history.ShedForMemory
+	if disk+memory > 0 {
+		log.Warn("history was dropped early to make room; lower history or history-bytes, or add disk space or memory",
+			"event", "queue.history-dropped", "for_disk", disk, "for_memory", memory)
 	}
 	for _, b := range now.branches {
 		switch since := time.UnixMilli(b.Prepared); {

@@ -29,6 +29,7 @@ type State struct {
 	leftovers []state.LeftoverInfo
 	// backupAge is in seconds, and nil if the feature level records no backups.
 	backupAge *float64
+	history   state.HistoryTotals
 }
 
 // Look copies the figures out of a state machine. at is the cluster's time.
@@ -38,6 +39,7 @@ func Look(v *state.View, at time.Time) *State {
 		counters: v.Counters(), traffic: v.Traffic(), branches: v.Branches(), all: v.WatchAll(now),
 		quotas: quotasOf(v, now), bridges: v.Bridges(now), routes: v.Routes(), leftovers: v.Leftovers(now),
 		backupAge: backupAgeOf(v, now),
+		history:   v.HistoryTotals(),
 	}
 }
 
@@ -111,6 +113,10 @@ func (x *State) collect(s series) {
 		s.put("backup_age_seconds", "Age of the last backup that was stored and verified; +Inf if there is none.",
 			*x.backupAge)
 	}
+	s.put("history_bytes", "Estimated disk space of all histories.", float64(x.history.Disk))
+	s.put("history_memory_bytes", "Memory of all histories, which gives way to other uses.", float64(x.history.Memory))
+	s.by("history_dropped_total", "Records dropped before their time, by the resource that ran short.", "cause",
+		map[string]uint64{"disk": x.history.ShedForDisk, "memory": x.history.ShedForMemory})
 	for i := range x.quotas {
 		x.quotas[i].collect(s)
 	}
@@ -148,6 +154,15 @@ var queueSeries = []struct {
 		"acknowledged_total", "Messages consumed from the queue.", "",
 		func(q *state.Watched) uint64 { return q.Consumed },
 	},
+	{"history_records", "Records in the queue's history.", "", func(q *state.Watched) uint64 { return q.History.Records }},
+	{
+		"history_bytes", "Total size of the messages in the queue's history.", "",
+		func(q *state.Watched) uint64 { return q.History.Bytes },
+	},
+	{
+		"history_oldest_timestamp_seconds", "The time to which the queue's history reaches back.", "",
+		func(q *state.Watched) uint64 { return uint64(q.History.Oldest / 1000) },
+	},
 }
 
 var escaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
@@ -165,6 +180,9 @@ func (x *State) writeQueues(to io.Writer) {
 			fmt.Fprintf(w, "# HELP %s %s\n# TYPE %[1]s %[3]s\n", name, f.help, kind)
 		}
 		for _, q := range x.chosen {
+			if q.History.Records == 0 && strings.HasPrefix(f.name, "history_") {
+				continue
+			}
 			for _, text := range []string{name, `{queue="`, escaper.Replace(q.Name), `"`, f.label, "} "} {
 				w.WriteString(text)
 			}

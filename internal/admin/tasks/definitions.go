@@ -45,8 +45,9 @@ func (Service) Diff(ctx context.Context, api admin.Client, want admin.Definition
 	}
 	before, _, err := admin.List[admin.Policy](ctx, api, admin.Path("policies"), "policies", nil)
 	queues, _, err2 := admin.List[admin.Queue](ctx, api, admin.Path("queues"), "queues", url.Values{"where": {"depth>0"}})
-	plan.Risk = admin.RiskOf(queues, before, definitions.Policies(slices.Clone(before), changes))
-	return plan, cmp.Or(err, err2)
+	histories, err3 := admin.HistoryQueues(ctx, api)
+	plan.Risk = admin.RiskOf(append(queues, histories...), before, definitions.Policies(slices.Clone(before), changes))
+	return plan, cmp.Or(err, err2, err3)
 }
 
 // Apply implements [admin.Tasks].

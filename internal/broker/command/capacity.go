@@ -56,6 +56,8 @@ type NodeRoom struct {
 	Disk Capacity
 	// Memory is the node's memory budget for the state in bytes, or 0 if it reports none.
 	Memory uint64
+	// Tight means that the disk will soon be low, so that history must make room. It needs feature level 6.
+	Tight bool
 }
 
 // KindNodeRoom is the kind of NodeRoom.
@@ -68,9 +70,20 @@ func (c *NodeRoom) Header() Header {
 	return Header{Kind: KindNodeRoom, Level: Level1, From: FromLeader}
 }
 
+func (c *NodeRoom) level() uint32 {
+	if c.Tight {
+		return Level6
+	}
+	return Level1
+}
+
 func (c *NodeRoom) append(dst []byte) []byte {
 	dst = append(appendUint(dst, uint64(c.Node)), byte(c.Disk))
-	return appendUint(dst, c.Memory)
+	dst = appendUint(dst, c.Memory)
+	if c.Tight {
+		dst = appendBool(dst, true)
+	}
+	return dst
 }
 
 func (c *NodeRoom) decode(r *reader) {
@@ -79,4 +92,7 @@ func (c *NodeRoom) decode(r *reader) {
 		r.Failf("unknown disk space level")
 	}
 	c.Memory = r.Uint()
+	if c.Tight = r.more(); c.Tight {
+		r.needed(r.bool())
+	}
 }

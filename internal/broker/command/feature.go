@@ -289,4 +289,7 @@ const (
 	ResendsCoverAllReceivers Feature = Level6
 	// SelectorsCostMemory counts the selectors of links and subscriptions against the memory budget.
 	SelectorsCostMemory Feature = Level6
+	// KeepsHistory lets a policy keep the messages that have left an address, and a node report that its disk is tight.
+	// An address costs 64 bytes more.
+	KeepsHistory Feature = Level6
 )

@@ -154,6 +154,9 @@ type Move struct {
 	// if it has quotas: copies count against them. Both need feature level 3.
 	Subscription uint64
 	User         string
+	// Consumes makes a history record the removed messages as consumed. It needs feature level 6. If the queue has a
+	// history, User is always given.
+	Consumes bool
 }
 
 // KindMove is the kind of Move.
@@ -166,21 +169,32 @@ func (c *Move) Header() Header {
 	return Header{Kind: KindMove, Level: Level2, From: FromNode, Request: &c.Request, Answer: EffectQueue}
 }
 
-func (c *Move) level() uint32 { return level3If(c.User != "" || c.Subscription != 0) }
+func (c *Move) level() uint32 {
+	if c.Consumes {
+		return Level6
+	}
+	return level3If(c.User != "" || c.Subscription != 0)
+}
 
 func (c *Move) append(dst []byte) []byte {
 	dst = appendUint(appendString(appendUint(dst, c.Request), c.From), uint64(c.Incarnation))
 	dst = appendUints(appendBool(appendString(dst, c.To), c.Keep), c.Positions)
-	if c.level() == Level3 {
+	if c.level() >= Level3 {
 		dst = appendString(appendUint(dst, c.Subscription), c.User)
+	}
+	if c.Consumes {
+		dst = appendBool(dst, true)
 	}
 	return dst
 }
 
 func (c *Move) decode(r *reader) {
-	*c = Move{r.Uint(), r.Text(), Incarnation(r.Uint()), r.Text(), r.bool(), r.uints(c.Positions), 0, ""}
+	*c = Move{r.Uint(), r.Text(), Incarnation(r.Uint()), r.Text(), r.bool(), r.uints(c.Positions), 0, "", false}
 	if r.more() {
 		c.Subscription, c.User = r.Uint(), r.Text()
-		r.needed(c.level() == Level3)
+		if c.Consumes = r.more(); c.Consumes {
+			r.needed(r.bool())
+		}
+		r.needed(c.level() >= Level3)
 	}
 }

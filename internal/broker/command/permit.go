@@ -97,7 +97,13 @@ type Permit struct {
 // decide access here. If the address is a pattern, each permission must come from one grant that covers all of
 // it. All temporary queues go by the name temp-queue, and all temporary topics by temp-topic. Allows does not
 // allocate, because the anonymous relay calls it for each message.
+//
+// A history has no grants of its own. It can only be browsed, viewed and managed, by those who may do so to its address.
 func (p *Permit) Allows(perms Permission, address string) bool {
+	address, isHistory := CutHistory(address)
+	if isHistory && perms&^historyPerms != 0 {
+		return false
+	}
 	return p.allows(perms, address, grantCovers)
 }
 
@@ -106,7 +112,7 @@ func (p *Permit) Includes(level uint32, g Grant) bool {
 	if !DeadLetterGrants.In(level) {
 		return p.allows(g.Perms, g.Pattern, grantCoversAtLevel2)
 	}
-	return p.Allows(g.Perms, g.Pattern)
+	return p.allows(g.Perms, g.Pattern, grantCovers)
 }
 
 func (p *Permit) allows(perms Permission, address string, covers func(grant, address string) bool) bool {

@@ -60,6 +60,10 @@ const (
 	QueueOf
 	// SendOnly is 1 if the address refuses consumers. It needs level 6.
 	SendOnly
+	// History is the time in ms for which a message is kept after it has left the address. It needs level 6.
+	History
+	// HistoryBytes limits the total size of those messages. It needs level 6.
+	HistoryBytes
 	settingEnd // one past the last
 )
 
@@ -178,6 +182,11 @@ var Settings = []SettingInfo{
 	{StampSender, "stamp-sender", SettingFlag, 1, nil, "set each message's JMSXUserID to the user that sent it"},
 	{QueueOf, "queue-of", SettingText, 0, nil, "address whose consumers read this queue, which its routes feed"},
 	{SendOnly, "send-only", SettingFlag, 1, nil, "refuse consumers, for an address whose routes move every message"},
+	{History, "history", SettingNumber, maxDelay, nil, "ms for which a message is kept after it has left; 0 means off"},
+	{
+		HistoryBytes, "history-bytes", SettingNumber, maxCount, nil,
+		"maximum total size of the messages in the queue's history; 0 means no limit",
+	},
 }
 
 // Info describes the setting. It returns nil for an unknown one.

@@ -32,6 +32,7 @@ type addressTable struct {
 	byInc       map[command.Incarnation]*address // includes deleted addresses until their messages are gone
 	order       addressOrder
 	wildcards   wildcards
+	histories   historyIndex
 	absent      absentOwners
 	temporaries temporaryIndex
 	disposals   timers.Heap[*disposal] // those with a scheduled deletion
@@ -106,6 +107,7 @@ type address struct {
 	creator   *account // the account whose quota of queues it counts against, or nil
 	charged   int      // how many of its messages count against a quota of stored bytes
 	pause     *pause   // nil unless delivery is paused
+	history   *history // nil unless the address is a history
 	traffic   Traffic
 	// head and tail cache the chunks that were last read and last appended to. A chunk is a block of
 	// consecutive sequence numbers.
@@ -200,6 +202,7 @@ func (ad *addressTable) registerAddress(a *address) {
 	a.isDLQ = isDeadLetterName(a.name)
 	a.slot = takeSlot(&ad.bySlot, &ad.freeAddress, a)
 	ad.byInc[a.inc] = a
+	ad.registerHistory(a)
 	if a.wildcard = a.topic && command.IsWildcard(a.name); a.wildcard && !a.deleting {
 		ad.wildcards.add(a)
 	}
@@ -218,6 +221,9 @@ func (ad *addressTable) forgetAddress(a *address) {
 	}
 	a.gone = true
 	delete(ad.byInc, a.inc)
+	if a.history != nil {
+		ad.histories.count--
+	}
 	ad.bySlot[a.slot] = nil
 	ad.freeAddress = append(ad.freeAddress, a.slot)
 	for _, s := range slices.Clone(a.subs) {
@@ -270,7 +276,7 @@ func (ad *addressTable) flushAddresses() {
 // The next three methods count a message in the traffic of a, and in that of all addresses.
 
 func (ad *addressTable) countStored(a *address) {
-	if a.isSchedule { // the message counts when it is published
+	if a.internal() { // a scheduled message counts when it is published
 		return
 	}
 	ad.totals.traffic.Stored++

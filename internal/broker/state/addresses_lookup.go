@@ -92,7 +92,7 @@ func (ad *addressTable) resolveTarget(
 		return nil, refusal(command.CondTooLarge, "a message of %d bytes; the limit is %d", size, maxMessage)
 	}
 	if inc != 0 {
-		if a := ad.byInc[inc]; a != nil && !a.deleting && !a.wildcard {
+		if a := ad.byInc[inc]; a != nil && !a.deleting && !a.wildcard && a.history == nil {
 			return a, nil
 		}
 		return nil, refusal(command.CondDeleted, "the queue that the link was attached to was deleted; attach again")

@@ -111,7 +111,7 @@ func (ad *addressTable) preparedBytes(a *address) uint64 { return ad.branches.re
 // listed yields the addresses that have not been deleted, in an order that may differ between nodes.
 func (ad *addressTable) listed(yield func(*address) bool) {
 	for _, a := range ad.bySlot {
-		if a != nil && !a.deleting && !a.isSchedule && !yield(a) {
+		if a != nil && !a.deleting && !a.internal() && !yield(a) {
 			return
 		}
 	}

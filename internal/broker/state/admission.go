@@ -1,8 +1,11 @@
 package state
 
 import (
+	"encoding/binary"
+
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
@@ -26,6 +29,7 @@ type admission struct {
 	routes     *routeTable
 	addresses  *addressTable
 	store      *messageStore
+	history    *historian
 	backlog    *backlog
 	duplicates *duplicateTable
 }
@@ -53,6 +57,8 @@ type incoming struct {
 	payer *account
 	// only is the single subscription of a topic that gets the message, or nil if all do.
 	only *subscription
+	// sentBy is the commit that sent the message, or 0 if that wrote no record to a history.
+	sentBy uint64
 }
 
 // read fills in the fields for a message that a client or an operator has sent. It works in place because it
@@ -78,7 +84,7 @@ func (am *admission) storeSend(a *address, s sent, overlay []byte, from *clientK
 		am.entry.steps++
 		return false
 	}
-	in := incoming{overlay: overlay, from: from, payer: payer, only: s.only}
+	in := incoming{overlay: overlay, from: from, payer: payer, only: s.only, sentBy: s.commit}
 	in.read(am.stamped(a, s.message, s.user), &am.cluster.wall)
 	if s.only != nil {
 		am.entry.steps += len(a.subs)
@@ -146,14 +152,17 @@ func (am *admission) appendMessage(a *address, in *incoming) uint32 {
 	if in.body.inc == 0 {
 		in.body = bodyLocation{a.inc, a.nextSeq[at], a.topic}
 	} else {
-		am.store.messages.At(mi).size |= flagMoved
 		am.store.setBodyRef(mi, in.body)
 	}
 	if in.overlay != nil {
 		am.store.messages.At(mi).size |= flagOverlay
 		am.store.keepOverlay(am.store.overlays, mi, in.overlay)
 	}
-	am.store.keepHead(mi, in.rawHead, in.group)
+	var note []byte
+	if in.sentBy != 0 {
+		note = (&forward.Record{SentBy: in.sentBy}).Append(make([]byte, 0, binary.MaxVarintLen64))
+	}
+	am.store.keepHead(mi, in.rawHead, note, in.group)
 	am.store.addToIndexes(a, mi)
 	if in.payer != nil {
 		am.access.accounts.charge(in.payer, a, mi, in.size)

@@ -54,6 +54,8 @@ func (am *admission) expireFor(s *subscription, mi uint32) {
 	ownQueue := name == s.address.name && !s.address.topic
 	if name != "" && !ownQueue && (am.cluster.has(command.ForwardsAreAdmitted) || am.addresses.usableTarget(name)) {
 		am.forward(s, mi, name, reasonExpired, "")
+	} else {
+		am.history.record(s, mi, forward.Expired, "")
 	}
 }
 
@@ -63,6 +65,11 @@ func (am *admission) forward(s *subscription, mi uint32, name, reason, descripti
 	in := am.departure(s, mi, reason, description)
 	if am.cluster.has(command.ForwardsAreAdmitted) && !am.canForward(s.address, name, &in) {
 		name = s.address.defaultDeadLetters()
+	}
+	if reason == reasonExpired {
+		am.history.record(s, mi, forward.Expired, name)
+	} else {
+		am.history.record(s, mi, forward.DeadLettered, name)
 	}
 	if name == s.address.name {
 		am.store.forgetValue(mi) // otherwise the copy would compete with the original for its last-value key
@@ -90,16 +97,17 @@ func (am *admission) reread(a *address, mi uint32) incoming {
 	msg := am.store.messages.At(mi)
 	in := incoming{
 		rawHead: am.store.head(nil, mi), size: msg.size & sizeMask, priority: seqnum.Priority(msg.seq),
-		group: am.store.groupCode(mi), payer: am.access.accounts.payerOf(mi),
+		group: am.store.groupCode(mi), payer: am.access.accounts.payerOf(mi), sentBy: am.store.sentBy(mi),
 	}
 	in.head = msgcodec.SplitHead(in.rawHead)
+	if a.history != nil {
+		in.priority = in.head.Priority()
+	}
 	if msg.created() != 0 {
 		in.payload = am.store.dirty.created[msg.created()-1].payload
 	}
-	if from, moved := am.store.moved[mi]; in.payload == nil && moved {
-		in.body = from
-	} else if in.payload == nil {
-		in.body = bodyLocation{a.inc, msg.seq, a.topic}
+	if in.payload == nil {
+		in.body = am.store.bodyOf(a, mi)
 	}
 	in.expires = am.store.lifetimeOf(mi).own
 	return in
@@ -142,6 +150,7 @@ func (am *admission) evict(s *subscription, budget int) (used int) {
 			am.forward(s, mi, am.addresses.deadLetters(s.address), reasonFull, "")
 		} else {
 			am.totals.counters.Displaced++
+			am.history.record(s, mi, forward.Dropped, "")
 		}
 		am.backlog.removeWaiting(s, mi)
 	}
@@ -192,6 +201,8 @@ func (am *admission) expire(mi uint32) {
 func (am *admission) expireIn(s *subscription, mi uint32) {
 	if !am.cluster.has(command.ExpiryHonoursSelectors) || am.backlog.has(s, mi) {
 		am.expireFor(s, mi)
+	} else {
+		am.history.recordIfSelected(s, mi, forward.Purged)
 	}
 	am.backlog.removeWaiting(s, mi)
 }

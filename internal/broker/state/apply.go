@@ -44,6 +44,7 @@ type plan struct {
 	status                txStatus
 	outcome               outcomeRecord // the recorded outcome, if status is txDecided
 	reason                string        // why a transaction cannot commit
+	xid                   string        // of an XA transaction that commits in one phase
 	anyUser               bool          // the requester may ask about other users' transactions
 	repeat                bool          // the client has repeated a numbered send
 	resent                bool          // the client has resent a message that its link's resend window remembers
@@ -90,6 +91,7 @@ func (m *Machine) Apply(
 		return effects, fmt.Errorf("entry %d: %w", index, err)
 	}
 	m.beginEntry(index, out, effects)
+	m.entry.size = len(entry)
 	m.cluster.advance(h)
 	m.runTimers(m.share(m.entry.minSteps/2, len(entry)/entryBytesPerStep))
 	for len(records) > 0 {
@@ -109,6 +111,7 @@ func (m *Machine) beginEntry(index uint64, out Changes, effects []command.Effect
 	m.entry.index = index
 	m.entry.position = -1
 	m.entry.steps = 0
+	m.entry.size = 0
 	m.entry.ticked = false
 	m.entry.scanBudget = m.entry.minSteps
 	m.entry.effects = effects
@@ -159,6 +162,7 @@ func (m *Machine) endEntry() []command.Effect {
 	m.dispatcher.dispatchAll(budget)
 	m.operator.countDisplaced()
 	m.jobs.deleteUnused()
+	m.jobs.trimHistories(m.share(jobs, wanted))
 	m.clients.notifyWatchers(m.addresses.takeTemporaryChanges())
 	m.flush()
 	m.members.updateCapacity()

@@ -29,6 +29,7 @@ type backlog struct {
 	addresses *addressTable
 	links     *linkTable
 	store     *messageStore
+	history   *historian
 
 	maxGroups int        // limit on the groups that one subscription remembers
 	published []*address // topics that got messages in this entry

@@ -4,6 +4,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -116,6 +117,7 @@ func (bl *backlog) outdate(a *address, mi uint32) {
 		return
 	}
 	bl.totals.counters.Displaced++
+	bl.history.record(a.queue, mi, forward.Replaced, "")
 	bl.removeWaiting(a.queue, mi)
 }
 

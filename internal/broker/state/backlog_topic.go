@@ -3,6 +3,7 @@ package state
 import (
 	"slices"
 
+	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
@@ -188,7 +189,10 @@ func (bl *backlog) advanceOne(s *subscription, pr *priorityState) (used int) {
 	case mi == 0 || bl.store.deliveryOf(s, mi) != 0:
 		bl.dropSkipMarker(s, mi)
 		pr.taken--
-	case seq < pr.purgeTo || !bl.store.matches(s.filter.selector, mi, 0):
+	case seq < pr.purgeTo:
+		bl.history.recordIfSelected(s, mi, forward.Purged)
+		bl.unref(s, mi)
+	case !bl.store.matches(s.filter.selector, mi, 0):
 		bl.unref(s, mi)
 	case bl.store.unreadDelayed(s, mi):
 		bl.delayFor(s, mi)
@@ -210,6 +214,7 @@ func (bl *backlog) keepMatch(s *subscription, seq uint64, mi uint32) {
 func (bl *backlog) releaseForDeleted(s *subscription, pr *priorityState, mi uint32) {
 	bl.entry.steps++
 	seq := bl.store.messages.At(mi).seq
+	bl.history.recordDeleted(s, mi)
 	switch di := bl.store.deliveryOf(s, mi); {
 	case di != 0:
 		skipMarker := bl.store.deliveries.At(di).flags&deliverySkipped != 0
@@ -227,6 +232,7 @@ func (bl *backlog) releaseForDeleted(s *subscription, pr *priorityState, mi uint
 // dropDeliveries drops all deliveries of a message of a deleted topic.
 func (bl *backlog) dropDeliveries(a *address, mi uint32) {
 	for _, s := range a.subs {
+		bl.history.recordDeleted(s, mi)
 		if di := bl.store.deliveryOf(s, mi); di != 0 {
 			bl.store.dropDelivery(s, di)
 		}

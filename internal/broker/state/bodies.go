@@ -100,9 +100,9 @@ type bodyWalk struct {
 	from          KeyReader
 	out           *BodyReport
 	moved, bodies mergeCursor
-	unmatched     locationSet         // bodies that have no message at their own location
-	claimed       locationSet         // those of the unmatched bodies that some message refers to
-	claims        map[string]struct{} // locations of all referenced bodies
+	unmatched     locationSet          // bodies that have no message at their own location
+	claimed       locationSet          // those of the unmatched bodies that some message refers to
+	claims        map[bodyChunk]uint64 // a bit for each referenced body
 	// some body of a queue is shared by copies, so an unclaimed body is reported as a fault and not as an
 	// orphan
 	copies   bool
@@ -113,14 +113,19 @@ func (w *bodyWalk) run(messages Cursor) error {
 	for key, value, ok := messages(); ok; key, value, ok = messages() {
 		location := key[min(len(key), keys.HeaderSize):]
 		f := newReader(value)
-		size := uint64(readMessageRecord(&f).size & sizeMask)
+		record := readMessageRecord(&f)
+		size := uint64(record.size & sizeMask)
 		// the rest of the record is the message's head, so this leaves the size of the body
 		size -= min(size, uint64(f.Len()))
 		for !w.moved.started || w.moved.ok && bytes.Compare(w.moved.location, location) < 0 {
 			w.moved.step()
 		}
-		if w.moved.ok && bytes.Equal(w.moved.location, location) {
-			if err := w.checkReference(location, size); err != nil {
+		reference, refers := w.moved.value, w.moved.ok && bytes.Equal(w.moved.location, location)
+		if record.body.inc != 0 {
+			reference, refers = record.body.append(nil), true
+		}
+		if refers {
+			if err := w.checkReference(location, reference, size); err != nil {
 				return err
 			}
 			continue
@@ -167,14 +172,14 @@ func (w *bodyWalk) count() {
 }
 
 // checkReference checks a message whose body is stored at another location, such as a dead letter.
-func (w *bodyWalk) checkReference(location []byte, size uint64) (err error) {
+func (w *bodyWalk) checkReference(location, reference []byte, size uint64) (err error) {
 	// A reference is a location and one byte of flags. The lowest bit is set if the body came from a topic.
-	if len(w.moved.value) != len(location)+1 {
+	if len(reference) != len(location)+1 {
 		w.out.wrong("%s has a body reference of %d bytes instead of %d",
-			describeLocation(location), len(w.moved.value), len(location)+1)
+			describeLocation(location), len(reference), len(location)+1)
 		return nil
 	}
-	at := w.moved.value[:len(location)]
+	at := reference[:len(location)]
 	w.key = append(keys.Append(w.key[:0], w.group, keys.Body), at...)
 	var ok bool
 	if w.buf, ok, err = w.from.Get(w.key, w.buf[:0]); err != nil {
@@ -187,7 +192,7 @@ func (w *bodyWalk) checkReference(location []byte, size uint64) (err error) {
 	w.checkLength(location, size, uint64(len(w.buf)))
 	before := w.claimed
 	err = w.claim(at)
-	w.copies = w.copies || w.claimed == before && w.moved.value[len(location)]&1 == 0
+	w.copies = w.copies || w.claimed == before && reference[len(location)]&1 == 0
 	return err
 }
 
@@ -195,13 +200,15 @@ func (w *bodyWalk) checkReference(location []byte, size uint64) (err error) {
 // subscriptions, or an operator's copies. The body is added to w.claimed only once, and only if its original
 // message is gone.
 func (w *bodyWalk) claim(location []byte) error {
-	if _, again := w.claims[string(location)]; again {
+	f := newReader(location)
+	at, bit := bodyLocation{inc: command.Incarnation(f.BigEndian64()), seq: f.BigEndian64()}.bit()
+	if w.claims[at]&bit != 0 {
 		return nil
 	}
 	if w.claims == nil {
-		w.claims = make(map[string]struct{})
+		w.claims = make(map[bodyChunk]uint64)
 	}
-	w.claims[string(location)] = struct{}{}
+	w.claims[at] |= bit
 	w.key = append(keys.Append(w.key[:0], w.group, keys.Message), location...)
 	_, exists, err := w.from.Get(w.key, nil)
 	if err == nil && !exists {

@@ -94,12 +94,22 @@ func (v *View) Slice(b *Browser) (s command.BrowseSlice, steps int) {
 func (v *View) Browse(
 	dst []command.Browsed, name string, inc command.Incarnation, after uint64, limit int, match *selector.Selector,
 ) (list []command.Browsed, incarnation command.Incarnation, next uint64, more, ok bool) {
-	a := v.addresses.byName[name]
+	return v.BrowseAs(nil, dst, name, inc, after, limit, match)
+}
+
+// BrowseAs is like Browse, but leaves out the records of a history that the reader may not read. nil reads all.
+func (v *View) BrowseAs(reader *Reader,
+	dst []command.Browsed, name string, inc command.Incarnation, after uint64, limit int, match *selector.Selector,
+) (list []command.Browsed, incarnation command.Incarnation, next uint64, more, ok bool) {
+	if v.addresses.isEmptyHistory(name) {
+		return dst, max(inc, 1), after, false, true // no address has the incarnation 1
+	}
+	a := v.addresses.readable(name)
 	if a == nil || inc != 0 && a.inc != inc {
 		return dst, 0, after, false, false
 	}
 	next = after
-	scan := browseScan{a: a, s: a.queue, list: dst, limit: limit, delayed: true, match: match}
+	scan := browseScan{a: a, s: a.queue, list: dst, limit: limit, delayed: true, match: match, reader: reader}
 	for at := a.resumeIndex(after); at < len(a.nextSeq); at++ {
 		from := seqnum.FirstOf(a.nextSeq[at])
 		if after != 0 && after>>seqnum.CounterBits == from>>seqnum.CounterBits {
@@ -127,6 +137,7 @@ type browseScan struct {
 	// delayed is true for the admin API. It includes the messages that are not due yet, and adds arrival times,
 	// itineraries and imported deaths to the results.
 	delayed bool
+	reader  *Reader // nil may read all records
 }
 
 // scanRange examines the sequence numbers in [seq, to), which have the same priority, and returns the first one
@@ -170,6 +181,12 @@ func (v *View) collect(scan *browseScan, seq uint64, mi uint32) {
 	if !x.Held && v.store.expired(mi) {
 		return // its timer will remove it
 	}
+	if scan.a.history != nil {
+		scan.steps += matchSteps
+		if record := v.store.recordOf(mi); scan.reader != nil && !scan.reader.MayRead(scan.a.name, &record) {
+			return
+		}
+	}
 	if scan.match != nil {
 		fits := v.store.matches(scan.match, mi, x.Count)
 		scan.steps += matchSteps + len(v.entry.headBuf)/headPerStep
@@ -181,6 +198,10 @@ func (v *View) collect(scan *browseScan, seq uint64, mi uint32) {
 		x.Overlay = v.withImportedDeaths(x.Overlay, mi)
 		x.Overlay = v.duplicates.withItinerary(x.Overlay, scan.s, mi)
 		x.Arrived = v.cluster.arrived(v.store.messages.At(mi).arrival)
+	}
+	if scan.a.history != nil {
+		record := v.store.recordOf(mi)
+		x.Overlay = record.Overlay(x.Overlay)
 	}
 	x.Overlay = bytes.Clone(x.Overlay)
 	scan.list = append(scan.list, x)

@@ -40,6 +40,9 @@ func TestChaosOfQueueRules(t *testing.T) {
 				for c.chance(40) && len(c.bytes) > 0 {
 					cs = append(cs, c.ruleCommand(p))
 				}
+				if c.m.cluster.has(command.KeepsHistory) && c.chance(15) {
+					cs = append(cs, c.historyCommand())
+				}
 				c.do(1, cs...)
 				c.learn()
 				if c.chance(15) {

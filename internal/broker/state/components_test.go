@@ -39,19 +39,20 @@ var uses = map[string]string{
 	"addresses":    "policies access routes branches",
 	"links":        "policies addresses",
 	"store":        "policies access addresses links",
-	"backlog":      "policies addresses links store",
+	"history":      "policies addresses store",
+	"backlog":      "policies addresses links store history",
 	"duplicates":   "policies clients addresses store",
-	"admission":    "policies access clients routes addresses store backlog duplicates",
-	"dispatcher":   "policies bridges addresses links store backlog duplicates admission",
+	"admission":    "policies access clients routes addresses store history backlog duplicates",
+	"dispatcher":   "policies bridges addresses links store history backlog duplicates admission",
 	"senders":      "access clients bridges addresses duplicates admission",
-	"jobs":         "policies access clients addresses links store backlog duplicates dispatcher senders",
+	"jobs":         "policies access clients addresses links store history backlog duplicates dispatcher senders",
 	"endpoints":    "policies access clients bridges addresses links store backlog dispatcher senders jobs",
 	"catalog":      "access clients routes addresses jobs",
 	"sessions":     "access clients branches addresses dispatcher senders jobs endpoints",
-	"transactions": "access clients branches addresses links store duplicates admission dispatcher sessions",
+	"transactions": "access clients branches addresses links store history duplicates admission dispatcher sessions",
 	"members":      "clients sessions",
-	"operator": "policies access clients routes bridges addresses links store backlog duplicates admission jobs " +
-		"endpoints sessions members",
+	"operator": "policies access clients routes bridges addresses links store history backlog duplicates " +
+		"admission jobs endpoints sessions members",
 	"meter": "policies access clients routes bridges addresses links store duplicates senders sessions",
 }
 
@@ -265,7 +266,7 @@ var assigners = map[string]map[string]string{
 		"access":   "charged creator",
 		"addresses": "alert awake candidate deleting inc isDLQ liveSubs name nextSeq noLocal parked pause persistence " +
 			"position queue relieved routed slot subs temporary throttled throttledAt topic traffic wildcard " +
-			"isSchedule schedule wildcardCache wildcardGen",
+			"history isSchedule schedule wildcardCache wildcardGen",
 		"links":   "allLinks",
 		"store":   "bytes depth head indexes notDue skipMarkers tail usedChunks",
 		"backlog": "nextSeq published publishedBytes",
@@ -287,7 +288,7 @@ var assigners = map[string]map[string]string{
 			"releasedBytes remaining restricted returned",
 	},
 	"link": {
-		"links":      "byteCredit conn credit creditRecord ended id persistence settleBy slot sub timer",
+		"links":      "byteCredit conn credit creditRecord ended id lastConsumer persistence settleBy slot sub timer",
 		"store":      "first held last oldestSince",
 		"backlog":    "groups groupsOwned",
 		"dispatcher": "announced dispatched failureCounted oldestSince",
@@ -295,7 +296,7 @@ var assigners = map[string]map[string]string{
 			"session shares sub",
 		"load": "announced bridge byteCredit conn credit creditRecord dispatched ended failureCounted filter " +
 			"first graceRule groupsOwned held id last name number persistence presettled returnRule session " +
-			"settleBy shares sub",
+			"lastConsumer settleBy shares sub",
 	},
 }
 

@@ -44,6 +44,18 @@ func TestCountedMemoryCoversRealUse(t *testing.T) {
 				p.settle(1, command.Rejected, b.refs()...)
 			}
 		}},
+		{"records", func(b *testBroker) {
+			b.policy("#", number(command.History, hour))
+			for range many / 1000 {
+				b.stockHistory("q", 1000)
+			}
+		}},
+		{"histories", func(b *testBroker) {
+			b.policy("#", number(command.History, hour))
+			for i := range many / 20 {
+				b.stockHistory(fmt.Sprint("queue.of.some.name.", i), 1)
+			}
+		}},
 		{"queues", func(b *testBroker) {
 			for i := range many / 10 {
 				b.do(1, &command.QueueCreate{Request: 1, Name: fmt.Sprint("queue.of.some.name.", i)})
@@ -90,7 +102,7 @@ func TestCountedMemoryCoversRealUse(t *testing.T) {
 			before := b.m.meter.memoryUsed()
 			tt.fill(b)
 			m := b.m
-			counted := int64(m.meter.memoryUsed() - before)
+			counted := int64(m.meter.memoryUsed() + m.store.historyMemory() - before)
 			*b = testBroker{} // keep only the machine alive
 			with := int64(heapInUse())
 			runtime.KeepAlive(m)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // mi and di are the slab indexes of a message and of a delivery, which is a message's state in one subscription. A
@@ -23,6 +24,7 @@ type dispatcher struct {
 	addresses  *addressTable
 	links      *linkTable
 	store      *messageStore
+	history    *historian
 	backlog    *backlog
 	duplicates *duplicateTable
 	admission  *admission
@@ -107,6 +109,7 @@ func (dp *dispatcher) unassign(l *link, di uint32) {
 // consume removes a held message from its subscription permanently.
 func (dp *dispatcher) consume(l *link, di uint32) {
 	mi := dp.store.deliveries.At(di).message
+	dp.history.record(l.sub, mi, forward.Consumed, "")
 	dp.unassign(l, di)
 	dp.store.dropDelivery(l.sub, di)
 	dp.backlog.unref(l.sub, mi)
@@ -135,6 +138,7 @@ func (dp *dispatcher) returnDelivery(l *link, di uint32, mode returnMode) {
 	case dp.store.messages.At(d.message).size&flagOutdated != 0:
 		dp.totals.counters.Displaced++
 		mi := d.message
+		dp.history.record(s, mi, forward.Replaced, "")
 		dp.store.dropDelivery(s, di)
 		dp.backlog.unref(s, mi)
 	case limit != 0 && uint64(d.failures) >= limit && !dp.addresses.isOwnDLQ(s.address):
@@ -245,7 +249,11 @@ func (dp *dispatcher) returnAll(l *link, limit int) {
 			if l.returnRule == ruleNodeLost {
 				dp.totals.counters.LostPresettled++
 			}
+			if l.lastConsumer != nil {
+				dp.history.beginSettlement(*l.lastConsumer)
+			}
 			dp.consume(l, di)
+			dp.history.endSettlement()
 			continue
 		}
 		mode := returnSeen

@@ -41,6 +41,7 @@ const maxResults = 100_000
 func (dp *dispatcher) changeSettle(c *command.Settle, p *plan) {
 	l := p.link
 	var lost []command.DeliveryRef
+	dp.history.beginSettlement(consumerOf(p.conn, l))
 	for _, ref := range c.Refs {
 		dp.entry.steps++
 		switch di := dp.store.held(l, ref); {
@@ -53,6 +54,7 @@ func (dp *dispatcher) changeSettle(c *command.Settle, p *plan) {
 			lost = append(lost, ref)
 		}
 	}
+	dp.history.endSettlement()
 	if c.Request != 0 {
 		pending := len(c.Refs) == 0 && l != nil && dp.dispatchNow(l)
 		e := dp.entry.emit(p.conn, command.EffectSettled)

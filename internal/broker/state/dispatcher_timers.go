@@ -1,6 +1,9 @@
 package state
 
-import "github.com/oncemq/oncemq/internal/broker/command"
+import (
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/message/forward"
+)
 
 // This file handles the timers of messages: the end of a delay that the sender asked for, the end of a back-off
 // after a failed attempt, and expiry. mi and di are the slab indexes of a message and of a delivery, which is a
@@ -73,6 +76,7 @@ func (dp *dispatcher) makeAvailable(s *subscription, mi uint32) bool {
 	d := dp.store.deliveries.At(di)
 	dp.entry.steps++
 	if d.gen != s.purgeGen || !dp.store.selects(s, mi) {
+		dp.history.recordIfSelected(s, mi, forward.Purged)
 		dp.store.dropDelivery(s, di)
 		dp.backlog.unref(s, mi)
 		return false

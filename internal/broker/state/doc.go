@@ -79,6 +79,7 @@
 //	links         consumer links and their credit
 //	store         the records of messages and deliveries, and their timers
 //
+//	history       the records of messages that have left, and which of them must go
 //	backlog       the order of waiting messages: priorities, selectors, groups, delays, last values
 //	duplicates    duplicate IDs
 //	admission     limits, quotas, and adding messages to addresses, including dead letters

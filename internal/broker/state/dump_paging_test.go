@@ -31,8 +31,24 @@ func (m *Machine) pagedChunks() int { return m.store.chunks.Len() - m.store.fram
 // verifyBodyRefs recounts the references to bodies. No message may be paged out.
 func (m *Machine) verifyBodyRefs() error {
 	holders := make(map[bodyLocation]uint32)
-	for _, from := range m.store.moved {
-		holders[from]++
+	recorded := make(map[bodyLocation]int)
+	for mi, from := range m.store.moved {
+		if m.store.isRecord(m.store.messages.At(mi)) {
+			recorded[bodyLocation{inc: from.inc, seq: from.seq}]++
+		} else {
+			holders[from]++
+		}
+	}
+	counted := make(map[bodyLocation]int)
+	for i, digit := range m.store.bodyRefs.recorded {
+		for at, bodies := range digit {
+			for seq := range (&chunk{number: at.number}).each(places(bodies)) {
+				counted[bodyLocation{inc: at.inc, seq: seq}] += 1 << i
+			}
+		}
+	}
+	if !maps.Equal(recorded, counted) {
+		return fmt.Errorf("records by their bodies: %v, counted %v", recorded, counted)
 	}
 	held, others := make(map[bodyChunk]uint64), make(map[bodyLocation]uint32)
 	for from, n := range holders {
@@ -114,6 +130,10 @@ func (m *Machine) verifyChunk(ch *chunk, sum *storeUsage) error {
 		if holders != st.messages.At(mi).holders || newest != ch.newest.has(seq) {
 			return fmt.Errorf("message %+v has %d holders; newest: %v", *st.messages.At(mi), holders, newest)
 		}
+	}
+	if a.history != nil {
+		sum.history.chunks++
+		sum.history.weight += weight - chunkCost
 	}
 	delete(sharing, a.queue)
 	sum.shares += len(sharing)

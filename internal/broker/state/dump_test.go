@@ -290,6 +290,7 @@ func (m *Machine) dumpQueues(p func(string, ...any)) {
 			}
 		}
 	}
+	p("histories %+v %+v, due %d", m.Histories("", 100), m.HistoryTotals(), m.history.byDue.Next())
 	p("index bytes %d", m.totals.indexBytes)
 	for _, id := range sortedKeys(m.links.byID) {
 		l := m.links.byID[id]
@@ -322,6 +323,9 @@ func (m *Machine) dumpMessage(p func(string, ...any), mi uint32) {
 	}
 	p("  message %d expires %d due %d size %d flags %x overlay %x moved %v", c.seq, m.store.expiresAt(mi),
 		m.store.due(mi), c.size&sizeMask, c.size&^sizeMask, m.store.overlays[mi], m.store.moved[mi])
+	if _, note := m.store.headAndNote(mi); len(note) > 0 {
+		p("    note %x", note)
+	}
 	if l, ok := m.store.lifetimes[mi]; ok {
 		p("    lifetime %+v", l)
 	}

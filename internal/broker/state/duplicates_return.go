@@ -121,7 +121,11 @@ func (dt *duplicateTable) itineraryOf(s *subscription, mi uint32) (idHash, itine
 		address, _, isTopic := strings.Cut(fullName, "::")
 		sinceSent = append(sinceSent, dt.visitOf(key, address, isTopic))
 	}
-	sinceSent = append(sinceSent, dt.visitOf(key, s.address.name, s.ofTopic()))
+	last, isTopic := s.address.name, s.ofTopic()
+	if h := s.address.history; h != nil {
+		last, isTopic = h.origin, dt.store.recordOf(mi).SubscriptionID != 0
+	}
+	sinceSent = append(sinceSent, dt.visitOf(key, last, isTopic))
 
 	earlier := parseItinerary(annotations).followedBy(parseItinerary(overlay))
 	if slices.ContainsFunc(sinceSent, visit.isTopic) {

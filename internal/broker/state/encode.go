@@ -25,7 +25,11 @@ func (n *node) encode(dst []byte) []byte {
 		dst = binary.BigEndian.AppendUint64(putUint(dst, r.index), r.sum)
 	}
 	dst = append(dst, byte(n.disk))
-	return putUint(dst, n.memory)
+	dst = putUint(dst, n.memory)
+	if n.tight {
+		dst = putBools(dst, true)
+	}
+	return dst
 }
 
 func (c *conn) encode(dst []byte) []byte {
@@ -183,12 +187,16 @@ func (l *link) encode(dst []byte) []byte {
 	dst = putUint(dst, uint64(l.number))
 	// A link can belong to a session although a newer link has taken its name there.
 	named := l.session != nil && l.session.links[l.name] == l
-	dst = putBools(dst, l.presettled, l.ended, l.failureCounted, l.session != nil, named, l.filter != nil, l.shares)
+	dst = putBools(dst, l.presettled, l.ended, l.failureCounted, l.session != nil, named, l.filter != nil, l.shares,
+		l.lastConsumer != nil)
 	dst = append(dst, byte(l.graceRule), byte(l.returnRule))
 	if l.session != nil {
 		dst = append(dst, l.session.id[:]...)
 	}
 	dst = putString(dst, l.name)
+	if by := l.lastConsumer; by != nil {
+		dst = putString(putString(dst, by.principal), by.container)
+	}
 	if l.filter != nil {
 		dst = append(dst, l.filter.encoded...)
 	}

@@ -10,6 +10,7 @@ import "github.com/oncemq/oncemq/internal/broker/command"
 // entries.
 type entry struct {
 	index       uint64
+	size        int            // in bytes
 	record      command.Record // the batch of commands from one node that contains the current command
 	position    int            // index of the current command within the entry; -1 before the first
 	ticked      bool           // the entry contains a Tick, which the leader proposes for background work

@@ -41,6 +41,7 @@ func (m *Machine) flush() {
 	m.store.flushValues()
 	m.bridges.flushBridges()
 	m.routes.flushRoutes()
+	m.history.flushShedding()
 	m.flushClock()
 }
 

@@ -79,7 +79,7 @@ func TestHeadInMemory(t *testing.T) {
 			b[j] = byte(r.Uint32())
 		}
 		mi := m.store.messages.Alloc()
-		m.store.keepHead(mi, b, uint32(i%2*i))
+		m.store.keepHead(mi, b, b[:len(b)*(i%3)/2], uint32(i%2*i))
 		if got := m.store.groupCode(mi); len(b) > 0 && got != uint32(i%2*i) {
 			t.Fatalf("group %d of head %d", got, i)
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // A purge or deletion hides its messages at once. A job then drops them, a limited number in each log entry. A step
@@ -24,6 +25,7 @@ type jobs struct {
 	addresses  *addressTable
 	links      *linkTable
 	store      *messageStore
+	history    *historian
 	backlog    *backlog
 	duplicates *duplicateTable
 	dispatcher *dispatcher
@@ -87,6 +89,7 @@ func (jb *jobs) clean(s *subscription, limit int) bool {
 		if s.ofTopic() {
 			jb.entry.steps += jb.cluster.readSteps()
 		}
+		jb.history.record(s, mi, forward.Purged, "")
 		jb.store.dropDelivery(s, di)
 		jb.backlog.unref(s, mi)
 	}
@@ -151,7 +154,7 @@ func (jb *jobs) cleanPriority(s *subscription, pr *priorityState, limit int) boo
 			return false
 		}
 		seq := pr.purgeFrom
-		if s.unreachable() {
+		if jb.newestFirst(s) {
 			seq = pr.purgeTo - 1
 		}
 		n := uint64(1)
@@ -163,12 +166,21 @@ func (jb *jobs) cleanPriority(s *subscription, pr *priorityState, limit int) boo
 		default:
 			jb.cleanMessage(s, &r, mi)
 		}
-		if s.unreachable() {
+		if jb.newestFirst(s) {
 			pr.purgeTo -= n
-		} else {
-			pr.purgeFrom += n
+			continue
+		}
+		pr.purgeFrom += n
+		if s.deleting { // it refers to the messages from its cursor on
+			pr.cursor = max(pr.cursor, pr.purgeFrom)
 		}
 	}
+}
+
+// newestFirst reports whether the job of s works from new to old. A deletion does, unless a history needs the old
+// order. Subscriptions that are not durable end too often to walk through the backlog of all others.
+func (jb *jobs) newestFirst(s *subscription) bool {
+	return s.unreachable() && (!jb.history.keeps(s.address) || s.ofTopic() && !s.options.Durable)
 }
 
 // skipEmpty takes one step to skip unused numbers from seq on, in the job's direction, and returns how many it
@@ -185,7 +197,7 @@ func (jb *jobs) skipEmpty(s *subscription, pr *priorityState, r *droppedRun, seq
 		if jb.store.bodyRefs.inChunk(a, chunkNo) {
 			jb.writer.deleteRun(r)
 		}
-		if s.unreachable() {
+		if jb.newestFirst(s) {
 			n = seq + 1 - max(chunkNo<<chunkBits, pr.purgeFrom)
 			if chunkNo<<chunkBits <= pr.purgeFrom {
 				break
@@ -204,6 +216,10 @@ func (jb *jobs) skipEmpty(s *subscription, pr *priorityState, r *droppedRun, seq
 func (jb *jobs) cleanMessage(s *subscription, r *droppedRun, mi uint32) {
 	a := s.address
 	msg := jb.store.messages.At(mi)
+	reason := forward.Purged
+	if a.deleting {
+		reason = forward.Deleted
+	}
 	if a.topic {
 		jb.backlog.dropDeliveries(a, mi)
 	} else if di := jb.store.deliveryOf(s, mi); di != 0 {
@@ -214,7 +230,10 @@ func (jb *jobs) cleanMessage(s *subscription, r *droppedRun, mi uint32) {
 			jb.writer.deleteRun(r)
 			return
 		}
+		jb.history.record(s, mi, reason, "")
 		jb.store.dropDelivery(s, di)
+	} else {
+		jb.history.record(s, mi, reason, "")
 	}
 	if jb.store.bodyRefs.inChunk(a, msg.seq>>chunkBits) {
 		// A dead letter or copy still refers to a body in this chunk, so no range may be deleted here.

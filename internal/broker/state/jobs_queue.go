@@ -76,6 +76,12 @@ func (jb *jobs) removeAddress(a *address, notify func(c *conn, link uint32) bool
 	s.filtered = nil
 	s.inFlight = 0
 	s.forgetWaiting()
+	jb.cleanUpDeleted(a)
+}
+
+// cleanUpDeleted starts the job that drops the messages of a deleted address.
+func (jb *jobs) cleanUpDeleted(a *address) {
+	s := a.queue
 	for i, next := range a.nextSeq {
 		// Make the job visit every sequence number used so far.
 		s.priorities[i] = priorityState{cursor: s.priorities[i].cursor, purgeFrom: seqnum.FirstOf(next), purgeTo: next}
@@ -99,9 +105,16 @@ func (jb *jobs) removeSchedule(topic *address) {
 // that links hold, or that arrive later, are not affected.
 func (jb *jobs) changeQueuePurge(c *command.QueuePurge, p *plan) {
 	a := p.address
+	if a == nil { // a history without records
+		jb.entry.emitReply(p.conn, command.EffectQueue).Request = c.Request
+		return
+	}
 	removed := a.scheduled().Messages
 	jb.removeSchedule(a)
-	if !a.topic {
+	if a.history != nil {
+		removed = a.depth
+		jb.deleteHistory(a.history)
+	} else if !a.topic {
 		removed = jb.purge(a.queue)
 	}
 	for _, s := range a.subs {

@@ -6,6 +6,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
+	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -156,6 +157,7 @@ func (jb *jobs) reviewDelivery(s *subscription, mi uint32, since int64) bool {
 	}
 	jb.entry.steps++
 	if jb.store.deliveries.At(di).gen != s.purgeGen || !jb.store.selects(s, mi) {
+		jb.history.recordIfSelected(s, mi, forward.Purged)
 		jb.store.dropDelivery(s, di)
 		jb.backlog.unref(s, mi)
 		return false

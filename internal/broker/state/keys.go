@@ -24,8 +24,12 @@ func ReadMessage(dst []byte, group uint16, inc command.Incarnation, message uint
 	get func(key, dst []byte) (value []byte, ok bool, err error),
 ) (body []byte, ok bool, err error) {
 	key := keys.AppendNumbered(make([]byte, 0, 32), group, keys.Message, inc, message)
-	if dst, ok, err = readHead(key, dst, get); !ok || err != nil {
+	dst, at, ok, err := readHead(key, dst, get)
+	if !ok || err != nil {
 		return dst, false, err
+	}
+	if at.inc != 0 {
+		return get(MessageKey(key[:0], group, at.inc, at.seq), dst)
 	}
 	key = MessageKey(key[:0], group, inc, message)
 	if body, ok, err = get(key, dst); ok || err != nil {
@@ -44,20 +48,20 @@ func ReadMessage(dst []byte, group uint16, inc command.Incarnation, message uint
 	return get(MessageKey(key[:0], group, inc, message), dst)
 }
 
-// readHead appends the head from a message's record to dst.
+// readHead appends the head from a message's record to dst. body is zero unless the record has its body's location.
 func readHead(
 	key, dst []byte, get func(key, dst []byte) (value []byte, ok bool, err error),
-) (head []byte, ok bool, err error) {
+) (head []byte, body bodyLocation, ok bool, err error) {
 	before := len(dst)
 	if dst, ok, err = get(key, dst); !ok || err != nil {
-		return dst, ok, err
+		return dst, body, ok, err
 	}
 	f := newReader(dst[before:])
-	readMessageRecord(&f)
+	body = readMessageRecord(&f).body
 	if f.Err() != nil {
-		return dst[:before], false, f.Err()
+		return dst[:before], body, false, f.Err()
 	}
-	return append(dst[:before], f.Rest()...), true, nil
+	return append(dst[:before], f.Rest()...), body, true, nil
 }
 
 // BodyRange returns the range of the keys of message bodies, which Load does not need.

@@ -71,6 +71,8 @@ type link struct {
 	filter *filter // its selector, or nil
 	// bridge is set if the link is the source of a bridge. It is stored with the claim.
 	bridge *bridgeClaim
+	// lastConsumer is set once a pre-settled link has left its connection, for the records of what it still holds.
+	lastConsumer *clientKey
 
 	credit     uint32 // how many more messages may be dispatched to it
 	byteCredit uint64 // how many more bytes; the last message may exceed it
@@ -193,6 +195,10 @@ func removeLink(in *[]*link, l *link) bool {
 
 // unlinkConn takes a link off its connection.
 func (lt *linkTable) unlinkConn(l *link) {
+	if l.conn != nil && l.presettled && l.held > 0 && lt.policies.rulesOf(l.sub.address).history != 0 {
+		l.lastConsumer = new(l.conn.identity)
+		lt.markLink(l)
+	}
 	if l.conn != nil && l.conn.links[l.number] == l {
 		delete(l.conn.links, l.number)
 		if s := l.session; s != nil {

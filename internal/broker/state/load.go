@@ -167,6 +167,9 @@ func (m *loader) addressRecord(kind byte, k, v *varint.Reader) error {
 	case keys.BridgeClaim:
 		m.bridgeClaim(k, v)
 		return nil
+	case keys.Shedding:
+		m.shedding(v)
+		return nil
 	case keys.Body:
 		return nil
 	}
@@ -183,6 +186,7 @@ func (m *loader) node(k, v *varint.Reader) {
 		n.reports = append(n.reports, report{v.Uint(), v.BigEndian64()})
 	}
 	n.disk, n.memory = command.Capacity(v.Byte()), v.Uint()
+	n.tight = v.Len() > 0 && v.Byte()&1 != 0
 	m.members.setNode(n.id, n)
 }
 
@@ -348,7 +352,7 @@ func (m *loader) queueRecord(kind byte, k, v *varint.Reader) error {
 		}
 		a.queue = &subscription{id: uint64(inc), address: a, priorities: []priorityState{{cursor: 1}}}
 		m.addresses.registerAddress(a)
-		if !a.deleting && !a.isSchedule {
+		if !a.deleting && !a.internal() {
 			m.addresses.list(a)
 		}
 		if flags&8 != 0 {
@@ -455,6 +459,9 @@ func (m *loader) link(kind byte, k, v *varint.Reader) error {
 		}
 	}
 	l.name = v.Text()
+	if flags&128 != 0 {
+		l.lastConsumer = &clientKey{v.Text(), v.Text()}
+	}
 	if flags&32 != 0 {
 		var err error
 		if l.filter, err = newFilter(v.Rest()); err != nil {

@@ -36,6 +36,9 @@ func (m *loader) message(kind byte, k, v *varint.Reader) error {
 		mi := m.store.putMessage(a, seq, r.size)
 		m.store.messages.At(mi).arrival = r.arrival.or(m.cluster.second())
 		m.store.restore(mi, &r, v.Rest())
+		if r.body.inc != 0 {
+			m.store.setBodyRef(mi, r.body)
+		}
 		m.store.noteDelayed(m.store.messages.At(mi), r.due != 0)
 		m.store.addToIndexes(a, mi)
 		if r.payer != "" {
@@ -51,7 +54,6 @@ func (m *loader) message(kind byte, k, v *varint.Reader) error {
 	if kind == keys.Overlay {
 		m.store.restoreOverlay(mi, v.Rest())
 	} else {
-		m.store.messages.At(mi).size |= flagMoved
 		m.store.setBodyRef(mi, readBodyLocation(v))
 	}
 	m.store.weigh(mi)

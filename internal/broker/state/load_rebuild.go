@@ -45,6 +45,9 @@ func (m *loader) complete() {
 		if a.owned() {
 			m.addresses.indexTemporary(a)
 		}
+		if a.history != nil {
+			m.history.review(a.history)
+		}
 		if a.topic {
 			m.countPending(a)
 		}

@@ -23,6 +23,7 @@ type node struct {
 	// reports holds the recent hashes of its state that it has reported, oldest first.
 	reports []report
 	disk    command.Capacity // its last report of free disk space
+	tight   bool             // see command.NodeRoom
 	memory  uint64           // its memory budget in bytes of state, or 0 if it has not reported one
 
 	parts parts // its incomplete large command
@@ -146,6 +147,7 @@ func (mb *membership) updateCapacity() {
 		if n.memory > 0 && (r.budget == 0 || n.memory < r.budget) && !mb.standby(id) {
 			r.budget = n.memory
 		}
+		r.tight = r.tight || n.epoch != 0 && (n.tight || n.disk != command.CapacityOK)
 		if role := mb.configuration.Role(id); role == RoleVoter || role == RoleOutgoing {
 			worst = max(worst, n.disk)
 		}

@@ -24,7 +24,7 @@ type memoryMeter struct {
 
 // memoryUsed returns the bytes that count against the memory budget. Sends are refused based on it, so it must
 // be the same on every node. It must therefore not change with a restart, or depend on which messages a node
-// has paged out to disk.
+// has paged out to disk. It leaves out histories, which must never be the cause of a refusal.
 func (mm *memoryMeter) memoryUsed() uint64 {
 	n := mm.totals.recordBytes + mm.totals.indexBytes + mm.routes.bytes
 	n += uint64(mm.store.messages.Len())*messageCost + uint64(mm.store.chunks.Len())*chunkCost +
@@ -34,14 +34,14 @@ func (mm *memoryMeter) memoryUsed() uint64 {
 	n += uint64(len(mm.access.accounts.payers)) * payerCost
 	n += uint64(len(mm.store.moved))*movedCost + mm.store.bodyRefs.cost(mm.cluster)
 	n += uint64(len(mm.addresses.subscriptionByID))*subscriptionCost + uint64(len(mm.store.deliveryAt))*topicDeliveryCost
-	n += uint64(len(mm.addresses.byInc))*mm.cluster.queueCost() + uint64(len(mm.links.byID))*linkCost
+	n += uint64(len(mm.addresses.byInc)-mm.addresses.histories.count)*mm.cluster.queueCost() + uint64(len(mm.links.byID))*linkCost
 	n += uint64(len(mm.clients.conns))*connCost + uint64(len(mm.sessions.byID))*sessionCost +
 		uint64(len(mm.senders.streams))*streamCost
 	n += uint64(len(mm.senders.windows)) * windowCost
 	n += uint64(len(mm.bridges.byName))*bridgeCost + uint64(len(mm.bridges.claims))*claimCost
 	n += uint64(len(mm.access.users))*userCost + uint64(len(mm.policies.list))*policyCost +
 		uint64(len(mm.store.valueHashes))*valueCost
-	n = mm.store.withPaging(n + mm.store.usage.paged)
+	n = mm.store.withPaging(n + mm.store.usage.paged - mm.store.usage.history.pageable())
 	if !mm.cluster.has(command.PartsAreFree) {
 		n += mm.totals.partBytes
 	}

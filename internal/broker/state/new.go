@@ -72,7 +72,8 @@ func (m *Machine) addTables() {
 		routes: m.routes, access: m.access, branches: m.branches,
 		bySlot: make([]*address, 1), subscriptions: make([]*subscription, 1), byName: make(map[string]*address),
 		byInc: make(map[command.Incarnation]*address), subscriptionByID: make(map[uint64]*subscription),
-		named: make(map[subscriptionKey]*subscription), absent: absentOwners{byKey: make(map[processKey]*absentOwner)},
+		histories: historyIndex{byOrigin: make(map[string]*history)},
+		named:     make(map[subscriptionKey]*subscription), absent: absentOwners{byKey: make(map[processKey]*absentOwner)},
 	}
 	m.links = &linkTable{
 		writer: m.writer, cluster: m.cluster, totals: m.totals, policies: m.policies, addresses: m.addresses,
@@ -92,9 +93,13 @@ func (m *Machine) addTables() {
 
 // addMessaging creates the components that move messages.
 func (m *Machine) addMessaging() {
+	m.history = &historian{
+		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
+		addresses: m.addresses, store: m.store, bySize: timers.Heap[*history]{Which: historyBySize},
+	}
 	m.backlog = &backlog{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
-		addresses: m.addresses, links: m.links, store: m.store,
+		addresses: m.addresses, links: m.links, store: m.store, history: m.history,
 		maxGroups: maxGroups,
 	}
 	m.duplicates = &duplicateTable{
@@ -107,12 +112,12 @@ func (m *Machine) addMessaging() {
 	m.admission = &admission{
 		entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies, access: m.access,
 		clients: m.clients, addresses: m.addresses, store: m.store, backlog: m.backlog, routes: m.routes,
-		duplicates: m.duplicates,
+		duplicates: m.duplicates, history: m.history,
 	}
 	m.dispatcher = &dispatcher{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
 		addresses: m.addresses, links: m.links, store: m.store, backlog: m.backlog, admission: m.admission,
-		duplicates: m.duplicates, bridges: m.bridges, results: make(map[uint64]*results),
+		duplicates: m.duplicates, history: m.history, bridges: m.bridges, results: make(map[uint64]*results),
 	}
 	m.senders = &senderTable{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals,
@@ -125,7 +130,7 @@ func (m *Machine) addMessaging() {
 	m.jobs = &jobs{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, policies: m.policies, access: m.access,
 		clients: m.clients, addresses: m.addresses, links: m.links, store: m.store, backlog: m.backlog,
-		duplicates: m.duplicates, dispatcher: m.dispatcher, senders: m.senders,
+		duplicates: m.duplicates, dispatcher: m.dispatcher, senders: m.senders, history: m.history,
 	}
 }
 
@@ -151,7 +156,7 @@ func (m *Machine) addControl() {
 	m.transactions = &transactions{
 		entry: m.entry, cluster: m.cluster, totals: m.totals, access: m.access, branches: m.branches,
 		addresses: m.addresses, links: m.links, store: m.store, duplicates: m.duplicates, admission: m.admission,
-		dispatcher: m.dispatcher, sessions: m.sessions, clients: m.clients,
+		dispatcher: m.dispatcher, sessions: m.sessions, clients: m.clients, history: m.history,
 	}
 	m.members = &membership{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, clients: m.clients,
@@ -164,7 +169,7 @@ func (m *Machine) addControl() {
 		entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies, access: m.access,
 		clients: m.clients, addresses: m.addresses, links: m.links, store: m.store, backlog: m.backlog,
 		duplicates: m.duplicates, admission: m.admission, jobs: m.jobs, sessions: m.sessions, members: m.members,
-		bridges: m.bridges, endpoints: m.endpoints, routes: m.routes,
+		bridges: m.bridges, endpoints: m.endpoints, routes: m.routes, history: m.history,
 	}
 	m.meter = &memoryMeter{
 		cluster: m.cluster, totals: m.totals, policies: m.policies, access: m.access, clients: m.clients,

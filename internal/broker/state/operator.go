@@ -24,6 +24,7 @@ type operator struct {
 	addresses  *addressTable
 	links      *linkTable
 	store      *messageStore
+	history    *historian
 	backlog    *backlog
 	duplicates *duplicateTable
 	admission  *admission

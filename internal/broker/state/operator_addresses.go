@@ -10,6 +10,9 @@ func (op *operator) checkQueueDelete(c *command.QueueDelete, p *plan) checkResul
 }
 
 func (op *operator) checkQueuePurge(c *command.QueuePurge, p *plan) checkResult {
+	if p.address = op.addresses.readable(c.Name); p.address != nil || op.addresses.isEmptyHistory(c.Name) {
+		return proceed
+	}
 	return op.addresses.checkQueue(c.Name, p)
 }
 

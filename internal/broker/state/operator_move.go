@@ -2,6 +2,7 @@ package state
 
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
@@ -13,13 +14,15 @@ import (
 // subscription. Only copies are checked against the cluster's capacity and the user's quota, because only they
 // add messages.
 func (op *operator) checkMove(c *command.Move, p *plan) *command.Refusal {
-	p.address, p.subscription = op.addresses.byName[c.From], op.addresses.subscriptionByID[c.Subscription]
+	p.address, p.subscription = op.addresses.readable(c.From), op.addresses.subscriptionByID[c.Subscription]
 	switch to := op.addresses.byName[c.To]; {
 	case p.address == nil || p.address.inc != c.Incarnation || p.address.topic:
 		return refusal(command.CondNotFound, "there is no queue %+.300q, or it has been recreated", c.From)
 	case len(c.Positions) > command.MaxMoved || c.To == c.From || c.To == "" && c.Keep:
 		return refusal(command.CondInvalid,
 			"a move takes at most %d messages at a time, and needs a different destination queue", command.MaxMoved)
+	case p.address.history != nil && c.To != "":
+		return refusal(command.CondNotAllowed, "records cannot be moved or copied: use oncemq msg replay")
 	case c.Subscription != 0:
 		if s := p.subscription; s == nil || s.unreachable() || s.ending || s.address != to {
 			return refusal(command.CondNotFound, "topic %+.300q has no such subscription; it may have been deleted", c.To)
@@ -52,6 +55,12 @@ func (op *operator) changeMove(c *command.Move, p *plan) {
 	only := p.subscription
 	done := move{to: op.addresses.byName[c.To]}
 	var e command.Effect
+	reason := forward.Moved
+	if c.To == "" && c.Consumes {
+		reason = forward.Consumed
+	} else if c.To == "" {
+		reason = forward.Removed
+	}
 	for _, seq := range c.Positions {
 		op.entry.steps++
 		mi := op.store.find(a, seq)
@@ -74,10 +83,17 @@ func (op *operator) changeMove(c *command.Move, p *plan) {
 		}
 		e.Number++
 		if !c.Keep && !mutant.On(mutant.MovedStays) {
+			op.history.beginSettlement(clientKey{principal: c.User})
+			op.history.record(a.queue, mi, reason, c.To)
+			op.history.endSettlement()
 			op.backlog.removeWaiting(a.queue, mi)
 		}
 	}
-	op.addresses.requestDispatch(a.queue)
+	if a.history != nil {
+		op.jobs.reviewHistory(a.history)
+	} else {
+		op.addresses.requestDispatch(a.queue)
+	}
 	op.entry.reply(nil, command.EffectQueue, c.Request, &e)
 	if len(done.numbers) > 0 {
 		done.reply = len(op.entry.effects) - 1

@@ -29,6 +29,7 @@ type policyTable struct {
 	index      pattern.Index[*policy]
 	generation uint64 // incremented when list changes, to invalidate cached rules; not stored
 	holding    int    // how many of list set when-full=hold
+	keeping    int    // how many of list turn history on
 
 	dirty dirtyPolicies
 }
@@ -70,6 +71,7 @@ type rules struct {
 	duplicates                 uint64 // how many duplicate IDs it remembers; 0 remembers none
 	duplicateRetention         uint64 // ms
 	settleTimeout              uint64 // ms
+	history, historyBytes      uint64 // ms for which records are kept, and their total size
 }
 
 // defaultRules apply unless a policy overrides them (docs/reference/limits.md). The multiplier is in
@@ -125,6 +127,10 @@ func (r *rules) set(v *command.PolicyValue) {
 		r.settleTimeout = n
 	case command.StampSender:
 		r.stampSender = n != 0
+	case command.History:
+		r.history = n
+	case command.HistoryBytes:
+		r.historyBytes = n
 	case command.SendOnly:
 		r.sendOnly = n != 0
 	case command.QueueOf:
@@ -157,6 +163,9 @@ func (pt *policyTable) rulesFor(name string) rules {
 			r.set(&p.values[i])
 		}
 	}
+	if command.IsTemporary(name) { // only its own connection may read it, and its name never returns
+		r.history = 0
+	}
 	// Otherwise a dead letter would lose its sender when it is retried.
 	if origin, dead := strings.CutPrefix(name, DeadLetterPrefix); dead && !r.stampSender && !isDeadLetterName(origin) {
 		r.stampSender = pt.rulesFor(origin).stampSender
@@ -169,9 +178,20 @@ func (pt *policyTable) rulesFor(name string) rules {
 // a different time.
 func (pt *policyTable) rulesOf(a *address) *rules {
 	if a.rulesGen != pt.generation {
-		a.rulesGen, a.rules = pt.generation, pt.rulesFor(a.name)
+		pt.refreshRules(a)
 	}
 	return &a.rules
+}
+
+// refreshRules fills an address's cache. A history takes only the settings about its records from its origin.
+func (pt *policyTable) refreshRules(a *address) {
+	a.rulesGen = pt.generation
+	if a.history == nil {
+		a.rules = pt.rulesFor(a.name)
+		return
+	}
+	r := pt.rulesFor(a.history.origin)
+	a.rules = rules{history: r.history, historyBytes: r.historyBytes, stampSender: r.stampSender}
 }
 
 // findPolicy returns the index of a pattern's policy in pt.list, or where it would be inserted, and whether it
@@ -192,6 +212,9 @@ func CheckPolicy(text string, values []command.PolicyValue) *command.Refusal {
 func (pt *policyTable) checkPolicyPut(c *command.PolicyPut, p *plan) checkResult {
 	if refused := cmp.Or(CheckPolicy(c.Pattern, c.Values), pt.checkTargets(c.Values)); refused != nil {
 		return p.refuse(refused)
+	}
+	if origin, ok := command.CutHistory(c.Pattern); ok && pt.cluster.has(command.KeepsHistory) {
+		return p.refuse(refusal(command.CondNotAllowed, "a history has no policy of its own: set one for %+q", origin))
 	}
 	if _, found := pt.findPolicy(c.Pattern); !found && len(pt.list) >= maxPolicies {
 		return p.refuse(refusal(command.CondLimit, "there are %d policies, which is the limit", maxPolicies))
@@ -312,7 +335,7 @@ func (m *loader) policy(k, v *varint.Reader) error {
 	at, _ := m.policies.findPolicy(p.pattern)
 	m.policies.list = slices.Insert(m.policies.list, at, p)
 	m.policies.index.Put(p.pattern, p)
-	m.policies.countHolding(p, 1)
+	m.policies.countPolicy(p, 1)
 	return nil
 }
 
@@ -324,9 +347,9 @@ func (pt *policyTable) putPolicy(c *command.PolicyPut) bool {
 		pt.index.Put(c.Pattern, pt.list[at])
 	}
 	x := pt.list[at]
-	pt.countHolding(x, -1)
+	pt.countPolicy(x, -1)
 	x.values, x.changed = slices.Clone(c.Values), pt.cluster.wall.now
-	pt.countHolding(x, 1)
+	pt.countPolicy(x, 1)
 	pt.markPolicy(x)
 	return found
 }
@@ -337,7 +360,7 @@ func (pt *policyTable) deletePolicy(c *command.PolicyDelete) {
 	x := pt.list[at]
 	pt.list = slices.Delete(pt.list, at, at+1)
 	pt.index.Delete(x.pattern)
-	pt.countHolding(x, -1)
+	pt.countPolicy(x, -1)
 	x.gone = true
 	pt.markPolicy(x)
 }
@@ -448,11 +471,15 @@ func (pt *policyTable) ttlApplies(a *address, overlay []byte) bool {
 // anyHold reports whether some policy sets when-full=hold.
 func (pt *policyTable) anyHold() bool { return pt.holding > 0 }
 
-// countHolding adds n to pt.holding if p sets when-full=hold.
-func (pt *policyTable) countHolding(p *policy, n int) {
-	holds := func(v command.PolicyValue) bool { return v.Setting == command.WhenFull && v.Number == command.FullHold }
-	if slices.ContainsFunc(p.values, holds) {
-		pt.holding += n
+// countPolicy adds n to pt.holding and pt.keeping, as far as p counts in them.
+func (pt *policyTable) countPolicy(p *policy, n int) {
+	for _, v := range p.values {
+		switch {
+		case v.Setting == command.WhenFull && v.Number == command.FullHold:
+			pt.holding += n
+		case v.Setting == command.History && v.Number != 0:
+			pt.keeping += n
+		}
 	}
 }
 

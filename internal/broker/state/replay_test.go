@@ -78,7 +78,7 @@ func record(t testing.TB) *recording {
 		bridgeTakeoverScenario, bridgePeerScenario, qualifiedSendScenario, ledgerScenario, skippedSendsScenario,
 		boundQueueScenario, abandonedLinkScenario, closedTokenScenario, removedLeftoversScenario, sendersToldScenario,
 		originScenario, overfillScenario, divertedQualifiedScenario, suspendedRouteScenario, routedResendScenario,
-		scheduleScenario, temporaryWatchScenario, routeOwnersScenario,
+		scheduleScenario, temporaryWatchScenario, routeOwnersScenario, historyScenario,
 	} {
 		rec.add(itemBegin, 0, nil)
 		scenario(newRecordedBroker(t, rec))

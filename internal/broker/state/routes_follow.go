@@ -16,6 +16,7 @@ type sent struct {
 	// unrouted is set if it passes no route. only, if not nil, is then the one subscription that gets it.
 	unrouted bool
 	only     *subscription
+	commit   uint64 // see incoming.sentBy
 }
 
 // routeArrival is the end of one path of a message.

@@ -63,6 +63,7 @@ type messageStore struct {
 	usage storeUsage
 	pager pager
 
+	cellBuf     []byte           // scratch for headAndNote
 	keyHead     []byte           // scratch for keyFields
 	keySections selector.Message // its result
 
@@ -88,7 +89,7 @@ type message struct {
 	size     uint32 // in bytes, with flags in the upper bits
 	delivery uint32 // in a queue, its delivery or 0; in a topic, the number of subscriptions that still have it
 	arrival  arrivalTime
-	head     uint32 // slab index of the first cell of its head, or 0; the top bit is headGrouped
+	head     uint32 // slab index of the first cell of its head, or 0; the top bits are headFlags
 	timer    uint32 // index in messageStore.timers, or 0 if it neither expires nor is delayed
 	chunk    uint32 // slab index
 	weight   uint32 // its memory cost (see messageStore.weigh); 0 during the entry that creates it
@@ -127,7 +128,7 @@ func (st *messageStore) restore(mi uint32, r *messageRecord, head []byte) {
 	if r.lifetime != (lifetime{}) {
 		st.lifetimes[mi] = r.lifetime
 	}
-	st.keepHead(mi, head, r.group)
+	st.keepHead(mi, head, r.note, r.group)
 }
 
 // restoreOverlay gives a message a copy of its stored overlay.
@@ -164,7 +165,7 @@ func (st *messageStore) dropExtras(a *address, i uint32) {
 	}
 	if msg.size&flagMoved != 0 {
 		from := st.moved[i]
-		if msg.created() == 0 {
+		if msg.created() == 0 && a.history == nil {
 			st.writer.deleteMessageKey(keys.Moved, a.inc, msg.seq)
 		}
 		st.dropBodyRef(i)

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"encoding/binary"
+
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/varint"
 )
@@ -16,6 +18,8 @@ type bodyRefs struct {
 	referenced map[bodyChunk]uint64    // for each chunk, a bit for each body that is referenced
 	others     map[bodyLocation]uint32 // number of references beyond the first
 	bodies     int                     // number of bits set in referenced
+	// recorded has the references from histories, which the other fields and cost leave out.
+	recorded bodyCounts
 }
 
 // bit returns the key and the bit of a body in bodyRefs.referenced.
@@ -26,12 +30,13 @@ func (o bodyLocation) bit() (bodyChunk, uint64) {
 // has reports whether a body is referenced.
 func (h *bodyRefs) has(body bodyLocation) bool {
 	at, bit := body.bit()
-	return h.referenced[at]&bit != 0
+	return (h.referenced[at]|h.recorded.in(at))&bit != 0
 }
 
 // inChunk reports whether any body of a chunk is referenced.
 func (h *bodyRefs) inChunk(a *address, chunkNo uint64) bool {
-	return h.referenced[bodyChunk{a.inc, chunkNo}] != 0
+	at := bodyChunk{a.inc, chunkNo}
+	return h.referenced[at]|h.recorded.in(at) != 0
 }
 
 func (h *bodyRefs) add(body bodyLocation) {
@@ -68,8 +73,23 @@ func (h *bodyRefs) cost(cl *clusterState) uint64 {
 
 // setBodyRef records that a message's body is stored at another location.
 func (st *messageStore) setBodyRef(i uint32, from bodyLocation) {
+	msg := st.messages.At(i)
+	msg.size |= flagMoved
 	st.moved[i] = from
-	st.bodyRefs.add(from)
+	if st.isRecord(msg) {
+		st.bodyRefs.recorded.change(from, true)
+	} else {
+		st.bodyRefs.add(from)
+	}
+}
+
+// bodyOf returns where the body of a message of a is stored, or will be at the end of the entry.
+func (st *messageStore) bodyOf(a *address, i uint32) bodyLocation {
+	msg := st.messages.At(i)
+	if msg.size&flagMoved != 0 {
+		return st.moved[i]
+	}
+	return bodyLocation{a.inc, msg.seq, a.topic}
 }
 
 // existsAt reports whether the message under whose key a body is stored still exists. It does, for example, if
@@ -81,7 +101,11 @@ func (st *messageStore) existsAt(at bodyLocation) bool {
 
 // dropBodyRef undoes setBodyRef.
 func (st *messageStore) dropBodyRef(i uint32) {
-	st.bodyRefs.remove(st.moved[i])
+	if st.isRecord(st.messages.At(i)) {
+		st.bodyRefs.recorded.change(st.moved[i], false)
+	} else {
+		st.bodyRefs.remove(st.moved[i])
+	}
 	delete(st.moved, i)
 }
 
@@ -98,6 +122,12 @@ type bodyLocation struct {
 	seq uint64
 	// shared is true if the body came from a topic, so that other messages may refer to it too.
 	shared bool
+}
+
+// append encodes the value of a body reference.
+func (o bodyLocation) append(dst []byte) []byte {
+	dst = binary.BigEndian.AppendUint64(dst, uint64(o.inc))
+	return putBools(binary.BigEndian.AppendUint64(dst, o.seq), o.shared)
 }
 
 // readBodyLocation decodes the value of a body reference.

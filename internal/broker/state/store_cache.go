@@ -95,7 +95,8 @@ const (
 
 // cacheSize returns the weight of the cache above which records are paged out.
 func (st *messageStore) cacheSize() uint64 {
-	size := baseCache + cachePerReader*uint64(len(st.addresses.byInc)+len(st.addresses.subscriptionByID))
+	readers := len(st.addresses.byInc) - st.addresses.histories.count + len(st.addresses.subscriptionByID)
+	size := baseCache + cachePerReader*uint64(readers)
 	if budget := st.totals.capacity.budget; budget != 0 {
 		size = max(min(size, budget/4), minCache)
 	}

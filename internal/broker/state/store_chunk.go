@@ -198,6 +198,9 @@ func (st *messageStore) newChunk(a *address, chunkNo uint64) uint32 {
 	}
 	st.chunkAt[chunkKey{a.slot, chunkNo}] = c
 	st.usage.plain.add(ch)
+	if a.history != nil {
+		st.usage.history.chunks++
+	}
 	return c
 }
 
@@ -205,6 +208,9 @@ func (st *messageStore) newChunk(a *address, chunkNo uint64) uint32 {
 func (st *messageStore) freeChunk(a *address, chunkNo uint64, c uint32) {
 	ch := st.chunks.At(c)
 	st.usage.plain.remove(ch)
+	if a.history != nil {
+		st.usage.history.chunks--
+	}
 	if ch.topic != 0 {
 		st.topicChunks.Release(ch.topic)
 	}

@@ -1,8 +1,6 @@
 package state
 
 import (
-	"encoding/binary"
-
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
@@ -143,17 +141,17 @@ func (st *messageStore) flushMessage(c *createdMessage) {
 		}
 		return
 	}
-	from := st.moved[c.index]
-	st.writer.valueBuf = binary.BigEndian.AppendUint64(st.writer.valueBuf[:0], uint64(from.inc))
-	st.writer.valueBuf = putBools(binary.BigEndian.AppendUint64(st.writer.valueBuf, from.seq), from.shared)
-	st.writer.insert(st.writer.messageKey(keys.Moved, inc, msg.seq), st.writer.valueBuf)
+	if !st.isRecord(msg) {
+		st.writer.valueBuf = st.moved[c.index].append(st.writer.valueBuf[:0])
+		st.writer.insert(st.writer.messageKey(keys.Moved, inc, msg.seq), st.writer.valueBuf)
+	}
 	if msg.size&flagOverlay != 0 {
 		st.writer.putOverlay(inc, msg.seq, st.overlays[c.index])
 	}
 }
 
 // encodeMessage encodes a message's record into the writer's valueBuf, and returns the length of its head.
-func (st *messageStore) encodeMessage(mi uint32) (head int) {
+func (st *messageStore) encodeMessage(mi uint32) int {
 	msg := st.messages.At(mi)
 	r := messageRecord{size: msg.size & (sizeMask | flagOutdated), group: st.groupCode(mi), arrival: msg.arrival}
 	if msg.timer != 0 {
@@ -164,8 +162,11 @@ func (st *messageStore) encodeMessage(mi uint32) (head int) {
 	if x := st.access.accounts.payerOf(mi); x != nil {
 		r.payer = x.name
 	}
-	st.writer.valueBuf = r.append(st.writer.valueBuf[:0])
-	size := len(st.writer.valueBuf)
-	st.writer.valueBuf = st.head(st.writer.valueBuf, mi)
-	return len(st.writer.valueBuf) - size
+	if st.isRecord(msg) {
+		r.body = st.moved[mi]
+	}
+	head, note := st.headAndNote(mi)
+	r.note = note
+	st.writer.valueBuf = append(r.append(st.writer.valueBuf[:0]), head...)
+	return len(head)
 }

@@ -24,10 +24,10 @@ type cell struct {
 
 const cellBytes = 28
 
-// keepHead stores a message's head. The cells hold its group code, if it has one, then its length, and then its
-// bytes.
-func (st *messageStore) keepHead(mi uint32, head []byte, group uint32) {
-	if len(head) == 0 {
+// keepHead stores a message's head and its note (see forward.Record). The cells hold its group code and the length of
+// its note, if it has them, then the length of its head, and then the bytes of the head and the note.
+func (st *messageStore) keepHead(mi uint32, head, note []byte, group uint32) {
+	if len(head)+len(note) == 0 {
 		return
 	}
 	first := st.cells.Alloc()
@@ -38,36 +38,64 @@ func (st *messageStore) keepHead(mi uint32, head []byte, group uint32) {
 		binary.BigEndian.PutUint32(c.data[:], group)
 		n = groupBytes
 	}
+	if len(note) > 0 {
+		first |= headNoted
+		n += binary.PutUvarint(c.data[n:], uint64(len(note)))
+	}
 	st.messages.At(mi).head = first
 	n += binary.PutUvarint(c.data[n:], uint64(len(head)))
-	head = head[copy(c.data[n:], head):]
-	for len(head) > 0 {
-		c.next = st.cells.Alloc()
-		c = st.cells.At(c.next)
-		head = head[copy(c.data[:], head):]
+	for _, rest := range [...][]byte{head, note} {
+		for len(rest) > 0 {
+			if n == cellBytes {
+				c.next = st.cells.Alloc()
+				c, n = st.cells.At(c.next), 0
+			}
+			copied := copy(c.data[n:], rest)
+			rest, n = rest[copied:], n+copied
+		}
 	}
 }
 
 const (
 	headGrouped = 1 << 31 // set in message.head if the first cell starts with a group code
-	groupBytes  = 4       // size of that group code
+	headNoted   = 1 << 30 // likewise set if the message has a note
+	headFlags   = headGrouped | headNoted
+	groupBytes  = 4 // size of a group code
 )
 
 // head appends a message's head to dst.
 func (st *messageStore) head(dst []byte, mi uint32) []byte {
+	dst, note := st.appendCells(dst, mi)
+	return dst[:len(dst)-note]
+}
+
+// headAndNote returns a message's head and its note, which are valid until the next call.
+func (st *messageStore) headAndNote(mi uint32) (head, note []byte) {
+	both, n := st.appendCells(st.cellBuf[:0], mi)
+	st.cellBuf = both
+	return both[:len(both)-n], both[len(both)-n:]
+}
+
+// appendCells appends a message's head and its note to dst, and returns the length of the note.
+func (st *messageStore) appendCells(dst []byte, mi uint32) (_ []byte, note int) {
 	msg := st.messages.At(mi)
 	if msg.head == 0 {
-		return dst
+		return dst, 0
 	}
-	c := st.cells.At(msg.head &^ headGrouped)
+	c := st.cells.At(msg.head &^ headFlags)
 	from := 0
 	if msg.head&headGrouped != 0 {
 		from = groupBytes
 	}
+	if msg.head&headNoted != 0 {
+		size, n := binary.Uvarint(c.data[from:])
+		note, from = int(size), from+n
+	}
 	left, n := binary.Uvarint(c.data[from:])
+	left += uint64(note)
 	for piece := c.data[from+n:]; ; piece = c.data[:] {
 		if left <= uint64(len(piece)) {
-			return append(dst, piece[:left]...)
+			return append(dst, piece[:left]...), note
 		}
 		dst = append(dst, piece...)
 		left -= uint64(len(piece))
@@ -77,7 +105,7 @@ func (st *messageStore) head(dst []byte, mi uint32) []byte {
 
 // forgetHead frees the cells of a message's head.
 func (st *messageStore) forgetHead(msg *message) {
-	for i := msg.head &^ headGrouped; i != 0; {
+	for i := msg.head &^ headFlags; i != 0; {
 		next := st.cells.At(i).next
 		st.cells.Release(i)
 		i = next
@@ -93,7 +121,7 @@ func (st *messageStore) matches(f *selector.Selector, mi, count uint32) bool {
 	return mutant.On(mutant.AnythingFits) || f.Match(&selector.Message{
 		Header: s.Header, MessageAnnotations: s.MessageAnnotations,
 		Properties: s.Properties, ApplicationProperties: s.ApplicationProperties,
-		DeliveryCount: count, Overlay: st.overlays[mi],
+		DeliveryCount: count, Overlay: st.shownOverlay(mi),
 	})
 }
 
@@ -103,5 +131,5 @@ func (st *messageStore) groupCode(mi uint32) uint32 {
 	if msg.head&headGrouped == 0 {
 		return 0
 	}
-	return binary.BigEndian.Uint32(st.cells.At(msg.head &^ headGrouped).data[:])
+	return binary.BigEndian.Uint32(st.cells.At(msg.head &^ headFlags).data[:])
 }

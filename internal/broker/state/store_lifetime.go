@@ -117,6 +117,12 @@ const storedPayer = 1 << 30
 // storedArrival is likewise set if the record has an arrival time.
 const storedArrival = 1 << 31
 
+// storedNote and storedBody are likewise set if the record has a note, and the location of its body.
+const (
+	storedNote = 1 << 32
+	storedBody = 1 << 33
+)
+
 // messageRecord is the part of a message's stored record that comes before its head, the sections before the
 // body.
 type messageRecord struct {
@@ -126,6 +132,9 @@ type messageRecord struct {
 	arrival      arrivalTime // written only if it has arrivalStored
 	lifetime     lifetime    // zero if none is kept
 	payer        string      // the user whose quota it counts against, or empty
+	note         []byte      // an encoded forward.Record, or empty; it aliases the bytes that it was read from
+	// body is set only in a history, where a key of its own for each reference would double the writes.
+	body bodyLocation
 }
 
 func (r *messageRecord) append(dst []byte) []byte {
@@ -139,6 +148,12 @@ func (r *messageRecord) append(dst []byte) []byte {
 	if r.arrival.stored() {
 		size |= storedArrival
 	}
+	if len(r.note) > 0 {
+		size |= storedNote
+	}
+	if r.body.inc != 0 {
+		size |= storedBody
+	}
 	dst = putUint(putInt(putInt(putUint(dst, size), r.expires), r.due), uint64(r.group))
 	if r.arrival.stored() {
 		dst = binary.BigEndian.AppendUint32(dst, r.arrival.second())
@@ -149,12 +164,19 @@ func (r *messageRecord) append(dst []byte) []byte {
 	if r.payer != "" {
 		dst = putString(dst, r.payer)
 	}
+	if len(r.note) > 0 {
+		dst = append(putUint(dst, uint64(len(r.note))), r.note...)
+	}
+	if r.body.inc != 0 {
+		dst = putBools(putUint(putUint(dst, uint64(r.body.inc)), r.body.seq), r.body.shared)
+	}
 	return dst
 }
 
 // readMessageRecord reads a message's record up to its head.
 func readMessageRecord(f *varint.Reader) messageRecord {
-	r := messageRecord{size: uint32(f.Uint()), expires: f.Int(), due: f.Int(), group: uint32(f.Uint())}
+	size := f.Uint()
+	r := messageRecord{size: uint32(size), expires: f.Int(), due: f.Int(), group: uint32(f.Uint())}
 	if r.size&storedArrival != 0 {
 		r.size &^= storedArrival
 		r.arrival = arrivalTime(f.BigEndian32())&arrivalSeconds | arrivalStored
@@ -166,6 +188,12 @@ func readMessageRecord(f *varint.Reader) messageRecord {
 	if r.size&storedPayer != 0 {
 		r.size &^= storedPayer
 		r.payer = f.Text()
+	}
+	if size&storedNote != 0 {
+		r.note = f.Bytes()
+	}
+	if size&storedBody != 0 {
+		r.body = bodyLocation{command.Incarnation(f.Uint()), f.Uint(), f.Byte()&1 != 0}
 	}
 	return r
 }

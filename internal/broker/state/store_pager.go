@@ -265,10 +265,13 @@ func (st *messageStore) readMessage(a *address, c uint32, seq uint64) uint32 {
 		st.restoreOverlay(mi, v.Rest())
 	}
 	if ch.moved.has(seq) {
-		v := st.read(keys.Moved, a, seq)
+		if a.history == nil {
+			v := st.read(keys.Moved, a, seq)
+			r.body = readBodyLocation(&v)
+			mustDecode(a, seq, &v)
+		}
 		st.messages.At(mi).size |= flagMoved
-		st.moved[mi] = readBodyLocation(&v)
-		mustDecode(a, seq, &v)
+		st.moved[mi] = r.body
 	}
 	return mi
 }

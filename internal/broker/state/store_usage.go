@@ -19,6 +19,7 @@ type storeUsage struct {
 	heldMessages int
 	shares       int // number of pairs of a topic's chunk and a subscription that has deliveries in it
 	plain        plainChunks
+	history      historyUsage
 }
 
 // weightOf computes a message's weight, which must equal what memoryUsed counts for the message while it is resident.
@@ -26,7 +27,7 @@ type storeUsage struct {
 func (st *messageStore) weightOf(mi uint32) uint32 {
 	msg := st.messages.At(mi)
 	weight := uint32(messageCost)
-	for i := msg.head &^ headGrouped; i != 0; i = st.cells.At(i).next {
+	for i := msg.head &^ headFlags; i != 0; i = st.cells.At(i).next {
 		weight += cellCost
 	}
 	if msg.timer != 0 {
@@ -54,6 +55,9 @@ func (st *messageStore) setWeight(msg *message, weight uint32) {
 	change := uint64(weight) - uint64(msg.weight) // wraps around if the weight falls, and adding it then subtracts
 	msg.weight = weight
 	st.usage.messages += change
+	if st.isRecord(msg) {
+		st.usage.history.weight += change
+	}
 	if msg.holders > 0 {
 		st.usage.held += change
 	}
@@ -133,19 +137,30 @@ func (st *messageStore) withPaging(used uint64) uint64 {
 	if !st.cluster.has(command.AllWaitingArePaged) {
 		return used - st.pagingSavesLevel4()
 	}
+	waiting := st.waitingWeight()
+	return used - waiting + st.cached(waiting) + st.summaryBytes()
+}
+
+// waitingWeight returns the weight of all that can be paged out, without histories.
+func (st *messageStore) waitingWeight() uint64 {
 	u := &st.usage
-	chunks := uint64(max(0, st.chunks.Len()-u.heldMessages)) // at worst, each held message is in a chunk of its own
-	if waiting := st.residentWeight() + u.paged - u.held + chunks*chunkCost; waiting > minCache {
-		cache := st.cacheSize() / 8 * 9 // paging leaves unused slots in slabs and maps
-		used -= waiting - min(waiting, cache)
+	// At worst, each held message is in a chunk of its own.
+	chunks := uint64(max(0, st.chunks.Len()-u.history.chunks-u.heldMessages))
+	return st.residentWeight() + u.paged - u.held - u.history.weight + chunks*chunkCost
+}
+
+// cached returns how much of a weight that can be paged out counts as being in memory.
+func (st *messageStore) cached(weight uint64) uint64 {
+	if weight <= minCache {
+		return weight
 	}
-	return used + st.summaryBytes()
+	return min(weight, st.cacheSize()/8*9) // paging leaves unused slots in slabs and maps
 }
 
 // summaryBytes returns the cost of what stays in memory when all records are paged out.
 func (st *messageStore) summaryBytes() uint64 {
 	u := &st.usage
 	alarms := min(len(st.backoffs)+u.pagedBackoffs, u.shares)
-	return uint64(st.chunks.Len())*summaryCost + uint64(u.shares)*shareCost + uint64(alarms)*alarmCost +
+	return uint64(st.chunks.Len()-u.history.chunks)*summaryCost + uint64(u.shares)*shareCost + uint64(alarms)*alarmCost +
 		uint64(len(st.valueHashes)+u.pagedValues)*pagedValueCost
 }

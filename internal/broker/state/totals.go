@@ -56,6 +56,9 @@ const (
 	alarmCost      = 128 // of a share
 	pagedValueCost = 16
 
+	historyCost      = 2048
+	historyChunkCost = 256 // in place of summaryCost, because records have no timers or deliveries
+
 	subscriptionCost  = 1024
 	topicDeliveryCost = 48 // in addition to deliveryCost
 	bodyRefCost       = 64 // see bodyRefs.cost
@@ -78,6 +81,7 @@ const (
 // capacity combines the nodes' reports of disk space and memory.
 type capacity struct {
 	disk   command.Capacity
+	tight  bool   // some node that is up, even a standby, has a disk that is tight or worse
 	budget uint64 // bytes of state that every node has memory for, or 0 if none has reported
 }
 
@@ -135,6 +139,8 @@ type CapacityInfo struct {
 	Used, Budget uint64
 	// Leftovers is set while memory is short, if they are a cause of that.
 	Leftovers LeftoverCause
+	// Shedding is true while histories must give way, because the disk of some node is tight.
+	Shedding bool
 }
 
 // NodeCapacity returns a node's last report of its disk space and memory. ok is false if the node has never
@@ -144,14 +150,14 @@ func (v *View) NodeCapacity(id command.NodeID) (r command.NodeRoom, ok bool) {
 	if n == nil {
 		return r, false
 	}
-	return command.NodeRoom{Node: id, Disk: n.disk, Memory: n.memory}, true
+	return command.NodeRoom{Node: id, Disk: n.disk, Memory: n.memory, Tight: n.tight}, true
 }
 
 // CapacityInfo returns the cluster's capacity in detail.
 func (v *View) CapacityInfo() CapacityInfo {
 	info := CapacityInfo{
 		Overall: v.Capacity(), Disk: v.totals.capacity.disk, Memory: v.totals.memoryStatus(), Used: v.meter.memoryUsed(),
-		Budget: v.totals.capacity.budget,
+		Budget: v.totals.capacity.budget, Shedding: v.totals.capacity.tight && v.policies.keeping > 0,
 	}
 	if info.Memory != command.CapacityOK {
 		info.Leftovers = v.totals.leftoverCause()

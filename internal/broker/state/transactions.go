@@ -30,6 +30,7 @@ type transactions struct {
 	addresses  *addressTable
 	links      *linkTable
 	store      *messageStore
+	history    *historian
 	duplicates *duplicateTable
 	admission  *admission
 	dispatcher *dispatcher
@@ -214,12 +215,20 @@ func (p *plan) existingOutcome(named bool) (command.TxOutcome, string) {
 
 // applyOperations applies the settlements and sends of a transaction that commits.
 func (tr *transactions) applyOperations(c *command.Commit, p *plan) {
+	stored := 0
+	for i := range p.ids {
+		if !p.ids[i].known {
+			stored++
+		}
+	}
+	tr.history.beginCommit(p.conn.identity, c.Tx, p.xid, stored)
 	for i := range c.Settles {
 		s := &c.Settles[i]
 		l := tr.clients.linkOf(p.conn, s)
 		tr.dispatcher.settle(l, tr.store.held(l, s.Ref), &s.Disposition)
 		tr.entry.steps++
 	}
+	commit := tr.history.endSettlement()
 	for i := range c.Sends {
 		if mutant.On(mutant.HalfCommit) && i > 0 && i == len(c.Sends)-1 {
 			break
@@ -231,7 +240,9 @@ func (tr *transactions) applyOperations(c *command.Commit, p *plan) {
 		}
 		s, sender := &c.Sends[i], p.conn.account
 		a := tr.addresses.findOrCreate(s.Target, s.Address, s.Routing, sender)
-		if tr.admission.storeSend(a, p.sent(c, i), p.ids[i].inherited.addTo(nil), &p.conn.identity, sender.payer()) {
+		send := p.sent(c, i)
+		send.commit = commit
+		if tr.admission.storeSend(a, send, p.ids[i].inherited.addTo(nil), &p.conn.identity, sender.payer()) {
 			tr.duplicates.rememberID(a, p.ids[i])
 		}
 	}

@@ -90,6 +90,7 @@ func (tr *transactions) changePrepare(c *command.Prepare, p *plan) {
 		tr.changeCommit(&c.Commit, c.XID, p)
 		return
 	}
+	p.xid = c.XID
 	tr.changeCommit(&c.Commit, "", p)
 	if !succeeds {
 		return
@@ -208,6 +209,9 @@ func (tr *transactions) decideBranch(b *branch, action command.BranchAction, heu
 	commit := action == command.BranchCommit
 	tr.releaseSends(b)
 	accepted := tr.duplicates.newItineraries(b.sends, len(b.settles))
+	if commit {
+		tr.history.beginCommit(b.owner, b.tx, b.xid, len(b.sends))
+	}
 	for i := range b.settles {
 		s := &b.settles[i]
 		l := tr.links.byID[s.link]
@@ -223,11 +227,13 @@ func (tr *transactions) decideBranch(b *branch, action command.BranchAction, heu
 			tr.dispatcher.returnDelivery(l, di, returnFailed)
 		}
 	}
+	sentBy := tr.history.endSettlement()
 	b.outcome = command.TxRolledBack
 	if commit {
 		b.outcome = command.TxCommitted
 		for i := range b.sends {
-			tr.storePrepared(&b.sends[i], b.senders.userOf(i, b.owner.principal), &b.owner, accepted)
+			send := sent{message: b.sends[i].Message, user: b.senders.userOf(i, b.owner.principal), commit: sentBy}
+			tr.storePrepared(&b.sends[i], send, &b.owner, accepted)
 		}
 	}
 	tr.totals.recordBytes -= b.bytes()
@@ -258,14 +264,14 @@ func (tr *transactions) releaseSends(b *branch) {
 // whose messages disappear with it. The message is skipped if another one with its duplicate ID was stored in
 // the meantime, and dead-lettered if its queue has become a topic. A dead letter also takes the place of a suspended
 // route for which a send would be refused.
-func (tr *transactions) storePrepared(s *command.TxSend, user string, from *clientKey, accepted itineraries) {
+func (tr *transactions) storePrepared(s *command.TxSend, send sent, from *clientKey, accepted itineraries) {
 	sender := tr.access.accounts.of(from.principal)
 	if tr.addresses.byName[s.Address] == nil && command.IsTemporary(s.Address) {
 		return
 	}
 	if a := tr.addresses.byName[s.Address]; a != nil && a.topic && s.Routing == command.Anycast &&
 		tr.cluster.has(command.StrandedSendsDie) {
-		tr.storeStranded(a, s.Message, user, "", sender.payer())
+		tr.storeStranded(a, send, send.user, "", sender.payer())
 		return
 	}
 	id := tr.duplicates.checkID(tr.addresses.byName[s.Address], s.Address, s.Message, accepted)
@@ -274,20 +280,20 @@ func (tr *transactions) storePrepared(s *command.TxSend, user string, from *clie
 		return
 	}
 	a := tr.addresses.findOrCreate(0, s.Address, s.Routing, sender)
-	if r := tr.admission.missedRoute(a, sent{message: s.Message, user: user}); r != nil {
-		tr.storeStranded(tr.addresses.byName[r.From], s.Message, "", "route "+r.Name+" is suspended", sender.payer())
+	if r := tr.admission.missedRoute(a, send); r != nil {
+		tr.storeStranded(tr.addresses.byName[r.From], send, "", "route "+r.Name+" is suspended", sender.payer())
 	}
-	if tr.admission.storeSend(a, sent{message: s.Message, user: user}, id.inherited.addTo(nil), from, sender.payer()) {
+	if tr.admission.storeSend(a, send, id.inherited.addTo(nil), from, sender.payer()) {
 		tr.duplicates.rememberID(a, id)
 	}
 }
 
 // storeStranded dead-letters a prepared message that a topic might drop, or deliver to the wrong consumers. user is
 // its stamp, which is empty if the message may have passed another user's route.
-func (tr *transactions) storeStranded(topic *address, message []byte, user, description string, payer *account) {
+func (tr *transactions) storeStranded(topic *address, s sent, user, description string, payer *account) {
 	to := tr.addresses.queueNamed(topic.defaultDeadLetters())
-	in := incoming{payer: payer}
-	in.read(tr.admission.stamped(to, message, user), &tr.cluster.wall)
+	in := incoming{payer: payer, sentBy: s.commit}
+	in.read(tr.admission.stamped(to, s.message, user), &tr.cluster.wall)
 	in.pass(forward.DeadLetter)
 	var overlay msgcodec.MapBuilder
 	death := tr.store.death(topic.queue, &delivery{}, reasonChanged, description, 0)

@@ -86,6 +86,7 @@ type Watched struct {
 	// HeldBack is true while its senders wait because the cluster is short of room. Heaviest is true if it uses the
 	// most of that room.
 	HeldBack, Heaviest bool
+	History            HistoryInfo
 }
 
 func (v *View) watch(a *address, now int64) Watched {
@@ -93,6 +94,7 @@ func (v *View) watch(a *address, now int64) Watched {
 	w := Watched{
 		QueueInfo: v.describe(a, delays), Traffic: a.traffic, Paused: a.pause != nil, Full: a.throttled, Temporary: a.owned(),
 	}
+	w.History = v.historyWith(a.name, v.policies.rulesOf(a))
 	w.Refusing = v.admission.refusing(a)
 	if short := v.survey.result; short != nil {
 		w.HeldBack = short.RoomAt(a.name) != command.CapacityOK
@@ -109,10 +111,16 @@ func (v *View) watch(a *address, now int64) Watched {
 	return w
 }
 
-// Watch describes the address with that name. now is the current wall-clock time in ms.
+// Watch describes the address or history with that name. now is the current wall-clock time in ms.
 func (v *View) Watch(name string, now int64) (w Watched, ok bool) {
 	if a := v.addresses.byName[name]; a != nil {
 		return v.watch(a, now), true
+	}
+	if origin, ok := command.CutHistory(name); ok {
+		h := v.History(origin)
+		w.History = h
+		w.QueueInfo = QueueInfo{Name: name, Incarnation: h.Incarnation, Depth: h.Records, Bytes: h.Bytes}
+		return w, h.Records > 0 || v.addresses.isEmptyHistory(name)
 	}
 	return w, false
 }

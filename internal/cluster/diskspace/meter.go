@@ -51,6 +51,8 @@ type Status struct {
 	Total, Free, Reserve uint64
 	// Held reports that the reserve file exists, and Waiting that a write is waiting for space.
 	Held, Waiting bool
+	// Tight reports that history must make room. It comes before the level low.
+	Tight bool
 }
 
 // Meter measures the free space, and divides it according to its [Plan]. It keeps a reserve file while there is
@@ -232,7 +234,7 @@ func (m *Meter) Available() int64 {
 	}
 	m.status.Store(&Status{
 		Level: m.level, Total: total, Free: free, Reserve: uint64(plan.Reserve),
-		Held: m.reserve != nil && m.reserve.Held(), Waiting: stuck,
+		Held: m.reserve != nil && m.reserve.Held(), Waiting: stuck, Tight: available < plan.historyFloor(),
 	})
 	return available
 }

@@ -31,6 +31,7 @@ var ErrTooSmall = errors.New("oncemq: the disk is too small")
 // senders stop while the headroom is still free, and each kind of write leaves a floor for those that it depends on.
 //
 //	free space       what stops
+//	2 × headroom     history, or earlier on a large disk
 //	headroom         credit for senders to backlogs
 //	headroom / 2     sends that add to a backlog; the reserve is released
 //	headroom / 3     all sends
@@ -87,6 +88,10 @@ func (p Plan) Check(path string) error {
 	return fmt.Errorf("%w: %s is on a disk of %d MiB, and a node needs %d MiB to recover when it is full; %s",
 		ErrTooSmall, path, p.Disk>>20, (p.needed+1<<20-1)>>20, advice)
 }
+
+// historyFloor is the free space below which a disk is tight. Dropped history takes seconds to free its space, and
+// senders must not reach the headroom meanwhile.
+func (p Plan) historyFloor() int64 { return p.Headroom + max(p.Headroom, min(p.Disk/50, 4<<30)) }
 
 // logFloor is the free space that the log leaves for flushes: 16 tables, twice what all memtables hold.
 func (p Plan) logFloor() int64 {

@@ -37,10 +37,16 @@ const (
 // capacityReport is a node's free-space level and memory budget, and when they were reported.
 type capacityReport struct {
 	disk   command.Capacity
+	tight  bool // see command.NodeRoom
 	memory uint64
 	at     time.Duration
 	// stuckAt is the first index that the node's disk lacks, or 0 unless its log is stuck (see full_node.go).
 	stuckAt uint64
+}
+
+// room returns the command that puts a node's report into the state.
+func (r capacityReport) room(node uint64) command.NodeRoom {
+	return command.NodeRoom{Node: command.NodeID(node), Disk: r.disk, Memory: r.memory, Tight: r.tight}
 }
 
 // capacityTracker holds the latest capacity report of each node and, on the leader, the last one proposed for
@@ -66,7 +72,7 @@ func (t *capacityTracker) onDiskSpace(disk command.Capacity) {
 }
 
 // onNote records another node's capacity report. The note carries the free-space level in Number, the memory
-// budget in Index, and stuckAt in Node.
+// budget in Index, stuckAt in Node, and tight in Clock.
 func (t *capacityTracker) onNote(now time.Duration, from uint64, n peer.Note) {
 	if n.Number > uint64(command.CapacityFull) {
 		return // a level that only a newer version knows
@@ -74,18 +80,21 @@ func (t *capacityTracker) onNote(now time.Duration, from uint64, n peer.Note) {
 	if t.others == nil {
 		t.others = map[uint64]capacityReport{}
 	}
-	t.others[from] = capacityReport{disk: command.Capacity(n.Number), memory: n.Index, at: now, stuckAt: n.Node}
+	t.others[from] = capacityReport{
+		disk: command.Capacity(n.Number), tight: n.Clock == 1, memory: n.Index, at: now, stuckAt: n.Node,
+	}
 }
 
 // report sends this node's capacity to the others.
 func (t *capacityTracker) report(v *raftView) {
 	if v.now >= t.reportAt {
 		t.reportAt, t.peerSpace = v.now+capacityEvery, t.summarize(v)
+		note := peer.Note{Kind: peer.NoteCapacity, Number: uint64(t.own.disk), Index: t.own.memory, Node: t.own.stuckAt}
+		if t.own.tight {
+			note.Clock = 1
+		}
 		for _, other := range v.others {
-			v.out.notes = append(v.out.notes, outNote{
-				other,
-				peer.Note{Kind: peer.NoteCapacity, Number: uint64(t.own.disk), Index: t.own.memory, Node: t.own.stuckAt},
-			})
+			v.out.notes = append(v.out.notes, outNote{other, note})
 		}
 	}
 }
@@ -99,7 +108,8 @@ func (t *capacityTracker) lead(l *leader) {
 		if node == l.self {
 			report, ok = t.own, true
 		}
-		if ok && l.now-report.at < capacityStale && (report.disk != known.Disk || report.memory != known.Memory) {
+		report.tight = report.tight && command.KeepsHistory.In(l.progress.level)
+		if ok && l.now-report.at < capacityStale && report.room(node) != known {
 			t.propose(l, node, report)
 		}
 	}
@@ -162,15 +172,15 @@ func (t *capacityTracker) summarize(v *raftView) peerSpace {
 
 // propose proposes a node's capacity, unless the same values were proposed within capacityEvery.
 func (t *capacityTracker) propose(l *leader, node uint64, report capacityReport) {
-	if last, ok := t.proposed[node]; ok && last.disk == report.disk && last.memory == report.memory &&
-		l.now-last.at < capacityEvery {
+	if last, ok := t.proposed[node]; ok && last.room(node) == report.room(node) && l.now-last.at < capacityEvery {
 		return
 	}
 	if t.proposed == nil {
 		t.proposed = map[uint64]capacityReport{}
 	}
-	t.proposed[node] = capacityReport{disk: report.disk, memory: report.memory, at: l.now}
-	l.proposeSystem(&command.NodeRoom{Node: command.NodeID(node), Disk: report.disk, Memory: report.memory})
+	report.at = l.now
+	t.proposed[node] = report
+	l.proposeSystem(new(report.room(node)))
 }
 
 // CapacityStatus describes the capacity of the cluster and of this node's disk.
@@ -246,6 +256,15 @@ func (s *steps) HoldsTooMuch(conn command.ConnID, link uint32) bool {
 // Writable reports whether this node's disk can take bytes more, and still has the space that freeing space needs.
 func (s *steps) Writable(bytes int) bool {
 	return !s.capacity.full.Load() && (s.meter == nil || int64(bytes) <= s.meter.Spare())
+}
+
+// diskIsTight reports whether history must make room on this node's disk.
+func (s *steps) diskIsTight() bool { return s.meter != nil && s.meter.Status().Tight }
+
+// shedsHistory reports whether history is being dropped for this node, which must then free the space quickly.
+func (s *steps) shedsHistory() bool {
+	info := s.capacity.detail.Load()
+	return info != nil && info.Shedding && s.diskIsTight()
 }
 
 // publishShortage updates the results of RoomAt.

@@ -68,7 +68,7 @@ func (s *steps) maintain(now time.Duration) error {
 	if err := s.maintainOffers(now); err != nil {
 		return err
 	}
-	lowSpace, idle := s.lowSpace.Load(), s.logIsIdle(now)
+	lowSpace, idle := s.lowSpace.Load() || s.shedsHistory(), s.logIsIdle(now)
 	if lowSpace && !s.wasLowSpace || idle && !s.wasIdle {
 		s.appends.put(appendJob{truncate: s.log.FirstIndex()}) // discards no entries, but removes spare segments
 	}
@@ -138,7 +138,7 @@ func (s *steps) logIsIdle(now time.Duration) bool {
 // for space.
 func (s *steps) flushToReclaim(now time.Duration) error {
 	waiting := s.meter != nil && s.capacity.full.Load()
-	if !waiting && (now < s.reclaimAt || !s.jobEnded.Swap(false) && !s.lowSpace.Load()) {
+	if !waiting && (now < s.reclaimAt || !s.jobEnded.Swap(false) && !s.lowSpace.Load() && !s.shedsHistory()) {
 		return nil
 	}
 	s.reclaimAt = now + reclaimEvery

@@ -57,6 +57,10 @@ func View(s *message.Sections, overlay []byte) {
 			}
 			x.value = joinDeaths(earlier, x.value)
 		}
+		if string(x.key.Name()) == reasonAnnotation && History.Rule(Expiry) == Cleared {
+			setTTL(s, 0)
+			setExpiryTime(s, 0)
+		}
 		annotations.put(x)
 	}
 	s.MessageAnnotations = annotations.Section(message.SectionMessageAnnotations)

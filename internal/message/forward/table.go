@@ -6,7 +6,7 @@
 // [Passage.Apply].
 //
 // The replicated state depends on this package, so it is as deterministic as package message. A change to a rule of
-// the first four steps needs a new feature level.
+// a step within a cluster needs a new feature level.
 package forward
 
 import "github.com/oncemq/oncemq/internal/message"
@@ -14,7 +14,8 @@ import "github.com/oncemq/oncemq/internal/message"
 // Step is a way of passing a message on.
 type Step uint8
 
-// The steps. Move is an operator's move, copy or retry. Export includes the import.
+// The steps. Move is an operator's move, copy or retry. Export includes the import. History keeps a message that has
+// left, with a [Record].
 const (
 	Route Step = iota
 	Move
@@ -22,6 +23,7 @@ const (
 	Expire
 	Bridge
 	Export
+	History
 	Steps // their number
 )
 
@@ -87,35 +89,42 @@ const PublishWhenDue = "x-opt-oncemq-publish-when-due"
 
 type rules [Steps]Rule
 
-// table has the rules in the order Route, Move, DeadLetter, Expire, Bridge, Export. Read only.
+// table has the rules in the order Route, Move, DeadLetter, Expire, Bridge, Export, History. Read only.
 var table = [Fields]struct {
 	rules       rules
 	title       string
 	annotations []string
 }{
-	Body:                  {rules{Kept, Kept, Kept, Kept, Kept, Kept}, "Body and footer", nil},
-	Properties:            {rules{Kept, Kept, Kept, Kept, Kept, Kept}, "IDs, group and other standard properties", nil},
-	ApplicationProperties: {rules{Kept, Kept, Kept, Kept, Kept, Kept}, "Application properties", nil},
-	Priority:              {rules{Kept, Kept, Kept, Kept, Kept, Kept}, "Priority and durability", nil},
-	Annotations:           {rules{Kept, Kept, Kept, Kept, Kept, Kept}, "Annotations of senders and consumers", nil},
+	Body:                  {always(Kept), "Body and footer", nil},
+	Properties:            {always(Kept), "IDs, group and other standard properties", nil},
+	ApplicationProperties: {always(Kept), "Application properties", nil},
+	Priority:              {always(Kept), "Priority and durability", nil},
+	Annotations:           {always(Kept), "Annotations of senders and consumers", nil},
 
-	Attempts: {rules{Cleared, Cleared, Cleared, Cleared, Cleared, Cleared}, "Delivery count, failures, back-off", nil},
-	Expiry:   {rules{Kept, Cleared, Cleared, Cleared, Remaining, Absolute}, "TTL and expiry time", nil},
-	Delay:    {rules{Kept, Kept, Kept, Cleared, Cleared, Absolute}, "Delay", []string{DeliveryDelay, DeliveryTime}},
+	Attempts: {always(Cleared), "Delivery count, failures, back-off", nil},
+	Expiry:   {rules{Kept, Cleared, Cleared, Cleared, Remaining, Absolute, Cleared}, "TTL and expiry time", nil},
+	Delay: {
+		rules{Kept, Kept, Kept, Cleared, Cleared, Absolute, Cleared}, "Delay", []string{DeliveryDelay, DeliveryTime},
+	},
 
-	Deaths:        {rules{Kept, Extended, Extended, Extended, Kept, Kept}, "History", []string{DeathAnnotation}},
-	OriginAddress: {rules{Set, SetOnce, SetOnce, SetOnce, Kept, Kept}, "Origin", []string{OriginalAddress}},
+	Deaths:        {rules{Kept, Extended, Extended, Extended, Kept, Kept, Kept}, "Deaths", []string{DeathAnnotation}},
+	OriginAddress: {rules{Set, SetOnce, SetOnce, SetOnce, Kept, Kept, Kept}, "Origin", []string{OriginalAddress}},
 	OriginQueue: {
-		rules{Kept, SetOnce, SetOnce, SetOnce, Kept, Kept}, "First queue", []string{OriginalQueue, OriginalID},
+		rules{Kept, SetOnce, SetOnce, SetOnce, Kept, Kept, Kept}, "First queue", []string{OriginalQueue, OriginalID},
 	},
-	ExpiredAt: {rules{Kept, Kept, Kept, Set, Kept, Kept}, "When it expired", []string{ActualExpiry}},
-	Path:      {rules{Kept, TopicsOnly, Kept, Kept, Extended, TopicsOnly}, "Bridges crossed", []string{PathAnnotation}},
-	Via: {
-		rules{Extended, Extended, Extended, Extended, Extended, Extended},
-		"Addresses it may return to",
-		[]string{message.ViaAnnotation},
+	ExpiredAt: {rules{Kept, Kept, Kept, Set, Kept, Kept, Kept}, "When it expired", []string{ActualExpiry}},
+	Path: {
+		rules{Kept, TopicsOnly, Kept, Kept, Extended, TopicsOnly, Kept}, "Bridges crossed", []string{PathAnnotation},
 	},
-	DuplicateID: {rules{Kept, Kept, Kept, Kept, Checked, Kept}, "Duplicate ID", nil},
+	Via:         {always(Extended), "Addresses it may return to", []string{message.ViaAnnotation}},
+	DuplicateID: {rules{Kept, Kept, Kept, Kept, Checked, Kept, Kept}, "Duplicate ID", nil},
+}
+
+func always(rule Rule) (all rules) {
+	for step := range all {
+		all[step] = rule
+	}
+	return all
 }
 
 // Rule returns what the step does to a field.
@@ -123,7 +132,7 @@ func (s Step) Rule(f Field) Rule { return table[f].rules[s] }
 
 // String returns the step's name in the manual.
 func (s Step) String() string {
-	return [Steps]string{"route", "move", "dead letter", "expiry", "bridge", "export"}[s]
+	return [Steps]string{"route", "move", "dead letter", "expiry", "bridge", "export", "history"}[s]
 }
 
 // String returns the field's name in the manual.

@@ -137,6 +137,8 @@ var (
 	SecondDecision = define("second-decision-counts", "C15", bySim)
 	// MovedStays leaves a message that an operator moves in its source queue too.
 	MovedStays = define("moved-stays", "C13", bySim)
+	// SendsUnlinked does not note in a sent message which commit sent it.
+	SendsUnlinked = define("sends-unlinked", "history", bySim)
 	// RouteLeavesMoved keeps a message in its source although a route has moved it.
 	RouteLeavesMoved = define("route-leaves-moved-message", "C13", bySim)
 	// PagedBeforeStored pages messages out before the store has their changes.

@@ -53,6 +53,7 @@ const (
 	Sweep           = 0x28 // incarnation(8)
 	Disposal        = 0x29 // subscription(8)
 	Indexes         = 0x2a // incarnation(8)
+	Shedding        = 0x2b
 	Message         = 0x30 // incarnation(8) message(8)
 	Overlay         = 0x31 // incarnation(8) message(8)
 	Moved           = 0x32 // incarnation(8) message(8)

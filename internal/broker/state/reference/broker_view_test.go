@@ -35,6 +35,7 @@ func (b *broker) view() (v view) {
 	for slot, messages := range b.delivered {
 		v.addMessages(fmt.Sprint("c", slot), "received", messages)
 	}
+	b.addRecords(&v)
 	counters := b.Machine.Counters()
 	v.addCounters(int(counters.ExpiredMessages), int(counters.Displaced), int(counters.DeadLettered))
 	return v.sorted()
@@ -142,6 +143,8 @@ func (b *broker) leftovers() int {
 	if len(b.Machine.Queues()) > 0 { // one was created meanwhile
 		return b.leftovers()
 	}
+	b.Now += 2 * historyTime
+	b.rest()
 	return b.Bodies()
 }
 

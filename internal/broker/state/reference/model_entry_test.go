@@ -53,7 +53,7 @@ func (m *model) supersede(q *queue, old *entry) {
 		m.note("last value: the old one is held")
 		return
 	}
-	q.remove(old)
+	m.leave(q, old, "replaced", "")
 	m.displaced++
 	m.note("last value: replaced")
 }
@@ -63,6 +63,7 @@ func (m *model) enter(q *queue, e *entry) {
 	q.positions[e.priority]++
 	e.position = q.positions[e.priority]
 	if m.stale(q, e) {
+		m.leave(q, e, "replaced", "")
 		m.displaced++
 		m.note("last value: one that came back is dropped")
 		return
@@ -418,6 +419,10 @@ func (m *model) divert(q *queue, old *entry, reason, to string) {
 	if to == "" {
 		to = "DLQ." + q.address
 	}
+	if reason != "expired" {
+		reason = "dead-lettered"
+	}
+	m.leave(q, old, reason, to)
 	m.enter(m.ensure(to, false), e)
 }
 
@@ -432,7 +437,7 @@ func (m *model) expire(q *queue, e *entry) {
 	if to := m.text(q.address, "expiry-address"); to != "" && (to != q.address || q.subscription()) {
 		m.divert(q, e, "expired", to)
 	} else {
-		q.remove(e)
+		m.leave(q, e, "expired", "")
 	}
 }
 

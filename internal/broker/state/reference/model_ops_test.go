@@ -153,7 +153,7 @@ func (m *model) applyToConsumer(o *op, c *consumer) string {
 	}
 	switch e := held[o.n%len(held)]; {
 	case o.kind == opAccept:
-		q.remove(e)
+		m.consume(q, e)
 	case o.kind == opEnlist:
 		e.tx = o.tx + 1
 		m.open[o.tx].accepts = append(m.open[o.tx].accepts, e.delivery)
@@ -211,7 +211,7 @@ func (m *model) applyToTransaction(o *op, tx *transaction) string {
 
 // commit commits a transaction, or prepares it in a slot other than -1.
 func (m *model) commit(tx *transaction, prepare int) string {
-	consume := func(m *model) { m.eachAccepted(tx, (*queue).remove) }
+	consume := func(m *model) { m.eachAccepted(tx, m.consume) }
 	why := "a queue or delivery is gone"
 	if !tx.doomed {
 		m.noteOrigins(tx)
@@ -248,7 +248,7 @@ func (m *model) decide(o *op) string {
 		m.rollBack(tx, true)
 	} else {
 		m.noteOrigins(tx)
-		m.eachAccepted(tx, (*queue).remove)
+		m.eachAccepted(tx, m.consume)
 		for i := range tx.sends { // each is checked in its turn, when an earlier one may have displaced its ID
 			m.storeAll(tx.sends[i : i+1])
 		}
@@ -278,8 +278,10 @@ func (m *model) move(o *op) string {
 			}
 			m.enter(to, arriving)
 		}
-		if o.kind != opCopy {
-			q.remove(e)
+		if o.kind == opRemove {
+			m.leave(q, e, "removed", "")
+		} else if o.kind == opMove {
+			m.leave(q, e, "moved", o.to)
 		}
 	}
 	return done
@@ -301,10 +303,12 @@ func (m *model) operate(o *op) string {
 	switch o.kind {
 	case opPurge:
 		for _, q := range queues {
-			for _, e := range q.entries {
+			for _, e := range slices.Clone(q.entries) {
 				m.note("purge " + stateOf(e))
+				if !e.held() {
+					m.leave(q, e, "purged", "")
+				}
 			}
-			q.entries = q.where((*entry).held)
 		}
 	case opPause, opResume:
 		if a != nil {
@@ -338,6 +342,7 @@ func (m *model) setPolicy(o *op) string {
 	if len(o.settings) == 0 {
 		delete(m.policies, o.name)
 	}
+	m.forgetRecords()
 	m.detachOutdated(before) // at once, whereas a job applies the policy to stored messages
 	m.forgetDuplicates()
 	for slot := range m.consumers {

@@ -169,6 +169,7 @@ func (m *model) isFor(q *queue, e *entry, c *consumer) bool {
 func (m *model) deliver(q *queue, e *entry, slot int) {
 	c := &m.consumers[slot]
 	c.credit--
+	e.attempts++
 	e.holder, e.delivery, q.last = c.id, m.next(), c.id
 	if e.grouped = e.group != "" && !m.rejectedByLiveConsumer(e); e.grouped {
 		q.groups[e.group] = c.id
@@ -204,7 +205,7 @@ func (m *model) evict(q *queue, e *entry) {
 		m.deadLetter(q, e, "queue-full")
 		return
 	}
-	q.remove(e)
+	m.leave(q, e, "dropped", "")
 	m.displaced++
 }
 
@@ -314,8 +315,9 @@ func (m *model) backOff(q *queue, e *entry) (from, to int) {
 
 // drop deletes a queue or a subscription with all that depends on it.
 func (m *model) drop(q *queue) {
-	for _, e := range q.entries {
+	for _, e := range slices.Clone(q.entries) {
 		m.note("delete " + stateOf(e))
+		m.leave(q, e, "deleted", "")
 		if e.tx != 0 {
 			m.open[e.tx-1].doomed = true
 		}

@@ -32,6 +32,7 @@ type entry struct {
 	delivery         int // rises with each delivery
 	tx, branch       int // the open or prepared transaction that has accepted it
 	failures         int
+	attempts         int
 	count            int   // the delivery count: failures, and deliveries lost with a consumer
 	grouped          bool  // it was delivered as a member of its group
 	rejectedBy       []int // consumers that do not get it again
@@ -135,6 +136,8 @@ type model struct {
 	// lapsed records, by address and ID, when each ID that has outlived its retention was stored.
 	lapsed map[[2]string]int
 
+	records map[string][]string // the history of each address
+
 	expired, displaced, dead int
 
 	// These describe the current operation: the messages delivered to each consumer, and the noted events.
@@ -150,13 +153,13 @@ const (
 func newModel() *model {
 	return &model{
 		now: 1, policies: map[string]settings{}, forgotten: map[string][]duplicate{}, lapsed: map[[2]string]int{},
-		addresses: map[string]*address{topicX: {}, topicY: {}}, routes: map[int]route{},
+		addresses: map[string]*address{topicX: {}, topicY: {}}, routes: map[int]route{}, records: map[string][]string{},
 	}
 }
 
 func (m *model) clone() *model {
 	c := *m
-	c.routes = maps.Clone(m.routes)
+	c.routes, c.records = maps.Clone(m.routes), maps.Clone(m.records)
 	c.policies, c.forgotten, c.addresses = maps.Clone(m.policies), maps.Clone(m.forgotten), maps.Clone(m.addresses)
 	for name, a := range m.addresses {
 		c.addresses[name] = &address{a.paused, a.autoDelete, slices.Clone(a.duplicates)}

@@ -36,6 +36,9 @@ func TestBrokerBehavesLikeTheModel(t *testing.T) {
 	play := func(history []*op) (string, int) { return run(history, map[string]int{}) }
 	for seed := first; seed < first+uint64(*seeds); seed++ {
 		history := generate(seed, *length)
+		if seed%4 == 1 {
+			history = withHistory(seed, history)
+		}
 		if fault, _ := run(history, events); fault == "" {
 			continue
 		}
@@ -92,6 +95,8 @@ func requiredEvents() []string {
 		"refused: full", "refused: too large", "refused: duplicate", "refused: no auto-create",
 		"refused: a queue or delivery is gone", "refused: a route is suspended",
 		"route: moved", "route: copied", "route: a cycle is refused", "route: its end is not deleted",
+		"record: consumed", "record: expired", "record: dropped", "record: replaced", "record: purged",
+		"record: removed", "record: moved", "record: dead-lettered", "record: deleted",
 	}
 	for kind := range weights {
 		all = append(all, "op "+string(kind))

@@ -95,6 +95,7 @@ func (m *model) view() (v view) {
 	for slot, messages := range m.delivered {
 		v.addMessages(fmt.Sprint("c", slot), "received", messages)
 	}
+	m.addRecords(&v)
 	v.addCounters(m.expired, m.displaced, m.dead)
 	return v.sorted()
 }

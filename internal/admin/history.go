@@ -1,0 +1,67 @@
+package admin
+
+import (
+	"context"
+	"math"
+	"net/http"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+)
+
+// QueueHistory describes the messages that are kept after they have left a queue or topic.
+type QueueHistory struct {
+	// Name is the name under which it can be browsed, exported and erased. Address is its queue or topic, which may
+	// have been deleted.
+	Name    string `json:"name"`
+	Address string `json:"address"`
+	// Records counts a topic's message once for each subscription, and so does Bytes.
+	Records uint64 `json:"records"`
+	Bytes   uint64 `json:"bytes"`
+	// Oldest is when the oldest of the messages left. It is absent if there is none.
+	Oldest time.Time `json:"oldest,omitzero"`
+	// Retention and MaxBytes are the policy settings history and history-bytes.
+	Retention uint64 `json:"retention_ms"`
+	MaxBytes  uint64 `json:"max_bytes"`
+}
+
+// showHistory returns nil if history is off.
+func showHistory(h *state.HistoryInfo) *QueueHistory {
+	if h.Retention == 0 {
+		return nil
+	}
+	return &QueueHistory{
+		Name: command.HistoryName(h.Name), Address: h.Name, Records: h.Records, Bytes: h.Bytes,
+		Oldest: timeOf(h.Oldest), Retention: h.Retention, MaxBytes: h.MaxBytes,
+	}
+}
+
+func (a *api) listHistories(w http.ResponseWriter, r *http.Request) {
+	listVisible(a, w, r, "histories", "name",
+		func(v *state.View, _ int64) []state.HistoryInfo { return v.Histories("", math.MaxInt) },
+		func(h *state.HistoryInfo) (QueueHistory, string) { return *showHistory(h), h.Name })
+}
+
+// asQueue returns the history in the form that [AtRisk] takes.
+func (h *QueueHistory) asQueue() Queue {
+	return Queue{Name: h.Name, Kind: KindQueue, Depth: h.Records, Bytes: h.Bytes}
+}
+
+// HistoryQueues returns the histories that have records, for [RiskOf]. A node of an earlier version has none.
+func HistoryQueues(ctx context.Context, api Client) ([]Queue, error) {
+	all, _, err := List[QueueHistory](ctx, api, Path("histories"), "histories", nil)
+	if status := StatusOf(err); status == http.StatusNotFound || status == http.StatusNotImplemented {
+		return nil, nil
+	}
+	return showAll(all, (*QueueHistory).asQueue), err
+}
+
+// recordsAtRisk is AtRisk for a history, given the settings of its address.
+func recordsAtRisk(q *Queue, was, now Settings) uint64 {
+	limit := now.number("history-bytes")
+	if now.number("history") < was.number("history") || limit != 0 && limit < q.Bytes {
+		return q.Depth
+	}
+	return 0
+}

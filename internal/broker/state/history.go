@@ -1,0 +1,151 @@
+package state
+
+import (
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/timers"
+	"github.com/oncemq/oncemq/internal/message/forward"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
+)
+
+// With the policy setting history, a message that leaves a subscription is added to the history of its address
+// (addresses_history.go). Such a record is an ordinary stored message that shares the original's body. Its note says
+// when and why it left. mi is the slab index of a message.
+
+// historian writes records, and decides which must go. jobs_history.go drops them.
+type historian struct {
+	writer    *writer
+	entry     *entry
+	cluster   *clusterState
+	totals    *totals
+	policies  *policyTable
+	addresses *addressTable
+	store     *messageStore
+
+	byDue, bySize timers.Heap[*history]
+	bytes         uint64 // the sum of history.bytes
+	shedding      shedding
+
+	// The other fields are scratch of the current entry.
+	changed    []*history // those whose places in the heaps may be out of date
+	written    int        // number of new records
+	cause      settlement
+	head, note []byte
+}
+
+// settlement describes the settlements that are being applied. It is zero at all other times.
+type settlement struct {
+	by clientKey
+	// commit is the log position of their transaction's commit, or 0 if there is none.
+	commit uint64
+	tx     command.TxID
+	name   string // the xid, or tx as text once a record has needed it
+	sent   uint32 // how many messages the transaction sends
+	// recorded is true once one of them has written a record.
+	recorded bool
+}
+
+// maxRecordedName limits the name of a client or a subscription in a record, in bytes.
+const maxRecordedName = 256
+
+// keeps reports whether the messages that leave a are recorded.
+func (hs *historian) keeps(a *address) bool {
+	return hs.policies.keeping > 0 && a.history == nil && hs.policies.rulesOf(a).history != 0
+}
+
+// beginSettlement attributes the records from now until endSettlement to a consumer or an operator.
+func (hs *historian) beginSettlement(by clientKey) { hs.cause = settlement{by: by} }
+
+// beginCommit is beginSettlement for a transaction that commits. tx and xid may be zero.
+func (hs *historian) beginCommit(by clientKey, tx command.TxID, xid string, sent int) {
+	commit := command.IndexPosition(hs.entry.index, hs.entry.position)
+	hs.cause = settlement{by: by, commit: commit, tx: tx, name: xid, sent: uint32(sent)}
+}
+
+// endSettlement returns the commit that the transaction's sends must name, or 0 if no record could lead to them.
+func (hs *historian) endSettlement() (sentBy uint64) {
+	if hs.cause.recorded && !mutant.On(mutant.SendsUnlinked) {
+		sentBy = hs.cause.commit
+	}
+	hs.cause = settlement{}
+	return sentBy
+}
+
+// record adds a message that is leaving s to the history, if its address keeps one. Call it while s still has the
+// message and its delivery. to names the address that the message is passed on to, if any.
+func (hs *historian) record(s *subscription, mi uint32, reason forward.Reason, to string) {
+	if !hs.keeps(s.address) {
+		return
+	}
+	r := hs.describe(s, mi)
+	r.Reason, r.To = reason, to
+	hs.note = r.Append(hs.note[:0])
+	hs.head = hs.store.head(hs.head[:0], mi)
+	h := hs.addresses.historyOf(s.address.name)
+	hs.store.putRecord(h.address, s, mi, hs.head, hs.note)
+	hs.addresses.countRecord(h)
+	hs.markChanged(h)
+	hs.written++
+	hs.entry.steps++
+}
+
+// recordIfSelected is record for a message that the selector of s may not have examined yet.
+func (hs *historian) recordIfSelected(s *subscription, mi uint32, reason forward.Reason) {
+	if hs.keeps(s.address) && hs.store.selects(s, mi) {
+		hs.record(s, mi, reason, "")
+	}
+}
+
+// recordDeleted records a topic's message for a deleted subscription, or one of a deleted topic, if it has the message.
+func (hs *historian) recordDeleted(s *subscription, mi uint32) {
+	if !hs.keeps(s.address) {
+		return
+	}
+	seq := hs.store.messages.At(mi).seq
+	pr := s.priority(seq)
+	pending := seq >= pr.cursor && (!s.deleting || seq < pr.purgeTo)
+	if di := hs.store.deliveryOf(s, mi); di != 0 {
+		pending = hs.store.deliveries.At(di).flags&deliverySkipped == 0
+	}
+	if pending {
+		hs.recordIfSelected(s, mi, forward.Deleted)
+	}
+}
+
+// describe returns the record of a message that leaves s now, without the reason.
+func (hs *historian) describe(s *subscription, mi uint32) forward.Record {
+	msg, cause := hs.store.messages.At(mi), &hs.cause
+	arrival := msg.arrival
+	if msg.created() != 0 {
+		arrival = hs.cluster.arrivalNow()
+	}
+	if cause.name == "" && !cause.tx.IsZero() {
+		cause.name = cause.tx.String()
+	}
+	cause.recorded = true
+	r := forward.Record{
+		SentBy: hs.store.sentBy(mi), Incarnation: uint64(s.address.inc), Position: msg.seq,
+		Time: hs.cluster.wall.now, ClockShift: hs.cluster.wall.shift, Arrived: hs.cluster.arrived(arrival),
+		User: cause.by.principal, Client: truncate(cause.by.container, maxRecordedName),
+		Commit: cause.commit, Transaction: cause.name, Sent: cause.sent,
+	}
+	if di := hs.store.deliveryOf(s, mi); di != 0 {
+		r.Attempts = hs.store.deliveries.At(di).attempt
+	}
+	if s.ofTopic() {
+		r.SubscriptionID = s.id
+		r.Subscription = truncate(s.options.Name, maxRecordedName)
+		r.Owner = s.key.principal
+	}
+	return r
+}
+
+// consumerOf returns the name under which records list a connection that settles deliveries of l, which may be nil.
+func consumerOf(c *conn, l *link) clientKey {
+	if l == nil || l.bridge == nil {
+		return c.identity
+	}
+	name, _, _ := strings.Cut(l.bridge.key.name, "@")
+	return clientKey{principal: c.identity.principal, container: "bridge " + name}
+}

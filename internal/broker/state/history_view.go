@@ -1,0 +1,83 @@
+package state
+
+import (
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/message/forward"
+)
+
+// Reader is a user who reads histories.
+type Reader struct {
+	User   string
+	Permit *command.Permit
+}
+
+// MayRead reports whether the reader may see a record of an address, which may also be named by its history. A
+// subscription is private, so its records are only for its own user and for those who manage its topic.
+func (r Reader) MayRead(address string, record *forward.Record) bool {
+	return r.Permit.Allows(command.PermBrowse, address) &&
+		(record.SubscriptionID == 0 || record.Owner == r.User || r.Permit.Allows(command.PermManage, address))
+}
+
+// HistoryInfo describes the history of an address.
+type HistoryInfo struct {
+	// Name is that of the address, which may have been deleted.
+	Name string
+	// Incarnation is that of the history. It is 0 while there are no records.
+	Incarnation command.Incarnation
+	// Retention, in ms, is 0 if history is off. MaxBytes is 0 if there is no limit.
+	Retention, MaxBytes uint64
+	// Bytes is the size of the records' messages.
+	Records, Bytes uint64
+	// Oldest is when the message of the oldest record left, in ms since 1970.
+	Oldest int64
+	// First is the position of the oldest record, and Next the one that the next record will get.
+	First, Next uint64
+}
+
+// History describes the history of the address with that name. Neither has to exist.
+func (v *View) History(name string) HistoryInfo {
+	return v.historyWith(name, new(v.policies.rulesFor(name)))
+}
+
+// historyWith is History for an address with the rules r.
+func (v *View) historyWith(name string, r *rules) HistoryInfo {
+	if h := v.addresses.histories.byOrigin[name]; h != nil {
+		return v.describeHistory(h)
+	}
+	return HistoryInfo{Name: name, Retention: r.history, MaxBytes: r.historyBytes}
+}
+
+// Histories describes up to limit histories that have records, sorted by the names of their addresses. It starts after
+// the given name.
+func (v *View) Histories(after string, limit int) (page []HistoryInfo) {
+	for h := range v.addresses.histories.order.Seek(func(h *history) bool { return h.origin > after }) {
+		if len(page) == limit {
+			break
+		}
+		page = append(page, v.describeHistory(h))
+	}
+	return page
+}
+
+func (v *View) describeHistory(h *history) HistoryInfo {
+	a := h.address
+	r := v.policies.rulesOf(a)
+	return HistoryInfo{
+		Name: h.origin, Incarnation: a.inc, Retention: r.history, MaxBytes: r.historyBytes,
+		Records: a.depth, Bytes: a.bytes, Oldest: h.oldest, First: h.first, Next: a.nextSeq[0],
+	}
+}
+
+// HistoryTotals describes all histories together.
+type HistoryTotals struct {
+	// Disk estimates their disk space in bytes. Memory is in bytes of state, and is not part of CapacityInfo.Used.
+	Disk, Memory uint64
+	// ShedForMemory and ShedForDisk count the records that were ever dropped early because of a shortage.
+	ShedForMemory, ShedForDisk uint64
+}
+
+// HistoryTotals returns the sums over all histories.
+func (v *View) HistoryTotals() HistoryTotals {
+	s := &v.history.shedding
+	return HistoryTotals{v.history.bytes, v.store.historyMemory(), s.forMemory, s.forDisk}
+}

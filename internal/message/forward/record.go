@@ -1,0 +1,173 @@
+package forward
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/varint"
+)
+
+// Reason is why a message has left a queue or subscription. The numbers are stored.
+type Reason uint8
+
+// The reasons.
+const (
+	Consumed     Reason = 1 + iota
+	Expired             // with or without an expiry address
+	Dropped             // by a full ring
+	Replaced            // by a newer message with the same last value
+	Purged              // by an operator, with all other waiting messages
+	Removed             // by an operator
+	Moved               // by an operator
+	DeadLettered        // for any cause
+	Deleted             // with its queue, topic or subscription
+)
+
+var reasonNames = []string{
+	"", "consumed", "expired", "dropped", "replaced", "purged", "removed", "moved", "dead-lettered", "deleted",
+}
+
+// String returns the word that users see, or "" for an unknown reason.
+func (r Reason) String() string {
+	if int(r) >= len(reasonNames) {
+		return ""
+	}
+	return reasonNames[r]
+}
+
+// Record is what a history knows of a message besides the message itself. A message that still waits has only SentBy.
+// Its encoding is called the message's note. Only the broker writes notes, and consumers never get them.
+type Record struct {
+	// SentBy identifies the commit that sent the message, and Commit the one that made it leave, by their positions in
+	// the log. Either may be 0.
+	SentBy, Commit uint64
+	Reason         Reason
+	// Time is when the message left, and Arrived when it had entered the queue, in ms since 1970. Arrived is exact to
+	// the second, or 0 if it is unknown.
+	Time, Arrived int64
+	// ClockShift, added to Time, gives the steady time from which the record's age counts. Readers do not see it.
+	ClockShift int64
+	// Position is the message's position in the address that it left, and Incarnation the ID of that address.
+	Incarnation, Position uint64
+	// Attempts counts its deliveries, and Sent the messages that Commit sent.
+	Attempts, Sent uint32
+	// User and Client name the consumer that settled it. Transaction is "token/number" or an xid, if it had either.
+	User, Client, Transaction string
+	// To is the address to which it was passed on, if any.
+	To string
+	// The subscription that it left and that subscription's user, if it left a topic.
+	SubscriptionID      uint64
+	Subscription, Owner string
+}
+
+// Append appends the record's note to dst. docs/format/state.md describes it.
+func (r *Record) Append(dst []byte) []byte {
+	dst = binary.AppendUvarint(dst, r.SentBy)
+	if r.Reason == 0 {
+		return dst
+	}
+	dst = append(binary.AppendUvarint(dst, r.Commit), byte(r.Reason))
+	for _, n := range [...]int64{r.Time, r.ClockShift, r.Time - r.Arrived} {
+		dst = binary.AppendVarint(dst, n)
+	}
+	for _, n := range [...]uint64{r.Incarnation, r.Position, uint64(r.Attempts), uint64(r.Sent), r.SubscriptionID} {
+		dst = binary.AppendUvarint(dst, n)
+	}
+	for _, text := range [...]string{r.User, r.Client, r.Transaction, r.To, r.Subscription, r.Owner} {
+		dst = append(binary.AppendUvarint(dst, uint64(len(text))), text...)
+	}
+	return dst
+}
+
+var errNote = errors.New("malformed note")
+
+// DecodeRecord is the inverse of Append. The fields that a note lacks are zero.
+func DecodeRecord(note []byte) Record {
+	f := varint.NewReader(note, errNote)
+	r := Record{SentBy: f.Uint()}
+	if f.Len() == 0 {
+		return r
+	}
+	r.Commit, r.Reason = f.Uint(), Reason(f.Byte())
+	r.Time, r.ClockShift = f.Int(), f.Int()
+	r.Arrived = r.Time - f.Int()
+	r.Incarnation = f.Uint()
+	r.Position, r.Attempts = f.Uint(), uint32(f.Uint())
+	r.Sent, r.SubscriptionID = uint32(f.Uint()), f.Uint()
+	r.User, r.Client = f.Text(), f.Text()
+	r.Transaction, r.To = f.Text(), f.Text()
+	r.Subscription, r.Owner = f.Text(), f.Text()
+	return r
+}
+
+// Commits returns the fields SentBy and Commit of a note, which may be empty. It does not allocate.
+func Commits(note []byte) (sentBy, commit uint64) {
+	sentBy, n := binary.Uvarint(note)
+	commit, _ = binary.Uvarint(note[max(n, 0):])
+	return sentBy, commit
+}
+
+// Times returns when a note's message left, as Record.Time and in steady time. It does not allocate.
+func Times(note []byte) (wall, steady int64) {
+	f := varint.NewReader(note, errNote)
+	f.Uint() // SentBy
+	f.Uint() // Commit
+	f.Byte() // Reason
+	wall = f.Int()
+	return wall, wall + f.Int()
+}
+
+// RecordPrefix begins the names of the annotations in which browsers and selectors see a record.
+const RecordPrefix = "x-opt-history-"
+
+const reasonAnnotation = RecordPrefix + "reason"
+
+// Overlay returns the overlay that a message had when it left, with the record added. Every annotation is present, even
+// if it is empty, so that none of a sender's or a consumer's can pass for the broker's.
+func (r *Record) Overlay(before message.Encoded) []byte {
+	m := message.MapWhere(before, func(name []byte) bool { return !strings.HasPrefix(string(name), RecordPrefix) })
+	m.Grow(640)
+	m.Text(reasonAnnotation, r.Reason.String())
+	m.Long(RecordPrefix+"time", r.Time)
+	m.Long(RecordPrefix+"arrived", r.Arrived)
+	m.Ulong(RecordPrefix+"incarnation", r.Incarnation)
+	m.Ulong(RecordPrefix+"position", r.Position)
+	m.Uint(RecordPrefix+"attempts", r.Attempts)
+	m.Text(RecordPrefix+"user", r.User)
+	m.Text(RecordPrefix+"client", r.Client)
+	m.Text(RecordPrefix+"transaction", r.Transaction)
+	m.Ulong(RecordPrefix+"commit", r.Commit)
+	m.Uint(RecordPrefix+"sent", r.Sent)
+	m.Ulong(RecordPrefix+"sent-by", r.SentBy)
+	m.Text(RecordPrefix+"to", r.To)
+	m.Text(RecordPrefix+"subscription", r.Subscription)
+	m.Ulong(RecordPrefix+"subscription-id", r.SubscriptionID)
+	m.Text(RecordPrefix+"owner", r.Owner)
+	return m.Bytes()
+}
+
+// RecordOf is the inverse of Overlay; ok is false if the overlay has no record. Consumers can write to the overlays of
+// other messages, so only a message from a history can be trusted.
+func RecordOf(overlay []byte) (r Record, ok bool) {
+	entries := pairs(split(message.ScanMap(overlay)))
+	get := func(name string) message.Encoded { return entries.Get(RecordPrefix + name) }
+	text := func(name string) string { return string(get(name).Name()) }
+	number := func(name string) uint64 {
+		n, _ := get(name).Bits64()
+		return n
+	}
+	reason := slices.Index(reasonNames, text("reason"))
+	if reason <= 0 {
+		return r, false
+	}
+	return Record{
+		SentBy: number("sent-by"), Commit: number("commit"), Reason: Reason(reason),
+		Time: int64(number("time")), Arrived: int64(number("arrived")), Position: number("position"),
+		Incarnation: number("incarnation"), Attempts: get("attempts").Uint(), Sent: get("sent").Uint(),
+		User: text("user"), Client: text("client"), Transaction: text("transaction"), To: text("to"),
+		SubscriptionID: number("subscription-id"), Subscription: text("subscription"), Owner: text("owner"),
+	}, true
+}
