@@ -211,7 +211,7 @@ bench-standby: ## Benchmarks: compare commit latency with a standby 100 ms away 
 bench-outbox: setup-databases $(PROTON)/libraries ## Benchmarks: an outbox relay's rate beside 100,000 blocked rows and beside none, in Go and Python
 	$(LONG_TEST) ./guarantees/database -run '^$$' -bench RelayBesideBlockedRows -benchtime 1x
 
-bench-round-trips: build-jms setup-long-clients $(PROTON)/ready ## Benchmarks: count each client's round trips, and check docs/operations/round-trips.md
+bench-round-trips: build-jms setup-long-clients $(PROTON)/ready ## Benchmarks: count each client's round trips, and check docs/reference/costs.md
 	cd test && ONCEMQ_SETUP=1 $(GO) test -v -count=1 -run TestRoundTripsAreAsDocumented ./bench/distance -round-trip 200ms
 
 AGAINST ?= 78410a60

@@ -41,8 +41,8 @@ var rows = map[string]client{
 		}
 		return python(t, addr, operation, queue)
 	},
-	"OncemQ's JMS layer":    layer(""),
-	"The layer, prefetch 0": layer("?jms.prefetchPolicy.all=0"),
+	"Our JMS factory":    layer(""),
+	"Our JMS factory, prefetch 0": layer("?jms.prefetchPolicy.all=0"),
 	"Qpid JMS":              java(clients.Qpid, "", ""),
 	"Qpid JMS, prefetch 0":  java(clients.Qpid, "", "?jms.prefetchPolicy.all=0"),
 	"Artemis":               java(clients.NewestArtemis, "", ""),

@@ -71,10 +71,10 @@ func roundTripsOf(next func()) float64 {
 
 // documented returns the cells of a row of the manual's table, for send, transaction and worker.
 func documented(t *testing.T, name string) []string {
-	page := string(must(os.ReadFile("../../../docs/operations/round-trips.md")))
+	page := string(must(os.ReadFile("../../../docs/reference/costs.md")))
 	_, rest, found := strings.Cut(page, "\n| "+name+" | ")
 	if !found {
-		t.Fatalf("round-trips.md has no row %q", name)
+		t.Fatalf("costs.md has no row %q", name)
 	}
 	return strings.SplitN(rest, " | ", 4)[:3]
 }
@@ -92,7 +92,7 @@ func TestRoundTripsAreAsDocumented(t *testing.T) {
 			}
 			t.Run(name+"/"+operation, func(t *testing.T) {
 				if got := s.count(t, rows[name], operation); got != want {
-					t.Errorf("got %s round trips, but round-trips.md says %s", got, want)
+					t.Errorf("got %s round trips, but costs.md says %s", got, want)
 				}
 			})
 		}

@@ -63,6 +63,7 @@ func TestSingleNodeGuidesRun(t *testing.T) {
 	enter(t)
 	paths := []string{firstHour}
 	elsewhere := append([]string{"README.md", firstProgram, firstHour, threeNodes, recovery, standbySite}, underLoad...)
+	elsewhere = append(elsewhere, productionGuide, splitGuide)
 	for _, page := range must(manual.Guides(root)) {
 		if page.Code("sh") != "" && !slices.Contains(elsewhere, page.Path) && !strings.HasPrefix(page.Path, movingIn) {
 			paths = append(paths, page.Path)
@@ -128,8 +129,8 @@ func actor() {
 // other than a rollback ends the process.
 func load() {
 	session := func(user, urls string) *oncemq.Session {
-		who := oncemq.Credentials{User: user, Password: strings.TrimSpace(string(must(os.ReadFile(user + ".password"))))}
-		return must(must(oncemq.Dial(ctx, urls, &oncemq.Config{CAFile: "ca.pem", Credentials: who})).OpenSession(ctx, nil))
+		_, s := tutorialSession(user, urls)
+		return s
 	}
 	until, stop := signal.NotifyContext(ctx, syscall.SIGTERM)
 	defer stop()

@@ -44,7 +44,8 @@ func check(err error) {
 // TestMain builds the binaries and runs each test in new namespaces, so that its processes end with it. The
 // scripts also run this program as their clients.
 func TestMain(m *testing.M) {
-	if client := map[string]func(){"actor": actor, "load": load}[os.Args[len(os.Args)-1]]; client != nil {
+	clients := map[string]func(){"actor": actor, "load": load, "split": splitPrograms}
+	if client := clients[os.Args[len(os.Args)-1]]; client != nil {
 		client()
 		return
 	}
