@@ -41,19 +41,19 @@ var rows = map[string]client{
 		}
 		return python(t, addr, operation, queue)
 	},
-	"Our JMS factory":    layer(""),
+	"Our JMS factory":             layer(""),
 	"Our JMS factory, prefetch 0": layer("?jms.prefetchPolicy.all=0"),
-	"Qpid JMS":              java(clients.Qpid, "", ""),
-	"Qpid JMS, prefetch 0":  java(clients.Qpid, "", "?jms.prefetchPolicy.all=0"),
-	"Artemis":               java(clients.NewestArtemis, "", ""),
-	"Artemis, window 0":     java(clients.NewestArtemis, "", "?consumerWindowSize=0"),
-	"ActiveMQ":              java(clients.NewestActiveMQ, "", ""),
-	"ActiveMQ, prefetch 0":  java(clients.NewestActiveMQ, "", "?jms.prefetchPolicy.all=0"),
-	"HornetQ":               java(clients.NewestHornetQ, "", ""),
-	"Open MQ":               java(clients.NewestOpenMQ, "mqtcp://", "/jms"),
-	"Open MQ, not waiting":  java(clients.NewestOpenMQ, "mqtcp://", "/jms", "-Dimq.noBlockUntilTxnCompletes=true"),
-	"STOMP":                 stompClient("1000"),
-	"STOMP, prefetch 1":     stompClient("1"),
+	"Qpid JMS":                    java(clients.Qpid, "", ""),
+	"Qpid JMS, prefetch 0":        java(clients.Qpid, "", "?jms.prefetchPolicy.all=0"),
+	"Artemis":                     java(clients.NewestArtemis, "", ""),
+	"Artemis, window 0":           java(clients.NewestArtemis, "", "?consumerWindowSize=0"),
+	"ActiveMQ":                    java(clients.NewestActiveMQ, "", ""),
+	"ActiveMQ, prefetch 0":        java(clients.NewestActiveMQ, "", "?jms.prefetchPolicy.all=0"),
+	"HornetQ":                     java(clients.NewestHornetQ, "", ""),
+	"Open MQ":                     java(clients.NewestOpenMQ, "mqtcp://", "/jms"),
+	"Open MQ, not waiting":        java(clients.NewestOpenMQ, "mqtcp://", "/jms", "-Dimq.noBlockUntilTxnCompletes=true"),
+	"STOMP":                       stompClient("1000"),
+	"STOMP, prefetch 1":           stompClient("1"),
 }
 
 func check(err error) {
