@@ -94,7 +94,11 @@ func (t *subscriptions) onAck(r *request, f *stomp.Frame) *gateway.Refusal {
 		return no
 	}
 	k, taken := t.take(id)
-	switch outcome := outcomeOf(f); {
+	outcome := outcomeOf(f)
+	if t.c.extended && f.Command == "NACK" {
+		outcome = extendNack(outcome, f)
+	}
+	switch {
 	case k != nil && k.browses, taken == nil && tx == nil && outcome.Outcome == command.Modified:
 		r.ok() // there is nothing to give back, as when a NACK follows an ABORT
 	case k != nil && k.mode == ackAuto:
@@ -107,7 +111,7 @@ func (t *subscriptions) onAck(r *request, f *stomp.Frame) *gateway.Refusal {
 		r.ok()
 	default:
 		t.settling = append(t.settling, settlement{r, id, len(taken)})
-		_ = k.gw.Settle(taken.deliveries(), outcome, false) // only annotations can be refused
+		_ = k.gw.Settle(taken.deliveries(), outcome, false) // only large annotations can be refused
 	}
 	return nil
 }
@@ -122,7 +126,7 @@ func (t *subscriptions) take(id deliveryID) (*subscription, run) {
 	}
 	k := t.all[at]
 	if taken := k.held.take(id.number, k.mode == ackCumulative); taken != nil {
-		k.gw.Flow(false)
+		k.gw.Flow(k.pulls() && k.gw.Draining())
 		return k, taken
 	}
 	return k, t.c.txs.takeCovered(k, id.number)

@@ -24,6 +24,8 @@ type conn struct {
 	session *gateway.Session
 	// opening is set while CONNECT waits for its answer.
 	opening, wantsToken bool
+	// extended is set if CONNECT has the header oncemq-client.
+	extended bool
 	// oldTokens are those that CONNECT gives back.
 	oldTokens []command.SessionID
 	// clientID is the client's own, or empty.
@@ -63,6 +65,9 @@ func (c *conn) Input(b []byte, _ time.Time) (consumed int) {
 		c.handle(&c.in.Frame)
 		c.in.Frame.Body = nil
 		c.sender.large = largeNone
+	}
+	if at := c.sender.checkWait(c.gw.Now()); !at.IsZero() {
+		c.gw.WakeBy(at)
 	}
 	if c.ending() {
 		return len(b)
@@ -120,11 +125,19 @@ func (c *conn) onConnect(f *stomp.Frame) *gateway.Refusal {
 	if c.oldTokens, no = tokensToClose(f); no != nil {
 		return no
 	}
-	c.opening = true
 	c.wantsToken = f.Is(headerToken)
 	c.clientID = strings.Clone(f.Get("client-id"))
+	hello := gateway.Hello{ClientID: c.clientID}
+	if _, c.extended = f.Lookup(headerClient); c.extended {
+		c.out.byCause = true
+		if no = extendHello(&hello, f); no != nil {
+			return no
+		}
+	}
 	// No-local goes by the client ID, so a client without one needs one of its own.
-	c.gw.Open(gateway.Hello{ClientID: cmp.Or(c.clientID, "stomp-"+c.randomName())})
+	hello.ClientID = cmp.Or(hello.ClientID, "stomp-"+c.randomName())
+	c.opening = true
+	c.gw.Open(hello)
 	return nil
 }
 
@@ -160,6 +173,9 @@ func (c *conn) connected() {
 	f.Add("heart-beat", c.beats.header())
 	if c.wantsToken {
 		f.Add(headerToken, c.txs.token.String())
+	}
+	if c.extended {
+		f.Add(headerClient, "true")
 	}
 	c.out.write(&f)
 	c.gw.WakeBy(c.gw.Now())
@@ -272,7 +288,11 @@ func (c *conn) Tick(now time.Time) (next time.Time) {
 		c.Heartbeat()
 	}
 	c.txs.checkToken(now)
-	return c.beats.next(deadline)
+	next = c.beats.next(deadline)
+	if at := c.sender.checkWait(now); !at.IsZero() && (next.IsZero() || at.Before(next)) {
+		next = at
+	}
+	return next
 }
 
 // nameOf returns a header that names something of the client's, in memory of its own.

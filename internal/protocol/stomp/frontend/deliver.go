@@ -34,6 +34,8 @@ type subscription struct {
 	// These are set if it has asked for the features of ActiveMQ with these names.
 	exclusive, retroactive bool
 
+	// asked is set while a subscription that pulls waits for a message.
+	asked     bool
 	delivered uint64
 	// held are the deliveries that no ACK or NACK has covered yet.
 	held run
@@ -61,6 +63,9 @@ func (k *subscription) Opened(link *command.LinkOpened) {
 	}
 	if r := k.opening; r != nil {
 		k.opening = nil
+		if k.t.c.extended {
+			r.headers = describeLink(link)
+		}
 		r.ok()
 	}
 	if k.browses {
@@ -82,8 +87,11 @@ func (k *subscription) Ended(no *gateway.Refusal) {
 }
 
 func (k *subscription) Credit() uint32 {
-	if k.t.c.ending() {
+	switch {
+	case k.t.c.ending(), k.pulls() && !k.asked:
 		return 0
+	case k.pulls():
+		return 1
 	}
 	return uint32(k.prefetch - len(k.held))
 }
@@ -93,12 +101,13 @@ func (k *subscription) Unsettled() int                 { return len(k.held) }
 func (*subscription) IsSettled(*gateway.Delivery) bool { return true }
 func (*subscription) Unsubscribed()                    {} // the catalog deletes subscriptions
 
-// Drained marks the end of a browsed queue, as ActiveMQ does.
+// Drained marks the end of a browsed queue, as ActiveMQ does, or the end of a drain.
 func (k *subscription) Drained() {
 	f := k.begin(k.destination)
 	f.Add("browser", "end")
 	k.t.c.out.write(f)
 	k.prefetch = 0
+	k.asked = false
 }
 
 // begin starts a MESSAGE frame. Its message-id is new for each delivery, and contains the connection's ID. An ACK that
@@ -119,31 +128,49 @@ func (k *subscription) begin(destination string) *stomp.Frame {
 
 // Deliver encodes a message at once. The gateway calls it only directly before it takes the output.
 func (k *subscription) Deliver(d *gateway.Delivery, stored []byte) (gateway.Transfer, error) {
-	m := &k.t.message
 	e := d.Envelope()
 	out := &k.t.c.out
-	if err := m.Read(stored, e.Overlay, e.Expires); err != nil {
+	f, err := k.frameOf(&e, stored)
+	if err != nil {
 		return nil, gateway.ErrTooLarge // a consumer with another protocol may be able to take it
 	}
-	destination := k.destination
-	if command.IsWildcard(k.from.address) && len(m.To.Name) > 0 {
-		destination = spell(jms.Destination{Name: m.To.Name, Kind: jms.Topic})
-	}
-	f := k.begin(destination)
-	f.Add("redelivered", strconv.FormatBool(e.Count > 0 || !e.First && !k.browses))
-	f.Add("JMSXDeliveryCount", strconv.FormatUint(uint64(e.Count)+1, 10))
-	f.Add("reply-to", spell(m.ReplyTo))
-	f.AddMessage(m, stored)
+	k.asked = false
 	out.Bytes = f.Append(out.Bytes, out.version)
 	f.Body = nil
 	if len(stored) > smallMessage {
 		f.Headers = nil
 	}
-	m.Reset()
+	k.t.message.Reset()
 	if k.mode != ackAuto && !k.browses {
 		k.held = append(k.held, held{d, k.delivered})
 	}
 	return written{}, nil
+}
+
+// frameOf returns the MESSAGE frame for a delivery. It is valid until the next one.
+func (k *subscription) frameOf(e *gateway.Envelope, stored []byte) (*stomp.Frame, error) {
+	if k.t.c.extended {
+		return k.sectionsFrame(e, stored)
+	}
+	m := &k.t.message
+	if err := m.Read(stored, e.Overlay, e.Expires); err != nil {
+		return nil, err
+	}
+	destination := k.destination
+	if command.IsWildcard(k.from.address) && len(m.To.Name) > 0 {
+		destination = spell(jms.Destination{Name: m.To.Name, Kind: jms.Topic})
+	}
+	f := k.beginDelivery(destination, e)
+	f.Add("reply-to", spell(m.ReplyTo))
+	f.AddMessage(m, stored)
+	return f, nil
+}
+
+func (k *subscription) beginDelivery(destination string, e *gateway.Envelope) *stomp.Frame {
+	f := k.begin(destination)
+	f.Add("redelivered", strconv.FormatBool(e.Count > 0 || !e.First && !k.browses))
+	f.Add("JMSXDeliveryCount", strconv.FormatUint(uint64(e.Count)+1, 10))
+	return f
 }
 
 // written is the gateway.Transfer of every delivery.

@@ -17,6 +17,8 @@ const condVersion = "unsupported-version"
 type output struct {
 	wire.Output
 	version stomp.Version
+	// byCause is set if no refusal for the state of an address counts against the client's messages.
+	byCause bool
 	waiting []*request // oldest first
 	// owedBytes is the size of the waiting requests' receipts.
 	owedBytes int
@@ -70,7 +72,7 @@ func (o *output) answer(r *request) {
 	f.Add("receipt-id", r.receipt)
 	f.Headers = append(f.Headers, r.headers...)
 	switch {
-	case r.refusal != nil && r.counted:
+	case r.refusal != nil && (r.counted || o.byCause && blameless(r.refusal)):
 		o.end(f, command.EndFailed, r.refusal.Description)
 	case r.refusal != nil:
 		// This counts as a lost connection. Otherwise a message that makes its worker send a bad frame would come back

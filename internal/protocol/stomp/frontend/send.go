@@ -3,6 +3,7 @@ package frontend
 import (
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
@@ -26,6 +27,8 @@ type sender struct {
 	waiting   gateway.Message
 	waitingIn *transaction
 	large     largeStage
+	// waitEnd is when the latest SEND stops waiting for credit, or zero for never.
+	waitEnd time.Time
 
 	message jms.Message
 	stored  []byte
@@ -47,7 +50,7 @@ func (s *sender) onPartial(f *stomp.Frame) {
 		return
 	}
 	to, no := s.c.resolve(f.Get("destination"), f.Get("destination-type"))
-	if no == nil && s.aim(strings.Clone(to.address)) == nil {
+	if no == nil && s.limitWait(f) == nil && s.aim(strings.Clone(to.address)) == nil {
 		s.large = largeWaiting
 		s.resume()
 	}
@@ -75,6 +78,8 @@ func (s *sender) onSend(r *request, f *stomp.Frame) (no *gateway.Refusal) {
 		return no
 	case to.address == gateway.AddressOutcome:
 		return c.txs.onQuestion(r, f)
+	case to.address == addressNext && c.extended:
+		return c.subs.onNext(r, f)
 	}
 	m := gateway.Message{Receipt: r, Disposal: c.sendArguments(f, to)}
 	address := strings.Clone(to.address)
@@ -92,6 +97,9 @@ func (s *sender) onSend(r *request, f *stomp.Frame) (no *gateway.Refusal) {
 		no = s.encode(&m, f, to)
 	}
 	if no == nil {
+		no = s.limitWait(f)
+	}
+	if no == nil {
 		no = s.aim(m.To.Name())
 	}
 	if no == nil {
@@ -107,6 +115,13 @@ func (s *sender) onSend(r *request, f *stomp.Frame) (no *gateway.Refusal) {
 // encode sets the payload of m, which stays valid until the next call.
 func (s *sender) encode(m *gateway.Message, f *stomp.Frame, to destination) *gateway.Refusal {
 	c, view := s.c, &s.message
+	if c.extended {
+		if err := stomp.CheckSections(f.Body); err != nil {
+			return invalid(err)
+		}
+		s.keep(m, f, append(s.stored[:0], f.Body...))
+		return nil
+	}
 	if err := f.ToMessage(view, c.gw.ClusterTime().UnixMilli()); err != nil {
 		return invalid(err)
 	}
@@ -125,15 +140,20 @@ func (s *sender) encode(m *gateway.Message, f *stomp.Frame, to destination) *gat
 		}
 		view.ReplyTo = replyTo.stored(view)
 	}
-	m.Payload = view.Append(s.stored[:0])
+	s.keep(m, f, view.Append(s.stored[:0]))
 	view.Reset()
+	return nil
+}
+
+// keep gives m the payload that was made from f, and keeps a small buffer for the next message.
+func (s *sender) keep(m *gateway.Message, f *stomp.Frame, payload []byte) {
+	m.Payload = payload
 	f.Body = nil // the gateway is about to make another copy
 	if len(m.Payload) <= smallMessage {
 		s.stored = m.Payload
 	} else {
 		s.stored, m.Owned = nil, true
 	}
-	return nil
 }
 
 func (s *sender) starved() bool {
@@ -168,20 +188,22 @@ func (*sender) Partial() (command.TxID, bool) { return command.TxID{}, false }
 
 func (*sender) Accepted(receipt any, _ *gateway.Tx) { receipt.(*request).ok() }
 
-func (*sender) Rejected(receipt any, tx *gateway.Tx, no *gateway.Refusal) {
+func (s *sender) Rejected(receipt any, tx *gateway.Tx, no *gateway.Refusal) {
 	r := receipt.(*request)
 	if tx != nil {
 		r.counted = blameless(no)
 		if cause, early := tx.RolledBack(); early {
-			r.counted, no = true, rolledBack(cause)
+			// The rollback counts only against the messages that the transaction has acknowledged by now.
+			r.counted = cause.Reason != command.ReasonTooLarge || s.c.txs.hasAcked(tx)
+			no = s.c.rolledBack(cause)
 		}
 	}
 	r.finish(no)
 }
 
-// blameless reports whether a send was refused for the state of its address. As in a failed commit, that does not count
+// blameless reports whether a frame was refused for the state of its address. As in a failed commit, that does not count
 // against the worker's message. Otherwise one missing permission would turn a whole queue into dead letters.
 func blameless(no *gateway.Refusal) bool {
 	return no.Condition == command.CondUnauthorized || no.Condition == command.CondNotFound ||
-		no.Condition == command.CondDeleted
+		no.Condition == command.CondDeleted || no.Condition == command.CondLimit
 }

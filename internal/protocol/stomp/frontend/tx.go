@@ -21,6 +21,8 @@ const (
 	headerClose   = "oncemq-close-tokens"
 )
 
+const reasonTokenUnknown = "its token is unknown or has expired"
+
 // maxClosedTokens limits the tokens in one header oncemq-close-tokens.
 const maxClosedTokens = 16
 
@@ -38,6 +40,7 @@ type transactions struct {
 
 // transaction is one BEGIN. It implements gateway.TxPort.
 type transaction struct {
+	c  *conn
 	id string
 	gw *gateway.Tx
 	// acked lists the subscriptions of which it has acknowledged a message.
@@ -72,8 +75,13 @@ func (t *transactions) index(id string) int {
 	return slices.IndexFunc(t.open, func(tx *transaction) bool { return tx.id == id })
 }
 
+// hasAcked reports whether an open transaction has acknowledged a message.
+func (t *transactions) hasAcked(gw *gateway.Tx) bool {
+	return slices.ContainsFunc(t.open, func(tx *transaction) bool { return tx.gw == gw && len(tx.acked) > 0 })
+}
+
 func (t *transactions) onBegin(r *request, f *stomp.Frame) (no *gateway.Refusal) {
-	tx := new(transaction)
+	tx := &transaction{c: t.c}
 	if tx.id, no = nameOf(f, "transaction"); no != nil {
 		return no
 	} else if t.index(tx.id) >= 0 {
@@ -96,7 +104,7 @@ func (tx *transaction) settle(k *subscription, taken run, outcome command.Dispos
 	if !slices.Contains(tx.acked, k) {
 		tx.acked = append(tx.acked, k)
 	}
-	_ = tx.gw.Settle(k.gw, taken[last:].deliveries(), outcome, true) // it is open, and has no annotations
+	_ = tx.gw.Settle(k.gw, taken[last:].deliveries(), outcome, true) // it is open, and any annotations are small
 	if tx.operations > k.t.c.gw.TxOperationLimit() {
 		tx.enlist(nil) // the gateway then rolls it back
 	}
@@ -191,20 +199,24 @@ func (tx *transaction) Finished(receipt any, result gateway.Result) {
 		return
 	}
 	if result.Outcome == command.TxExpired {
-		result.Cause.Reason = "its token is unknown or has expired"
+		result.Cause.Reason = reasonTokenUnknown
 	}
 	r.counted, r.headers = true, []stomp.Header{{Name: headerOutcome, Value: command.TxRolledBack.String()}}
-	r.finish(rolledBack(result.Cause))
+	r.finish(tx.c.rolledBack(result.Cause))
 }
 
-func rolledBack(cause gateway.Cause) *gateway.Refusal {
+func (c *conn) rolledBack(cause gateway.Cause) *gateway.Refusal {
 	why := cause.Reason
 	if cause.Refusal != nil {
 		why = cause.Refusal.Description
 	} else if why == command.ReasonReused {
 		why = "its name was used before, or its outcome was asked for before the commit"
 	}
-	return refusal(command.CondRolledBack, "the transaction was rolled back: %s", why)
+	condition := command.CondRolledBack
+	if c.extended {
+		condition = causeOf(cause)
+	}
+	return refusal(condition, "the transaction was rolled back: %s", why)
 }
 
 // No transaction is numbered, and each delivery is settled once.

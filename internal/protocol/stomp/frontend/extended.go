@@ -1,0 +1,143 @@
+package frontend
+
+import (
+	"encoding/hex"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message/jms"
+	"github.com/oncemq/oncemq/internal/protocol/stomp"
+)
+
+// The extended mode serves OncemQ's npm package (docs/reference/stomp-extensions.md). Bodies are AMQP sections, so
+// values keep their types, and the client asks for each message.
+
+const (
+	// headerClient, in CONNECT, selects the extended mode.
+	headerClient = "oncemq-client"
+	// addressNext is the destination of a SEND that asks for a subscription's next message.
+	addressNext = "$oncemq.next"
+	// condHeldBack is the condition for a SEND that has waited for as long as its header oncemq-wait allows.
+	condHeldBack = "oncemq:held-back"
+)
+
+// extendHello reads the header oncemq-client, with which a connection replaces the client's previous one.
+func extendHello(h *gateway.Hello, f *stomp.Frame) *gateway.Refusal {
+	name, number, _ := strings.Cut(f.Get(headerClient), "/")
+	nonce, badName := hex.DecodeString(name)
+	attempt, badNumber := strconv.ParseUint(number, 10, 32)
+	if badName != nil || badNumber != nil || len(nonce) != len(h.Nonce) || h.ClientID != "" {
+		return refusal(command.CondInvalid,
+			"the header %s needs 32 hex digits, a slash and a number, and takes the place of client-id", headerClient)
+	}
+	h.ClientID = "oncemq-js-" + name
+	h.Nonce = [16]byte(nonce)
+	h.Attempt = uint32(attempt)
+	if f.Is("oncemq-reconnects") {
+		h.Failover = gateway.ResolvesTransactions
+	}
+	return nil
+}
+
+// describeLink returns the headers for the RECEIPT of a SUBSCRIBE.
+func describeLink(link *command.LinkOpened) []stomp.Header {
+	d := destination{address: link.Address, routing: link.Routing}
+	return []stomp.Header{
+		{Name: "destination", Value: spell(d.stored(new(jms.Message)))},
+		{Name: "oncemq-settle-timeout", Value: strconv.FormatUint(link.SettleTimeout, 10)},
+	}
+}
+
+// onNext asks for one message. With oncemq-drain it takes that request back, unless a message is available.
+func (t *subscriptions) onNext(r *request, f *stomp.Frame) *gateway.Refusal {
+	k := t.named(f.Get("subscription"))
+	if k == nil || !k.pulls() {
+		return refusal(command.CondInvalid, "a SEND to %s must name a subscription that acknowledges", addressNext)
+	}
+	drain := f.Is("oncemq-drain")
+	k.asked = k.asked || !drain
+	k.gw.Flow(drain)
+	r.ok()
+	return nil
+}
+
+// pulls reports whether the subscription gets only the messages that the client asks for.
+func (k *subscription) pulls() bool { return k.t.c.extended && k.mode != ackAuto && !k.browses }
+
+// sectionsFrame returns the MESSAGE frame for a delivery in the extended mode.
+func (k *subscription) sectionsFrame(e *gateway.Envelope, stored []byte) (*stomp.Frame, error) {
+	body, err := stomp.Sections(stored, e.Overlay)
+	if err != nil {
+		return nil, err
+	}
+	f := k.beginDelivery(k.destination, e)
+	f.Add("oncemq-position", strconv.FormatUint(e.Ref.Message, 10))
+	if e.Expires != 0 {
+		f.Add("expiration", strconv.FormatInt(max(1, e.Expires-k.t.c.gw.ClusterTime().UnixMilli()), 10))
+	}
+	f.Add("content-length", strconv.Itoa(len(body)))
+	f.Body = body
+	return f, nil
+}
+
+// extendNack applies a NACK's headers oncemq-release and oncemq-error to its outcome.
+func extendNack(d command.Disposition, f *stomp.Frame) command.Disposition {
+	switch text := strings.Clone(gateway.CutReason(f.Get("oncemq-error"))); {
+	case f.Is("oncemq-release"):
+		return command.Disposition{Outcome: command.Released}
+	case text == "":
+	case d.Outcome == command.Rejected:
+		d.Reason = text
+	default:
+		d.Annotations = stomp.LastError(text)
+	}
+	return d
+}
+
+// limitWait starts the time for which a SEND may wait for credit. The socket is not read meanwhile, so the client could
+// otherwise give up only by breaking the connection, which counts a failure for the message that it holds.
+func (s *sender) limitWait(f *stomp.Frame) *gateway.Refusal {
+	s.waitEnd = time.Time{}
+	h := stomp.Header{Name: "oncemq-wait", Value: f.Get("oncemq-wait")}
+	if !s.c.extended || h.Value == "" {
+		return nil
+	}
+	ms, err := h.Number(math.MaxInt32)
+	if err != nil {
+		return invalid(err)
+	}
+	s.waitEnd = s.c.gw.Now().Add(time.Duration(ms) * time.Millisecond)
+	return nil
+}
+
+// checkWait refuses a SEND that has waited for too long. It returns when to check again, or the zero time.
+func (s *sender) checkWait(now time.Time) (next time.Time) {
+	switch {
+	case !s.starved() || s.waitEnd.IsZero() || s.c.ending():
+	case now.Before(s.waitEnd):
+		return s.waitEnd
+	default:
+		s.c.Refused(refusal(condHeldBack, "%.300q takes no message now: it or the cluster is full, or busy",
+			s.c.in.Frame.Get("destination")))
+	}
+	return next
+}
+
+// causeOf returns the condition behind a rollback. CondForced says that the same sends may succeed under a new token.
+func causeOf(cause gateway.Cause) string {
+	switch {
+	case cause.Reason == command.ReasonTooLarge:
+		return command.CondTooLarge
+	case cause.Refusal != nil:
+		return cause.Refusal.Condition
+	case cause.Reason == command.ReasonLimit:
+		return command.CondLimit
+	case cause.Reason == reasonTokenUnknown:
+		return command.CondForced
+	}
+	return command.CondRolledBack
+}

@@ -1,0 +1,118 @@
+package frontend
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
+	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/protocol/stomp"
+)
+
+const extendedClient = "oncemq-client:0123456789abcdef0123456789abcdef/"
+
+func sections(value any) string { return "=" + string(message.AppendAMQPValue(nil, value)) }
+
+// puller returns an extended client that has subscribed to the queue in.
+func puller(t *testing.T, b *gatewaytest.Broker, attempt string) user {
+	u := connect(t, b, extendedClient+attempt)
+	u.ok("SUBSCRIBE", "id:1", "destination:in", "ack:client-individual")
+	return u
+}
+
+// pull asks for a message, which must have that text and JMSXDeliveryCount.
+func (u user) pull(text, count string) *stomp.Frame {
+	u.t.Helper()
+	u.ok("SEND", "destination:$oncemq.next", "subscription:1")
+	got := u.take()
+	if len(got) != 1 || !strings.HasSuffix(string(got[0].Body), text) || got[0].Get("JMSXDeliveryCount") != count {
+		u.t.Fatalf("got %v, want %s with the count %s", got, text, count)
+	}
+	return got[0]
+}
+
+func TestExtendedClientGetsOnlyTheMessagesThatItAsksFor(t *testing.T) {
+	b := gatewaytest.NewBroker(t, adapter)
+	u := puller(t, b, "1")
+	u.ok("SEND", "destination:$oncemq.next", "subscription:1")
+	u.ok("SEND", "destination:$oncemq.next", "subscription:1", "oncemq-drain:true")
+	connect(t, b).fill("in", "first", "second")
+	if got := u.take(); len(got) != 1 || got[0].Get("browser") != "end" {
+		t.Fatalf("got %v, want only the end of the drain", got)
+	}
+	u.ok("NACK", id(u.pull("first", "1")), "oncemq-release:true")
+	u.ok("NACK", id(u.pull("first", "1")), "oncemq-error:no")
+	u.ok("ACK", id(u.pull("first", "2")))
+	u.expect("")
+}
+
+func TestExtendedClientReplacesItsPreviousConnection(t *testing.T) {
+	b := gatewaytest.NewBroker(t, adapter)
+	connect(t, b).fill("in", "first", "second")
+	puller(t, b, "1").pull("first", "1")
+	puller(t, b, "2").pull("first", "2") // as after any lost connection
+}
+
+func TestSectionsThatTheStateCouldMisreadAreRefused(t *testing.T) {
+	skipRoutes := message.Map{{Key: message.Symbol(command.SkipRoutesAnnotation), Value: true}}
+	delay := message.Map{{Key: message.Symbol("x-opt-delivery-delay"), Value: "5"}}
+	for body, why := range map[string]string{
+		"":                                 "must be AMQP sections",
+		"text":                             "not an AMQP message",
+		"\x00\xa3\x10amqp:header:list\x45": "numeric descriptors",
+		string(message.AppendDeliveryAnnotations(nil, skipRoutes)): "without delivery annotations",
+		string(message.AppendMessageAnnotations(nil, delay)):       "must be a long",
+	} {
+		connect(t, gatewaytest.NewBroker(t, adapter), extendedClient+"1").refused(why, "SEND", "destination:q", "="+body)
+	}
+}
+
+func TestSendThatWaitsTooLongIsRefusedAndCountsNoFailure(t *testing.T) {
+	b := gatewaytest.NewBroker(t, adapter)
+	connect(t, b).fill("in", "first")
+	u := puller(t, b, "1")
+	u.pull("first", "1")
+	b.SetCapacity(command.CapacityLow)
+	u.ok("SEND", "destination:q", sections("x")) // a worker then has to pause for a second
+	u.tell(frame("SEND", "destination:q", "oncemq-wait:500", sections("x")))
+	b.Wait(400 * time.Millisecond)
+	u.tell()
+	early := u.closed
+	b.Wait(200 * time.Millisecond)
+	u.tell()
+	if early || len(u.answers) != 1 || u.answers[0].Get("oncemq-condition") != "held-back" {
+		t.Fatalf("closed early: %v; got %v", early, u.answers)
+	}
+	puller(t, b, "2").pull("first", "1")
+}
+
+func TestMissingSecondSourceCountsNoFailure(t *testing.T) {
+	b := gatewaytest.NewBroker(t, adapter)
+	connect(t, b).fill("in", "first")
+	u := puller(t, b, "1")
+	u.pull("first", "1")
+	u.refused("gone", "SUBSCRIBE", "id:2", "destination:temp-queue:gone")
+	puller(t, b, "2").pull("first", "1")
+}
+
+func TestTransactionThatAFullClusterRefusesCountsNoFailure(t *testing.T) {
+	b := gatewaytest.NewBrokerAt(t, adapter, command.ProtocolSTOMP, command.Level4) // where no worker is exempt
+	u := connect(t, b)
+	u.fill("in", "1")
+	u.ok("SUBSCRIBE", "id:1", "destination:in", "ack:client")
+	u.ok("BEGIN", "transaction:a")
+	b.SetCapacity(command.CapacityFull)
+	u.refused("out of disk space", "SEND", "destination:in", "transaction:a")
+	puller(t, b, "1").pull("1", "1")
+}
+
+func TestTransactionThatIsTooLargeBeforeItsAckCountsAFailure(t *testing.T) {
+	b, u, _ := worker(t, "client-individual")
+	body := "=" + strings.Repeat("x", 1<<20)
+	for range command.MaxTxBytes >> 20 {
+		u.tell(frame("SEND", "destination:q", "transaction:a", body))
+	}
+	puller(t, b, "1").pull("1", "2")
+}
