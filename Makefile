@@ -267,7 +267,7 @@ $(BIN)/mkimage: $(wildcard packaging/mkimage/*)
 setup-helm: ## Set-up: install Helm and Docker Compose from conda-forge, if micromamba is there
 	@test -x $(CACHE)/containers/bin/helm || ! command -v micromamba >/dev/null || micromamba create -q -y -p "$$(realpath $(CACHE)/containers)" -c conda-forge kubernetes-helm docker-compose
 
-DIST_TOOLS := $(BIN)/nfpm $(BIN)/cyclonedx-gomod $(BIN)/mkimage setup-helm build-jms $(PROTON)/ready
+DIST_TOOLS := $(BIN)/nfpm $(BIN)/cyclonedx-gomod $(BIN)/mkimage setup-helm build-jms $(PROTON)/ready $(CACHE)/stomp/ready
 
 dist: $(DIST_TOOLS) ## Release: build all files of a release in dist/, for amd64 and arm64 or only GOARCH; needs Helm
 	$(WITH) VERSION=$(VERSION) ARCHES='$(or $(GOARCH),amd64 arm64)' LAPTOPS='darwin windows' sh packaging/dist.sh
@@ -299,6 +299,7 @@ include test/operations/console/console.mk
 include test/harness/clients/clients.mk
 include test/clients/stomp/stomp.mk
 include test/clients/python/python.mk
+include test/clients/javascript/javascript.mk
 include test/operations/logins/logins.mk
 include test/operations/kubernetes/kubernetes.mk
 include packaging/site/site.mk

@@ -96,6 +96,7 @@ short_names
 if [ "${HELM:-}" = optional ] && ! command -v helm >/dev/null; then echo "helm: skipped, it isn't here"; else chart; fi
 jars
 wheel
+packaging/npm.sh "$number" dist
 rm -r $work
 cd dist
 sha256sum oncemq* | tee SHA256SUMS

@@ -1,5 +1,5 @@
 #!/bin/sh
-# packaging/VERSION has the version of the next release. Maven, pip, Helm and the manual need copies of it.
+# packaging/VERSION has the version of the next release. Maven, pip, npm, Helm and the manual need copies of it.
 #
 #   version.sh        fails if a copy differs
 #   version.sh X.Y.Z  sets the version and all copies
@@ -25,6 +25,7 @@ copies() {
 copies '^' packaging/VERSION
 copies 'oncemq-jms[a-z-]*</artifactId>\s*<version>' jms/pom.xml jms/*/pom.xml examples/spring/pom.xml
 copies '\sversion = "' python/pyproject.toml
+copies '"version": "' package.json
 copies '\sversion: |appVersion: "?v' packaging/helm/Chart.yaml
 copies 'oncemq:v|oncemq[a-z-]*[_-]|version is ' docs/start/install.md docs/operations/packages.md docs/clients/jms.md
 exit $status

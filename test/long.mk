@@ -69,7 +69,7 @@ long/%: setup-long $(REPORT) ## Long checks: the long form of a package under te
 	$(LONG_PART) $(if $(SHARES_$(*D)),./$(*D) -run="^($(call selected,$(*D),$(*F)))$$",./$*)
 
 # One test has all worker scenarios, so they are split by client.
-FIRST_WORKERS := 'Promises/^(go|python|asyncio|stompjs)$$'
+FIRST_WORKERS := 'Promises/^(go|python|asyncio|node|node-ws)$$'
 long/guarantees/workers/1: setup-long $(REPORT)
 	$(LONG_PART) ./guarantees/workers -run=$(FIRST_WORKERS)
 long/guarantees/workers/2: setup-long $(REPORT)

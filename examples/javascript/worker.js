@@ -1,17 +1,17 @@
-// Turns each order into a receipt, exactly once. Usage: node worker.js wss://mq1:8443 wss://mq2:8443 wss://mq3:8443
-import { Consumer } from "./consumer.js";
+// Turns each order into one receipt, and prints the true outcomes. Usage: node worker.js stomps://mq1,mq2,mq3
+import { connect, RolledBack } from "oncemq";
 
-const consumer = new Consumer({
-  urls: process.argv.slice(2),
-  login: process.env.MQ_USER,
-  passcode: process.env.MQ_PASSWORD,
-  destination: "/queue/orders",
-  handler: async (tx, order) => {
-    tx.send("/queue/receipts", `paid: ${order.body}`);
-  },
-  onOutcome: (outcome, order) => console.log(outcome, order.body),
-  onError: (error) => console.error(error.message),
+const client = await connect(process.argv.slice(2), { user: process.env.MQ_USER, password: process.env.MQ_PASSWORD });
+process.once("SIGTERM", () => client.stop());
+process.once("SIGINT", () => client.stop());
+
+await client.consume("orders", async (tx, order) => {
+  tx.send("receipts", `paid: ${order.body}`);
+  try {
+    await tx.commit({ timeout: Infinity });
+    console.log("committed", String(order.body));
+  } catch (error) {
+    console.log(error instanceof RolledBack ? "rolled back" : "unknown", String(order.body));
+  }
 });
-process.once("SIGTERM", () => consumer.stop());
-process.once("SIGINT", () => consumer.stop());
-await consumer.run();
+await client.close();

@@ -26,7 +26,7 @@ link python
 link mypy
 link rhea test/harness/rhea/package.json
 link console test/operations/console/package.json
-link stomp examples/javascript/package.json
+link stomp test/clients/javascript/package.json
 link clients test/harness/clients/clients.txt test/harness/clients/fetch.sh
 # shellcheck disable=SC2046 # these names have no spaces
 link client-programs test/harness/clients/clients.txt test/harness/clients/run.sh \

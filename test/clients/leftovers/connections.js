@@ -1,43 +1,24 @@
 // Stores one message in the queue "out" on each of many connections. The arguments are a function, a URL and a count.
-import { Connection } from "./connection.js";
-import { Consumer } from "./consumer.js";
+import { connect } from "oncemq";
 
-const SILENCE_MS = 120_000;
 const [how, url, count] = process.argv.slice(2);
 
-/** @param {(connection: Connection) => void} work */
-async function withConnection(work) {
-  const connection = new Connection(url, {}, SILENCE_MS);
-  await connection.ready();
-  work(connection);
-  await connection.close({ "oncemq-close-tokens": connection.token });
-}
+/** @type {Record<string, (client: import("oncemq").Client) => Promise<void>>} */
+const functions = {
+  send: (client) => client.send("out", "m"),
+  transact: (client) => client.transaction((tx) => tx.send("out", "m")),
+  async consume(client) {
+    await client.send("in", "m");
+    await client.consume("in", async (tx, message) => {
+      tx.send("out", message.body);
+      await tx.commit();
+      client.stop();
+    });
+  },
+};
 
-/** @param {string} destination */
-function send(destination) {
-  return withConnection(({ client }) => client.publish({ destination, body: "m" }));
+for (let i = 0; i < Number(count); i++) {
+  const client = await connect(url, { silence: 120_000, timeout: 120_000 });
+  await functions[how](client);
+  await client.close();
 }
-
-function transact() {
-  return withConnection((connection) => {
-    const tx = connection.begin();
-    connection.client.publish({ destination: "/queue/out", headers: { transaction: tx.id }, body: "m" });
-    tx.commit();
-  });
-}
-
-async function consume() {
-  await send("/queue/in");
-  const consumer = new Consumer({
-    urls: [url],
-    destination: "/queue/in",
-    silenceMs: SILENCE_MS,
-    handler: (tx, message) => tx.send("/queue/out", message.body),
-    onOutcome: () => consumer.stop(),
-    onError: (error) => console.error(error),
-  });
-  await consumer.run();
-}
-
-const functions = new Map([["send", () => send("/queue/out")], ["transact", transact], ["consume", consume]]);
-for (let i = 0; i < Number(count); i++) await functions.get(how)?.();

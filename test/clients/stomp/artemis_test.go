@@ -160,18 +160,6 @@ func TestRecordingIsWhatArtemisDoes(t *testing.T) {
 	}
 }
 
-func TestJavaScriptPageOpensWithTheWorker(t *testing.T) {
-	worker := string(must(os.ReadFile("../../../examples/javascript/worker.js")))
-	page := string(must(os.ReadFile("../../../docs/clients/javascript.md")))
-	if !strings.Contains(page,
-		"```js\n"+worker+"```") {
-		t.Error("docs/clients/javascript.md does not show examples/javascript/worker.js")
-	}
-	if n := strings.Count(worker, "\n"); n >= 40 {
-		t.Errorf("the worker has %d lines, want fewer than 40", n)
-	}
-}
-
 func TestArtemisCommandLineIsToldOfTheAdminAPI(t *testing.T) {
 	home := os.Getenv("ONCEMQ_ARTEMIS")
 	if home == "" {

@@ -3,7 +3,7 @@ STOMP := $(CACHE)/stomp
 
 setup-tests setup-lint: $(STOMP)/ready
 
-$(STOMP)/ready: examples/javascript/package.json | $(RHEA)/ready $(PROTON)/ready
+$(STOMP)/ready: test/clients/javascript/package.json | $(RHEA)/ready $(PROTON)/ready
 	mkdir -p $(STOMP) && cp $< $(STOMP)/
 	npm install --prefix "$$(realpath $(STOMP))" --silent --no-audit --no-fund
 	$(PROTON)/bin/python -m pip install -q --disable-pip-version-check --upgrade --target $(STOMP)/python stomp.py==9.0.0

@@ -113,17 +113,7 @@ var (
 		lacks:        pythonClient.lacks,
 		reports:      pythonClient.reports,
 	}
-	stompjsClient = &client{
-		name: "stompjs", newRecognizer: newSTOMP, webSocket: true, ours: true, fastFrom: essential,
-		command:      func(t *testing.T) *exec.Cmd { return stomp.Node(t, "driver.js") },
-		lazyHandlers: []string{"generator", "asyncgenerator", "wrapped"},
-		lacks: reasons{
-			errorTexts:   "STOMP's NACK carries no text.",
-			ownCommit:    "The JavaScript handler has no commit or rollback to call; `onOutcome` gets the result.",
-			cancellation: noCancellation,
-			threadExit:   "A JavaScript handler has no thread of its own.",
-		},
-	}
+	nodeClient = npmPackage("node", "stomp", essential)
 	qpidClient = &client{
 		name: "qpid", command: stock(clients.Qpid), newRecognizer: newAMQP, fastFrom: beyond,
 		guessesRollbacks: true, lacks: jmsLacks,
@@ -134,7 +124,8 @@ var allClients = []*client{
 	goClient,
 	pythonClient,
 	asyncioClient,
-	stompjsClient,
+	nodeClient,
+	npmPackage("node-ws", "ws", universal),
 	{name: "jms", command: layer("false"), newRecognizer: newAMQP, ours: true, fastFrom: universal, lacks: jmsLacks},
 	{name: "listener", command: layer("true"), newRecognizer: newAMQP, ours: true, fastFrom: beyond, lacks: jmsLacks},
 	qpidClient,
@@ -154,6 +145,19 @@ var allClients = []*client{
 		name: "activemq", command: stock(clients.NewestActiveMQ), newRecognizer: newOpenWire, fastFrom: beyond,
 		redelivers: true, guessesAfterOutage: true, lacks: jmsLacks,
 	},
+}
+
+// npmPackage returns the column of our npm package with that scheme.
+func npmPackage(name, scheme string, fastFrom rank) *client {
+	webSocket := scheme == "ws"
+	return &client{
+		name: name, webSocket: webSocket, ours: true, fastFrom: fastFrom,
+		newRecognizer: func() recognizer { return &stompRecognizer{webSocket: webSocket} },
+		command:       func(t *testing.T) *exec.Cmd { return stomp.Node(t, "driver.js", scheme) },
+		lazyHandlers:  []string{"generator", "asyncgenerator", "wrapped"},
+		lacks:         reasons{cancellation: noCancellation, threadExit: "A JavaScript handler has no thread of its own."},
+		reports:       map[string]string{"held-target": "takes no message now"},
+	}
 }
 
 func goDriver(*testing.T) *exec.Cmd {

@@ -1,25 +1,20 @@
-// Drives the consumer of examples/javascript. docs/internals/testing/workers.md describes the protocol.
+// Drives the npm package. docs/internals/testing/workers.md describes the protocol.
 import { spawn, spawnSync } from "node:child_process";
 import { EventEmitter, on } from "node:events";
 import { createInterface } from "node:readline";
-import { Client } from "@stomp/stompjs";
-import { WebSocket } from "ws";
-import { Consumer, Reject, RetryLater } from "./consumer.js";
+import { connect, Reject, RetryLater, RolledBack } from "oncemq";
 
-/** @import { IMessage, IPublishParams } from "@stomp/stompjs" */
-/** @import { Options, Transaction } from "./consumer.js" */
+/** @import { Client, Handler, Message, Transaction } from "oncemq" */
 
 const steps = new EventEmitter();
-/** @type {Map<IMessage, string>} */
-const attempts = new Map();
 /** @type {Map<string, Transaction>} */
 const transactions = new Map();
-/** @type {Consumer[]} */
-let consumers = [];
-/** @type {string[]} */
-let urls = [];
+let attempts = 0;
+let stopping = new AbortController();
+/** @type {Client} */
+let client;
 
-/** @type {Record<string, Options["handler"]>} */
+/** @type {Record<string, Handler>} */
 const lazyHandlers = {
   *generator(tx, message) {
     yield handle(tx, message);
@@ -32,25 +27,29 @@ const lazyHandlers = {
 
 /**
  * @param {Transaction} tx
- * @param {IMessage} message
+ * @param {Message} message
  */
 async function handle(tx, message) {
-  const id = String(attempts.size + 1);
-  attempts.set(message, id);
+  const id = String(++attempts);
   transactions.set(id, tx);
-  const { body, headers } = message;
-  console.log("handling", id, body.split(" ")[0], Number(headers.JMSXDeliveryCount) - 1, headers.redelivered);
+  console.log("handling", id, String(message.body).split(" ")[0], message.deliveryCount, message.redelivered);
   for await (const [step, first, second] of on(steps, id)) {
     switch (step) {
       case "send":
       case "post":
-        tx.send(`/queue/${first}`, second);
+        tx.send(first, second);
         break;
       case "resend":
-        tx.send(`/queue/${first}`, body, { ...headers, "x-delay": second });
+        tx.send(first, { ...message, delay: Number(second) });
         break;
       case "resend-alone":
-        await sendAlone({ destination: `/queue/${first}`, body, headers });
+        await client.send(first, message);
+        break;
+      case "commit":
+        await report(id, tx);
+        break;
+      case "rollback":
+        await tx.rollback();
         break;
       case "ping":
         console.log("pong", id);
@@ -83,49 +82,50 @@ async function handle(tx, message) {
 }
 
 /**
- * Sends without a transaction, on a connection of its own.
- * @param {IPublishParams} frame
+ * Commits, or asks again, and prints the outcome.
+ * @param {string} id
+ * @param {Transaction} tx
  */
-async function sendAlone(frame) {
-  const client = new Client({ webSocketFactory: () => new WebSocket(urls[0], "v12.stomp") });
-  await new Promise((resolve) => {
-    client.onConnect = () => {
-      client.watchForReceipt("sent", resolve);
-      client.publish({ ...frame, headers: { ...frame.headers, receipt: "sent" } });
-    };
-    client.activate();
-  });
-  await client.deactivate();
+async function report(id, tx) {
+  try {
+    await tx.commit();
+    console.log("outcome", id, "committed");
+  } catch (error) {
+    console.log("outcome", id, error instanceof RolledBack ? "rolled back" : "unknown");
+  }
 }
 
 /** @param {Record<string, string>} settings */
-async function consume(settings) {
-  const { subscription, selector } = settings;
-  urls = settings.nodes.split(",").map((node) => `ws://${node}`);
-  consumers = Array.from({ length: Number(settings.workers) }, () => new Consumer({
-    urls,
-    login: settings.user,
-    passcode: settings.password,
-    silenceMs: Number(settings.silence) || undefined,
-    destination: `/${subscription ? "topic" : "queue"}/${settings.from}`,
-    headers: { ...(selector && { selector }), ...(subscription && { durable: "true", "x-queue-name": subscription }) },
-    handler: lazyHandlers[settings.handler] ?? handle,
-    onOutcome: (outcome, message) => console.log("outcome", attempts.get(message), outcome),
-    onError: (error) => console.log("error", error.message),
-  }));
-  const results = await Promise.allSettled(consumers.map((consumer) => consumer.run()));
-  console.log("stopped", ...results.flatMap((result) => result.status === "rejected" ? [String(result.reason)] : []));
+async function work({ nodes, user, password, silence, from, handler, workers, selector, subscription }) {
+  const { signal } = stopping;
+  client = await connect(`${process.argv[2]}://${nodes}`, {
+    user, password, silence: Number(silence) || undefined, onError: (error) => console.log("error", error.message),
+  });
+  try {
+    const options = { concurrency: Number(workers), selector, subscription, signal };
+    await client.consume(from, lazyHandlers[handler] ?? handle, options);
+    for (const [id, tx] of transactions) await report(id, tx);
+  } finally {
+    await client.close();
+  }
+}
+
+/** @param {Record<string, string>} settings */
+function consume(settings) {
+  stopping = new AbortController();
+  transactions.clear();
+  work(settings).then(() => console.log("stopped"), (error) => console.log("stopped", String(error)));
 }
 
 function stop() {
-  consumers.forEach((consumer) => consumer.stop());
+  stopping.abort();
   console.log("stopping");
 }
 
 /** @param {string[]} words */
 function sendLate([id, address, body]) {
   try {
-    transactions.get(id)?.send(`/queue/${address}`, body);
+    transactions.get(id)?.send(address, body);
     console.log("late accepted");
   } catch {
     console.log("late refused");

@@ -92,7 +92,7 @@ func stopsAtSIGTERM(r *run) {
 		if !slices.Contains(a.outcomes, committed) {
 			r.Errorf("the running handler's outcomes are %q", a.outcomes)
 		}
-		if a.redelivered && r.client.has(noBuffer) && r.client != stompjsClient { // STOMP's ACK also asks for more
+		if a.redelivered && r.client.has(noBuffer) {
 			r.Error("the first worker asked for another message after the signal")
 		}
 	}

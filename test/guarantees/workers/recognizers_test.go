@@ -22,7 +22,6 @@ type recognizer interface {
 }
 
 func newAMQP() recognizer   { return &amqpRecognizer{workerChannels: map[uint16]uint16{}} }
-func newSTOMP() recognizer  { return new(stompOverWebSocket) }
 func newCore() recognizer   { return &packetRecognizer{next: nextCorePacket} }
 func newOpenMQ() recognizer { return &packetRecognizer{next: nextOpenMQPacket} }
 
@@ -106,13 +105,26 @@ func (r *frameReader) read(b []byte) (frames []amqp.Frame) {
 	return frames
 }
 
-// stompOverWebSocket finds COMMIT frames. Their reply is the next frame with an outcome.
-type stompOverWebSocket struct {
-	upgraded bool
-	up, down []byte
+// stompRecognizer finds COMMIT frames. Their reply is the next frame with a receipt.
+type stompRecognizer struct {
+	webSocket, upgraded bool
+	// up has the worker's WebSocket bytes, and frames its STOMP bytes since its last commit.
+	up, frames, down []byte
 }
 
-func (s *stompOverWebSocket) Commit(b []byte) (found bool) {
+func (s *stompRecognizer) Commit(b []byte) (found bool) {
+	if s.webSocket {
+		b = s.unwrap(b)
+	}
+	s.frames = append(s.frames, b...)
+	if found = bytes.Contains(s.frames, []byte("\x00COMMIT\n")); found {
+		s.frames, s.down = nil, nil
+	}
+	return found
+}
+
+// unwrap returns the content of the WebSocket messages that b completes.
+func (s *stompRecognizer) unwrap(b []byte) (content []byte) {
 	s.up = append(s.up, b...)
 	if _, rest, ok := bytes.Cut(s.up, []byte("\r\n\r\n")); ok && !s.upgraded {
 		s.up, s.upgraded = rest, true
@@ -122,16 +134,13 @@ func (s *stompOverWebSocket) Commit(b []byte) (found bool) {
 		if !ok {
 			break
 		}
-		if bytes.HasPrefix(message, []byte("COMMIT\n")) {
-			found = true
-			s.down = nil
-		}
+		content = append(content, message...)
 	}
-	return found
+	return content
 }
 
 // nextMessage unmasks the worker's next message, which has less than 64 KiB.
-func (s *stompOverWebSocket) nextMessage() (message []byte, ok bool) {
+func (s *stompRecognizer) nextMessage() (message []byte, ok bool) {
 	if len(s.up) < 6 {
 		return nil, false
 	}
@@ -149,9 +158,9 @@ func (s *stompOverWebSocket) nextMessage() (message []byte, ok bool) {
 	return message, true
 }
 
-func (s *stompOverWebSocket) Reply(b []byte) bool {
+func (s *stompRecognizer) Reply(b []byte) bool {
 	s.down = append(s.down, b...)
-	return bytes.Contains(s.down, []byte("oncemq-outcome:"))
+	return bytes.Contains(s.down, []byte("receipt-id:"))
 }
 
 // packetRecognizer serves the protocols in which a commit and its reply are one packet each.

@@ -61,7 +61,7 @@ func (s *sites) startWorker(client string) {
 	case client == "python":
 		cmd = stomp.Python(t, exampleFor(t, "python/worker.py", queue), "amqp://"+list)
 		cmd.Env = append(cmd.Env, "PYTHONPATH=../../../python")
-	case client == "stompjs":
+	case client == "node":
 		cmd = stomp.Node(t, exampleFor(t, "javascript/worker.js", queue), webURLs...)
 	case client == "layer":
 		cmd = clients.Command(t, clients.Qpid, "-Dlayer=true", "Forward", list, queue)
@@ -193,7 +193,7 @@ func TestEveryClientFollowsTheSiteThereAndBack(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			s := newSites(t, size, size)
-			s.loseMainSite("go", "python", "stompjs", "layer", clients.NewestActiveMQ,
+			s.loseMainSite("go", "python", "node", "layer", clients.NewestActiveMQ,
 				clients.Qpid, clients.NewestArtemis, clients.NewestHornetQ, clients.NewestOpenMQ, clients.OpenMQ[0])
 			// Clients with one backup address need no new connection for the remaining steps.
 			s.startWorker(clients.HornetQ[0])

@@ -22,7 +22,7 @@ import (
 )
 
 // The names of OncemQ's own clients in realClients.
-const jmsLayer, pythonPackage = "layer", "python"
+const jmsLayer, pythonPackage, npmPackage = "layer", "python", "node"
 
 // From 6.3 on, only the jars of Open MQ's resource adapter can send a password.
 const openMQ = "imqra-6.5.0"
@@ -30,7 +30,7 @@ const openMQ = "imqra-6.5.0"
 var (
 	realClients = []string{
 		jmsLayer, pythonPackage, "proton", "rhea", "stompjs", clients.Qpid, clients.NewestArtemis, clients.NewestHornetQ,
-		clients.NewestActiveMQ, openMQ,
+		clients.NewestActiveMQ, openMQ, npmPackage,
 	}
 	// clearPasswords makes all of them send their password itself.
 	clearPasswords = []string{"sasl-plain=true", "sasl-scram=false", "openmq-login=basic"}
@@ -49,6 +49,8 @@ func (c *secured) startClient(t *testing.T, name string, login ...string) *clien
 		cmd = exec.Command("java", "-XX:TieredStopAtLevel=1", "-cp", jms.Classpath(t), "oncemq.Logins", nodes)
 	case pythonPackage:
 		cmd = exec.Command(python, "-B", "echo.py", nodes)
+	case npmPackage:
+		cmd = stomp.Node(t, "../../clients/javascript/echo.js", nodes)
 	case "proton":
 		cmd = exec.Command(python, "-B", "../../harness/proton/reconnect.py", nodes)
 	case "rhea":
@@ -149,7 +151,7 @@ func TestTokenSourcesKeepTheirConnectionsAndOutlastAFailure(t *testing.T) {
 	t.Cleanup(source.Close)
 	c := start(t, 1, append(p.settings(), "sasl-plain=true")...)
 	var programs []*clients.Program
-	for _, name := range []string{jmsLayer, pythonPackage} {
+	for _, name := range []string{jmsLayer, pythonPackage, npmPackage} {
 		programs = append(programs, c.startClient(t, name, source.URL+"/"+name))
 	}
 	count := func(text string) int { return strings.Count(c.audit(c.nodes[0]), text) }
@@ -161,7 +163,7 @@ func TestTokenSourcesKeepTheirConnectionsAndOutlastAFailure(t *testing.T) {
 	}
 
 	failing.Store(true)
-	c.await("the end of both connections", func() bool { return count(ended) == 3 })
+	c.await("the end of their connections", func() bool { return count(ended) == 1+len(programs) })
 	for _, program := range programs {
 		program.Send("2")
 	}

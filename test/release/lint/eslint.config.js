@@ -1,10 +1,12 @@
-// The rules for the project's JavaScript. javascript.sh runs ESLint with them.
+// The rules for the project's JavaScript and TypeScript. javascript.sh runs ESLint with them.
 
 import js from "@eslint/js";
 import globals from "globals";
+import typescript from "typescript-eslint";
 
 export default [
   js.configs.recommended,
+  ...typescript.configs.recommended.map((config) => ({ ...config, files: ["**/*.ts"] })),
   {
     linterOptions: { reportUnusedDisableDirectives: "error" },
     rules: {
@@ -27,7 +29,7 @@ export default [
         ({ property, message: "Build elements with h() from lib/dom.js, so that text stays text." }))],
     },
   },
-  { files: ["stomp/**"], languageOptions: { globals: globals.node } },
+  { files: ["npm/**"], languageOptions: { globals: globals.node } },
   // Browser tests run in Node.js, and pass functions to the page.
   { files: ["tools/**"], languageOptions: { globals: { ...globals.node, ...globals.browser } } },
 ];

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Checks the console, its tests and these tools with ESLint, and their JSDoc types with tsc.
+# Checks the npm package, the console, their tests and these tools with ESLint, and their types with tsc.
 # In the findings, web/ is internal/console/web, and tools/ has the console's tests and the files beside this one.
-# stomp/ has those of examples/javascript, test/clients/stomp, test/clients/leftovers and test/guarantees/workers.
+# npm/ has the package, and the other programs for Node.js, under their own paths.
 set -euo pipefail
 
 root=$(git rev-parse --show-toplevel)
@@ -13,9 +13,15 @@ cd "$work"
 cp -r "$root/internal/console/web" web
 mkdir tools
 cp "$root"/test/operations/console/browser/*.js "$root"/test/release/lint/*.js tools/
-mkdir stomp
-cp "$root"/examples/javascript/{*.js,package.json} "$root"/test/{clients/stomp,clients/leftovers,guarantees/workers}/*.js stomp/
-ln -s "$root/.cache/stomp/node_modules" stomp/
+mkdir npm
+programs=(examples/javascript javascript/test test/clients/{javascript,leftovers,stomp} test/guarantees/workers)
+(cd "$root" && find "${programs[@]}" -maxdepth 1 -name '*.js' -exec cp --parents -t "$work/npm" {} +)
+(cd "$root" && cp -r --parents package.json javascript/{src,tsconfig.json} "$work/npm")
+for folder in examples javascript/test test; do echo '{"type": "module"}' >npm/$folder/package.json; done
+mkdir node_modules
+ln -s "$work/npm" node_modules/oncemq
+ln -s "$root/.cache/stomp/node_modules" npm/
+ln -s "$root/.cache/stomp/node_modules/typescript-eslint" node_modules/
 node tools/api-types.js "$root/docs/openapi.json" >api.d.ts
 
 status=0
@@ -25,6 +31,8 @@ check_types() {
 }
 check_types web/main.js web/demo/main.js
 check_types --types node tools/*.js
-check_types --types node stomp/*.js
-"$tools/node_modules/.bin/eslint" --config tools/eslint.config.js web tools stomp || status=1
+mapfile -t scripts < <(find npm -name '*.js')
+"$tools/node_modules/.bin/tsc" --strict --project npm/javascript || status=1
+check_types --types node "${scripts[@]}"
+"$tools/node_modules/.bin/eslint" --config tools/eslint.config.js web tools npm/javascript/src "${scripts[@]}" || status=1
 exit $status

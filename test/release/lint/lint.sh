@@ -162,7 +162,7 @@ while read -r file; do
     test/harness/clients/*.java) clients+=("$file") ;;
     *.java) java+=("$file") ;;
     .github/workflows/*) workflows+=("$file") ;;
-    *.js) javascript+=("$file") ;;
+    *.js | *.ts) javascript+=("$file") ;;
     *.sh | *.bash) shell+=("$file") ;;
     test/clients/python/typed.py) python+=("$file") typed+=("$file") ;;
     test/*.py | */test/*.py | */tests/*.py | */test_*.py | *_test.py) python+=("$file") ;;
@@ -185,7 +185,7 @@ lint_javascript() { ((${#javascript[@]} == 0)) || check "$rules/javascript.sh"; 
 
 lint_go
 remembered lint_all_java '*.java' '*pom.xml' test/harness/clients
-remembered lint_javascript '*.js' '*package.json' docs/openapi.json
+remembered lint_javascript '*.js' '*.ts' '*tsconfig.json' '*package.json' docs/openapi.json
 ((${#shell[@]} == 0)) || check "$cache/bin/shellcheck" "${shell[@]}"
 ((${#workflows[@]} == 0)) || check "$cache/bin/actionlint" -shellcheck "$cache/bin/shellcheck" "${workflows[@]}"
 ((${#python[@]} == 0)) || check "$cache/python/bin/ruff" check -q -n --config "$rules/ruff.toml" "${python[@]}"

@@ -1,0 +1,215 @@
+// The client.
+import { Deadline, type WaitOptions } from "./deadline.js";
+import { checkOptions, checkResult, describe, NoReply, OncemQError, OutcomeUnknown, RolledBack, rolledBack }
+  from "./errors.js";
+import { newId, Parts } from "./identity.js";
+import { asMessage, type Message, type MessageFields } from "./message.js";
+import { Pool } from "./pool.js";
+import { checkAddress } from "./receiver.js";
+import { Replies, type ReplyQueue } from "./replies.js";
+import { encode, MAX_TTL } from "./sections.js";
+import { Sender } from "./sender.js";
+import type { Result } from "./session.js";
+import { type ConnectOptions, readSettings } from "./settings.js";
+import { type Transaction, Work } from "./transaction.js";
+import { Worker } from "./worker.js";
+
+export type Outcome = "committed" | "rolled back";
+
+export interface SendOptions extends MessageFields, WaitOptions {}
+
+/** Handles one message. It may be async, and must await all of its work. */
+export type Handler<Body = unknown> = (tx: Transaction, message: Message<Body>) => unknown;
+
+export interface ConsumeOptions {
+  /** How many handlers run at once, each with a connection of its own; 1 by default. */
+  concurrency?: number;
+  /** Takes only the messages that match it. */
+  selector?: string;
+  /** For a topic, the name of a durable subscription, which its consumers share. */
+  subscription?: string;
+  /** Stops this call as Client.stop does. */
+  signal?: AbortSignal;
+}
+
+/**
+ * Connects to one of the nodes, such as "stomps://mq1,mq2,mq3". It throws Refused for a bad login or certificate, and
+ * Unavailable if no node answers in time.
+ */
+export async function connect(urls: string | readonly string[], options: ConnectOptions = {}): Promise<Client> {
+  const pool = new Pool(readSettings(urls, options));
+  try {
+    await pool.deadline({ signal: options.signal }).during((deadline) =>
+      pool.borrow(deadline, (session) => session.connect(deadline)));
+  } catch (error) {
+    await pool.close();
+    throw error;
+  }
+  return new Client(pool);
+}
+
+/** A client that moves to another node when its own fails. Any number of calls may run at once. */
+export class Client {
+  readonly #pool: Pool;
+  readonly #replies: Replies;
+  /** By address, so that a full one holds up no other. */
+  readonly #senders = new Map<string, Sender>();
+  readonly #stopping = new Deadline();
+  readonly #running = new Set<Promise<unknown>>();
+  #closing?: Promise<void>;
+
+  /** @internal */
+  constructor(pool: Pool) {
+    this.#pool = pool;
+    this.#replies = new Replies(pool);
+  }
+
+  /**
+   * Stores a Message, or a message with that body, exactly once, or throws RolledBack or OutcomeUnknown. The calls for
+   * one address keep their order, also if they are not awaited one by one.
+   */
+  send(address: string, message: unknown, options: SendOptions = {}): Promise<void> {
+    return this.#run(async () => {
+      const { timeout, signal, ...fields } = options;
+      const result = await this.#pool.deadline({ timeout, signal }).during((deadline) =>
+        this.#send(address, asMessage(message, fields), deadline, fields.duplicateId));
+      if (result !== "committed") throw result;
+    });
+  }
+
+  async #send(address: string, message: Message, deadline: Deadline, ownId?: string): Promise<Result> {
+    checkAddress(address);
+    const parts = new Parts(encode);
+    const sections = parts.add(address, message, ownId);
+    let sender = this.#senders.get(address);
+    if (!sender) {
+      sender = new Sender(this.#pool);
+      sender.done.onPassed(() => this.#senders.delete(address));
+      this.#senders.set(address, sender);
+    }
+    const { result } = await sender.add([{ address, sections }], deadline);
+    if (result instanceof RolledBack) parts.undo();
+    return result;
+  }
+
+  /**
+   * Calls work once, commits, and returns its result. If work throws, it rolls back and throws the same. The options
+   * apply to the commit, which can throw RolledBack or OutcomeUnknown.
+   */
+  transaction<T>(work: (tx: Transaction) => T | Promise<T>, options: WaitOptions = {}): Promise<T> {
+    return this.#run(async () => {
+      if (typeof work !== "function") throw new TypeError("transaction needs a function, which gets the transaction");
+      const tx = new Work(this.#pool);
+      try {
+        const value = checkResult(await work(tx));
+        const result = await tx.finish(options);
+        if (result !== "committed" && !tx.declined) throw result;
+        return value;
+      } catch (error) {
+        await tx.abort(options.signal?.aborted && error === options.signal.reason ? rolledBack(error) : error);
+        throw error;
+      }
+    });
+  }
+
+  /** Returns the final outcome of a transaction of this user. It throws OutcomeUnknown, OutcomeExpired or Refused. */
+  resolve(id: string, options: WaitOptions = {}): Promise<Outcome> {
+    return this.#run(async () => {
+      const committed = await this.#pool.deadline(options).during((deadline) => this.#pool.isCommitted(id, deadline));
+      return committed ? "committed" : "rolled back";
+    });
+  }
+
+  /**
+   * Calls handler for each message, in a transaction that consumes it. It waits through outages, and returns after a
+   * stop. It throws Refused if the login or the subscription is refused.
+   */
+  consume<Body = unknown>(address: string, handler: Handler<Body>, options: ConsumeOptions = {}): Promise<void> {
+    return this.#run(async () => {
+      checkAddress(address);
+      checkOptions(options, ["concurrency", "selector", "subscription", "signal"]);
+      const { concurrency = 1, selector, subscription, signal } = options;
+      if (typeof handler !== "function") throw new TypeError("the handler must be a function");
+      if (!Number.isInteger(concurrency) || concurrency < 1) throw new RangeError("concurrency must be 1 or more");
+      const stopping = new Deadline(Infinity, signal, this.#stopping);
+      const task = { source: { address, selector, subscription }, handler: handler as Handler, concurrency, stopping };
+      const workers = Array.from({ length: concurrency }, () => new Worker(this.#pool, task).run());
+      try {
+        await Promise.all(workers);
+      } finally {
+        stopping.pass("another worker has failed");
+        stopping.release();
+        await Promise.allSettled(workers);
+      }
+    });
+  }
+
+  /**
+   * Stores a request once, and returns its reply. It expires with its time-out, unless it has a ttl. NoReply means that
+   * it was stored; the other errors are those of send.
+   */
+  request<Body = unknown>(address: string, message: unknown, options: SendOptions = {}): Promise<Message<Body>> {
+    return this.#run(async () => {
+      const { timeout, signal, ...fields } = options;
+      const id = newId();
+      const request = asMessage(message, { ...fields, id, correlationId: id });
+      const deadline = this.#pool.deadline({ timeout, signal });
+      const reply = new Promise<Message>((resolve) => this.#replies.waiting.set(id, resolve));
+      try {
+        const { ended } = await this.#storeRequest(address, request, deadline);
+        const wait = new Deadline(Infinity, deadline, ended);
+        return await Promise.race([reply, wait.during(() => wait.race(reply))]).catch((cause) => {
+          throw new NoReply(`the request to ${address} was stored, but has no reply: ${describe(cause)}`, { cause });
+        }) as Message<Body>;
+      } finally {
+        deadline.release();
+        this.#replies.waiting.delete(id);
+      }
+    });
+  }
+
+  /** Returns the queue for the reply. That ends with its connection, so a repeat of the request needs another. */
+  async #storeRequest(address: string, request: Message, deadline: Deadline): Promise<ReplyQueue> {
+    for (;;) {
+      const queue = await deadline.race(this.#replies.queue()).catch((error) => {
+        throw rolledBack(this.#pool.explain(error));
+      });
+      const ttl = request.ttl ?? Math.min(Math.max(deadline.left(), 1), MAX_TTL);
+      const result = await new Deadline(Infinity, deadline, queue.ended).during((limit) =>
+        this.#send(address, { ...request, replyTo: queue.address, ttl }, limit));
+      if (result === "committed") return queue;
+      if (deadline.passed || !queue.ended.passed) throw result;
+      if (!(result instanceof OutcomeUnknown)) continue;
+      const stored = await this.#pool.isCommitted(result.id, deadline).catch(() => Promise.reject(result));
+      if (stored) return queue;
+    }
+  }
+
+  /** Makes every consume return, including later ones, once its running handlers have finished and are committed. */
+  stop(): void {
+    this.#stopping.pass("the client has stopped");
+  }
+
+  /** Stops, waits for the running calls for up to the client's time-out, and disconnects. */
+  close(): Promise<void> {
+    this.stop();
+    this.#closing ??= this.#pool.deadline({}).during(async (deadline) => {
+      while (this.#running.size > 0 && !deadline.passed) {
+        await deadline.race(Promise.allSettled(this.#running)).catch(() => {});
+      }
+      await this.#pool.close();
+    });
+    return this.#closing;
+  }
+
+  async #run<T>(call: () => Promise<T>): Promise<T> {
+    if (this.#pool.closed.passed) throw new OncemQError("the client is closed");
+    const running = call();
+    this.#running.add(running);
+    try {
+      return await running;
+    } finally {
+      this.#running.delete(running);
+    }
+  }
+}

@@ -1,0 +1,129 @@
+// One stompjs connection to one node, in the mode that docs/reference/stomp-extensions.md describes.
+import { Client, FrameImpl, type StompHeaders, Versions } from "@stomp/stompjs";
+import { Deadline } from "./deadline.js";
+import { brokerError, describe, lost, type OncemQError, Refused } from "./errors.js";
+import type { Node, Settings } from "./settings.js";
+import { Socket } from "./socket.js";
+
+const TICK_MS = 500;
+/** The node waits for two of the client's heart-beats, so a handler can block the event loop for this long. */
+const HEARTBEAT_MS = 20_000;
+
+/** The scheme, the port, a certificate or the node's version is wrong. Another node may do better. */
+export class Misconfigured extends Refused {}
+
+/** An encoded message. */
+export interface Send {
+  address: string;
+  sections: Buffer;
+}
+
+/** It does not reconnect. The node closes it after any refusal. */
+export class Connection {
+  /** Passes when the connection ends, with an OncemQError as its reason. */
+  readonly ended = new Deadline();
+  /** Settles when the node has answered the login. */
+  readonly ready: Promise<void>;
+  readonly stomp: Client;
+  /** The transaction token, from which it makes the IDs of its transactions. */
+  token = "";
+  /** How many outcomes of the token the program may still ask for. */
+  doubts = 0;
+  /** The ID of the transaction whose rollback has ended the connection. */
+  refusedCommit?: string;
+  readonly #socket: Socket;
+  #transactions = 0;
+  #receipts = 0;
+
+  /** The node may take loginMs to answer the login. */
+  constructor(readonly node: Node, settings: Settings, connectHeaders: StompHeaders, loginMs: number) {
+    this.#socket = new Socket(node, settings.tls, (error) => this.#onSocketEnd(error));
+    this.stomp = new Client({
+      webSocketFactory: () => this.#socket,
+      stompVersions: new Versions([Versions.V1_2]),
+      connectHeaders,
+      reconnectDelay: 0,
+      heartbeatIncoming: 2 * TICK_MS, // a node sends twice as often as it is asked to
+      heartbeatOutgoing: HEARTBEAT_MS,
+      heartbeatToleranceMultiplier: Infinity, // see #watch
+      onStompError: ({ headers }) => {
+        if (headers["oncemq-outcome"] === "rolled-back") this.refusedCommit = headers["receipt-id"];
+        this.abandon(brokerError(headers.message, headers["oncemq-condition"]));
+      },
+    });
+    this.ready = this.ended.race(new Promise((resolve) => {
+      this.stomp.onConnect = ({ headers }) => {
+        this.token = headers["oncemq-token"] ?? "";
+        if (headers["oncemq-client"]) resolve();
+        else this.abandon(new Misconfigured(`${node.url} runs ${headers.server}: this package needs OncemQ v0.6.0`));
+      };
+    }));
+    this.#watch(() => this.stomp.connected ? settings.silence : loginMs);
+    this.stomp.activate();
+  }
+
+  /** Leaves a silent node. It counts ticks, because a clock would blame the node for a blocked event loop. */
+  #watch(limit: () => number): void {
+    let silentMs = 0;
+    const timer = setInterval(() => {
+      silentMs = this.#socket.heard ? 0 : silentMs + TICK_MS;
+      this.#socket.heard = false;
+      if (silentMs >= limit()) this.abandon(lost(`${this.node.url} is silent`));
+    }, TICK_MS);
+    this.ended.onPassed(() => clearInterval(timer));
+  }
+
+  #onSocketEnd(error: NodeJS.ErrnoException): void {
+    const text = `${this.node.url}: ${describe(error)}`;
+    const wrong = !this.stomp.connected && /CERT|SSL|TLS|UNABLE_TO|EPROTO|HPE_/.test(error.code ?? "");
+    this.abandon(wrong ? new Misconfigured(text, { cause: error }) : lost(text));
+  }
+
+  /** Returns a transaction ID that has never been used. */
+  nextId(): string {
+    return `${this.token}/${++this.#transactions}`;
+  }
+
+  /** Writes a whole transaction, and waits for its commit. A send waits for a full address for waitMs. */
+  commit(id: string, sends: Send[], acks: StompHeaders[], waitMs: number): Promise<unknown> {
+    return this.request((receipt) => {
+      const headers = { transaction: id, "oncemq-wait": String(Math.ceil(waitMs)) };
+      this.stomp.begin(id);
+      for (const send of sends) this.stomp.publish({ destination: send.address, headers, binaryBody: send.sections });
+      for (const { ack, subscription } of acks) this.stomp.ack(ack, subscription, { transaction: id });
+      // The commit of stompjs cannot ask for a receipt.
+      this.#socket.send(FrameImpl.marshall({ command: "COMMIT", headers: { transaction: id, receipt } }));
+    }, id);
+  }
+
+  /** Subscribes, and returns the headers of the RECEIPT. */
+  subscribe(
+    address: string, headers: StompHeaders, onMessage: (headers: StompHeaders, body: Buffer) => void,
+  ): Promise<StompHeaders> {
+    return this.request((receipt) =>
+      this.stomp.subscribe(address, (frame) => onMessage(frame.headers, this.#socket.body), { ...headers, receipt }));
+  }
+
+  /** Has write send a frame, and returns the headers of its RECEIPT. It throws if the connection ends first. */
+  request(write: (receipt: string) => void, receipt = String(++this.#receipts)): Promise<StompHeaders> {
+    return this.ended.race(new Promise((resolve) => {
+      if (this.ended.passed) return;
+      this.stomp.watchForReceipt(receipt, ({ headers }) => resolve(headers));
+      write(receipt);
+    }));
+  }
+
+  /** Disconnects in order, so that no failure is counted for its messages. It waits for at most ms. */
+  async close(ms: number, headers: StompHeaders = {}): Promise<void> {
+    this.stomp.disconnectHeaders = headers;
+    if (!this.ended.passed) void this.stomp.deactivate();
+    await this.ended.sleep(ms);
+    this.abandon(lost("the connection is closed"));
+  }
+
+  /** Ends the connection at once. */
+  abandon(error: OncemQError): void {
+    this.#socket.close();
+    this.ended.pass(error);
+  }
+}

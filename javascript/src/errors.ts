@@ -1,0 +1,134 @@
+// The package's errors, and what an error means for a received message.
+import { inspect } from "node:util";
+
+export const UNAUTHORIZED = "amqp:unauthorized-access";
+export const NOT_FOUND = "amqp:not-found";
+export const FULL = "amqp:resource-limit-exceeded";
+export const FORCED = "amqp:connection:forced";
+export const HELD_BACK = "oncemq:held-back";
+const DETACHED = "amqp:link:detach-forced";
+const INTERNAL = "amqp:internal-error";
+
+/** The conditions that come from the state of the broker or the user's permissions, rather than from a message. */
+export const ENVIRONMENTAL = new Set([
+  UNAUTHORIZED, NOT_FOUND, FULL, FORCED, HELD_BACK, DETACHED, INTERNAL,
+  "amqp:resource-deleted", "amqp:resource-locked", "amqp:illegal-state",
+]);
+const OTHER_PREFIXES = [FORCED, HELD_BACK, DETACHED, "amqp:link:message-size-exceeded", "amqp:transaction:rollback"];
+
+/** The base of this package's errors. */
+export class OncemQError extends Error {
+  override name = "OncemQError";
+  /** The AMQP error condition of the cause, such as "amqp:not-found", or empty. */
+  readonly condition: string;
+
+  constructor(message?: string, options?: { cause?: unknown; condition?: string }) {
+    super(message, options);
+    this.condition = options?.condition ?? "";
+  }
+}
+
+/** The login or a request was refused. Another node would refuse it too. */
+export class Refused extends OncemQError {
+  override name = "Refused";
+}
+
+/** No node with a majority behind it answered in time. */
+export class Unavailable extends OncemQError {
+  override name = "Unavailable";
+}
+
+/** The transaction had no effect and never will. The messages that it received are delivered again. */
+export class RolledBack extends OncemQError {
+  override name = "RolledBack";
+}
+
+/** The commit may or may not have taken effect. Commit again, or pass id to Client.resolve in any process. */
+export class OutcomeUnknown extends OncemQError {
+  override name = "OutcomeUnknown";
+
+  constructor(message: string, readonly id: string, options?: { cause?: unknown }) {
+    super(message, options);
+  }
+}
+
+/** The broker has no record of the transaction any more, so asking again does not help. */
+export class OutcomeExpired extends OutcomeUnknown {
+  override name = "OutcomeExpired";
+}
+
+/** The request was stored and may have been handled, but the wait for its reply has ended. */
+export class NoReply extends OncemQError {
+  override name = "NoReply";
+}
+
+/** A send or receive came after the end of its transaction, and had no effect. */
+export class TransactionEnded extends OncemQError {
+  override name = "TransactionEnded";
+}
+
+/** A handler throws it if the error is not the message's fault. No failure is counted, and consume backs off. */
+export class RetryLater extends OncemQError {
+  override name = "RetryLater";
+}
+
+/** A handler throws it to make its message a dead letter at once. */
+export class Reject extends OncemQError {
+  override name = "Reject";
+}
+
+/** Returns the error for an ERROR frame, whose condition lacks the prefix that other clients see. */
+export function brokerError(text: string, code: string): Refused | Unavailable {
+  const condition = OTHER_PREFIXES.find((each) => each.endsWith(`:${code}`)) ?? `amqp:${code}`;
+  return [FORCED, INTERNAL].includes(condition) ? lost(text) : new Refused(text, { condition });
+}
+
+/** Returns the error for a connection that has ended. Another node may do better. */
+export function lost(text: string): Unavailable {
+  return new Unavailable(text, { condition: FORCED });
+}
+
+/** Returns the error for a rollback. Unless the cause has a condition, no message is to blame. */
+export function rolledBack(cause: unknown): RolledBack {
+  const condition = cause instanceof OncemQError && cause.condition || FORCED;
+  const why = describe(cause).replace(/^the transaction (was|is) rolled back: /, "");
+  return new RolledBack(`the transaction is rolled back: ${why}`, { cause, condition });
+}
+
+/** Returns the error for a commit that was sent, and has no answer. */
+export function outcomeUnknown(id: string, cause: unknown): OutcomeUnknown {
+  if (cause instanceof OutcomeUnknown) return cause;
+  return new OutcomeUnknown(`the outcome of transaction ${id} is unknown: ${describe(cause)}`, id, { cause });
+}
+
+/** Returns whether an error comes from the state of the broker, rather than from a message. */
+export function isBlameless(error: unknown): boolean {
+  if ([RetryLater, Unavailable, OutcomeUnknown, NoReply].some((kind) => error instanceof kind)) return true;
+  return error instanceof OncemQError && !(error instanceof Reject) && ENVIRONMENTAL.has(error.condition);
+}
+
+/** Returns the text of anything that a program can throw. */
+export function describe(error: unknown): string {
+  if (error instanceof AggregateError && !error.message) return error.errors.map(describe).join("; ");
+  if (error instanceof Error) return String(error.message || error.name);
+  return typeof error === "string" ? error : inspect(error);
+}
+
+/** Throws if options has a name that is not known. A misspelled duplicateId would otherwise go unnoticed. */
+export function checkOptions(options: object, known: readonly string[]): void {
+  if (typeof options !== "object") throw new TypeError("the options must be an object");
+  for (const name of Object.keys(options)) {
+    if (!known.includes(name)) throw new TypeError(`there is no option ${name}: want one of ${known.join(", ")}`);
+  }
+}
+
+/** A fault of the program that every message would meet. It ends consume, and counts no failure. */
+export class BadHandler extends TypeError {}
+
+/** Throws if the result of a function shows that its code has not run. */
+export function checkResult<T>(result: T): T {
+  if (Object.prototype.toString.call(result).endsWith("Generator]")) {
+    throw new BadHandler("the function is a generator, so its code has not run: use a plain or async function");
+  }
+  return result;
+}

@@ -1,0 +1,171 @@
+// The rows of an inbox. Go's oncesql and Python's oncemq.sql read and write the same.
+//
+// A message has two rows. Its ID row has the consumer's name and the ID, and is the lock of that ID. Its place row,
+// under another consumer, says where the message came from, and so tells apart the messages that share an ID.
+import { Reject } from "./errors.js";
+import { digest, hashName, idOf, inboxId, ONWARD, type Origin } from "./identity.js";
+import type { Database } from "./inbox.js";
+import { type Message, ORIGIN } from "./message.js";
+
+/** From here on, handled_at marks work of Go or Python that was committed in part. */
+const UNFINISHED = 1n << 62n;
+const ROW = "WHERE consumer = $1 AND id = $2";
+const ADVICE = "if this message is no repeat, send it again with a new ID";
+
+interface Row {
+  id: string;
+  at: string;
+}
+
+/** Returns the values of the column consumer in ID rows and in place rows. */
+export function consumerKeys(consumer: string): [string, string] {
+  return [key(consumer), key(`${consumer}#places`)];
+}
+
+/** Returns the text if a key column can hold it, and otherwise its hash. */
+function key(text: string): string {
+  const fits = Buffer.byteLength(text) <= 255 && !text.includes("\0") && !text.startsWith("sha256:");
+  return fits ? text : `sha256:${digest(text, 64)}`;
+}
+
+function rowNote(...row: string[]): string {
+  return `row:${digest(row.join(" "), 16)}`;
+}
+
+/** The rows of one message, in an open SQL transaction. */
+export class Entry {
+  readonly origin: Origin;
+  readonly #id: string;
+  /** The hashes of its address, its first queue and its last one, and its position. */
+  readonly #place: string[];
+  readonly #idRow: [string, string];
+  readonly #placeRow: [string, string];
+
+  /** It throws Reject if the message has no ID. */
+  constructor(readonly db: Database, readonly table: string, consumer: string, message: Message) {
+    if (!message[ORIGIN]) throw new TypeError("an inbox takes only received messages");
+    if (!idOf(message)) throw new Reject("the message has neither a duplicate ID nor an ID: its sender must set one");
+    this.origin = message[ORIGIN];
+    this.#id = inboxId(message);
+    if (!this.#id) {
+      throw new Reject("the message shares its ID with other parts of a received message: " +
+        "its sender must send all parts in one transaction, or give each an ID of its own");
+    }
+    const { sentTo, first, here, position } = this.origin;
+    const [ids, places] = consumerKeys(consumer);
+    this.#place = [...[sentTo, first, here].map((name) => name && hashName(name)), position.toString(16)];
+    this.#idRow = [ids, key(this.#id)];
+    this.#placeRow = [places, [digest(this.#id), ...this.#place].join(".")];
+  }
+
+  /** Returns the note that names the message's own row. */
+  note(): string {
+    return rowNote(...this.#placeRow);
+  }
+
+  /** Adds the rows and returns true, unless the message was handled before. It throws Reject if that is unknown. */
+  async claim(): Promise<boolean> {
+    await this.#checkReturn(this.#id);
+    if (!await this.#insert(this.#idRow)) {
+      if (await this.#wasHandled()) {
+        await this.#checkSends();
+        return false;
+      }
+      await this.#touch(this.#idRow);
+    }
+    if (!await this.#insert(this.#placeRow)) { // clean has deleted only the ID row
+      await this.#wasHandled();
+      await this.#touch(this.#placeRow);
+    }
+    return true;
+  }
+
+  async #insert(row: string[]): Promise<boolean> {
+    const insert = `INSERT INTO ${this.table} (consumer, id, handled_at) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`;
+    return (await this.db.query(insert, [...row, Date.now()])).rowCount === 1;
+  }
+
+  async #touch(row: string[]): Promise<void> {
+    await this.db.query(`UPDATE ${this.table} SET handled_at = $3 ${ROW}`, [...row, Date.now()]);
+  }
+
+  async #select(condition: string, values: string[]): Promise<Row[]> {
+    // As text, because programs often tell pg to round a BIGINT to a number.
+    return (await this.db.query(`SELECT id, handled_at::text AS at FROM ${this.table} ${condition}`, values)).rows;
+  }
+
+  #placesWith(id: string): Promise<Row[]> {
+    const prefix = digest(id);
+    return this.#select("WHERE consumer = $1 AND id > $2 AND id < $3", [this.#placeRow[0], `${prefix}.`, `${prefix}/`]);
+  }
+
+  async #wasHandled(): Promise<boolean> {
+    const [row] = await this.#select(`${ROW} FOR UPDATE`, this.#idRow);
+    const places = await this.#placesWith(this.#id);
+    if (places.length > 0) return this.#isAmong(places);
+    if (row) {
+      this.#checkFinished(row);
+      this.#checkSentBack(...this.#idRow, row.at);
+    }
+    if (this.origin.direct) return true;
+    throw this.#reject(`was recorded by an earlier release, perhaps for another address or subscription: ${ADVICE}`);
+  }
+
+  #isAmong(places: Row[]): boolean {
+    for (const { id } of places) this.#checkSentBack(this.#placeRow[0], id);
+    const same = places.filter(({ id }) => this.#isSame(id));
+    for (const row of same) this.#checkFinished(row);
+    if (same.length === 0 && places.some(({ id }) => this.#isSame(id) === undefined)) throw this.#inDoubt();
+    return same.length > 0;
+  }
+
+  /** Returns whether the id of a place row is that of this message, or undefined if that is unknown. */
+  #isSame(place: string): boolean | undefined {
+    const [address, first, here, position] = this.#place;
+    const [, otherAddress, otherFirst, otherHere, otherPosition] = place.split(".");
+    // A program may have sent the other on to a retry queue, from which it has come back.
+    if (first !== otherFirst && first !== otherHere) return here === otherHere ? undefined : false;
+    return address && otherAddress ? address === otherAddress : position === otherPosition || undefined;
+  }
+
+  /** Rejects a message that was handled here, and that a program has sent back with a suffix on its ID. */
+  async #checkReturn(id: string): Promise<void> {
+    if (!id.includes(ONWARD)) return;
+    const earlier = id.slice(0, id.lastIndexOf(ONWARD));
+    const source = id.slice(id.lastIndexOf("-") + 1);
+    const [, first, here] = this.#place;
+    for (const place of await this.#placesWith(earlier)) {
+      const [, address, otherFirst, otherHere] = place.id.split(".");
+      if (otherHere === here && (otherFirst === source || address === source && first !== here)) throw this.#inDoubt();
+    }
+    await this.#checkReturn(earlier);
+  }
+
+  /** Rejects a message that was sent back after that row was added. The row may stand for no work. */
+  #checkSentBack(...row: string[]): void {
+    if (!this.origin.trail.notes.includes(rowNote(...row))) return;
+    throw this.#reject("was recorded and committed by the handler that sent the message back: " +
+      "if its work is not done, send it again with a new ID");
+  }
+
+  #checkFinished({ at }: Row): void {
+    if (BigInt(at) < UNFINISHED) return;
+    throw this.#reject("has work that may be committed in part: " +
+      `repair it, DELETE FROM ${this.table} WHERE handled_at = ${at}, and retry`);
+  }
+
+  /** Rejects a message whose work, in Go or Python, has sent in a transaction of the broker that then failed. */
+  async #checkSends(): Promise<void> {
+    const flag = `sent.${digest(`${this.#id} ${this.origin.first} ${this.origin.position}`)}`;
+    if ((await this.#select(ROW, [this.#placeRow[0], flag])).length === 0) return;
+    throw this.#reject("has work that is committed, but whose sends were rolled back: send them by hand");
+  }
+
+  #inDoubt(): Reject {
+    return this.#reject(`was handled, perhaps for another address: ${ADVICE}; senders should set the field to`);
+  }
+
+  #reject(why: string): Reject {
+    return new Reject(`the ID ${JSON.stringify(this.#id)} ${why}`);
+  }
+}

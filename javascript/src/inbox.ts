@@ -1,0 +1,148 @@
+// An inbox in PostgreSQL, for a pool of the package pg.
+import { checkOptions, checkResult, describe, Reject, RetryLater } from "./errors.js";
+import { consumerKeys, Entry } from "./inbox-rows.js";
+import type { Message } from "./message.js";
+import type { Transaction } from "./transaction.js";
+
+/** The connection that an inbox's function gets. Its query is that of pg. */
+export interface Database {
+  // eslint-disable-next-line @typescript-eslint/no-explicit-any -- as in the types of pg
+  query<Row = any>(query: string | { text: string; name?: string; values?: unknown[] }, values?: unknown[]):
+    Promise<{ rows: Row[]; rowCount: number | null; command: string }>;
+}
+
+interface PoolClient extends Database {
+  on(event: "error", listener: () => void): unknown;
+  off(event: "error", listener: () => void): unknown;
+  release(destroy: boolean): void;
+}
+
+/** What an inbox needs of a pg.Pool. */
+export interface DatabasePool extends Database {
+  readonly totalCount: number;
+  connect(): Promise<PoolClient>;
+}
+
+/** The SQLSTATEs of an outage, a conflict between transactions, a lack of resources, a lock and a standby. */
+const PASSING = /^(08...|40...|53...|57P..|58...|55P03|25006)$/;
+/** Comments, the three kinds of string, and quoted names. */
+const QUOTED = /--[^\r\n]*|\/\*.*?\*\/|\be'(?:[^'\\]|\\.|'')*'|'[^']*'|(?<![\w$])(\$(?!\d)\w*\$).*?\1|"[^"]*"/gis;
+/** A statement that ends a transaction. It may also follow what is left of a nested comment. */
+const ENDING = /(?:^|;|\*\/)\s*(commit|end|abort|prepare\s+transaction|rollback(?!\s+(\w+\s+)?to\b))\b/i;
+
+/** Stores each message's ID in the SQL transaction of its work, to recognize a redelivery. */
+export class Inbox {
+  readonly #consumer: string;
+  readonly #table: string;
+
+  /** consumer is a namespace for IDs. The workers of one queue or subscription need the same. */
+  constructor(consumer: string, options: { table?: string } = {}) {
+    checkOptions(options, ["table"]);
+    this.#consumer = consumer;
+    this.#table = options.table ?? "oncemq_inbox";
+    if (typeof consumer !== "string") throw new TypeError("the consumer must be a name");
+    if (!/^([a-z_][a-z0-9_]*\.)?[a-z_][a-z0-9_]{0,49}$/.test(this.#table)) {
+      throw new RangeError("want a table of up to 50 lower-case letters, digits and _, optionally after a schema");
+    }
+  }
+
+  /** Creates the table, unless it exists. Several processes may call it at once. */
+  async createTable(pool: Database): Promise<void> {
+    const table = this.#table;
+    // CREATE needs a permission even if the table exists.
+    if ((await pool.query("SELECT 1 WHERE to_regclass($1) IS NOT NULL", [table])).rowCount) return;
+    await pool.query(`SELECT pg_advisory_xact_lock(hashtext('oncesql ${table}'));
+      CREATE TABLE IF NOT EXISTS ${table} (consumer TEXT COLLATE "C" NOT NULL, id TEXT COLLATE "C" NOT NULL,
+        handled_at BIGINT NOT NULL, PRIMARY KEY (consumer, id));
+      CREATE INDEX IF NOT EXISTS ${table.replace(".", "_")}_age ON ${table} (consumer, handled_at)`);
+  }
+
+  /**
+   * Returns a handler for consume. It calls work in a SQL transaction, unless that has been committed for this message
+   * before. An outage of the database counts no failure.
+   */
+  handler<Body = unknown>(
+    pool: DatabasePool, work: (db: Database, message: Message<Body>) => unknown,
+  ): (tx: Transaction, message: Message<Body>) => Promise<void> {
+    if (pool?.totalCount === undefined || typeof work !== "function") {
+      throw new TypeError("an inbox's handler needs a pg.Pool and a function");
+    }
+    return (_tx, message) => inTransaction(pool, async (db) => {
+      const entry = new Entry(db, this.#table, this.#consumer, message);
+      if (!await entry.claim().catch(retryLater)) return;
+      entry.origin.working = entry.note();
+      try {
+        await guarded(db, (guard) => work(guard, message));
+      } finally {
+        entry.origin.working = "";
+      }
+    });
+  }
+
+  /** Forgets the messages that were handled before a time, and returns the number of their IDs. */
+  async clean(pool: Database, before: Date): Promise<number> {
+    const [ids, places] = consumerKeys(this.#consumer);
+    const deleted = await this.#deleteOld(pool, ids, before);
+    await this.#deleteOld(pool, places, before); // last, because an ID without places looks like an old one
+    return deleted;
+  }
+
+  async #deleteOld(pool: Database, consumer: string, before: Date): Promise<number> {
+    const old = `FROM ${this.#table} WHERE consumer = $1 AND handled_at < $2`;
+    const statement = `DELETE ${old} AND id IN (SELECT id ${old} ORDER BY handled_at LIMIT 1000)`;
+    for (let total = 0; ;) {
+      const { rowCount } = await pool.query(statement, [consumer, before.getTime()]);
+      if (!rowCount) return total;
+      total += rowCount;
+    }
+  }
+}
+
+function retryLater(cause: unknown): never {
+  if (cause instanceof Reject || cause instanceof RetryLater) throw cause;
+  throw new RetryLater(`the inbox's database: ${describe(cause)}`, { cause });
+}
+
+async function inTransaction(pool: DatabasePool, work: (db: Database) => Promise<void>): Promise<void> {
+  const db = await pool.connect().catch(retryLater);
+  let broken = false;
+  const onBroken = () => {
+    broken = true;
+  };
+  db.on("error", onBroken); // without a listener, a lost connection would end the process
+  try {
+    await db.query("BEGIN").catch(retryLater);
+    await work(db);
+    // PostgreSQL answers the COMMIT of a failed transaction with ROLLBACK, and no error.
+    if ((await db.query("COMMIT")).command !== "COMMIT") {
+      throw new Error("the function went on after a failed statement, so its work is rolled back: use a savepoint");
+    }
+  } catch (error) {
+    await db.query("ROLLBACK").catch(onBroken);
+    const { code = "", severity } = Object(error) as { code?: string; severity?: string };
+    throw broken || severity && PASSING.test(code) ? retryLater(error) : error;
+  } finally {
+    db.release(broken);
+    db.off("error", onBroken);
+  }
+}
+
+/** Calls work with a connection on which no statement can run outside the transaction that has the inbox's rows. */
+async function guarded(db: Database, work: (db: Database) => unknown): Promise<void> {
+  let refusal: Error | undefined;
+  const guard: Database = {
+    query(query, ...rest) {
+      const text = typeof query === "string" ? query : query.text;
+      if (ENDING.test(text.replace(QUOTED, " "))) {
+        refusal ??= new Error("an inbox's function must not commit or roll back: return or throw, or use a savepoint");
+      }
+      return refusal ? Promise.reject(refusal) : db.query(query, ...rest);
+    },
+  };
+  try {
+    checkResult(await work(guard));
+    if (refusal) throw refusal; // the function has caught it
+  } finally {
+    refusal = new Error("the inbox's transaction has ended: its function must await all its work");
+  }
+}

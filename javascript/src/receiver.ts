@@ -1,0 +1,138 @@
+// A subscription that gets one message at a time, when it asks for one.
+import type { Connection } from "./connection.js";
+import { Deadline } from "./deadline.js";
+import { describe, isBlameless, Reject } from "./errors.js";
+import { nameOf } from "./identity.js";
+import type { Message } from "./message.js";
+import { decode } from "./sections.js";
+
+const MAX_ERROR = 1024; // the broker keeps no more
+
+export interface Source {
+  address: string;
+  selector?: string;
+  subscription?: string;
+}
+
+/** A message that the client holds. */
+export interface Delivery {
+  receiver: Receiver;
+  headers: Record<string, string>;
+  message: Message;
+}
+
+/** Throws unless a program may use the address. */
+export function checkAddress(address: string): void {
+  if (typeof address !== "string" || /^$|^\$oncemq\.|^\/temp-|\0|\p{Surrogate}/u.test(nameOf(address))) {
+    throw new TypeError(`the address ${JSON.stringify(address)} is not the name of a queue or topic`);
+  }
+}
+
+let lastId = 0;
+
+export class Receiver {
+  /** Settles when the node has answered the SUBSCRIBE. */
+  readonly ready: Promise<void>;
+  /** Whether it has a subscription of its own, which ends with its connection. */
+  isPrivate = false;
+  /** The ms for which the queue lets it hold a message. */
+  settleTimeout = Infinity;
+  readonly #id = String(++lastId);
+  readonly #onError: (error: Error) => void;
+  #asked = false;
+  #draining = false;
+  #arrived?: Delivery;
+  #wake = () => {};
+
+  constructor(readonly connection: Connection, readonly source: Source, onError: (error: Error) => void) {
+    const { address, selector = "", subscription } = source;
+    const shared = subscription && { "subscription-type": "MULTICAST", "x-queue-name": subscription, durable: "true" };
+    const headers = { id: this.#id, ack: "client-individual", selector, ...shared };
+    this.#onError = onError;
+    this.ready = connection.subscribe(address, headers, (...frame) => this.#onMessage(...frame)).then((answer) => {
+      this.isPrivate = answer.destination.startsWith("/topic/") && !subscription && !address.includes("::");
+      this.settleTimeout = Number(answer["oncemq-settle-timeout"]) || Infinity;
+    });
+  }
+
+  #onMessage(headers: Record<string, string>, body: Buffer): void {
+    const { address, subscription } = this.source;
+    this.#asked = false;
+    this.#wake();
+    if (headers.browser === "end") {
+      this.#draining = false;
+      return;
+    }
+    try {
+      const message = decode(headers, body, subscription ? `${address}::${subscription}` : address);
+      this.#arrived = { receiver: this, headers, message };
+    } catch (cause) {
+      const error = new Reject(`the JavaScript client cannot decode a message of ${address}: ${describe(cause)}`);
+      this.#onError(error);
+      this.giveBack(headers, error);
+    }
+  }
+
+  /** Asks for the next message, unless it has done so. */
+  ask(): void {
+    if (this.#asked || this.#arrived) return;
+    this.#asked = true;
+    this.#tell({});
+  }
+
+  #tell(headers: Record<string, string>): void {
+    if (this.connection.ended.passed) return;
+    this.connection.stomp.publish({ destination: "$oncemq.next", headers: { subscription: this.#id, ...headers } });
+  }
+
+  /** Returns the next message, or undefined at the deadline. It throws if the connection has ended. */
+  async next(deadline: Deadline): Promise<Delivery | undefined> {
+    this.ask();
+    while (!this.#arrived && !deadline.passed) {
+      this.ask();
+      await this.#change(deadline);
+    }
+    return this.#take();
+  }
+
+  /** Takes back the request of next. It returns a message if one was available, on whichever node it was stored. */
+  async drain(): Promise<Delivery | undefined> {
+    this.#draining = true;
+    this.#tell({ "oncemq-drain": "true" });
+    while (this.#draining) await this.#change();
+    return this.#take();
+  }
+
+  async #change(deadline?: Deadline): Promise<void> {
+    const wait = new Deadline(Infinity, deadline, this.connection.ended);
+    this.#wake = () => wait.pass("a frame has arrived");
+    await new Promise<void>((resolve) => wait.onPassed(resolve));
+    wait.release();
+    if (this.connection.ended.passed) throw this.connection.ended.reason;
+  }
+
+  #take(): Delivery | undefined {
+    if (this.connection.ended.passed) throw this.connection.ended.reason;
+    const delivery = this.#arrived;
+    this.#arrived = undefined;
+    return delivery;
+  }
+
+  /** Returns a message to its queue. That counts a failure if there is an error that the message may have caused. */
+  giveBack({ ack }: Record<string, string>, error?: Error): void {
+    if (this.connection.ended.passed) return;
+    if (!error || isBlameless(error)) return this.connection.stomp.nack(ack, this.#id, { "oncemq-release": "true" });
+    const text = error instanceof Reject ? describe(error) : `${error.name}: ${describe(error)}`;
+    this.connection.stomp.nack(ack, this.#id, {
+      requeue: String(!(error instanceof Reject)),
+      "oncemq-error": text.slice(0, MAX_ERROR).replaceAll("\0", "\uFFFD"),
+    });
+  }
+
+  /** Ends the subscription, and waits for up to ms until its messages are back. It never throws. */
+  async close(ms: number): Promise<void> {
+    const { connection } = this;
+    const answer = connection.request((receipt) => connection.stomp.unsubscribe(this.#id, { receipt }));
+    await new Deadline(ms).during((limit) => limit.race(answer)).catch((error) => connection.abandon(error));
+  }
+}

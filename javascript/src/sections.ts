@@ -1,0 +1,183 @@
+// The conversion of messages to and from AMQP sections (AMQP 1.0, section 3.2).
+import { types } from "node:util";
+import { deathsOf, DUPLICATE_ID, idOf, isWildcard, nameOf, newId, Origin, type Outgoing } from "./identity.js";
+import { type DeadLetter, Message, ORIGIN } from "./message.js";
+import {
+  decodeValue, isBytes, list, map, NULL, Reader, string, symbol, timestamp, TypedNumber, uint, ulong, UUID, Writer,
+} from "./values.js";
+
+/** The limit on a message, and on the messages of a transaction together, in bytes. */
+export const MAX_SIZE = 64 << 20;
+export const MAX_TTL = 2 ** 32 - 1;
+const MAX_DELAY = 2 ** 50 - 1;
+
+const HEADER = 0x70;
+const ANNOTATIONS = 0x72;
+const PROPERTIES = 0x73;
+const APPLICATION_PROPERTIES = 0x74;
+const DATA = 0x75;
+const SEQUENCE = 0x76;
+const VALUE = 0x77;
+const BY_NAME = new Map<unknown, number>([
+  ["amqp:data:binary", DATA], ["amqp:amqp-sequence:list", SEQUENCE], ["amqp:amqp-value:*", VALUE],
+]);
+const DURABLE = Buffer.of(0x41);
+const JMS_TYPE = "x-opt-jms-msg-type";
+const JMS_MAP = new TypedNumber("byte", 2);
+
+/** Returns a message's sections. It throws TypeError or RangeError for a field that cannot be sent. */
+export function encode(out: Outgoing): Buffer {
+  const writer = new Writer();
+  const rest = [...properties(out), ...applicationProperties(out.message, writer), ...body(out.message, writer)];
+  const sections = Buffer.concat([...header(out.message), ...annotations(out, writer), ...rest]);
+  if (sections.length > MAX_SIZE) throw new RangeError(`the message has ${sections.length} bytes: the limit is 64 MiB`);
+  return sections;
+}
+
+function section(code: number, value: Buffer): Buffer[] {
+  return [Buffer.from([0, 0x53, code]), value];
+}
+
+function whole(name: string, value: number, least: number, most: number): number {
+  if (typeof value === "number" && value >= least && value <= most) return Math.round(value);
+  throw new RangeError(`${name} is ${value}: want a number from ${least} to ${most}`);
+}
+
+function text(name: string, value: unknown, as = string): Buffer {
+  if (value === undefined || value === null) return NULL;
+  if (typeof value !== "string") throw new TypeError(`${name} must be a string`);
+  return as(value);
+}
+
+function id(value: unknown): Buffer {
+  if (typeof value === "bigint" || Number.isSafeInteger(value)) return ulong(BigInt(value as number));
+  return isBytes(value) || value instanceof UUID ? new Writer().value(value) : text("an ID", value);
+}
+
+function header({ priority = 4, ttl }: Message): Buffer[] {
+  const lifetime = ttl === undefined ? NULL : uint(whole("ttl", ttl, 1, MAX_TTL));
+  return section(HEADER, list([DURABLE, Buffer.from([0x50, whole("priority", priority, 0, 9)]), lifetime]));
+}
+
+function annotations({ message, trail }: Outgoing, writer: Writer): Buffer[] {
+  const received = message[ORIGIN]?.annotations;
+  const entries = Object.entries({
+    "x-opt-oncemq-via": trail?.via,
+    "x-opt-oncemq-inbox-id": trail?.inboxId?.startsWith(`${idOf(message)} `) && trail.inboxId,
+    "x-opt-oncemq-inbox-notes": trail?.notes.join(" "),
+    "x-opt-delivery-delay": whole("delay", message.delay ?? 0, 0, MAX_DELAY),
+    // With these two, Python reads a datetime and a Decimal.
+    "x-opt-oncemq-datetimes": writer.hasDates || received?.["x-opt-oncemq-datetimes"],
+    "x-opt-oncemq-decimals": received?.["x-opt-oncemq-decimals"],
+    [JMS_TYPE]: isJmsMap(message.body) && JMS_MAP, // or Qpid JMS makes an ObjectMessage of it
+  }).filter(([, value]) => value);
+  if (entries.length === 0) return [];
+  return section(ANNOTATIONS, map(entries.flatMap(([name, value]) => [symbol(name), writer.value(value)])));
+}
+
+function isJmsMap(value: unknown): boolean {
+  if (Object.prototype.toString.call(value) !== "[object Object]" || isScalar(value)) return false;
+  return !("toJSON" in (value as object)) && Object.values(value as object).every(isScalar);
+}
+
+function isScalar(value: unknown): boolean {
+  if (typeof value !== "object" || value === null) return true;
+  return isBytes(value) || types.isDate(value) || value instanceof UUID || value instanceof TypedNumber;
+}
+
+function properties({ message, to }: Outgoing): Buffer[] {
+  const created = message.timestamp ?? new Date();
+  if (!types.isDate(created)) throw new TypeError("timestamp must be a Date");
+  return section(PROPERTIES, list([
+    id(message.id ?? newId()),
+    NULL, // user-id
+    string(to),
+    text("subject", message.subject),
+    text("replyTo", message.replyTo),
+    id(message.correlationId),
+    text("contentType", message.contentType, symbol),
+    NULL, // content-encoding
+    NULL, // absolute-expiry-time
+    timestamp(created),
+    text("groupId", message.groupId),
+  ]));
+}
+
+function applicationProperties(message: Message, writer: Writer): Buffer[] {
+  const { properties = {}, duplicateId } = message;
+  if (Object.prototype.toString.call(properties) !== "[object Object]") {
+    throw new TypeError("properties must be a plain object");
+  }
+  if (duplicateId !== undefined && (typeof duplicateId !== "string" || !duplicateId)) {
+    throw new TypeError("duplicateId must be a string, and must not be empty");
+  }
+  const all = duplicateId ? { ...properties, [DUPLICATE_ID]: duplicateId } : { ...properties };
+  for (const [name, value] of Object.entries(all)) {
+    if (!isScalar(value)) throw new TypeError(`the property ${name} is an object or array, which only a body can be`);
+  }
+  if (Object.keys(all).length === 0) return [];
+  return section(APPLICATION_PROPERTIES, writer.value(all, message[ORIGIN]?.sections.get(APPLICATION_PROPERTIES)));
+}
+
+function body({ body, [ORIGIN]: origin }: Message, writer: Writer): Buffer[] {
+  if (body === undefined) throw new TypeError("the body is undefined: pass null for a message without one");
+  if (body === null) return [];
+  if (isBytes(body)) return section(DATA, writer.value(body));
+  const code = Array.isArray(body) && origin?.sections.has(SEQUENCE) ? SEQUENCE : VALUE;
+  return section(code, writer.value(body, origin?.sections.get(code)));
+}
+
+/** Returns the message of a MESSAGE frame. source is its queue, or its topic, "::" and its subscription. */
+export function decode(headers: Record<string, string>, data: Buffer, source: string): Message {
+  const { sections, content } = split(data);
+  const [, priority, ttl] = (decodeValue(sections.get(HEADER)) ?? []) as (number | null)[];
+  const [id, userId, to, subject, replyTo, correlationId, contentType, , , created, groupId] =
+    (decodeValue(sections.get(PROPERTIES)) ?? []) as unknown[];
+  const annotations = recordOf(sections.get(ANNOTATIONS));
+  const properties = recordOf(sections.get(APPLICATION_PROPERTIES));
+  const duplicateId = typeof properties[DUPLICATE_ID] === "string" && properties[DUPLICATE_ID] || null;
+  if (duplicateId) delete properties[DUPLICATE_ID];
+  const fields = {
+    properties, duplicateId, id, correlationId, replyTo, subject, contentType, groupId,
+    priority: Math.min(priority ?? 4, 9), // as a queue treats it
+    ttl: ttl ? Math.min(ttl, Number(headers.expiration ?? ttl)) : null,
+    timestamp: types.isDate(created) ? created : null,
+    address: typeof to === "string" ? nameOf(to) : null,
+    deliveryCount: Number(headers.JMSXDeliveryCount) - 1,
+    redelivered: headers.redelivered === "true",
+    userId: userId?.toString() || null,
+    deadLetter: deadLetterOf(annotations),
+  };
+  const present = Object.entries(fields).filter(([, value]) => value !== null && value !== undefined);
+  const message: Message = Object.assign(new Message(content), Object.fromEntries(present));
+  message[ORIGIN] = new Origin(message, source, BigInt(headers["oncemq-position"]), annotations, sections);
+  return message.address || isWildcard(source) ? message : Object.assign(message, { address: nameOf(source) });
+}
+
+/** Returns the encoded value of each section, and the decoded body. */
+function split(data: Buffer): { sections: Map<number, Buffer>; content: unknown } {
+  const sections = new Map<number, Buffer>();
+  const parts: unknown[] = [];
+  const reader = new Reader(data);
+  while (reader.at < data.length) {
+    reader.at++; // the mark of a descriptor
+    const descriptor = reader.value();
+    const code = BY_NAME.get(descriptor) ?? Number(descriptor);
+    sections.set(code, reader.encoded());
+    if (code >= DATA && code <= VALUE) parts.push(decodeValue(sections.get(code)));
+  }
+  if (parts.length <= 1) return { sections, content: parts[0] ?? null };
+  return { sections, content: sections.has(DATA) ? Buffer.concat(parts as Buffer[]) : parts.flat() };
+}
+
+function recordOf(encoded?: Buffer): Record<string, unknown> {
+  const value = decodeValue(encoded) ?? {};
+  return value instanceof Map ? Object.fromEntries(value) : value as Record<string, unknown>;
+}
+
+function deadLetterOf(annotations: Record<string, unknown>): DeadLetter | undefined {
+  const { reason, description, queue, failures, time } = deathsOf(annotations).at(-1) ?? {};
+  if (typeof reason !== "string" || reason === "moved" || typeof queue !== "string" || !types.isDate(time)) return;
+  const why = typeof description === "string" ? description.replace(/^oncemq:rejected: /, "") : "";
+  return { reason, description: why, queue, failures: typeof failures === "number" ? failures : 0, time };
+}

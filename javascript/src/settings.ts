@@ -1,0 +1,106 @@
+// The address list, the credentials and the TLS settings of a client.
+import { readFileSync } from "node:fs";
+import type { ConnectionOptions } from "node:tls";
+import { checkMillis } from "./deadline.js";
+import { checkOptions, OncemQError } from "./errors.js";
+
+export interface ConnectOptions {
+  user?: string;
+  password?: string;
+  /**
+   * Returns an access token, in place of user and password. It is called for each login and before a token expires, so
+   * it should cache. If it fails, its previous token is used.
+   */
+  token?: () => string | Promise<string>;
+  /** A file with the CA certificates, instead of those of Node.js. */
+  caFile?: string;
+  /** Options for tls.connect, such as the cert and key to log in with. */
+  tls?: ConnectionOptions;
+  /** Allows a password or token without TLS, to a node on another host. */
+  allowCleartext?: boolean;
+  /** The ms for which connect and each call try to reach a majority; 30,000 by default. */
+  timeout?: number;
+  /** The ms for which a node may send nothing before the client leaves it; 3,000 by default, and at least 1,000. */
+  silence?: number;
+  /** Ends the wait of connect. It has no effect afterwards. */
+  signal?: AbortSignal;
+  /** Gets each error that the client recovers from, such as a failover or a handler's. The default prints it. */
+  onError?: (error: Error) => void;
+}
+
+/** The address of one node. */
+export interface Node {
+  url: string;
+  host: string;
+  port: number;
+}
+
+export interface Settings extends ConnectOptions {
+  nodes: Node[];
+  timeout: number;
+  silence: number;
+  onError: (error: Error) => void;
+}
+
+const OPTIONS = [
+  "user", "password", "token", "caFile", "tls", "allowCleartext", "timeout", "silence", "signal", "onError",
+];
+const PORTS = new Map([["stomp", 5672], ["stomps", 5671], ["ws", 80], ["wss", 443]]);
+const HOST = /^(\[[0-9a-f:.]+\]|[\w.-]+)(?::(\d+))?(\/[\w./~-]*)?$/i;
+const LOOPBACK = /^(localhost|127(\.\d+){3}|::1)$/i;
+
+/** Checks the arguments of connect. The errors quote no part of urls, which may hold a password. */
+export function readSettings(urls: string | readonly string[], options: ConnectOptions): Settings {
+  checkOptions(options, OPTIONS);
+  if (!urls?.length) throw new TypeError("give the address of at least one node");
+  const { nodes, login, secure } = parse([urls].flat().join(","));
+  const [name, secret] = options.user ? [] : login.split(/:(.*)/s).map(decodeURIComponent);
+  const { token, caFile, timeout = 30_000, silence = 3000, onError = print } = options;
+  const user = options.user || name;
+  const password = secret || options.password;
+  checkMillis("timeout", timeout);
+  if (!(silence >= 1000)) throw new RangeError("silence must be a number of ms, from 1,000");
+  if (token !== undefined && typeof token !== "function") throw new TypeError("token must be a function");
+  if (token && (user || password)) throw new TypeError("give either a token source, or a user and a password");
+  if (!user !== !password) throw new TypeError("give both a user and a password, or neither");
+  if (/[\r\n\0]/.test(`${user}${password}`)) throw new TypeError("the user or the password contains a line break");
+  if (!secure && (caFile || options.tls)) throw new TypeError("caFile and tls need stomps:// or wss:// addresses");
+  if (!secure && (password || token) && !options.allowCleartext && !nodes.every(({ host }) => LOOPBACK.test(host))) {
+    throw new TypeError("the login would be sent in clear: use stomps:// or wss://, or set allowCleartext");
+  }
+  const tls = secure ? { ...options.tls, ...(caFile && { ca: readFileSync(caFile) }) } : undefined;
+  // A callback that throws must not break off a commit.
+  const report = (error: Error) => void Promise.resolve(error).then(onError).catch(print);
+  return { nodes, user, password, token, tls, timeout, silence, onError: report };
+}
+
+function print(error: unknown): void {
+  console.error("oncemq:", error instanceof OncemQError ? String(error) : error);
+}
+
+function parse(urls: string): { nodes: Node[]; login: string; secure: boolean } {
+  const schemes = new Set<string>();
+  const logins = new Set<string>();
+  const nodes: Node[] = [];
+  for (const url of urls.trim().split(/,\s*(?=[a-z]+:\/\/)/i)) {
+    const [, written = "stomp", login, hosts] = /^(?:([a-z][a-z0-9+.-]*):\/\/)?(?:(.*)@)?(.*)$/is.exec(url) ?? [];
+    const scheme = written.toLowerCase().replace("amqp", "stomp"); // a node serves both on one port
+    if (!PORTS.has(scheme)) throw new TypeError("the addresses must begin with stomp://, stomps://, ws:// or wss://");
+    if (login && (/[@/]/.test(login) || login.includes(",") && login.split(":").length !== 2)) {
+      throw new TypeError("the address list is ambiguous: give the user and password once, percent-encoded");
+    }
+    schemes.add(scheme);
+    if (login) logins.add(login);
+    for (const address of hosts.split(",")) {
+      const [, host, digits, path = ""] = HOST.exec(address.trim()) ?? [];
+      const port = Number(digits ?? PORTS.get(scheme));
+      if (!host || port < 1 || port > 65535 || path.length > 1 && !scheme.startsWith("ws")) {
+        throw new TypeError(`address ${nodes.length + 1} of the list is invalid: want host or host:port, ` +
+          "as in stomp://mq1,mq2:5672, with an IPv6 address in brackets");
+      }
+      nodes.push({ url: `${scheme}://${host}:${port}${path}`, host: host.replace(/[[\]]/g, ""), port });
+    }
+  }
+  if (schemes.size > 1 || logins.size > 1) throw new TypeError("the address list mixes schemes or credentials");
+  return { nodes, login: [...logins][0] ?? "", secure: schemes.has("stomps") || schemes.has("wss") };
+}

@@ -1,0 +1,100 @@
+// TCP, TLS and WebSocket, in the form that stompjs expects.
+import * as net from "node:net";
+import type { Duplex } from "node:stream";
+import * as tls from "node:tls";
+import { type IStompSocket, StompSocketState } from "@stomp/stompjs";
+import { type ClientOptions, createWebSocketStream, WebSocket } from "ws";
+import type { Node } from "./settings.js";
+
+const MAX_HEAD = 64 << 10;
+const MAX_BODY = 65 << 20;
+const LINE_FEED = 10;
+
+/**
+ * It gives stompjs each frame without its body. stompjs reads a body into an array of numbers, which for the largest
+ * message would take a gigabyte, and block the event loop for seconds.
+ */
+export class Socket implements IStompSocket {
+  readonly url: string;
+  readyState = StompSocketState.OPEN; // the stream keeps what is written until it has connected
+  onopen: IStompSocket["onopen"] = null;
+  onclose: IStompSocket["onclose"] = null;
+  onerror: IStompSocket["onerror"] = null;
+  onmessage: IStompSocket["onmessage"] = null;
+  /** The body of the frame that stompjs is handling. */
+  body: Buffer = Buffer.alloc(0);
+  /** Set whenever bytes arrive. */
+  heard = false;
+  readonly #stream: Duplex;
+  #output: Buffer[] = [];
+  #input: Buffer[] = [];
+  /** How many more bytes the first frame of the input needs, as far as is known. */
+  #missing = 0;
+
+  /** onEnd may be called more than once. */
+  constructor(node: Node, secure: tls.ConnectionOptions | undefined, onEnd: (error: Error) => void) {
+    this.url = node.url;
+    this.#stream = open(node, secure);
+    this.#stream.on("data", (chunk: Buffer) => this.#read(chunk));
+    this.#stream.on("error", onEnd);
+    for (const event of ["end", "close"]) this.#stream.on(event, () => onEnd(new Error("the connection was lost")));
+  }
+
+  /** Writes all the frames of one turn of the event loop together. */
+  send(data: string | ArrayBuffer): void {
+    if (this.#output.length === 0) process.nextTick(() => this.#flush());
+    this.#output.push(typeof data === "string" ? Buffer.from(data) : Buffer.from(data));
+  }
+
+  #flush(): void {
+    if (!this.#stream.destroyed) this.#stream.write(Buffer.concat(this.#output));
+    this.#output = [];
+  }
+
+  close(): void {
+    if (this.readyState === StompSocketState.CLOSED) return;
+    this.readyState = StompSocketState.CLOSED;
+    this.#stream.destroy();
+    this.onclose?.({});
+  }
+
+  #read(chunk: Buffer): void {
+    this.heard = true;
+    this.#input.push(chunk);
+    this.#missing -= chunk.length;
+    if (this.#missing > 0) return;
+    let rest = this.#input.length === 1 ? chunk : Buffer.concat(this.#input);
+    for (let size; rest.length > 0 && !this.#stream.destroyed; rest = rest.subarray(size)) {
+      size = rest[0] === LINE_FEED ? 1 : this.#takeFrame(rest);
+      if (size === 0) break;
+    }
+    this.#input = rest.length > 0 ? [rest] : [];
+  }
+
+  /** Passes the first frame on, and returns its size, or 0 if it is incomplete. A node states each body's length. */
+  #takeFrame(input: Buffer): number {
+    const headSize = input.indexOf("\n\n");
+    const head = input.toString("utf8", 0, Math.max(headSize, 0));
+    const [line = "", length = 0] = /\ncontent-length:(\d+)/.exec(head) ?? [];
+    if (headSize < 0 && input.length > MAX_HEAD || Number(length) > MAX_BODY) {
+      this.#stream.destroy(new Error("it does not answer in STOMP"));
+      return 0;
+    }
+    const end = headSize + 2 + Number(length);
+    this.#missing = headSize < 0 ? 1 : end + 1 - input.length;
+    if (this.#missing > 0) return 0;
+    this.body = input.subarray(headSize + 2, end);
+    this.onmessage?.({ data: `${head.replace(line, "")}\n\n\0` });
+    return end + 1;
+  }
+}
+
+function open({ url, host, port }: Node, secure?: tls.ConnectionOptions): Duplex {
+  if (url.startsWith("ws")) {
+    const options = { ...secure, perMessageDeflate: false } as ClientOptions;
+    return createWebSocketStream(new WebSocket(url, "v12.stomp", options));
+  }
+  const target = { host, port, autoSelectFamily: true };
+  const servername = net.isIP(host) ? undefined : host;
+  return (secure ? tls.connect({ servername, ...secure, ...target }) : net.connect(target)).setNoDelay();
+}

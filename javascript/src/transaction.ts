@@ -1,0 +1,249 @@
+// Transactions.
+import type { Connection, Send } from "./connection.js";
+import { Deadline, LONGEST, type WaitOptions } from "./deadline.js";
+import {
+  BadHandler, checkOptions, describe, OncemQError, outcomeUnknown, OutcomeUnknown, Refused, Reject, RolledBack,
+  rolledBack, TransactionEnded, Unavailable,
+} from "./errors.js";
+import { Parts } from "./identity.js";
+import { asMessage, type Message, type MessageFields, ORIGIN } from "./message.js";
+import type { Pool } from "./pool.js";
+import { checkAddress, type Delivery, Receiver, type Source } from "./receiver.js";
+import { encode, MAX_SIZE } from "./sections.js";
+import { holdTime, Sender } from "./sender.js";
+import type { Result, Session } from "./session.js";
+
+/** How long a commit may still take once its worker is stopping. */
+const GRACE_MS = 3000;
+/** How long a worker's commit waits for a full address. It is below GRACE_MS, so that a stop counts no failure. */
+const WORKER_HOLD_MS = 2000;
+
+export interface ReceiveOptions extends WaitOptions {
+  /** Takes only the messages that match it. */
+  selector?: string;
+  /** For a topic, the name of a durable subscription, which its consumers share. */
+  subscription?: string;
+}
+
+/** Sends and received messages that take effect together or not at all. */
+export interface Transaction {
+  /** The ID for Client.resolve, once a commit has been sent. */
+  readonly id: string | undefined;
+  /** Adds a Message, or a message with that body. The client keeps it until the commit. It throws after the end. */
+  send(address: string, message: unknown, fields?: MessageFields): void;
+  /** Adds the reply to a request, if that wants one. It is dropped if the caller has gone. */
+  reply(request: Message, message: unknown, fields?: MessageFields): void;
+  /** Returns the next message, which the commit consumes, or undefined after the time-out. */
+  receive<Body = unknown>(address: string, options?: ReceiveOptions): Promise<Message<Body> | undefined>;
+  /** Commits, or throws RolledBack or OutcomeUnknown. A further call gives the same outcome, or asks for it again. */
+  commit(options?: WaitOptions): Promise<void>;
+  /** Rolls back, which counts a failure for each received message. It throws if the commit has been sent. */
+  rollback(): Promise<void>;
+}
+
+/** @internal What a worker gives to the transaction of a handler. */
+export interface Job {
+  session: Session;
+  subject: Delivery;
+  stopping: Deadline;
+}
+
+/** @internal */
+export class Work implements Transaction {
+  id: string | undefined;
+  /** Whether the program has called rollback. */
+  declined = false;
+  readonly #pool: Pool;
+  readonly #job?: Job;
+  readonly #parts = new Parts(encode);
+  /** Passes when a commit or rollback begins. */
+  readonly #ending = new Deadline();
+  readonly #sends: Send[] = [];
+  readonly #received: Delivery[] = [];
+  readonly #receivers: Receiver[] = [];
+  #bytes = 0;
+  #session?: Session;
+  /** The end of the latest receive. They take turns. */
+  #receiving?: Promise<unknown>;
+  #result?: Promise<Result>;
+
+  constructor(pool: Pool, job?: Job) {
+    this.#pool = pool;
+    this.#job = job;
+    if (!job) return;
+    this.#session = job.session;
+    this.#hold(job.subject);
+    this.#receivers.push(job.subject.receiver);
+  }
+
+  send(address: string, message: unknown, fields?: MessageFields): void {
+    this.#checkOpen();
+    checkAddress(address);
+    if (this.#received[0]?.message[ORIGIN]?.working) {
+      throw new BadHandler("an inbox's function must not use tx: it does not run again if only that commit fails");
+    }
+    const sections = this.#parts.add(address, asMessage(message, fields), fields?.duplicateId);
+    if (this.#bytes + sections.length > MAX_SIZE) throw new RangeError("a transaction can send at most 64 MiB");
+    this.#bytes += sections.length;
+    this.#sends.push({ address, sections });
+  }
+
+  reply(request: Message, message: unknown, fields?: MessageFields): void {
+    const correlationId = request.correlationId ?? request.id;
+    if (request.replyTo) this.send(request.replyTo, message, { ...fields, correlationId });
+  }
+
+  #hold(delivery: Delivery): void {
+    const origin = delivery.message[ORIGIN];
+    if (origin) this.#parts.consumed.set(origin.id, origin);
+    this.#received.push(delivery);
+  }
+
+  #checkOpen(): void {
+    if (this.#ending.passed) throw new TransactionEnded("the transaction has ended: await all of its work");
+  }
+
+  async receive<Body>(address: string, options: ReceiveOptions = {}): Promise<Message<Body> | undefined> {
+    this.#checkOpen();
+    checkAddress(address);
+    checkOptions(options, ["timeout", "signal", "selector", "subscription"]);
+    const { selector, subscription, ...wait } = options;
+    const earlier = this.#receiving;
+    const message = this.#pool.deadline(wait, this.#ending).during(async (deadline) => {
+      await earlier;
+      return this.#receive({ address, selector, subscription }, deadline, wait.signal);
+    });
+    this.#receiving = message.catch(() => {});
+    return message as Promise<Message<Body> | undefined>;
+  }
+
+  async #receive(source: Source, deadline: Deadline, signal?: AbortSignal): Promise<Message | undefined> {
+    for (;;) {
+      const receiver = await this.#pool.deadline({ signal }, this.#ending).during((limit) => this.#open(source, limit));
+      let delivery;
+      try {
+        delivery = await receiver.next(deadline) ?? await receiver.drain();
+      } catch (error) {
+        if (error instanceof Unavailable) continue;
+        throw error;
+      }
+      // Nobody may be waiting for the message any more, so it must not be consumed.
+      if (delivery && (this.#ending.passed || signal?.aborted)) receiver.giveBack(delivery.headers);
+      signal?.throwIfAborted();
+      this.#checkOpen();
+      if (delivery) this.#hold(delivery);
+      return delivery?.message;
+    }
+  }
+
+  /** Returns a receiver on the connection that has the transaction's other messages. */
+  async #open(source: Source, deadline: Deadline): Promise<Receiver> {
+    const open = async (connection: Connection) => {
+      const known = this.#receivers.find((each) =>
+        each.connection === connection && JSON.stringify(each.source) === JSON.stringify(source));
+      const receiver = known ?? new Receiver(connection, source, this.#pool.settings.onError);
+      if (!known) this.#receivers.push(receiver);
+      await receiver.ready;
+      return receiver;
+    };
+    const connection = this.#received[0]?.receiver.connection;
+    if (connection?.ended.passed) throw rolledBack(connection.ended.reason);
+    this.#session ??= this.#pool.take();
+    try {
+      return await (connection ? deadline.race(open(connection)) : this.#session.run(deadline, open));
+    } catch (error) {
+      if (!(error instanceof Refused)) this.#checkOpen();
+      throw error;
+    }
+  }
+
+  async commit(options: WaitOptions = {}): Promise<void> {
+    const earlier = this.#result;
+    const result = await (earlier ? this.askAgain(options) : this.finish(options));
+    if (result !== "committed") throw result;
+  }
+
+  /** Commits unless it has ended, and returns the result. With askNext, the worker's next message comes with that. */
+  finish(options: WaitOptions = {}, askNext = false): Promise<Result> {
+    if (this.#result) return this.#result;
+    const deadline = this.#pool.deadline(options);
+    const cancel = this.#job?.stopping.onPassed(() => deadline.passIn(GRACE_MS));
+    return this.#end(() => deadline.during(() => this.#commit(deadline, askNext)).finally(cancel));
+  }
+
+  async #commit(deadline: Deadline, askNext: boolean): Promise<Result> {
+    const connection = this.#received[0]?.receiver.connection;
+    if (!connection || !this.#session) {
+      if (this.#sends.length === 0) return "committed";
+      const { id, result } = await new Sender(this.#pool).add(this.#sends, deadline);
+      this.id = id;
+      return result;
+    }
+    if (connection.ended.passed) return rolledBack(connection.ended.reason);
+    if (deadline.passed) return this.#giveBack(rolledBack(deadline.reason));
+    const limits = this.#receivers.map(({ settleTimeout }) => settleTimeout / 4);
+    const waitMs = Math.min(holdTime(deadline.left()), this.#job ? WORKER_HOLD_MS : LONGEST, ...limits);
+    this.id = connection.nextId();
+    const answer = connection.commit(this.id, this.#sends, this.#received.map(({ headers }) => headers), waitMs);
+    if (askNext) this.#job?.subject.receiver.ask();
+    return this.#session.outcome(connection, this.id, answer, deadline);
+  }
+
+  /** Returns the result of a transaction that has ended. If that is unknown, it asks the broker. */
+  async askAgain(options: WaitOptions, until?: Deadline): Promise<Result> {
+    const result = await this.finish();
+    if (!(result instanceof OutcomeUnknown)) return result;
+    const deadline = this.#pool.deadline(options, until);
+    try {
+      const committed = await this.#pool.isCommitted(result.id, deadline);
+      if (!committed) this.#parts.undo();
+      this.#result = Promise.resolve(committed ? "committed" : rolledBack(result.cause));
+      return await this.#result;
+    } catch (error) {
+      return outcomeUnknown(result.id, error);
+    } finally {
+      deadline.release();
+    }
+  }
+
+  async rollback(): Promise<void> {
+    this.declined ||= !this.#result;
+    const result = await this.abort(new Error("rolled back by the application"));
+    if (result === "committed") throw new OncemQError("the transaction cannot be rolled back: it is committed");
+    if (result instanceof OutcomeUnknown) throw result;
+  }
+
+  /** Rolls back because of an error, unless it has ended. Returns the result. */
+  abort(error: unknown): Promise<Result> {
+    const failure = error instanceof Error ? error : new Error(describe(error));
+    return this.#result ??
+      this.#end(() => this.#giveBack(rolledBack(error), error instanceof BadHandler ? undefined : failure));
+  }
+
+  #giveBack(result: RolledBack, failure?: Error): RolledBack {
+    for (const delivery of this.#received) {
+      // A Reject does not say which of several messages is bad.
+      const spared = failure instanceof Reject && delivery !== this.#job?.subject && this.#received.length > 1;
+      delivery.receiver.giveBack(delivery.headers, spared ? new Error(failure.message) : failure);
+    }
+    return result;
+  }
+
+  #end(decide: () => Result | Promise<Result>): Promise<Result> {
+    this.#ending.pass("the transaction has ended");
+    this.#result = this.#decideAndRelease(decide);
+    return this.#result;
+  }
+
+  async #decideAndRelease(decide: () => Result | Promise<Result>): Promise<Result> {
+    await this.#receiving;
+    const result = await decide();
+    if (result instanceof RolledBack) this.#parts.undo();
+    const own = this.#receivers.splice(this.#job ? 1 : 0);
+    await Promise.all(own.map((receiver) => receiver.close(this.#pool.settings.silence)));
+    if (this.#session && !this.#job) this.#pool.putBack(this.#session);
+    this.#sends.length = 0;
+    this.#received.length = 0;
+    return result;
+  }
+}

@@ -1,0 +1,146 @@
+// The loop of consume.
+import type { Handler } from "./client.js";
+import { backOff, type Deadline } from "./deadline.js";
+import {
+  BadHandler, checkResult, describe, ENVIRONMENTAL, FULL, isBlameless, OutcomeExpired, OutcomeUnknown, Refused,
+  RetryLater, UNAUTHORIZED, Unavailable,
+} from "./errors.js";
+import type { Pool } from "./pool.js";
+import { type Delivery, Receiver, type Source } from "./receiver.js";
+import type { Session } from "./session.js";
+import { Work } from "./transaction.js";
+
+const LONGEST_PAUSE_MS = 5000;
+const REMEMBERED_RETRIES = 1000;
+
+/** What the workers of one call of consume share. */
+export interface Task {
+  source: Source;
+  handler: Handler;
+  concurrency: number;
+  stopping: Deadline;
+}
+
+/**
+ * Handles one message after the other.
+ *
+ * A message whose error was not its fault returns to the head of its queue at once. If the worker gets it again too
+ * soon, it holds it until it is due. If workers paused without it, each in turn would take that message and pause, and
+ * none would reach the others.
+ */
+export class Worker {
+  readonly #session: Session;
+  readonly #report: (error: Error) => void;
+  /** By the position of a message. */
+  readonly #retries = new Map<string, { attempts: number; due: number }>();
+  /** Refusals, and different messages to retry, in a row. */
+  #setbacks = 0;
+  #hasSubscribed = false;
+
+  constructor(readonly pool: Pool, readonly task: Task) {
+    this.#session = pool.take();
+    this.#report = pool.settings.onError;
+  }
+
+  /** Works until the task stops. It throws if trying again cannot help. */
+  async run(): Promise<void> {
+    try {
+      while (!this.task.stopping.passed) await this.#subscribe().catch((error) => this.#recover(error));
+    } finally {
+      this.pool.putBack(this.#session);
+    }
+  }
+
+  async #recover(error: unknown): Promise<void> {
+    if (error instanceof Refused && this.#mayPass(error.condition)) this.#report(error);
+    else if (!(error instanceof Unavailable) && error !== this.task.stopping.reason) throw error;
+    await this.#noteSetback();
+  }
+
+  /** A queue that is missing at the start is probably a typo. One that is deleted later may come back. */
+  #mayPass(condition: string): boolean {
+    return condition === FULL || this.#hasSubscribed && condition !== UNAUTHORIZED && ENVIRONMENTAL.has(condition);
+  }
+
+  async #noteSetback(): Promise<void> {
+    this.#setbacks++;
+    if (this.#setbacks > 1) await this.task.stopping.sleep(backOff(this.#setbacks - 1, LONGEST_PAUSE_MS));
+  }
+
+  /** Handles the messages of one connection. */
+  async #subscribe(): Promise<void> {
+    const { source, concurrency, stopping } = this.task;
+    const connection = await this.#session.connect(stopping);
+    const receiver = new Receiver(connection, source, this.#report);
+    try {
+      await stopping.race(receiver.ready);
+      if (receiver.isPrivate && concurrency > 1) {
+        throw new TypeError(`each handler would get every message of the topic ${source.address}: name a subscription`);
+      }
+      this.#hasSubscribed = true;
+      if (this.#retries.size === 0) this.#setbacks = 0;
+      while (!stopping.passed && !connection.ended.passed && connection.doubts === 0) {
+        const delivery = await receiver.next(stopping).catch((error) => {
+          if (error instanceof Refused) this.#report(error); // the next subscription shows whether it is final
+        });
+        if (delivery && !stopping.passed) await this.#take(delivery);
+      }
+    } finally {
+      await receiver.close(this.pool.settings.silence);
+    }
+  }
+
+  async #take(delivery: Delivery): Promise<void> {
+    const { receiver, headers } = delivery;
+    const key = headers["oncemq-position"];
+    const { attempts = 0, due = 0 } = this.#retries.get(key) ?? {};
+    const early = due - performance.now();
+    if (early > 1) {
+      await this.task.stopping.sleep(Math.min(early, receiver.settleTimeout / 4));
+      receiver.giveBack(headers); // the broker checks whether it has expired meanwhile
+      return;
+    }
+    this.#retries.delete(key);
+    if (!await this.#handle(delivery)) {
+      this.#setbacks = 0;
+      return;
+    }
+    this.#retries.set(key, { attempts: attempts + 1, due: performance.now() + backOff(attempts, LONGEST_PAUSE_MS) });
+    const [oldest] = this.#retries.keys();
+    if (this.#retries.size > REMEMBERED_RETRIES) this.#retries.delete(oldest);
+    if (attempts === 0) await this.#noteSetback(); // if every message fails, do not run through the whole queue
+  }
+
+  /** Runs the handler, and ends its transaction. Returns whether the message must be retried after a pause. */
+  async #handle(subject: Delivery): Promise<boolean> {
+    const { handler, stopping } = this.task;
+    const tx = new Work(this.pool, { session: this.#session, subject, stopping });
+    let failure: Error | undefined;
+    try {
+      checkResult(await handler(tx, subject.message));
+    } catch (error) {
+      failure = this.#failureOf(error);
+      await tx.abort(failure);
+      if (failure instanceof BadHandler) throw failure;
+      this.#report(failure);
+    }
+    let result = await tx.finish({}, !stopping.passed);
+    while (result instanceof OutcomeUnknown && !(result instanceof OutcomeExpired) && !stopping.passed) {
+      if (result !== failure) this.#report(result);
+      await stopping.sleep(1000);
+      result = await tx.askAgain({}, stopping);
+    }
+    if (result === "committed" || tx.declined) return false;
+    if (!failure) this.#report(result);
+    return isBlameless(failure ?? result);
+  }
+
+  #failureOf(error: unknown): Error {
+    const { passed, reason } = this.task.stopping;
+    // The handler has passed the signal of consume on to a call of its own.
+    if (passed && (error === reason || error instanceof Error && error.cause === reason)) {
+      return new RetryLater("the handler was aborted by a shutdown", { cause: error });
+    }
+    return error instanceof Error ? error : new Error(describe(error), { cause: error });
+  }
+}

@@ -1,0 +1,208 @@
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import {
+  connect, Message, NoReply, OutcomeExpired, OutcomeUnknown, Refused, Reject, RolledBack, TransactionEnded,
+  TypedNumber, Unavailable, UUID,
+} from "oncemq";
+import { bodies, cli, drain, newQueue, open, PATIENT, site, startProxy } from "./nodes.js";
+
+const LONG = Boolean(process.env.ONCEMQ_LONG);
+
+test("require and import give the same classes", () => {
+  assert.equal(createRequire(import.meta.url)("oncemq").RolledBack, RolledBack);
+});
+
+test("bodies and fields arrive as they were sent", async (t) => {
+  const [client, queue] = [await open(t), newQueue()];
+  const id = new UUID("00000000-0000-0000-0000-0000000000ff");
+  const properties = { " a:b\n": " C:\\new\0 ", n: -7, x: 1.5, big: 2n ** 60n, b: false, t: new Date(5), id, z: null };
+  const fields = {
+    properties, id, correlationId: 7, replyTo: "r", subject: "s", contentType: "a/b", groupId: "g", priority: 0,
+    timestamp: new Date(9),
+  };
+  const sent = [
+    "", "\uFEFFzwölf 🍐\0", Buffer.alloc(0), Buffer.from([0, 255]), null, 0, NaN, 2n ** 64n - 1n, [], {},
+    { a: [1, { b: properties }] }, new Map([[1, "one"]]), JSON.parse('{"__proto__": {"x": 1}}'),
+  ];
+  await client.transaction((tx) => sent.forEach((body) => tx.send(queue, new Message(body, fields))));
+  const got = await drain(client, queue);
+  assert.deepEqual(got.map(({ body }) => body), sent);
+  assert.deepEqual({ ...got[0] }, { ...got[0], ...fields, address: queue, deliveryCount: 0, redelivered: false });
+});
+
+test("a value or option that would be lost is refused", async (t) => {
+  const [client, queue] = [await open(t), newQueue()];
+  const loop = { self: {} };
+  loop.self = loop;
+  for (const body of [
+    undefined, Promise.resolve(), new Set([1]), () => {}, new Date(NaN), "\uD800", 2n ** 64n, loop, new Error(),
+    new TypedNumber("byte", 128),
+  ]) await assert.rejects(client.send(queue, body), /TypeError|RangeError/);
+  for (const options of [
+    { duplicateID: "a" }, { duplicateId: 1 }, { ttl: 0 }, { delay: -1 }, { priority: 10 }, { timeout: "1" }, { id: -1 },
+    { properties: { a: [] } }, { properties: new Map() },
+  ]) await assert.rejects(client.send(queue, "x", Object(options)), /TypeError|RangeError/);
+  await assert.rejects(client.send("/queue/$oncemq.outcome", "x"), TypeError);
+  assert.deepEqual(await bodies(client, queue), []);
+});
+
+test("a large message crosses each transport", async (t) => {
+  const body = randomBytes(LONG ? 63 << 20 : 1 << 20);
+  const tls = { cert: readFileSync(site.cert), key: readFileSync(site.key) };
+  const secure = [open(t, `stomps://${site.tls}`, { caFile: site.ca, tls }),
+    open(t, `wss://shop:${site.password}@${site.wss}/path`, { caFile: site.ca })];
+  for (const client of await Promise.all([open(t), open(t, `ws://${site.ws}`), ...secure])) {
+    const queue = newQueue();
+    await client.send(queue, body);
+    assert.ok(body.equals(Object((await bodies(client, queue))[0])));
+  }
+});
+
+test("connect says what is wrong", async () => {
+  for (const urls of [`stomps://${site.tls}`, `wss://${site.wss}`]) {
+    await assert.rejects(connect(urls, PATIENT), /Refused.*certificate/);
+    await assert.rejects(connect(urls, { ...PATIENT, caFile: site.ca, user: "shop", password: "wrong" }), Refused);
+  }
+  const signal = AbortSignal.abort(); // so that nothing is dialled
+  await assert.rejects(connect("shop:secret@mq1.invalid", { signal }), /in clear/);
+  for (const urls of ["", "http://a", "a:0", "a,,b", "ws://a,wss://b", "shop:sec/ret@a", "shop:sec%0Aret@localhost"]) {
+    await assert.rejects(connect(urls, { signal }), /^TypeError(?!.*sec)/);
+  }
+  await assert.rejects(connect(site.tcp, { signal }), { name: "AbortError" });
+  await assert.rejects(connect(site.tcp, { token: () => new Promise(() => {}), timeout: 1 }), Unavailable);
+});
+
+for (const lose of ["commit", "answer"]) {
+  test(`sends are stored once and in order if the ${lose} is lost`, async (t) => {
+    const proxy = await startProxy(t);
+    const [client, queue] = [await open(t, proxy.url), newQueue()];
+    const numbers = [...Array(LONG ? 600 : 10).keys()];
+    proxy.lose = lose;
+    await Promise.all(numbers.map((n) => client.send(queue, n)));
+    assert.deepEqual(await bodies(client, queue), numbers);
+    assert.equal(proxy.connections, 2);
+  });
+
+  test(`another client resolves an aborted send whose ${lose} is lost`, async (t) => {
+    const proxy = await startProxy(t);
+    const [client, other, queue] = [await open(t, proxy.url), await open(t), newQueue()];
+    const abort = new AbortController();
+    Object.assign(proxy, { lose, onCut: () => abort.abort() });
+    const error = await client.send(queue, "x", { signal: abort.signal }).catch((error) => error);
+    assert.ok(error instanceof OutcomeUnknown);
+    await assert.rejects(client.send(queue, "never", { signal: abort.signal }), RolledBack);
+    await client.send(queue, "later");
+    await client.close();
+    assert.equal(await other.resolve(error.id), lose === "answer" ? "committed" : "rolled back");
+    assert.deepEqual(await bodies(other, queue), lose === "answer" ? ["x", "later"] : ["later"]);
+  });
+
+  test(`a request is stored once if its ${lose} is lost`, async (t) => {
+    const proxy = await startProxy(t);
+    const [client, service, queue] = [await open(t, proxy.url), await open(t), newQueue()];
+    proxy.lose = lose;
+    const reply = client.request(queue, "x");
+    if (lose === "answer") await assert.rejects(reply, NoReply);
+    await service.transaction(async (tx) => tx.reply(await tx.receive(queue) ?? assert.fail(), "y"));
+    if (lose === "commit") assert.equal((await reply).body, "y");
+    assert.deepEqual(await bodies(service, queue), []);
+  });
+}
+
+test("concurrent requests get their own replies", async (t) => {
+  const [client, queue] = [await open(t), newQueue()];
+  client.consume(queue, (tx, request) => tx.reply(request, [request.body]), { concurrency: 2 });
+  const replies = await Promise.all([1, 2, 3].map((n) => client.request(queue, n)));
+  assert.deepEqual(replies.map(({ body }) => body), [[1], [2], [3]]);
+});
+
+test("sends that share a commit have the results that they would have alone", async (t) => {
+  const [client, queue] = [await open(t), newQueue()];
+  await cli("policy", "set", queue, "max-messages=3", "when-full=refuse");
+  const results = await Promise.all([..."aabcde"].map((id) =>
+    client.send(queue, id, { duplicateId: id }).catch((error) => `${error.name} ${error.condition}`)));
+  assert.deepEqual(results, [...Array(4), ...Array(2).fill("RolledBack amqp:resource-limit-exceeded")]);
+  assert.deepEqual(await bodies(client, queue), [..."abc"]);
+});
+
+test("a full address holds up no other", async (t) => {
+  const [client, queue] = [await open(t), newQueue()];
+  await cli("policy", "set", queue, "max-messages=1", "when-full=hold");
+  await client.send(queue, 1);
+  const error = await client.send(queue, 2, { timeout: 500 }).catch((error) => error);
+  assert.ok(error instanceof RolledBack || await client.resolve(error.id) === "rolled back");
+  const held = client.send(queue, 3);
+  await client.send(newQueue(), "passes");
+  assert.deepEqual(await bodies(client, queue), [1]);
+  await held;
+  assert.deepEqual(await bodies(client, queue), [3]);
+});
+
+test("a transaction that throws stores nothing, and its dead letter says why", async (t) => {
+  const [client, queue] = [await open(t), newQueue()];
+  await client.send(queue, "x");
+  await assert.rejects(client.transaction(async (tx) => {
+    tx.send(queue, await tx.receive(queue));
+    throw new Reject("no\0\nfruit");
+  }), Reject);
+  assert.deepEqual(await bodies(client, queue), []);
+  const [{ deadLetter }] = await drain(client, `DLQ.${queue}`);
+  assert.deepEqual(deadLetter, { ...deadLetter, queue, reason: "rejected", description: "no\uFFFD\nfruit" });
+});
+
+test("a receive that nobody waits for consumes nothing", async (t) => {
+  const [client, queue] = [await open(t), newQueue()];
+  await Promise.all([1, 2].map((n) => client.send(queue, n)));
+  const [late] = await client.transaction(async (tx) => {
+    await tx.receive(queue);
+    return [assert.rejects(tx.receive(queue), TransactionEnded)];
+  });
+  await late;
+  assert.deepEqual((await drain(client, queue)).map((each) => [each.body, each.deliveryCount]), [[2, 0]]);
+});
+
+test("the parts of a received message get IDs of their own, but only in one transaction", async (t) => {
+  const [client, queue, parts] = [await open(t), newQueue(), newQueue()];
+  await client.send(queue, "whole", { duplicateId: "d" });
+  const [whole] = await drain(client, queue);
+  const split = () => client.transaction((tx) => [1, 2].forEach((body) => tx.send(parts, { ...whole, body })));
+  await split();
+  await split();
+  await assert.rejects(client.send(parts, { ...whole, body: 3 }), Reject);
+  await client.send(parts, { ...whole, body: 4 }, { duplicateId: "d" }); // a repeat, as the program says
+  assert.deepEqual(await bodies(client, parts), [1, 2]);
+});
+
+test("a handler that the signal of consume aborts counts no failure", async (t) => {
+  const [client, queue] = [await open(t), newQueue()];
+  const abort = new AbortController();
+  const { signal } = abort;
+  await client.send(queue, "x");
+  await client.consume(queue, () => Promise.all([sleep(120_000, 0, { signal }), abort.abort()]), { signal });
+  assert.equal((await drain(client, queue))[0].deliveryCount, 0);
+});
+
+test("several handlers need a subscription to share a topic", async (t) => {
+  await assert.rejects((await open(t)).consume(`topic://${newQueue()}`, () => {}, { concurrency: 2 }), /subscription/);
+});
+
+test("close waits for running sends, and the broker then forgets their outcomes", async (t) => {
+  const [client, other, queue] = [await open(t), await open(t), newQueue()];
+  const { id = "" } = await client.transaction((tx) => (tx.send(queue, 1), tx));
+  assert.equal(await other.resolve(id), "committed");
+  await Promise.all([client.send(queue, 2), client.close()]);
+  await assert.rejects(client.send(queue, 3), /closed/);
+  await assert.rejects(other.resolve(id), OutcomeExpired);
+  assert.deepEqual(await bodies(other, queue), [1, 2]);
+});
+
+test("a send gets a new token if an operator has removed its own", async (t) => {
+  const [client, queue] = [await open(t), newQueue()];
+  await cli("leftover", "rm", "anonymous", "--idle", "0s");
+  await client.send(queue, 1);
+  assert.deepEqual(await bodies(client, queue), [1]);
+});

@@ -1,0 +1,71 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Inbox, RetryLater } from "oncemq";
+import pg from "pg";
+import { drain, newQueue, open, site } from "./nodes.js";
+
+/** @import { Database, Transaction } from "oncemq" */
+
+/**
+ * Receives a message, for which attempt books a row and then calls more.
+ * @param {import("node:test").TestContext} t
+ */
+async function setUp(t) {
+  const [client, name] = [await open(t), newQueue()];
+  const pool = new pg.Pool({ connectionString: site.postgres });
+  t.after(() => pool.end());
+  const inbox = new Inbox(name);
+  await Promise.all([inbox.createTable(pool), inbox.createTable(pool), pool.query(`CREATE TABLE ${name} ()`)]);
+  await client.send(name, "x");
+  const [message] = await drain(client, name);
+  const book = `INSERT INTO ${name} DEFAULT VALUES`;
+  /** @param {(db: Database, tx: Transaction) => unknown} more */
+  const attempt = (more = () => {}) => client.transaction((tx) => inbox.handler(pool, async (db) => {
+    await db.query(book);
+    await more(db, tx);
+  })(tx, message));
+  return { client, name, inbox, pool, book, attempt, booked: async () => (await pool.query(`TABLE ${name}`)).rowCount };
+}
+
+test("work is done once until the inbox is cleaned, also by concurrent handlers", async (t) => {
+  const { inbox, pool, attempt, booked } = await setUp(t);
+  await Promise.all([attempt(), attempt(), attempt()]);
+  assert.equal(await inbox.clean(pool, new Date(0)), 0);
+  await attempt();
+  assert.equal(await booked(), 1);
+  assert.equal(await inbox.clean(pool, new Date(8e15)), 1);
+  await attempt();
+  assert.equal(await booked(), 2);
+});
+
+test("no statement of the work can leave its transaction", async (t) => {
+  const { book, attempt, booked } = await setUp(t);
+  for (const text of ["ROLLBACK", "commit", "SELECT ';'; END", "-- it's\nABORT", "/* /* */ */ rollback and chain"]) {
+    await assert.rejects(attempt((db) => Promise.allSettled([db.query({ text }), db.query(book)])), /must not commit/);
+  }
+  await assert.rejects(attempt((db) => db.query("SELECT 1/0").catch(() => {})), /use a savepoint/);
+  assert.equal(await booked(), 0);
+  /** @type {Database[]} */
+  const kept = [];
+  await attempt((db) => {
+    kept.push(db);
+    return db.query("SAVEPOINT s; SELECT '; commit'; DO $$ BEGIN NULL; END $$; ROLLBACK TO s");
+  });
+  await assert.rejects(kept[0].query(book), /has ended/);
+  assert.equal(await booked(), 1);
+});
+
+test("a lost connection to the database is not the message's fault", async (t) => {
+  const { attempt, booked } = await setUp(t);
+  await assert.rejects(attempt((db) => db.query("SELECT pg_terminate_backend(pg_backend_pid())")), RetryLater);
+  await assert.rejects(attempt((db) => db.query("SELECT 1/0")), { code: "22012" });
+  await attempt();
+  assert.equal(await booked(), 1);
+});
+
+test("work cannot send in the broker's transaction", async (t) => {
+  const { client, name, inbox, pool } = await setUp(t);
+  await client.send(name, "y");
+  const consuming = client.consume(name, (tx, message) => inbox.handler(pool, () => tx.send(name, "z"))(tx, message));
+  await assert.rejects(consuming, /must not use tx/);
+});

@@ -1,0 +1,32 @@
+#!/usr/bin/env bash
+# Installs the npm package outside the checkout, from a packed file and from the git URL of the last commit, with no
+# compiler on the path. Each then moves a message through the node at $1, as an ES module and as CommonJS.
+set -euo pipefail
+root=$(git rev-parse --show-toplevel)
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+"$root/packaging/npm.sh" 1.2.3 "$work"
+mkdir "$work/bin"
+for tool in node npm git sh basename sed uname; do ln -s "$(command -v $tool)" "$work/bin"; done
+
+for source in "$work/oncemq-npm-1.2.3.tgz" "git+file://$root#$(git -C "$root" rev-parse HEAD)"; do
+	cd "$(mktemp -d -p "$work")"
+	echo '{}' >package.json
+	env PATH="$work/bin" npm install --no-audit --no-fund "$source"
+	test -z "$(find node_modules -name '*.node' -o -name '*.go')"
+	cat >main.mts <<-'END'
+		import { connect } from "oncemq";
+
+		connect(process.argv[2], { timeout: 120_000 }).then(async (client) => {
+		  await client.send("installed", { fruit: "plum" });
+		  console.log((await client.transaction((tx) => tx.receive<{ fruit: string }>("installed")))?.body.fruit);
+		  await client.close();
+		});
+	END
+	cp main.mts main.cts
+	tools=$root/.cache/stomp/node_modules
+	"$tools/.bin/tsc" --skipDefaultLibCheck --strict --module nodenext --target es2022 \
+		--typeRoots "$tools/@types" --types node main.?ts
+	test "$(node main.mjs "$1") $(node main.cjs "$1")" = "plum plum"
+	echo "installed from $source, and moved a message with import and with require"
+done

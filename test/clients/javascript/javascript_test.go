@@ -1,0 +1,97 @@
+package javascript
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/security/certs/certstest"
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/cluster"
+	"github.com/oncemq/oncemq/test/harness/stomp"
+)
+
+const root = "../../../"
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func run(t testing.TB, cmd *exec.Cmd, env ...string) {
+	t.Helper()
+	cmd.Env = append(cmd.Environ(), env...)
+	cmd.Stdout = t.Output()
+	cmd.Stderr = cmd.Stdout
+	if err := cmd.Run(); err != nil {
+		t.Fatalf("%s: %v", filepath.Base(cmd.Path), err)
+	}
+}
+
+func startPostgres(t *testing.T) (url string) {
+	cluster.NeedSetup(t, "/usr/lib/postgresql")
+	postgres := must(localcluster.StartPostgres(t.Context()))
+	t.Cleanup(func() { testkit.Must(t, postgres.Close()) })
+	return postgres.URL
+}
+
+// runTests runs a file of javascript/test.
+func runTests(t *testing.T, file string, c *cluster.Cluster, site map[string]string) {
+	site["tcp"] = c.Nodes[0].AMQP
+	site["admin"] = c.Nodes[0].Admin
+	site["binary"] = cluster.Binary(t)
+	run(t, stomp.Node(t, root+"javascript/test/"+file), "SITE="+string(must(json.Marshal(site))))
+}
+
+func TestPackage(t *testing.T) {
+	t.Parallel()
+	ca, addrs := certstest.New(t), must(localcluster.FreeAddrs(3))
+	site := map[string]string{"ca": ca.File, "tls": addrs[0], "ws": addrs[1], "wss": addrs[2], "password": `a:pass\word`}
+	site["cert"], site["key"] = ca.Issue("shop", "shop")
+	cert, key := ca.Issue("node", "127.0.0.1")
+	c := cluster.StartWith(t, localcluster.Config{Dir: t.TempDir(), Nodes: 1, Flags: []string{
+		"--listen-tls", site["tls"], "--listen-ws", site["ws"], "--listen-wss", site["wss"],
+		"--tls-cert", cert, "--tls-key", key, "--tls-client-ca", ca.File,
+	}})
+	cluster.CLI(t, c.Nodes[0].Admin, site["password"], "user", "add", "shop", "--role", "client", "--password-file", "-")
+	runTests(t, "client.test.js", c, site)
+}
+
+func TestInbox(t *testing.T) {
+	t.Parallel()
+	c, url := cluster.Start(t, 1), startPostgres(t)
+	runTests(t, "inbox.test.js", c, map[string]string{"postgres": url})
+	t.Run("has the keys of Go and Python", func(t *testing.T) { compareInboxes(t, c, url) })
+}
+
+// page.js gives the programs their messages, and checks what they have done.
+func TestProgramsOfThePageWork(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	c, dir := cluster.Start(t, 1), t.TempDir()
+	page := string(must(os.ReadFile(root + "docs/clients/javascript.md")))
+	page = strings.ReplaceAll(page, "mq1,mq2,mq3", c.Nodes[0].AMQP)
+	c.Check(os.WriteFile(dir+"/page.js", must(os.ReadFile("page.js")), 0o600))
+	args := []string{c.URLs()}
+	for _, block := range regexp.MustCompile("(?s)```js\n(.*?)```").FindAllStringSubmatch(page, -1) {
+		name := fmt.Sprintf("./block%d.js", len(args))
+		c.Check(os.WriteFile(filepath.Join(dir, name), []byte(block[1]), 0o600))
+		args = append(args, name)
+	}
+	run(t, stomp.Node(t, dir+"/page.js", args...), "DATABASE_URL="+startPostgres(t))
+}
+
+func TestPackageInstallsWithoutACompiler(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	cluster.NeedSetup(t, root+".cache/stomp/ready")
+	run(t, stomp.Command("bash", "install.sh", cluster.Start(t, 1).URLs()))
+}

@@ -1,0 +1,134 @@
+package javascript
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"os/exec"
+	"reflect"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	_ "github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/oncesql"
+	"github.com/oncemq/oncemq/test/harness/cluster"
+	"github.com/oncemq/oncemq/test/harness/jms"
+	"github.com/oncemq/oncemq/test/harness/stomp"
+)
+
+func wantEqual(t *testing.T, what string, got, want any) {
+	t.Helper()
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("%s:\n got %#v\nwant %#v", what, got, want)
+	}
+}
+
+func TestValuesCrossToGoPythonAndJMS(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	c := cluster.Start(t, 1)
+	client := c.Dial(c.URLs(), nil)
+	var others sync.WaitGroup
+	defer others.Wait()
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	values := map[string]any{
+		"text": "ü", "n": int64(7), "large": int64(1 << 60), "x": 1.5, "yes": true, "int": int32(7), "real": 2.0,
+		"uuid": oncemq.UUID{15: 1}, "time": time.UnixMilli(1500),
+	}
+	echo := func(_ context.Context, _ *oncemq.Tx, d *oncemq.Delivery) (*oncemq.Message, error) {
+		wantEqual(t, "properties", d.Message.Properties, values)
+		return &oncemq.Message{Value: d.Message.Value, Data: d.Message.Data, Properties: values}, nil
+	}
+	others.Go(func() { _ = oncemq.Reply(ctx, client, "go", 1, echo) }) // values.js fails without its replies
+	for _, cmd := range []*exec.Cmd{
+		stomp.Command("java", "-cp", jms.Classpath(t), "Values.java", c.URLs()),
+		cluster.Python(t, "-B", "values.py", c.URLs()),
+		stomp.Node(t, "values.js", c.URLs()),
+	} {
+		others.Go(func() {
+			if out, err := cmd.CombinedOutput(); err != nil {
+				t.Errorf("%v\n%s", err, out)
+			}
+		})
+	}
+	// JavaScript has none of these types, but a changed copy keeps them.
+	body := map[string]any{"small": []any{int8(-1), uint16(2), float32(3)}, "nested": values}
+	reply, err := must(client.NewRequester(ctx, "node")).Request(ctx, &oncemq.Message{Value: body, Properties: values})
+	c.Check(err)
+	body["added"] = int64(1)
+	wantEqual(t, "the reply", []any{reply.Value, reply.Properties}, []any{body, values})
+}
+
+// receiveAll returns the messages of a source, and settles none.
+func receiveAll(t *testing.T, s *oncemq.Session, source string, browse bool) (all []*oncemq.Delivery) {
+	receiver := must(s.NewReceiver(t.Context(), source, &oncemq.ReceiverOptions{Prefetch: 1000, Browse: browse}))
+	for {
+		d, err := receiver.ReceiveNoWait(t.Context())
+		if errors.Is(err, oncemq.ErrNoMessage) {
+			return all
+		}
+		all = append(all, must(d, err))
+	}
+}
+
+// compareInboxes gives the same deliveries to an inbox in each language, and compares their rows. It also compares the
+// IDs with which JavaScript and Python send them on.
+func compareInboxes(t *testing.T, c *cluster.Cluster, url string) {
+	ctx, cli := t.Context(), func(line string) { cluster.CLI(t, c.Nodes[0].Admin, "", strings.Fields(line)...) }
+	session := must(c.Dial(c.URLs(), nil).OpenSession(ctx, nil))
+	cli("topic create events")
+	cli("sub create events audit")
+	cli("queue create plain")
+	cli("queue create routed")
+	cli("route add detour --from routed --to plain")
+	sent := 0
+	for _, address := range []string{"plain", "routed", "events", "moved"} {
+		for _, m := range []oncemq.Message{
+			{DuplicateID: "ü"}, {DuplicateID: strings.Repeat("x", 300)}, {ID: "sha256:1", Priority: 9},
+			{ID: uint64(1 << 63)}, {ID: oncemq.UUID{1}}, {ID: []byte{0, 1}},
+		} {
+			m.To, m.Value = address, "x"
+			c.Check(must(session.Sender(ctx, address)).Send(ctx, &m))
+			sent++
+		}
+	}
+	cli("queue create parked")
+	cli("msg move moved parked --yes")
+	sources := []string{"plain", "events::audit", "parked"}
+	args := append([]string{c.URLs(), url}, sources...)
+	run(t, stomp.Node(t, "identity.js", args...))
+	run(t, cluster.Python(t, append([]string{"-B", "identity.py"}, args...)...))
+
+	db := must(sql.Open("pgx", url))
+	defer func() { c.Check(db.Close()) }()
+	inbox := &oncesql.Inbox{DB: db, Consumer: "shop", Table: "go"}
+	c.Check(inbox.CreateTable(ctx))
+	for _, source := range sources {
+		for _, d := range receiveAll(t, session, source, false) {
+			c.Check(inbox.Handle(ctx, d, func(context.Context, *sql.Tx) error { return nil }))
+		}
+	}
+	rows := func(table string) (text string) {
+		c.Check(db.QueryRow("SELECT string_agg(consumer || ' ' || id, ', ' ORDER BY id) FROM " + table).Scan(&text))
+		return text
+	}
+	wantEqual(t, "the number of places", strings.Count(rows("node"), "#places"), sent)
+	wantEqual(t, "the rows, beside Go's", rows("node"), rows("go"))
+	wantEqual(t, "the rows, beside Python's", rows("node"), rows("python"))
+	ids := func(queue string) (all []string) {
+		for _, d := range receiveAll(t, session, queue, true) {
+			a := d.Message.Annotations
+			all = append(all, fmt.Sprint(d.Message.DuplicateID, a["x-opt-oncemq-inbox-id"], a["x-opt-oncemq-inbox-notes"]))
+		}
+		return all
+	}
+	wantEqual(t, "the IDs of new work", ids("work-of-node"), ids("work-of-python"))
+	wantEqual(t, "the IDs of parts", ids("parts-of-node"), ids("parts-of-python"))
+}

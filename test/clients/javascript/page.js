@@ -1,0 +1,21 @@
+// Runs the programs of docs/clients/javascript.md. The arguments are a URL and their files.
+import assert from "node:assert/strict";
+import { connect } from "oncemq";
+import pg from "pg";
+
+const [url, ...files] = process.argv.slice(2);
+const client = await connect(url, { timeout: 120_000, silence: 120_000 });
+const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL });
+await pool.query("CREATE TABLE bookings (account TEXT, cents BIGINT)");
+await client.send("orders", "a pear");
+for (const id of ["a", "a", "b"]) await client.send("payments", { account: id, cents: 5 }, { id });
+
+const programs = Promise.all(files.map((file) => import(file)));
+/** @param {string} queue */
+const next = (queue) => client.transaction(async (tx) => (await tx.receive(queue))?.body);
+assert.equal(await next("receipts"), "paid: a pear");
+assert.equal(await next("parcels"), "packed: two pears");
+assert.deepEqual([await next("booked"), await next("booked")], ["a", "b"]);
+assert.equal((await pool.query("TABLE bookings")).rowCount, 2);
+process.kill(process.pid, "SIGTERM");
+await Promise.all([programs, client.close(), pool.end()]);

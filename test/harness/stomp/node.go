@@ -1,0 +1,84 @@
+package stomp
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/cluster"
+)
+
+const root = "../../../"
+
+// Node returns an unstarted command that runs an ES module. It can import the files beside it, this checkout's package
+// oncemq, and the packages of test/clients/javascript/package.json.
+func Node(t testing.TB, file string, args ...string) *exec.Cmd {
+	t.Helper()
+	cluster.NeedSetup(t, tools+"/node_modules/typescript")
+	installed, err := filepath.Abs(tools)
+	testkit.Must(t, err)
+	// Node.js looks for packages beside the file and above it, so it runs a copy.
+	dir := t.TempDir()
+	testkit.Must(t, os.MkdirAll(dir+"/program/node_modules", 0o700))
+	testkit.Must(t, os.Symlink(installed+"/node_modules", dir+"/node_modules"))
+	testkit.Must(t, os.Symlink(buildPackage(t, installed), dir+"/program/node_modules/oncemq"))
+	files := read(t, filepath.Dir(file), "*.js", filepath.Base(file))
+	files["package.json"] = `{"type": "module"}`
+	write(t, dir+"/program", files)
+	return Command("node", append([]string{filepath.Join(dir, "program", filepath.Base(file))}, args...)...)
+}
+
+var building sync.Mutex
+
+// buildPackage compiles the package below installed, once for each state of its source, and returns its directory.
+func buildPackage(t testing.TB, installed string) string {
+	building.Lock()
+	defer building.Unlock()
+	source := read(t, root, "package.json", "javascript/tsconfig.json", "javascript/src/*.ts")
+	built := fmt.Sprintf("%s/package-%x", installed, sha256.Sum256(fmt.Append(nil, source)))
+	if _, err := os.Stat(built); err == nil {
+		return built
+	}
+	work, err := os.MkdirTemp(installed, "building")
+	testkit.Must(t, err)
+	defer func() { testkit.Must(t, os.RemoveAll(work)) }()
+	write(t, work, source)
+	// "make lint" checks the types.
+	tsc := Command(installed+"/node_modules/.bin/tsc", "-p", work+"/javascript", "--noCheck", "--declaration", "false")
+	if out, err := tsc.CombinedOutput(); err != nil {
+		t.Fatalf("tsc: %v\n%s", err, out)
+	}
+	if err := os.Rename(work, built); !os.IsExist(err) { // another package of tests may have been faster
+		testkit.Must(t, err)
+	}
+	return built
+}
+
+// read returns the files that match the patterns, by their paths below dir.
+func read(t testing.TB, dir string, patterns ...string) map[string]string {
+	files := map[string]string{}
+	for _, pattern := range patterns {
+		names, err := fs.Glob(os.DirFS(dir), pattern)
+		testkit.Must(t, err)
+		for _, name := range names {
+			text, err := os.ReadFile(filepath.Join(dir, name))
+			testkit.Must(t, err)
+			files[name] = string(text)
+		}
+	}
+	return files
+}
+
+func write(t testing.TB, dir string, files map[string]string) {
+	for name, text := range files {
+		path := filepath.Join(dir, name)
+		testkit.Must(t, os.MkdirAll(filepath.Dir(path), 0o700))
+		testkit.Must(t, os.WriteFile(path, []byte(text), 0o600))
+	}
+}
