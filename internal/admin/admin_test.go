@@ -273,3 +273,5 @@ func TestRunAnswersAndStops(t *testing.T) {
 	cancel()
 	testkit.Must(t, <-done)
 }
+
+func (*fakeNode) Heads() *state.HeadReader { return nil }

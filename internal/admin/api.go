@@ -26,6 +26,9 @@ type api struct {
 	// this node's conditional policy changes.
 	backupMu, policyMu sync.Mutex
 
+	// searches has an element for each search for a chain that is running.
+	searches chan struct{}
+
 	sessions  sessionStore
 	passwords *auth.Verifier
 }

@@ -43,7 +43,7 @@ const teamLocal = 1
 
 func newBroker(t testing.TB, level uint32, grants ...command.Grant) *broker {
 	b := &broker{Node: statetest.New(level), t: t, token: NewToken("team")}
-	b.api = Handler(Config{Node: brokerNode{broker: b}})
+	b.api = Handler(Config{Node: brokerNode{broker: b}, Codec: watchingCodec{broker: b}})
 	b.must(&command.UserPut{Rule: command.UserNew, Name: "team"})
 	b.must(&command.AccessPut{Subject: command.Subject{Name: "team"}, Access: command.Access{
 		Grants: grants, Tokens: []command.APIToken{{Name: "test", Hash: sha256.Sum256([]byte(b.token))}},

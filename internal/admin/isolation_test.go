@@ -72,7 +72,7 @@ func TestUsersStayWithinTheirGrants(t *testing.T) {
 			}
 			for _, what := range []string{
 				"set policy", "delete policy", "purge", "delete", "browse", "move", "purge subscription", "attach",
-				"read a message", "removed a message",
+				"read a message", "removed a message", "trace",
 			} {
 				if done[what] == 0 && *isolationSeeds >= 200 {
 					t.Errorf("no user ever succeeded in: %s", what)
@@ -177,7 +177,8 @@ func (x *isolation) plant(address string, dead bool) []command.Effect {
 		}
 	}
 	x.planted = append(x.planted, p)
-	message := msgcodec.AppendApplicationProperties(nil, msgcodec.Map{{Key: "key", Value: "same"}})
+	message := msgcodec.AppendProperties(nil, &msgcodec.Properties{CorrelationID: plantCorrelation})
+	message = msgcodec.AppendApplicationProperties(message, msgcodec.Map{{Key: "key", Value: "same"}})
 	effects := x.route(x.Apply(&command.Publish{Address: address, Message: msgcodec.AppendAMQPValue(message, p.body)}))
 	p.refused = slices.ContainsFunc(effects, func(e command.Effect) bool { return e.Refusal != nil })
 	return effects
@@ -221,6 +222,7 @@ func (x *isolation) run() (fault string) {
 	for _, q := range x.Machine.Queues() {
 		x.request(http.MethodGet, Path("queues", q.Name, "messages"), nil)
 	}
+	x.trace()
 	for _, name := range sinks {
 		x.attach(&amqp.Source{Address: msgcodec.Some(name)})
 	}

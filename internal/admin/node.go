@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
 // Node is the node that the API serves. All methods are safe for concurrent use.
@@ -25,6 +26,8 @@ type Node interface {
 	// Message appends the stored bytes of a message to dst. It returns command.ErrNoMessage if the message is
 	// gone.
 	Message(dst []byte, incarnation command.Incarnation, position uint64) ([]byte, error)
+	// Heads returns a new reader of the stored messages' heads.
+	Heads() *state.HeadReader
 }
 
 // Status is the response to GET /api/v1/status.

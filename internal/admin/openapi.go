@@ -43,6 +43,7 @@ var parameterDocs = map[string]string{
 	"max-messages":  "count at most this many messages; 0 means all",
 	"message-id":    "the ID of the message, as JMS shows it; required",
 	"in":            "a regular expression for the names of the queues to search",
+	"max-steps":     "at most this many messages, 1 to 2000 (default 200); a tenth for each side of a transaction",
 	"max-depth":     "critical above this many messages (default: no limit)",
 	"max-age":       "critical if a message has waited longer than this, such as 5m (default: no limit)",
 	"min-consumers": "critical below this many consumers",
@@ -89,7 +90,7 @@ func (s schemas) operation(op *operation) object {
 	var answer object
 	switch out := op.out.(type) {
 	case stream:
-		answer = content(string(out), s.stream(out))
+		answer = content(string(out), s.stream(op.id, out))
 	case listOf:
 		query += paging
 		answer = content(jsonType, s.page(out, object{}))

@@ -7,9 +7,12 @@ import (
 
 // stream is the schema of a body that is not one JSON value. OpenAPI 3.0 cannot describe lines of JSON, so the
 // extension x-line-schema does.
-func (s schemas) stream(media stream) object {
+func (s schemas) stream(operationID string, media stream) object {
 	schema := object{"type": "string", "format": "binary"}
-	if media == linesType {
+	if operationID == chainOperation {
+		schema["description"] = "Lines of JSON, each a ChainLine. The last has the chain or an error."
+		schema["x-line-schema"] = s.of(reflect.TypeFor[ChainLine]())
+	} else if media == linesType {
 		schema["description"] = "Lines of JSON: a Message for each message, then one Slice."
 		lines := []object{s.of(reflect.TypeFor[Message]()), s.of(reflect.TypeFor[Slice]())}
 		schema["x-line-schema"] = object{"oneOf": lines}

@@ -17,6 +17,8 @@ import (
 type Codec interface {
 	// Describe returns a message with its whole body, which may share memory with m. Other long values are cut short.
 	Describe(queue string, m *Message) MessageDetail
+	// Summarize returns a short description, which shares no memory with m.
+	Summarize(queue string, m *Message) MessageSummary
 	// Compose encodes a message. Its errors are the caller's fault.
 	Compose(m *TextMessage) ([]byte, error)
 }

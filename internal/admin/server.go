@@ -180,6 +180,7 @@ func Handler(cfg Config) http.Handler {
 	// The API hashes on a core of its own, so that a crowd of clients cannot keep an operator out.
 	passwords := auth.NewVerifier(cmp.Or(cfg.Lockout, auth.NewLockout(time.Now)), 1)
 	a := &api{Config: cfg, routes: mux, passwords: passwords, sessions: sessionStore{logins: cfg.Logins}}
+	a.searches = make(chan struct{}, maxSearches)
 	a.mount(mux)
 	if cfg.Console != nil {
 		mux.Handle("GET /console/", http.StripPrefix("/console", cfg.Console))

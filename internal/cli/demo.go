@@ -26,7 +26,8 @@ func demoCommand() *cobra.Command {
 independent checker. Kill or pause a node every few seconds. At the end, check that every order
 took effect exactly once. With --nodes 5, two nodes are killed or paused at once.
 
-The demo prints the address of a live page, on which you can kill, freeze or isolate nodes yourself.
+The demo prints the address of a live page, on which you can kill, freeze or isolate nodes yourself,
+and trace an order.
 
 With --database, two bookkeeper processes also write the ledger to a PostgreSQL table. They are
 killed too, as is PostgreSQL if it is "local". The table must match the orders row for row.

@@ -38,6 +38,9 @@ func diagnosisRoutesMatchTheCommands(o operator, n testNode) {
 		if err = errors.Join(err, decoder.Decode(&ofCommand)); err != nil {
 			o.Fatalf("%s: %v", c.line, err)
 		}
+		if strings.HasPrefix(c.line, "trace") { // its other keys are those of the chain
+			ofCommand = object{"messages": ofCommand["messages"]}
+		}
 		for key, want := range ofCommand {
 			if !reflect.DeepEqual(ofRoute[key], want) {
 				o.Errorf("%s has %s = %v, but %q printed %v", c.path, key, ofRoute[key], c.line, want)
@@ -63,7 +66,8 @@ func diagnosisRoutesRefuseBadRequests(o operator, n testNode) {
 		"queues/bad.none/dead-letters": 404, "queues/bad.q/dead-letters?selector=%3D": 400,
 		"queues/bad.q/dead-letters?after=7": 400, "queues/bad.q/dead-letters?max-messages=-1": 400,
 		"trace": 400, "trace?message-id=1&in=(": 400, "queues/bad.q/check?max-age=soon": 400,
-		"checks/cert?days=many": 400,
+		"checks/cert?days=many": 400, "trace/chain": 400, "trace/chain?message-id=1&in=(": 400,
+		"trace/chain?message-id=1&max-steps=2001": 400,
 	} {
 		err := admin.Call(o.Context(), n.admin, http.MethodGet, "/api/v1/"+path, nil, nil)
 		if admin.StatusOf(err) != want {

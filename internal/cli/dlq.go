@@ -3,11 +3,9 @@ package cli
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -118,41 +116,4 @@ func (c *call) warnOfNoMatch(reasons, sources map[string]bool) {
 	}
 	c.PrintErrf("warning: no message in %s matches %s%s; see oncemq dlq explain\n",
 		quoteIfUnsafe(c.args[0]), strings.Join(filters, " "), quoteIfUnsafe(found))
-}
-
-func traceCommand() *cobra.Command {
-	c := onCluster("trace MESSAGE-ID", `Find a message in any queue and show where it has been
-The command scans stored messages in batches. It cannot find a message that has been consumed.`, trace)
-	c.Flags().String("in", "", "search only queues that match `REGEXP`")
-	return c
-}
-
-func trace(c *call) error {
-	result, err := diagnose.Service{}.Trace(c.Context(), c.api, c.args[0], c.text("in"), admin.Scan{})
-	for _, skipped := range result.NotSearched {
-		c.PrintErrln("not searched:", skipped.Error)
-	}
-	if err != nil {
-		return err
-	}
-	found := viaJSON[[]object](result.Messages)
-	if len(found) == 0 {
-		return fmt.Errorf("no queue has a message %q: it was consumed, expired or removed, "+
-			"its transaction isn't committed, or it never arrived", c.args[0])
-	}
-	return show(c.Command, object{"messages": found}, func(out io.Writer) error {
-		for i, m := range found {
-			if i > 0 {
-				fmt.Fprintln(out, "another message with the same id:")
-			}
-			for _, d := range result.Messages[i].Deaths {
-				fmt.Fprintln(out, d.Time.Local().Format(time.DateTime), " left",
-					quoteIfUnsafe(strings.TrimSpace(d.Queue+" ("+d.Reason+") "+d.Description)))
-			}
-			fmt.Fprintf(out, "%-19s  %s %s at position %s, delivery-count %s\n", "now",
-				map[any]string{true: "is held by a consumer of", false: "waits in"}[m["held"]],
-				m["queue"], m["position"], m["count"])
-		}
-		return nil
-	})
 }

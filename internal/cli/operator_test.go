@@ -44,6 +44,8 @@ func TestOperatorCommands(t *testing.T) {
 		"a retry that matches nothing warns":                         retryThatMatchesNothingWarns,
 		"a mistaken move names the mistake":                          mistakenMoveNamesTheMistake,
 		"definitions escape direction overrides":                     definitionsEscapeOverrides,
+		"trace tells the story":                                      traceTellsTheStory,
+		"trace lists all waiting messages despite its limit":         traceListsAllWaitingMessagesDespiteItsLimit,
 		"top fits 80 columns":                                        topFits80Columns,
 		"create says what it made permanent":                         createSaysWhatItMadePermanent,
 		"a created subscription keeps its messages for the consumer": createdSubscriptionKeepsMessages,

@@ -81,7 +81,7 @@ var unmeasured = strings.Fields(
 		"getCluster getNode getStatus getQuorum planPromotion listClusterResources listClusterEvents listEvents " +
 		"listSettings listPolicySettings getGoroutines getOpenAPI getSamples getQueueSamples " +
 		// These report on all objects, or search them all.
-		"getBackup exportDefinitions getMetrics getDetailedMetrics traceMessage previewUserRemoval " +
+		"getBackup exportDefinitions getMetrics getDetailedMetrics traceMessage traceChain previewUserRemoval " +
 		"listSessions listLinks listOpenTransactions listNodeSessions listNodeLinks listNodeTransactions")
 
 func TestEveryPageIsMeasured(t *testing.T) {

@@ -34,6 +34,11 @@ func (Service) Describe(queue string, m *admin.Message) admin.MessageDetail {
 	return d
 }
 
+// Summarize implements [admin.Codec].
+func (Service) Summarize(queue string, m *admin.Message) admin.MessageSummary {
+	return Summarize(queue, m)
+}
+
 func shorten(text string) string {
 	if short := fmt.Sprintf("%.*s", maxValueRunes, text); len(short) < len(text) {
 		return short + "…"

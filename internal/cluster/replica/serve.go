@@ -81,14 +81,21 @@ func (s *steps) Lagging() bool { return s.Lag() > notReadyLag }
 // topic, and message is the message's number there. Message returns command.ErrNoMessage if the message is
 // gone. A corrupt or unreadable message also stops the replica, which then recovers from its peers if it can.
 func (s *steps) Message(dst []byte, inc command.Incarnation, message uint64) ([]byte, error) {
-	body, ok, err := state.ReadMessage(dst, group, inc, message, func(key, dst []byte) ([]byte, bool, error) {
-		return s.state.Get(key, dst)
-	})
-	switch {
-	case err == nil && !ok:
+	body, ok, err := state.ReadMessage(dst, group, inc, message, s.getStored)
+	if err == nil && !ok {
 		err = command.ErrNoMessage
-	case errors.Is(err, storage.ErrCorrupt), errors.Is(err, storage.ErrUnreadable):
-		s.abort(err)
 	}
 	return body, err
+}
+
+// Heads returns a new reader of the stored messages' heads. Like Message, it works on any goroutine.
+func (s *steps) Heads() *state.HeadReader { return &state.HeadReader{Group: group, Get: s.getStored} }
+
+// getStored reads a key of the stored state, and stops the replica if that is corrupt.
+func (s *steps) getStored(key, dst []byte) (value []byte, ok bool, err error) {
+	value, ok, err = s.state.Get(key, dst)
+	if errors.Is(err, storage.ErrCorrupt) || errors.Is(err, storage.ErrUnreadable) {
+		s.abort(err)
+	}
+	return value, ok, err
 }

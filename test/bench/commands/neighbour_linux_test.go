@@ -50,11 +50,17 @@ func newCommitter(b *testing.B, at *cluster.Node) committer {
 
 // median commits 100 times a second for the given time, and returns the median latency in ms.
 func (c committer) median(length time.Duration) float64 {
+	end := time.Now().Add(length)
+	return c.medianUntil(func() bool { return time.Now().After(end) })
+}
+
+// medianUntil is like median, but commits until done returns true.
+func (c committer) medianUntil(done func() bool) float64 {
 	ctx := c.b.Context()
 	pace := time.NewTicker(10 * time.Millisecond)
 	defer pace.Stop()
 	var all []float64
-	for end := time.Now().Add(length); time.Now().Before(end); <-pace.C {
+	for ; len(all) == 0 || !done(); <-pace.C {
 		began := time.Now()
 		err := c.session.InTx(ctx, func(tx *oncemq.Tx) error {
 			return tx.Send(ctx, c.sender, oncemq.NewMessage(make([]byte, 1024)))

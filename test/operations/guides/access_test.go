@@ -71,7 +71,7 @@ func TestAccessTableOfTheAPI(t *testing.T) {
 					"users", "with", "access")
 			}
 			url := strings.NewReplacer("{name}", "x", "{id}", "1", "{action}", "commit").Replace(path)
-			if path == "/api/v1/trace" {
+			if strings.HasPrefix(path, "/api/v1/trace") {
 				url += "?message-id=1"
 			}
 			var got []int

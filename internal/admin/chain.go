@@ -1,0 +1,151 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+)
+
+// Chain tells what happened to the messages that have one ID, and to those that transactions link to them.
+type Chain struct {
+	// Steps is a forest in reading order. The parent of a step is the last one before it with a lower Depth.
+	Steps []ChainStep `json:"steps"`
+	// Truncated reports that messages were left out because of max-steps.
+	Truncated bool `json:"truncated"`
+	// Searched counts the messages that were read.
+	Searched uint64 `json:"searched"`
+	// HistoryOff names the searched addresses that keep no history, apart from temporary ones. Reach describes the
+	// others, the one with the shortest history first.
+	HistoryOff []string       `json:"history_off"`
+	Reach      []HistoryReach `json:"reach"`
+	// NotSearched lists the addresses that the caller may view but not browse.
+	NotSearched []SkippedQueue `json:"not_searched"`
+}
+
+// HistoryReach tells how far back the history of a queue or topic reaches.
+type HistoryReach struct {
+	Queue string `json:"queue"`
+	// Since is when its oldest message left the queue. It is absent if the history is empty.
+	Since time.Time `json:"since,omitzero"`
+}
+
+// These are the values of ChainStep.Via.
+const (
+	ViaSent  = "sent"
+	ViaMoved = "moved"
+)
+
+// ChainStep is the stay of one message in one queue or topic.
+type ChainStep struct {
+	Depth int `json:"depth"`
+	// Via is ViaSent if the parent's transaction sent the message, and ViaMoved if the parent is the same message in
+	// its previous queue. It is absent at depth 0.
+	Via string `json:"via,omitempty"`
+	// Match is message-id, duplicate-id or correlation-id if that field has the ID that was asked for. It is
+	// original-id for a copy to which a replay has given new IDs.
+	Match string `json:"match,omitempty"`
+	// Message has the queue, position and arrival time of this stay, also if the message has left.
+	Message MessageSummary `json:"message"`
+	// Stored is where to read the whole message now.
+	Stored MessageLocation `json:"stored"`
+	// Subscriptions names the subscription that a topic's message has left, or up to ten in which it waits.
+	// Subscribers counts all in which it waits. For a waiting message, both need the view permission.
+	Subscriptions []string `json:"subscriptions,omitempty"`
+	Subscribers   int      `json:"subscribers,omitempty"`
+	// State is waiting, held or delayed, or else the reason why it left, such as consumed or expired.
+	State string `json:"state"`
+	// Left is absent while the message is in the queue. To is the queue that it was moved to, if any.
+	Left time.Time `json:"left,omitzero"`
+	To   string    `json:"to,omitempty"`
+	// User, Client and Transaction identify its consumer. Attempts counts its deliveries.
+	User        string `json:"user,omitempty"`
+	Client      string `json:"client,omitempty"`
+	Transaction string `json:"transaction,omitempty"`
+	Attempts    uint32 `json:"attempts,omitempty"`
+	// SentBy and Commit identify the commits that sent and consumed it, as decimal numbers.
+	SentBy string `json:"sent_by,omitempty"`
+	Commit string `json:"commit,omitempty"`
+	// Sent counts the messages that Commit sent. Missing is how many of them, at least, the search did not find.
+	Sent    uint32 `json:"sent,omitempty"`
+	Missing int    `json:"missing,omitempty"`
+	// ConsumedWith lists the other messages that Commit consumed. Only the step that has its sends lists them.
+	ConsumedWith []MessageSummary `json:"consumed_with,omitempty"`
+	// Notes are sentences for people. They say where and why the chain breaks off.
+	Notes []string `json:"notes,omitempty"`
+}
+
+// MessageLocation identifies a stored message. Queue may be the name of a history.
+type MessageLocation struct {
+	Queue       string `json:"queue"`
+	Incarnation string `json:"incarnation"`
+	Position    string `json:"position"`
+}
+
+// ChainLine is one line of the response to a ChainQuery. The last has Chain or Error, and the others report progress.
+type ChainLine struct {
+	// Searched counts the messages that were read so far, out of about Total.
+	Searched uint64   `json:"searched"`
+	Total    uint64   `json:"total"`
+	Chain    *Chain   `json:"chain,omitempty"`
+	Error    *Problem `json:"error,omitempty"`
+}
+
+// These are the default and the limit of ChainQuery.MaxSteps.
+const (
+	DefaultChainSteps = 200
+	MaxChainSteps     = 2000
+)
+
+// ChainQuery asks for a Chain.
+type ChainQuery struct {
+	// ID is a message ID, duplicate ID or correlation ID.
+	ID string
+	// In is a regular expression for the names of the addresses to search.
+	In string
+	// MaxSteps limits the messages of the chain, and a tenth of it those on each side of one transaction. 0 means
+	// DefaultChainSteps.
+	MaxSteps uint64
+}
+
+// Chain runs a search, and reports to progress unless that is nil. With a Failover, an interrupted search starts again
+// on another node. A node of v0.5 or earlier answers with status 404.
+func (c Client) Chain(
+	ctx context.Context, q ChainQuery, progress func(searched, total uint64),
+) (chain Chain, err error) {
+	query := url.Values{"message-id": {q.ID}, "in": {q.In}}
+	if q.MaxSteps != 0 {
+		query.Set("max-steps", strconv.FormatUint(q.MaxSteps, 10))
+	}
+	path := Path("trace", "chain") + "?" + query.Encode()
+	err = c.onAnyNode(ctx, http.MethodGet, path, func(node Client) error {
+		resp, err := node.open(ctx, http.MethodGet, path, nil)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = resp.Body.Close() }() // it is only read
+		chain, err = readChain(resp.Body, progress)
+		return err
+	})
+	return chain, err
+}
+
+func readChain(body io.Reader, progress func(searched, total uint64)) (Chain, error) {
+	for lines := json.NewDecoder(body); ; {
+		var line ChainLine
+		switch err := lines.Decode(&line); {
+		case err != nil:
+			return Chain{}, fmt.Errorf("the search was cut off: %w", err)
+		case line.Error != nil:
+			return Chain{}, &StatusError{Code: line.Error.Status, Text: line.Error.Detail}
+		case line.Chain != nil:
+			return *line.Chain, nil
+		case progress != nil:
+			progress(line.Searched, line.Total)
+		}
+	}
+}

@@ -1,0 +1,154 @@
+package admin
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/admin/trace"
+)
+
+// This file arranges the steps of a chain as trees. A transaction can consume several messages, so one of them is
+// chosen to carry what it sent.
+
+// chainNode is a step with its place in a tree.
+type chainNode struct {
+	ChainStep
+	found    *trace.Step
+	parent   *chainNode
+	children []*chainNode
+	moved    bool // its stay in the next queue was found
+}
+
+// arrangeChain links the steps, adds their notes, and returns them in reading order. coverage is only read.
+func arrangeChain(nodes []*chainNode, coverage *Chain) []ChainStep {
+	slices.SortStableFunc(nodes, func(a, b *chainNode) int {
+		return cmp.Or(a.Message.Arrived.Compare(b.Message.Arrived), cmp.Compare(a.Message.Queue, b.Message.Queue),
+			cmp.Compare(len(a.Message.Position), len(b.Message.Position)), cmp.Compare(a.Message.Position, b.Message.Position))
+	})
+	carriers := chooseCarriers(nodes)
+	for _, n := range nodes {
+		if at := slices.IndexFunc(nodes, n.continues); at >= 0 {
+			nodes[at].moved = true
+			nodes[at].adopt(n, ViaMoved)
+		} else if sender := carriers[n.SentBy]; sender != nil && !sender.descendsFrom(n) {
+			sender.adopt(n, ViaSent)
+		}
+	}
+	for _, n := range nodes {
+		n.explainTransactions(carriers, coverage.Truncated)
+		n.explainMove(coverage)
+	}
+	steps := []ChainStep{}
+	for _, n := range nodes {
+		onlyInBatch := n.Match == "" && len(n.children) == 0 && n.Commit != "" && carriers[n.Commit] != n
+		if n.parent == nil && !onlyInBatch {
+			steps = n.appendTree(steps, 0)
+		}
+	}
+	return steps
+}
+
+// chooseCarriers returns, for each commit, the message that it consumed which is closest to the ID that was asked for.
+func chooseCarriers(nodes []*chainNode) map[string]*chainNode {
+	distance := func(n *chainNode) int {
+		return slices.Index([]bool{n.Match != "", n.found.Later, n.found.Earlier, true}, true)
+	}
+	carriers := map[string]*chainNode{}
+	for _, n := range nodes {
+		if other := carriers[n.Commit]; n.Commit != "" && (other == nil || distance(n) < distance(other)) {
+			carriers[n.Commit] = n
+		}
+	}
+	return carriers
+}
+
+// continues reports whether n is the message of an earlier step after a move. The entry that moves a message gives its
+// record and its last death the same time.
+func (n *chainNode) continues(earlier *chainNode) bool {
+	deaths := n.Message.Deaths
+	if earlier.To != n.Message.Queue || earlier.moved || earlier.SentBy != n.SentBy || len(deaths) == 0 {
+		return false
+	}
+	last, from := deaths[len(deaths)-1], earlier.Message.Queue
+	return last.Time.Equal(earlier.Left) && (last.Queue == from || strings.HasPrefix(last.Queue, from+"::")) &&
+		bytes.Equal(n.found.MessageID(), earlier.found.MessageID()) && !earlier.descendsFrom(n)
+}
+
+func (n *chainNode) descendsFrom(other *chainNode) bool {
+	return n != nil && (n == other || n.parent.descendsFrom(other))
+}
+
+func (n *chainNode) adopt(child *chainNode, via string) {
+	child.parent, child.Via = n, via
+	n.children = append(n.children, child)
+}
+
+func (n *chainNode) appendTree(steps []ChainStep, depth int) []ChainStep {
+	n.Depth = depth
+	steps = append(steps, n.ChainStep)
+	for _, child := range n.children {
+		steps = child.appendTree(steps, depth+1)
+	}
+	return steps
+}
+
+func (n *chainNode) note(format string, args ...any) {
+	n.Notes = append(n.Notes, fmt.Sprintf(format, args...))
+}
+
+// explainTransactions notes what is not shown of the transactions that sent and consumed the message.
+func (n *chainNode) explainTransactions(carriers map[string]*chainNode, truncated bool) {
+	absent := "not found in the queues and histories that were searched"
+	if truncated {
+		absent = "not found, or left out"
+	}
+	if n.parent == nil && n.SentBy != "" && n.found.Earlier {
+		n.note("a transaction sent it; what that consumed was %s", absent)
+	}
+	switch carrier := carriers[n.Commit]; {
+	case carrier == nil:
+	case carrier != n:
+		carrier.ConsumedWith = append(carrier.ConsumedWith, n.Message)
+		n.note("the same transaction consumed %s, and is shown there", carrier.Message.Label())
+	case n.Sent > 0 && !n.found.Later && len(n.children) == 0:
+		n.note("trace this message to see what its transaction sent")
+	case int(n.Sent) > n.countSent():
+		n.Missing = int(n.Sent) - n.countSent()
+		n.note("%d of %d sent: %s", n.Missing, n.Sent, absent)
+	}
+}
+
+// countSent counts the children that its transaction sent. A topic's message counts once for all subscriptions.
+func (n *chainNode) countSent() int {
+	places := map[[2]string]bool{}
+	for _, child := range n.children {
+		if child.Via == ViaSent {
+			places[[2]string{child.Message.Queue, child.Message.Position}] = true
+		}
+	}
+	return len(places)
+}
+
+// explainMove notes why the message was not found in the queue that it went to.
+func (n *chainNode) explainMove(coverage *Chain) {
+	switch {
+	case n.To == "" || n.moved || !n.found.Later || coverage.Truncated:
+	case slices.Contains(coverage.HistoryOff, n.To):
+		n.note("it is no longer in %s, where history is off", n.To)
+	case slices.ContainsFunc(coverage.Reach, func(r HistoryReach) bool { return r.Queue == n.To }):
+		n.note("it is no longer in %s, nor in its history", n.To)
+	default:
+		n.note("%s was not searched, or no longer exists", n.To)
+	}
+}
+
+// Label names the message and its queue for people.
+func (m *MessageSummary) Label() string {
+	if m.ID == nil {
+		return fmt.Sprintf("message %s in %s", m.Position, m.Queue)
+	}
+	return fmt.Sprintf("%.200s in %s", *m.ID, m.Queue)
+}

@@ -1,0 +1,177 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/admin/trace"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/input"
+)
+
+const (
+	// maxSearches limits the searches that run on a node at once, and so their memory. Further ones wait.
+	maxSearches = 4
+	// progressEvery is the time between two lines of progress.
+	progressEvery = 200 * time.Millisecond
+	// shortestRest is about the shortest time for which a goroutine can sleep.
+	shortestRest = 2 * time.Millisecond
+	// chainOperation is the ID of the operation that this file serves.
+	chainOperation = "traceChain"
+)
+
+var browseEach = need{command.PermBrowse, toEach}
+
+// chainQueryOf takes the ID from the query, because the audit log records paths.
+func chainQueryOf(r *http.Request) (trace.Query, error) {
+	who, query := callerOf(r), r.URL.Query()
+	q := trace.Query{In: regexp.MustCompile(""), Reader: state.Reader{User: who.name, Permit: who.permit}}
+	steps := uint64(DefaultChainSteps)
+	err := cmp.Or(parameter(query, "message-id", trace.ParseID, &q.ID), parameter(query, "in", regexp.Compile, &q.In),
+		parameter(query, "max-steps", input.Number, &steps))
+	switch {
+	case err != nil:
+		return q, err
+	case q.ID == nil:
+		return q, errors.New("the parameter message-id is required")
+	case steps < 1 || steps > MaxChainSteps:
+		return q, fmt.Errorf("max-steps must be 1 to %d", MaxChainSteps)
+	}
+	q.MaxSteps = int(steps)
+	return q, nil
+}
+
+// traceChain responds with lines of ChainLine.
+func traceChain(a *api, w http.ResponseWriter, r *http.Request) {
+	q, err := chainQueryOf(r)
+	if err != nil {
+		writeError(w, http.StatusBadRequest, err)
+		return
+	}
+	// One barrier is enough: every later read of this replica includes what was committed before the request.
+	ctx, cancel := context.WithTimeout(r.Context(), a.RequestTimeout)
+	defer cancel()
+	if _, ok := read(a, w, r.WithContext(ctx), func(*state.View) bool { return true }); !ok {
+		return
+	}
+	w.Header().Set("Content-Type", linesType)
+	s := &chainSearch{
+		api: a, request: r, out: &deadlineWriter{w: w, control: http.NewResponseController(w)}, admitted: time.Now(),
+	}
+	if s.line.Chain, err = s.run(q); err != nil {
+		status := cmp.Or(StatusOf(err), http.StatusServiceUnavailable)
+		s.line.Error = &Problem{http.StatusText(status), status, err.Error()}
+	}
+	_ = json.NewEncoder(s.out).Encode(&s.line) // an error means that the client has gone
+}
+
+// chainSearch is one request for a Chain.
+type chainSearch struct {
+	api     *api
+	request *http.Request
+	out     *deadlineWriter
+	line    ChainLine
+	// These are the times of the last check of the credentials, the last line of progress and the last rest.
+	admitted, reported, rested time.Time
+}
+
+func (s *chainSearch) run(q trace.Query) (*Chain, error) {
+	if err := s.awaitTurn(); err != nil {
+		return nil, err
+	}
+	defer func() { <-s.api.searches }()
+	s.rested = time.Now()
+	q.Pace = s.pace
+	found, err := trace.Search(s.request.Context(), s.api.Node, q)
+	if err != nil {
+		return nil, err
+	}
+	var steps []*chainNode
+	for _, x := range found.Steps {
+		step, err := s.api.describeStep(s.request, x)
+		if err = cmp.Or(err, s.pace(found.Searched, found.Searched)); err != nil {
+			return nil, err
+		}
+		steps = append(steps, &chainNode{ChainStep: step, found: x})
+	}
+	s.line.Searched, s.line.Total = found.Searched, found.Searched
+	s.audit(steps)
+	chain := describeCoverage(&found, callerOf(s.request))
+	chain.Steps = arrangeChain(steps, chain)
+	return chain, nil
+}
+
+// audit logs whose messages the caller gets to see, which the request's path does not tell.
+func (s *chainSearch) audit(steps []*chainNode) {
+	who, logged := callerOf(s.request), map[string]bool{}
+	for _, x := range steps {
+		if queue := x.Stored.Queue; !logged[queue] {
+			logged[queue] = true
+			s.api.Logger.Info("admin API request", "event", "audit.request", "user", who.name, "peer", s.request.RemoteAddr,
+				"source", who.source(), "method", http.MethodGet, "path", Path("queues")+"/"+queue+"/messages",
+				"status", http.StatusOK)
+		}
+	}
+}
+
+// awaitTurn takes a place in api.searches. It keeps reporting meanwhile, so that the client does not give up.
+func (s *chainSearch) awaitTurn() error {
+	for {
+		if err := s.report(); err != nil {
+			return err
+		}
+		select {
+		case s.api.searches <- struct{}{}:
+			return nil
+		case <-time.After(progressEvery):
+		}
+	}
+}
+
+// pace rests for so long that all searches together use about half of one core.
+func (s *chainSearch) pace(searched, total uint64) error {
+	s.line.Searched, s.line.Total = searched, total
+	if worked := time.Since(s.rested); worked >= shortestRest {
+		// A long time was spent waiting for the disk or the view, and not working.
+		time.Sleep(min(worked, 4*shortestRest) * time.Duration(2*len(s.api.searches)-1))
+		s.rested = time.Now()
+	}
+	return s.report()
+}
+
+// report writes a line of progress if one is due. It fails if the client has gone, or has lost a permission.
+func (s *chainSearch) report() error {
+	if err := cmp.Or(s.request.Context().Err(), s.readmit()); err != nil || time.Since(s.reported) < progressEvery {
+		return err
+	}
+	s.reported = time.Now()
+	if err := json.NewEncoder(s.out).Encode(&s.line); err != nil {
+		return err
+	}
+	return s.out.control.Flush()
+}
+
+// readmit checks the credentials again once they are older than those of any ordinary request can be.
+func (s *chainSearch) readmit() error {
+	if time.Since(s.admitted) < s.api.RequestTimeout {
+		return nil
+	}
+	s.admitted = time.Now()
+	now, err := s.api.authenticate(s.request, browseEach)
+	if err != nil && !isRefusal(err) {
+		return err
+	}
+	lost := func(g command.Grant) bool { return !now.permit.Includes(command.Level, g) }
+	if slices.ContainsFunc(callerOf(s.request).permit.Grants, lost) {
+		return &StatusError{Code: http.StatusConflict, Text: "your permissions have changed during the search; repeat it"}
+	}
+	return nil
+}

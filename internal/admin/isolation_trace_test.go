@@ -1,0 +1,51 @@
+package admin
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/testkit"
+)
+
+// plantCorrelation is the correlation ID of all the owner's messages, so that one trace asks for all of them.
+const plantCorrelation = "plant"
+
+// trace searches as the user. The answer may name only addresses that the user may view or browse. run checks the
+// messages, which watchingCodec has added to what the user has seen.
+func (x *isolation) trace() {
+	path := fmt.Sprint(Path("trace", "chain"), "?message-id=", plantCorrelation, "&max-steps=", MaxChainSteps)
+	status, answer := x.request(http.MethodGet, path, nil)
+	if status == http.StatusForbidden {
+		return
+	}
+	chain, err := readChain(strings.NewReader(answer), nil)
+	testkit.Must(x.t, err)
+	x.count("trace", len(chain.Steps) > 0)
+	browsed := slices.Concat(chain.HistoryOff, showAll(chain.Reach, func(r *HistoryReach) string { return r.Queue }),
+		showAll(chain.Steps, func(s *ChainStep) string { return s.Message.Queue }))
+	viewed := showAll(chain.NotSearched, func(s *SkippedQueue) string { return s.Queue })
+	for perm, names := range map[command.Permission][]string{command.PermBrowse: browsed, command.PermView: viewed} {
+		for _, name := range names {
+			if !x.Machine.Permit("team").Allows(perm, name) {
+				x.t.Fatalf("a trace names %s, on which the user lacks %s\n%s", name, perm, strings.Join(x.steps, "\n"))
+			}
+		}
+	}
+}
+
+// watchingCodec counts each message that it summarizes as seen by the team.
+type watchingCodec struct {
+	Codec
+	broker *broker
+}
+
+func (c watchingCodec) Summarize(queue string, m *Message) MessageSummary {
+	c.broker.seen = append(c.broker.seen, m.Encoded...)
+	return MessageSummary{Queue: queue}
+}
+
+func (n brokerNode) Heads() *state.HeadReader { return n.broker.Heads() }

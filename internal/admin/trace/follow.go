@@ -1,0 +1,94 @@
+package trace
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/message/forward"
+)
+
+type location struct {
+	incarnation command.Incarnation
+	position    uint64
+}
+
+// transaction is a commit that the search follows.
+type transaction struct {
+	// earlier is true if it led to a match, and later if it came of one.
+	earlier, later bool
+	// consumed and sent count the steps that were taken for its sake.
+	consumed, sent int
+}
+
+// examine adds a message to the result if it has the ID, or belongs to a transaction that is followed.
+func (s *search) examine(x *state.Searchable, position uint64, head, note []byte) {
+	sentBy, commit := forward.Commits(note)
+	sender, consumer := s.transactions[sentBy], s.transactions[commit]
+	match := s.ID.match(head)
+	at := location{x.Incarnation, position}
+	if match == "" && sender == nil && consumer == nil || s.taken[at] {
+		return
+	}
+	record := forward.DecodeRecord(note)
+	if x.IsHistory && !s.Reader.MayRead(x.Name, &record) {
+		return
+	}
+	if len(s.taken) == s.MaxSteps || match == "" && !s.takeShare(sender, consumer) {
+		s.result.Truncated = true
+		return
+	}
+	s.taken[at] = true
+	step := &Step{Address: x.Name, Incarnation: x.Incarnation, Head: bytes.Clone(head), Record: record, Match: match}
+	step.Located.Position = position
+	s.result.Steps = append(s.result.Steps, step)
+}
+
+// takeShare counts a message against one of its transactions, so that one large batch cannot fill the result. It
+// returns false if neither has room. Either may be nil.
+func (s *search) takeShare(sender, consumer *transaction) bool {
+	switch share := max(1, s.MaxSteps/10); {
+	case sender != nil && sender.sent < share:
+		sender.sent++
+	case consumer != nil && consumer.consumed < share:
+		consumer.consumed++
+	default:
+		return false
+	}
+	return true
+}
+
+// follow extends the chain backwards and forwards from the matches, and lists the new commits in s.fresh. It never
+// turns round, because batches would then connect every message with every other.
+func (s *search) follow() {
+	s.fresh = s.fresh[:0]
+	for changed := true; changed; {
+		changed = false
+		for _, x := range s.result.Steps {
+			sender, consumer := s.transactions[x.Record.SentBy], s.transactions[x.Record.Commit]
+			if !x.Earlier && (x.Match != "" || consumer != nil && consumer.earlier) {
+				x.Earlier, changed = true, true
+				s.transaction(x.Record.SentBy).earlier = true
+			}
+			if !x.Later && (x.Match != "" || sender != nil && sender.later) {
+				x.Later, changed = true, true
+				s.transaction(x.Record.Commit).later = true
+			}
+		}
+	}
+	slices.Sort(s.fresh)
+}
+
+// transaction returns the entry of a commit, which is followed from now on. The entry for 0 is thrown away.
+func (s *search) transaction(commit uint64) *transaction {
+	if t := s.transactions[commit]; t != nil {
+		return t
+	}
+	t := new(transaction)
+	if commit != 0 {
+		s.transactions[commit] = t
+		s.fresh = append(s.fresh, commit)
+	}
+	return t
+}

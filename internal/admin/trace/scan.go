@@ -1,0 +1,146 @@
+package trace
+
+import (
+	"cmp"
+	"context"
+	"math/bits"
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/message/forward"
+)
+
+// blockMessages is the number of messages in a full block.
+const blockMessages = 1024
+
+type scanKey struct {
+	incarnation command.Incarnation
+	priority    uint64
+}
+
+// scan is the progress through one priority of one address.
+type scan struct {
+	next   uint64 // the first position that was not read
+	blocks []block
+}
+
+// block summarizes consecutive messages by the commits that sent and consumed them.
+type block struct {
+	state.Span
+	messages       int
+	sent, consumed commitRange
+}
+
+// commitRange includes both of its ends. The zero value is empty.
+type commitRange struct{ low, high uint64 }
+
+func (r *commitRange) add(commit uint64) {
+	if commit != 0 {
+		r.low = min(cmp.Or(r.low, commit), commit)
+		r.high = max(r.high, commit)
+	}
+}
+
+func (r commitRange) includesAny(sorted []uint64) bool {
+	at, _ := slices.BinarySearch(sorted, r.low)
+	return at < len(sorted) && sorted[at] <= r.high
+}
+
+// add summarizes the next message.
+func (sc *scan) add(position uint64, note []byte) {
+	if n := len(sc.blocks); n == 0 || sc.blocks[n-1].messages == blockMessages {
+		sc.blocks = append(sc.blocks, block{Span: state.Span{From: position}})
+	}
+	b := &sc.blocks[len(sc.blocks)-1]
+	b.To = position + 1
+	b.messages++
+	sentBy, commit := forward.Commits(note)
+	b.sent.add(sentBy)
+	b.consumed.add(commit)
+}
+
+// scanAll scans either the histories or all other addresses, up to their present ends.
+func (s *search) scanAll(ctx context.Context, histories bool) error {
+	all, err := s.searchables(ctx)
+	if err != nil {
+		return err
+	}
+	s.total = 0
+	for _, x := range all {
+		s.total += x.Messages
+	}
+	for _, x := range all {
+		if x.IsHistory != histories {
+			continue
+		}
+		for _, span := range x.Spans {
+			if err := s.scanSpan(ctx, &x, span); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// scanSpan reads the blocks that may have a fresh commit, and then the messages that it has not read before.
+func (s *search) scanSpan(ctx context.Context, x *state.Searchable, span state.Span) error {
+	key := scanKey{x.Incarnation, span.Priority()}
+	sc := s.scans[key]
+	if sc == nil {
+		sc = new(scan)
+		s.scans[key] = sc
+	}
+	examine := func(position uint64, head, note []byte) { s.examine(x, position, head, note) }
+	for _, b := range sc.blocks {
+		if b.sent.includesAny(s.fresh) || b.consumed.includesAny(s.fresh) {
+			if err := s.read(ctx, x.Incarnation, b.Span, examine); err != nil {
+				return err
+			}
+		}
+	}
+	span.From = max(span.From, sc.next)
+	sc.next = span.To
+	return s.read(ctx, x.Incarnation, span, func(position uint64, head, note []byte) {
+		s.result.Searched++
+		sc.add(position, note)
+		examine(position, head, note)
+	})
+}
+
+// visitor gets the results of state.HeadReader.Read.
+type visitor func(position uint64, head, note []byte)
+
+// read visits the messages of a span in order.
+func (s *search) read(ctx context.Context, inc command.Incarnation, span state.Span, visit visitor) error {
+	// To try a few positions costs less than to wait for the view, which matters with thousands of short queues.
+	if n := span.To - span.From; n <= 64 {
+		return s.readSet(inc, state.PositionSet{First: span.From, Bits: 1<<n - 1}, visit)
+	}
+	for span.From < span.To {
+		var sets []state.PositionSet
+		if err := s.replica.ReadStale(ctx, func(v *state.View) { sets, span = v.Positions(inc, span) }); err != nil {
+			return err
+		}
+		for _, set := range sets {
+			if err := s.readSet(inc, set, visit); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (s *search) readSet(inc command.Incarnation, set state.PositionSet, visit visitor) error {
+	for rest := set.Bits; rest != 0; rest &= rest - 1 {
+		position := set.First + uint64(bits.TrailingZeros64(rest))
+		head, note, ok, err := s.heads.Read(inc, position)
+		if err != nil {
+			return err
+		}
+		if ok {
+			visit(position, head, note)
+		}
+	}
+	return s.pace(bits.OnesCount64(set.Bits))
+}

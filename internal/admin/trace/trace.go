@@ -1,0 +1,188 @@
+// Package trace finds the messages that have an ID, and those that transactions link to them. It searches one node's
+// replica: queues, topics and their histories.
+//
+// There is no index, because every send would pay for it. A search reads the head of each stored message once, and
+// notes the range of commits in each block of messages. To follow a transaction, it reads only the blocks whose range
+// includes that commit.
+//
+// The broker goes on meanwhile. A message only ever moves to a new position at the end of an address, so the search
+// reads those ends again, in rounds, until a round finds nothing new.
+//
+// Package admin calls it. It must not know about HTTP, and it changes nothing.
+package trace
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"regexp"
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/message/forward"
+)
+
+// Replica is a node's copy of the state.
+type Replica interface {
+	// ReadStale runs fn between two entries. If it returns an error, fn may still run.
+	ReadStale(ctx context.Context, fn func(*state.View)) error
+	// Heads returns a new reader of the stored messages' heads.
+	Heads() *state.HeadReader
+}
+
+// Query describes a search.
+type Query struct {
+	ID *ID
+	// In selects the addresses to search by name.
+	In *regexp.Regexp
+	// Reader is the caller. A message that it may not read is neither returned nor followed.
+	Reader state.Reader
+	// MaxSteps limits the result. A tenth of it limits what one transaction consumed, and what it sent.
+	MaxSteps int
+	// Pace is called after about every thousand messages, with the number read so far and the expected total. It may
+	// wait, and its error ends the search.
+	Pace func(searched, total uint64) error
+}
+
+// Step is the stay of one message in one address.
+type Step struct {
+	// Address is the queue or topic. Incarnation and Located belong to its history if the message has left.
+	Address     string
+	Incarnation command.Incarnation
+	Located     state.Located
+	// Head holds the sections before the body.
+	Head []byte
+	// Record has no Reason while the message waits.
+	Record forward.Record
+	// Match names the field that has the ID, and is empty if none has.
+	Match string
+	// Earlier is true if the message led to a match, and Later if it came of one. Both are true for a match. If neither
+	// is, it only shares a transaction with such a message, and its other transaction was not followed.
+	Earlier, Later bool
+}
+
+// Result is what a search has found.
+type Result struct {
+	Steps []*Step
+	// Histories describes the history of each address that was searched, sorted by name.
+	Histories []state.HistoryInfo
+	// Denied has the sorted names of the addresses with messages that the caller may view but not read.
+	Denied []string
+	// Searched counts the messages that were read.
+	Searched uint64
+	// Truncated is true if messages were left out because of Query.MaxSteps.
+	Truncated bool
+}
+
+// search is the state of one call of Search.
+type search struct {
+	Query
+	replica Replica
+	heads   *state.HeadReader
+	result  Result
+
+	total     uint64
+	unpaced   int // messages and addresses since the last call of Pace
+	scans     map[scanKey]*scan
+	histories map[string]state.HistoryInfo
+	denied    map[string]bool
+
+	taken        map[location]bool
+	transactions map[uint64]*transaction // those that are followed, by commit
+	fresh        []uint64                // the sorted commits that this round follows for the first time
+}
+
+// Search runs a query. Its errors are those of the replica and of Query.Pace.
+func Search(ctx context.Context, replica Replica, q Query) (Result, error) {
+	s := &search{
+		Query: q, replica: replica, heads: replica.Heads(), scans: map[scanKey]*scan{},
+		histories: map[string]state.HistoryInfo{}, denied: map[string]bool{},
+		taken: map[location]bool{}, transactions: map[uint64]*transaction{},
+	}
+	// Even a fruitless first round needs a second: the message may have moved to an address that was already read.
+	for round, changed := 0, true; changed || round < 2; round++ {
+		taken, kept := len(s.taken), len(s.result.Steps)
+		if err := s.round(ctx); err != nil {
+			return Result{}, err
+		}
+		changed = len(s.taken) > taken || len(s.result.Steps) < kept
+		s.follow()
+	}
+	s.result.Denied = slices.Sorted(maps.Keys(s.denied))
+	s.result.Histories = slices.SortedFunc(maps.Values(s.histories),
+		func(a, b state.HistoryInfo) int { return cmp.Compare(a.Name, b.Name) })
+	return s.result, nil
+}
+
+// round reads the histories last. A message that leaves its queue before it is read or located there is then
+// found in that queue's history.
+func (s *search) round(ctx context.Context) error {
+	if err := s.scanAll(ctx, false); err != nil {
+		return err
+	}
+	if err := s.locate(ctx); err != nil {
+		return err
+	}
+	return s.scanAll(ctx, true)
+}
+
+// locate describes the new steps and the waiting messages as they are now, and drops those that are gone.
+func (s *search) locate(ctx context.Context) error {
+	const perView = 8 // each may be read from disk
+	due := slices.DeleteFunc(slices.Clone(s.result.Steps),
+		func(x *Step) bool { return x.Record.Reason != 0 && x.Located.Size != 0 })
+	for batch := range slices.Chunk(due, perView) {
+		// After an error nothing reads the steps, so it does not matter if this runs late.
+		if err := s.replica.ReadStale(ctx, func(v *state.View) {
+			for _, x := range batch {
+				x.Located, _ = v.Locate(x.Incarnation, x.Located.Position)
+			}
+		}); err != nil {
+			return err
+		}
+	}
+	s.result.Steps = slices.DeleteFunc(s.result.Steps, func(x *Step) bool { return x.Located.Position == 0 })
+	return nil
+}
+
+// searchables lists what the query selects and its caller may read.
+func (s *search) searchables(ctx context.Context) (all []state.Searchable, err error) {
+	for next, more := 0, true; more; more = next != 0 {
+		var page []state.Searchable
+		if err := s.replica.ReadStale(ctx, func(v *state.View) { page, next = v.Searchables(next) }); err != nil {
+			return nil, err
+		}
+		for _, x := range page {
+			switch {
+			case !s.In.MatchString(x.Name):
+			case s.mayRead(x.Name):
+				all = append(all, x)
+				s.histories[x.Name] = x.History
+			case x.Messages > 0 && s.Reader.Permit.Allows(command.PermView, x.Name):
+				s.denied[x.Name] = true
+			}
+		}
+		if err := s.pace(len(page)); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// mayRead applies the rule of the admin API's browser, in which a temporary address is open only to those who could
+// read it from a backup.
+func (s *search) mayRead(address string) bool {
+	permit := s.Reader.Permit
+	return permit.Allows(command.PermBrowse, address) &&
+		(!command.IsTemporary(address) || permit.Allows(command.PermManage, command.ClusterAddress))
+}
+
+// pace counts work, and calls Query.Pace when enough is done.
+func (s *search) pace(work int) error {
+	if s.unpaced += work; s.unpaced < blockMessages {
+		return nil
+	}
+	s.unpaced = 0
+	return s.Pace(s.result.Searched, max(s.total, s.result.Searched))
+}

@@ -1,0 +1,136 @@
+package state
+
+import (
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/keys"
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
+)
+
+// This file serves a search through all stored messages. The view only tells which positions are in use. The caller
+// reads their records from disk on its own goroutine, so that a search neither holds up entries nor empties the cache.
+
+// Span is the positions from From up to, but not including, To. They have the same priority.
+type Span struct{ From, To uint64 }
+
+// Priority returns a number that is equal for the spans of one priority.
+func (s Span) Priority() uint64 { return s.From >> seqnum.CounterBits }
+
+// Searchable is a queue, a topic, a topic's schedule or a history.
+type Searchable struct {
+	// Name is that of the queue or topic, also for its schedule and its history.
+	Name        string
+	Incarnation command.Incarnation
+	IsHistory   bool
+	// History describes the history of Name.
+	History HistoryInfo
+	// Messages counts the stored messages, and Spans has a span for each priority that may have some.
+	Messages uint64
+	Spans    []Span
+}
+
+// Searchables lists a limited number of them, in no particular order. from is 0, or the next of the previous call.
+// next is 0 at the end.
+func (v *View) Searchables(from int) (list []Searchable, next int) {
+	const perCall = 256
+	slots := v.addresses.bySlot
+	if from+perCall < len(slots) {
+		next = from + perCall
+		slots = slots[:next]
+	}
+	for _, a := range slots[min(from, len(slots)):] {
+		if a == nil || a.deleting {
+			continue
+		}
+		x := Searchable{Name: a.name, Incarnation: a.inc, Messages: a.depth}
+		if name, ok := command.CutHistory(a.name); ok {
+			x.Name, x.IsHistory = name, true
+		}
+		x.History = v.History(x.Name)
+		for _, end := range a.nextSeq {
+			if first := a.nextStored(seqnum.FirstOf(end), end); first < end {
+				x.Spans = append(x.Spans, Span{first, end})
+			}
+		}
+		list = append(list, x)
+	}
+	return list, next
+}
+
+// PositionSet holds the position First+i for each bit i of Bits.
+type PositionSet struct{ First, Bits uint64 }
+
+// Positions returns the positions at the start of a span that have a message, in ascending order, and the part of
+// the span that it has not examined. A deleted address has none.
+func (v *View) Positions(inc command.Incarnation, span Span) (sets []PositionSet, rest Span) {
+	const perCall = 1024
+	a := v.addresses.byInc[inc]
+	if a == nil {
+		return nil, Span{}
+	}
+	from := a.nextStored(span.From, span.To)
+	for from < span.To && len(sets) < perCall {
+		ch := v.store.chunks.At(v.store.chunkAt[chunkKey{a.slot, from >> chunkBits}])
+		end := min(ch.seq(0)+chunkSize, span.To)
+		sets = append(sets, PositionSet{from, uint64(ch.present) >> placeOf(from) & (1<<(end-from) - 1)})
+		from = a.nextStored(end, span.To)
+	}
+	return sets, Span{from, span.To}
+}
+
+// Located describes a stored message as Browse does.
+type Located struct {
+	command.Browsed
+	// Subscribers counts the subscriptions that still have a topic's message, and Subscriptions has the first ten
+	// names among them.
+	Subscribers   int
+	Subscriptions []string
+}
+
+// Locate describes one message. ok is false if it is gone, or is only waiting to be removed.
+func (v *View) Locate(inc command.Incarnation, position uint64) (x Located, ok bool) {
+	const maxNames = 10
+	a := v.addresses.byInc[inc]
+	if a == nil || a.deleting {
+		return x, false
+	}
+	scan := browseScan{a: a, s: a.queue, limit: 1, delayed: true}
+	v.scanRange(&scan, position, position+1)
+	if len(scan.list) == 0 {
+		return x, false
+	}
+	x.Browsed = scan.list[0]
+	defer catchPageFault(&v.store.pager.failed)
+	mi := v.store.find(a, position)
+	for _, s := range a.subs {
+		if s.deleting || !v.backlog.has(s, mi) {
+			continue
+		}
+		x.Subscribers++
+		if s.options.Name != "" && len(x.Subscriptions) < maxNames {
+			x.Subscriptions = append(x.Subscriptions, s.options.Name)
+		}
+	}
+	return x, true
+}
+
+// HeadReader reads the stored records of messages without their bodies. It needs no view, and so may be used on any
+// one goroutine.
+type HeadReader struct {
+	// Group and Get are as for ReadMessage.
+	Group uint16
+	Get   func(key, dst []byte) (value []byte, ok bool, err error)
+
+	key, value []byte
+}
+
+// Read returns the sections before a message's body, and the note that forward.DecodeRecord reads. Both are valid until
+// the next call. ok is false if there is no such message.
+func (h *HeadReader) Read(inc command.Incarnation, position uint64) (head, note []byte, ok bool, err error) {
+	h.key = keys.AppendNumbered(h.key[:0], h.Group, keys.Message, inc, position)
+	if h.value, ok, err = h.Get(h.key, h.value[:0]); !ok || err != nil {
+		return nil, nil, false, err
+	}
+	f := newReader(h.value)
+	record := readMessageRecord(&f)
+	return f.Rest(), record.note, f.Err() == nil, f.Err()
+}

@@ -1,0 +1,106 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/diagnose"
+	"github.com/oncemq/oncemq/internal/admin/trace"
+	"github.com/oncemq/oncemq/internal/config"
+)
+
+func traceCommand() *cobra.Command {
+	c := onCluster("trace MESSAGE-ID", `Tell what happened to a message, and what came of it
+MESSAGE-ID may also be a duplicate ID or a correlation ID. The command searches the queues and
+topics that you may browse. Where the policy "history" is set, it also finds messages that have
+left, and follows the transactions that sent and consumed them. It fails if it finds nothing.`, traceMessage)
+	c.Flags().String("in", "", "search only queues that match `REGEXP`")
+	c.Flags().Uint("max-steps", admin.DefaultChainSteps,
+		"show at most `N` messages, and a tenth of that for each side of a transaction")
+	return c
+}
+
+// traced is the result of the command. Messages lists those with the message ID that have not left their queues.
+type traced struct {
+	Messages []admin.MessageSummary `json:"messages"`
+	admin.Chain
+}
+
+func traceMessage(c *call) error {
+	q := admin.ChainQuery{ID: c.args[0], In: c.text("in"), MaxSteps: c.number("max-steps")}
+	if q.MaxSteps < 1 || q.MaxSteps > admin.MaxChainSteps {
+		return config.Fault("max-steps", c.text("max-steps"), "out of range", fmt.Sprint("1 to ", admin.MaxChainSteps))
+	}
+	result, err := c.search(q)
+	for _, skipped := range result.NotSearched {
+		c.PrintErrln("not searched:", skipped.Error)
+	}
+	if err != nil {
+		return err
+	}
+	if len(result.Steps) == 0 {
+		c.PrintErr(coverageText(&result.Chain))
+		return fmt.Errorf("no queue has a message %q: it was consumed, expired or removed and is in no history, "+
+			"its transaction isn't committed, or it never arrived", q.ID)
+	}
+	return show(c.Command, result, func(out io.Writer) error {
+		_, err := io.WriteString(out, chainText(result.Steps))
+		c.PrintErr(coverageText(&result.Chain))
+		return err
+	})
+}
+
+// search asks a node for the chain, and shows its progress.
+func (c *call) search(q admin.ChainQuery) (traced, error) {
+	var searched, total atomic.Uint64
+	defer redraw(c.Command, func(since time.Duration) string {
+		if n, of := searched.Load(), total.Load(); of != 0 {
+			return fmt.Sprintf("%s %d of %d messages", bar(n, of), n, of)
+		}
+		return fmt.Sprintf("searching, %v", since.Round(time.Second))
+	})()
+	chain, err := c.api.Chain(c.Context(), q, func(n, of uint64) {
+		searched.Store(n)
+		total.Store(of)
+	})
+	// An older node lacks the route. A user who may browse nothing learns from the scan which queues it would need.
+	if status := admin.StatusOf(err); status == http.StatusNotFound || status == http.StatusForbidden || q.ID == "" {
+		return c.scanWaiting(q)
+	}
+	result := traced{Messages: []admin.MessageSummary{}, Chain: chain}
+	matches := uint64(0)
+	for _, step := range chain.Steps {
+		if step.Match != "" {
+			matches++
+		}
+		if step.Match == trace.MessageID && step.Left.IsZero() {
+			result.Messages = append(result.Messages, step.Message)
+		}
+	}
+	slices.SortStableFunc(result.Messages, func(a, b admin.MessageSummary) int { return cmp.Compare(a.Queue, b.Queue) })
+	// Scripts rely on all messages being listed, and the limit may have cut off matches.
+	if format := c.text("output"); chain.Truncated && matches > q.MaxSteps/2 && (format == "json" || format == "yaml") {
+		all, err := c.scanWaiting(q)
+		result.Messages = all.Messages
+		return result, err
+	}
+	return result, err
+}
+
+// scanWaiting browses each queue for the message ID, which works with every release.
+func (c *call) scanWaiting(q admin.ChainQuery) (traced, error) {
+	found, err := diagnose.Service{}.Trace(c.Context(), c.api, q.ID, q.In, admin.Scan{})
+	result := traced{found.Messages, admin.Chain{NotSearched: found.NotSearched}}
+	for _, m := range found.Messages {
+		result.Steps = append(result.Steps, admin.ChainStep{Match: trace.MessageID, Message: m, State: m.State()})
+	}
+	return result, err
+}

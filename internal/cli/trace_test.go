@@ -1,0 +1,58 @@
+package cli
+
+import (
+	"errors"
+	"regexp"
+	"strings"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/testkit"
+)
+
+func traceTellsTheStory(o operator, n testNode) {
+	o.all("policy set story.* history=1h", "queue create story.in", "msg send story.in figs --id order-1")
+	const waiting = "now                  waits in story.in at position 1, delivery-count 0\n"
+	if got := o.run(exitOK, "trace order-1 --in story"); !strings.HasPrefix(got, waiting) {
+		o.Errorf("a waiting message:\n%s", got)
+	}
+	ctx := o.Context()
+	client, err := oncemq.Dial(ctx, n.url, &oncemq.Config{ClientID: "billing-1"})
+	testkit.Must(o, err)
+	defer disconnect(client)
+	session, err := client.OpenSession(ctx, nil)
+	testkit.Must(o, err)
+	in, err := session.NewReceiver(ctx, "story.in", nil)
+	testkit.Must(o, err)
+	out, err := session.Sender(ctx, "story.out")
+	testkit.Must(o, err)
+	order, err := in.Receive(ctx)
+	testkit.Must(o, err)
+	testkit.Must(o, session.InTx(ctx, func(tx *oncemq.Tx) error {
+		return errors.Join(tx.Accept(order), tx.Send(ctx, out, &oncemq.Message{ID: "mail\n1"}),
+			tx.Send(ctx, out, &oncemq.Message{ID: "receipt-1", CorrelationID: "case-9"}))
+	}))
+	o.all("queue create story.parked", "msg move story.out story.parked --limit 1")
+
+	got := o.run(exitOK, "trace case-9 --in story")
+	got = regexp.MustCompile(`[-\d]{10} [:\d]{8}`).ReplaceAllString(got, "yyyy-mm-dd hh:mm:ss")
+	got = regexp.MustCompile(`transaction \S+,`).ReplaceAllString(got, "transaction T,")
+	wantText(o.T, "the story", got, `yyyy-mm-dd hh:mm:ss  order-1 in story.in
+yyyy-mm-dd hh:mm:ss  consumed from story.in by ANONYMOUS (client billing-1)
+                     in transaction T, which sent 2 messages
+                     ├─ "mail\n1 in story.out"
+yyyy-mm-dd hh:mm:ss  │  moved from story.out to story.parked by ANONYMOUS
+now                  │  waits in story.parked at position 1, delivery-count 0
+                     └─ receipt-1 in story.out (found by its correlation-id)
+now                     waits in story.out at position 2, delivery-count 0
+`, "history is empty in story.parked", "history reaches back to ")
+	wantText(o.T, "a consumed message", o.run(exitOK, "trace order-1 --in story -o json"),
+		`"messages":[]`, `"state":"consumed"`)
+	wantText(o.T, "an unknown ID", o.run(exitFailed, "trace order-0 --in story"), "no queue has", "history reaches")
+	wantText(o.T, "a wrong limit", o.run(exitWrong, "trace order-1 --max-steps 0"), "1 to 2000")
+}
+
+func traceListsAllWaitingMessagesDespiteItsLimit(o operator, _ testNode) {
+	o.all("queue create twins", "msg send twins a --id twin", "msg send twins b --id twin")
+	wantText(o.T, "JSON", o.run(exitOK, "trace twin --max-steps 1 -o json"), `"body":"b"`, `"truncated":true`)
+	wantText(o.T, "text", o.run(exitOK, "trace twin --max-steps 1"), "some messages are left out")
+}

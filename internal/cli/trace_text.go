@@ -1,0 +1,194 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/trace"
+	"github.com/oncemq/oncemq/internal/message/forward"
+)
+
+// story is the text of a chain. Each line has a time, the branches of the tree, and an event.
+type story struct{ strings.Builder }
+
+func chainText(steps []admin.ChainStep) string {
+	var s story
+	for i, tree := range subtrees(steps) {
+		root := &tree[0]
+		if i > 0 && root.Match == trace.MessageID && steps[0].Match == trace.MessageID {
+			s.WriteString("another message with the same id:\n")
+		} else if i > 0 {
+			s.WriteString("\n")
+		}
+		// Scripts read the lines of a message that waits, so it gets no title.
+		if root.Match != trace.MessageID || steps[0].Match != trace.MessageID || !root.Left.IsZero() {
+			s.line(localTime(root.Message.Arrived), "", titleOf(root))
+		}
+		s.tell(tree, "")
+	}
+	return s.String()
+}
+
+// subtrees splits steps before each one that is as deep as the first.
+func subtrees(steps []admin.ChainStep) (trees [][]admin.ChainStep) {
+	for len(steps) > 0 {
+		end := 1
+		for end < len(steps) && steps[end].Depth > steps[0].Depth {
+			end++
+		}
+		trees, steps = append(trees, steps[:end]), steps[end:]
+	}
+	return trees
+}
+
+func (s *story) line(when, branches, event string) {
+	fmt.Fprintf(s, "%-19s  %s%s\n", when, branches, quoteIfUnsafe(event))
+}
+
+// tell writes what happened to the first step of a tree, and then to the others.
+func (s *story) tell(tree []admin.ChainStep, indent string) {
+	step := &tree[0]
+	deaths := step.Message.Deaths
+	if step.Via == admin.ViaMoved { // the parent has told all but the cause of the last
+		if d := deaths[len(deaths)-1]; d.Reason == forward.ReasonMoved {
+			deaths = nil
+		} else {
+			deaths = []admin.Death{d}
+		}
+	}
+	for _, d := range deaths {
+		fmt.Fprintf(s, "%-19s  %sleft %s\n", localTime(d.Time), indent,
+			quoteIfUnsafe(strings.TrimSpace(d.Queue+" ("+d.Reason+") "+d.Description)))
+	}
+	if step.Left.IsZero() {
+		s.line("now", indent, waitingText(step))
+	} else {
+		s.line(localTime(step.Left), indent, leavingText(step))
+	}
+	if step.Subscribers > 0 && len(step.Subscriptions) > 0 {
+		s.line("", indent, "for "+firstOf(step.Subscriptions, step.Subscribers))
+	}
+	if replay := step.Message.Properties["oncemq_replay"]; replay != "" {
+		s.line("", indent, "as a copy from the replay "+replay)
+	}
+	if step.Commit != "" {
+		s.line("", indent, transactionText(step))
+	}
+	for _, note := range step.Notes {
+		s.line("", indent, "("+note+")")
+	}
+	children := subtrees(tree[1:])
+	isMove := func(child []admin.ChainStep) bool { return child[0].Via == admin.ViaMoved }
+	sent := slices.DeleteFunc(slices.Clone(children), isMove)
+	for i, child := range sent {
+		branch, below := "├─ ", "│  "
+		if i == len(sent)-1 {
+			branch, below = "└─ ", "   "
+		}
+		s.line("", indent+branch, titleOf(&child[0]))
+		s.tell(child, indent+below)
+	}
+	if at := slices.IndexFunc(children, isMove); at >= 0 {
+		s.tell(children[at], indent)
+	}
+}
+
+func titleOf(step *admin.ChainStep) string {
+	title := step.Message.Label()
+	if step.Match != "" && step.Match != trace.MessageID {
+		title += " (found by its " + step.Match + ")"
+	}
+	return title
+}
+
+func waitingText(step *admin.ChainStep) string {
+	m, verb := &step.Message, "waits in"
+	if m.Held {
+		verb = "is held by a consumer of"
+	}
+	return fmt.Sprintf("%s %s at position %s, delivery-count %d", verb, m.Queue, m.Position, m.Count)
+}
+
+func leavingText(step *admin.ChainStep) string {
+	text := step.State + " from " + strings.Join(append([]string{step.Message.Queue}, step.Subscriptions...), "::")
+	if step.To != "" {
+		text += " to " + step.To
+	}
+	if step.User != "" {
+		text += " by " + step.User
+	}
+	if step.Client != "" {
+		text += " (client " + step.Client + ")"
+	}
+	if step.Attempts > 1 {
+		text += fmt.Sprintf(", after %d attempts", step.Attempts)
+	}
+	return text
+}
+
+func transactionText(step *admin.ChainStep) string {
+	text := "in a transaction, which "
+	if step.Transaction != "" {
+		text = "in transaction " + step.Transaction + ", which "
+	}
+	var others []string
+	for _, m := range step.ConsumedWith {
+		others = append(others, m.Label())
+	}
+	if len(others) > 0 {
+		text += "also consumed " + firstFew(others) + ", and "
+	}
+	switch step.Sent {
+	case 0:
+		return text + "sent nothing"
+	case 1:
+		return text + "sent 1 message"
+	}
+	return text + fmt.Sprintf("sent %d messages", step.Sent)
+}
+
+// coverageText has a line for each reason why a chain may be incomplete.
+func coverageText(chain *admin.Chain) (text string) {
+	var empty, reaching []string
+	for _, r := range chain.Reach {
+		if r.Since.IsZero() {
+			empty = append(empty, r.Queue)
+		} else {
+			reaching = append(reaching, localTime(r.Since)+" in "+r.Queue)
+		}
+	}
+	add := func(start string, items []string) {
+		if len(items) > 0 {
+			text += start + quoteIfUnsafe(firstFew(items)) + "\n"
+		}
+	}
+	add("history is off in ", chain.HistoryOff)
+	add("history is empty in ", empty)
+	add("history reaches back to ", reaching)
+	if chain.Truncated {
+		text += "warning: some messages are left out; raise --max-steps, or narrow the search with --in\n"
+	}
+	return text
+}
+
+func firstFew(items []string) string { return firstOf(items, len(items)) }
+
+// firstOf lists up to five items, and counts the rest of total.
+func firstOf(items []string, total int) string {
+	shown := items[:min(len(items), 5)]
+	if total > len(shown) {
+		return fmt.Sprintf("%s and %d more", strings.Join(shown, ", "), total-len(shown))
+	}
+	return strings.Join(shown, ", ")
+}
+
+// localTime returns "" for the zero time.
+func localTime(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return t.Local().Format(time.DateTime)
+}

@@ -1,0 +1,113 @@
+package commands
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/cli/bench"
+	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/bench/interleave"
+	"github.com/oncemq/oncemq/test/harness/cluster"
+)
+
+var traceMessages = flag.Int("trace.messages", 1_000_000, "messages among which BenchmarkTrace searches")
+
+// BenchmarkTrace times "oncemq trace" on the leader of three nodes. Half of the messages are orders in history, and
+// half are their receipts, which wait. A quiet client of the same node commits alone and beside each search. The
+// results are medians, so run it with -benchtime 5x.
+func BenchmarkTrace(b *testing.B) {
+	leader := cluster.StartWith(b, localcluster.Config{Dir: b.TempDir(), Nodes: 3}).Leader()
+	cluster.CLI(b, leader.Admin, "", "policy", "set", "orders", "history=1h")
+	orders := *traceMessages / 2
+	processOrders(b, leader, orders)
+	quiet := newCommitter(b, leader)
+	quiet.median(3 * time.Second) // the nodes are still compacting, which would flatter the ratio
+	results := map[string][]float64{}
+	for round := 0; b.Loop(); round++ {
+		alone := quiet.median(time.Second)
+		n := orders * (2*(round%5) + 1) / 10
+		var took time.Duration
+		var done atomic.Bool
+		var searching sync.WaitGroup
+		searching.Go(func() {
+			defer done.Store(true)
+			began := time.Now()
+			out, _, err := cluster.Run(b, "", "trace", fmt.Sprint("order-", n), "--admin", leader.Admin)
+			took = time.Since(began)
+			if err != nil || !strings.Contains(out, fmt.Sprintf("receipt-%d in receipts", n)) {
+				b.Errorf("the trace of order %d: %v\n%s", n, err, out)
+			}
+		})
+		beside := quiet.medianUntil(done.Load)
+		searching.Wait()
+		for unit, value := range map[string]float64{
+			"trace-s": took.Seconds(), "alone-ms": alone, "beside-ms": beside, "ratio": beside / alone,
+		} {
+			results[unit] = append(results[unit], value)
+		}
+	}
+	for unit, values := range results {
+		b.ReportMetric(interleave.Median(values), unit)
+	}
+	b.ReportMetric(0, "ns/op")
+}
+
+// processOrders sends orders of 1 KiB, and turns them into receipts in transactions of ten.
+func processOrders(b *testing.B, at *cluster.Node, orders int) {
+	const workers, batch = 20, 10
+	ctx, client, body := b.Context(), connectTo(b, at), bench.Body(1024)
+	open := func(address string) (*oncemq.Session, *oncemq.Sender) {
+		s, err := client.OpenSession(ctx, nil)
+		testkit.Must(b, err)
+		out, err := s.Sender(ctx, address)
+		testkit.Must(b, err)
+		return s, out
+	}
+	if orders%(workers*batch) != 0 {
+		b.Fatalf("-trace.messages must be a multiple of %d", 2*workers*batch)
+	}
+	var working sync.WaitGroup
+	for range workers {
+		s, receipts := open("receipts")
+		in, err := s.NewReceiver(ctx, "orders", &oncemq.ReceiverOptions{Prefetch: 100})
+		testkit.Must(b, err)
+		transfer := func(tx *oncemq.Tx) error {
+			for range batch {
+				d, err := in.Receive(ctx)
+				if err != nil {
+					return err
+				}
+				receipt := &oncemq.Message{ID: strings.Replace(d.Message.ID.(string), "order", "receipt", 1), Value: "paid"}
+				if err := errors.Join(tx.Accept(d), tx.Send(ctx, receipts, receipt)); err != nil {
+					return err
+				}
+			}
+			return nil
+		}
+		working.Go(func() {
+			for i := 0; i < orders/workers && err == nil; i += batch {
+				err = s.InTx(ctx, transfer)
+			}
+			if err := errors.Join(err, in.Close(ctx)); err != nil {
+				b.Error(err)
+			}
+		})
+	}
+	_, out := open("orders")
+	for n := range orders {
+		_, err := out.SendAsync(ctx, &oncemq.Message{
+			ID: fmt.Sprint("order-", n), CorrelationID: fmt.Sprint("cart-", n), Data: body,
+			Properties: map[string]any{"region": "EU", "amount": int64(n)},
+		})
+		testkit.Must(b, err)
+	}
+	working.Wait()
+}
