@@ -58,6 +58,7 @@ type Checker struct {
 	violations []string       // ordering violations
 	phantoms   []string       // effects of orders that were never sent
 	dead       []string       // dead letters
+	latest     OrderID        // the order that was last reported as committed
 	counts     CheckerCounts
 }
 
@@ -139,6 +140,7 @@ func (c *Checker) Decided(id OrderID, o Outcome) {
 	switch o {
 	case Done:
 		c.counts.Committed++
+		c.latest = id
 		if f != nil {
 			if f.absent {
 				f.absent = false

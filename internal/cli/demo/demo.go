@@ -145,6 +145,9 @@ func (d *Demo) run(ctx context.Context, dir string, faults io.Writer) (res Resul
 	}
 	d.introduce()
 	if d.page != nil {
+		if err := d.keepHistory(startCtx); err != nil {
+			return Result{}, fmt.Errorf("turning history on: %w", err)
+		}
 		d.logf("watch it, and break nodes yourself, at %s", d.page.url())
 		defer d.page.serve(ctx)()
 		defer func() { d.page.conclude(ctx, res, err) }()

@@ -37,6 +37,13 @@ func (r record) message() *oncemq.Message {
 	return m
 }
 
+// named is like message, with an ID that tells it from its order in a trace.
+func (r record) named(kind string) *oncemq.Message {
+	m := r.message()
+	m.ID = fmt.Sprintf("%s %d/%d", kind, r.id.Producer+1, r.id.Number)
+	return m
+}
+
 // readRecord decodes a record from a message.
 func readRecord(m *oncemq.Message) (record, error) {
 	var r record

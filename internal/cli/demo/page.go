@@ -86,6 +86,7 @@ func (p *page) serve(ctx context.Context) (stop func()) {
 	mux := http.NewServeMux()
 	mux.Handle("GET /", console.DemoHandler())
 	mux.HandleFunc("GET /state", p.showState)
+	mux.HandleFunc("GET /trace", p.traceOrder)
 	mux.HandleFunc("POST /nodes/{node}/{fault}", p.control(p.askFault))
 	mux.HandleFunc("POST /automatic/{on}", p.control(func(r *http.Request, s *settings) error {
 		s.automatic = r.PathValue("on") == "true"

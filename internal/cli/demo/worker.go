@@ -110,9 +110,9 @@ func (w *worker) fill(ctx context.Context, tx *oncemq.Tx, delivery *oncemq.Deliv
 	credit := record{id: order.id, amount: -order.amount}
 	receipt := record{id: order.id, worker: w.index, receipt: w.demo.receipts[w.index] + 1}
 	return errors.Join(
-		tx.Send(ctx, w.debit, order.message()),
-		tx.Send(ctx, w.credit, credit.message()),
-		tx.Send(ctx, w.receipts, receipt.message()),
+		tx.Send(ctx, w.debit, order.named("debit")),
+		tx.Send(ctx, w.credit, credit.named("credit")),
+		tx.Send(ctx, w.receipts, receipt.named("receipt")),
 	)
 }
 

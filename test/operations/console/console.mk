@@ -14,7 +14,7 @@ setup-browser: ## Set-up: install Chromium's headless shell and the typeface of 
 
 generate-screenshots: $(CONSOLE_TOOLS)/ready setup-browser ## Documentation: renew docs/images, and save every console page in .cache/screenshots
 	cd test && ONCEMQ_SCREENSHOTS=$(abspath $(CACHE)/screenshots) $(GO) test -count=1 -run Screenshots ./operations/console
-	cp $(addprefix $(CACHE)/screenshots/,demo-light.png overview-light.png) docs/images/
+	cp $(addprefix $(CACHE)/screenshots/,demo-light.png overview-light.png trace-light.png) docs/images/
 
 bench-console: $(CONSOLE_TOOLS)/ready setup-browser ## Benchmarks: time the console with 10,000 queues, a million messages and one of 20 MB
 	cd test && $(GO) test -run '^$$' -bench Console -benchtime 1x ./operations/console

@@ -113,6 +113,7 @@ func (c *secured) openShop() {
 	timeout := "payment gateway timed out after 30 s"
 	c.reject(c.session(1, "shop", "billing-1"), "payments", declined(4242), timeout, declined(1881), declined(5100),
 		timeout, declined(3704), "unknown currency XTS", declined(6011), timeout)
+	c.addStories()
 	ledger := c.session(2, "shop", "ledger-sync")
 	c.begin(ledger, "ledger", "sale-20417")
 	c.begin(ledger, "ledger", "sale-20418")

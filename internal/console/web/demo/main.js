@@ -9,6 +9,7 @@ import { badge, button, card, empty, mono, muted, notice } from "../ui/parts.js"
 import { toasts } from "../ui/toast.js";
 import { faults, nodeCards } from "./nodes.js";
 import { control, readState } from "./state.js";
+import { orderTracer } from "./trace.js";
 
 /** @import { Incident, State } from "./state.js" */
 
@@ -90,19 +91,19 @@ function story(s) {
     : h("ul", { class: "story" }, latest.map((x) => h("li", {}, muted(minutes(x.time)), h("p", {}, caption(x))))));
 }
 
-const main = h("main", { class: "demo" });
+const live = h("div", { class: "live" });
 
 /** @param {State} [last] */
 async function refresh(last) {
   const fresh = await readState().catch(() => undefined);
   const s = fresh ?? (last && { ...last, running: false });
   if (s) {
-    patch(main, topBar(s), h("div", { role: "status" }, phase(s, !fresh)), counters(s), nodeCards(s),
+    patch(live, topBar(s), h("div", { role: "status" }, phase(s, !fresh)), counters(s), nodeCards(s),
       h("div", { class: "lower" }, throughput(s), story(s)));
   }
   if (!s?.verdict) setTimeout(refresh, fresh ? 250 : 2000, s);
 }
 
 applyTheme();
-document.body.replaceChildren(main, toasts);
+document.body.replaceChildren(h("main", { class: "demo" }, live, orderTracer()), toasts);
 void refresh();

@@ -34,6 +34,12 @@ export function keepCsrf(token) {
 
 export const hasSession = () => localStorage.getItem(csrfKey) !== null;
 
+/** @returns {Record<string, string>} */
+function credentials() {
+  const csrf = localStorage.getItem(csrfKey);
+  return csrf ? { "X-Oncemq-Csrf": csrf } : {};
+}
+
 /**
  * @param {string[]} path
  * @param {Query} query
@@ -62,13 +68,12 @@ function urlOf(path, query) {
  */
 export async function request(method, path, { query = {}, body, json, headers } = {}) {
   const url = urlOf(path, query);
-  const csrf = localStorage.getItem(csrfKey);
   let response, text;
   try {
     response = await fetch(url, {
       method,
       body: json ?? JSON.stringify(body),
-      headers: { "Content-Type": "application/json", ...(csrf && { "X-Oncemq-Csrf": csrf }), ...headers },
+      headers: { "Content-Type": "application/json", ...credentials(), ...headers },
       signal: AbortSignal.timeout(method === "GET" ? readTimeout : changeTimeout),
     });
     text = await response.text();
@@ -76,10 +81,50 @@ export async function request(method, path, { query = {}, body, json, headers } 
     const doubt = method === "GET" ? "" : "; the change may have taken effect, so check before you repeat it";
     throw new ApiError(0, "this node does not answer" + doubt);
   }
+  return { data: decode(path, response, text), tag: response.headers.get("ETag") ?? "" };
+}
+
+/**
+ * Returns the value of a response, or throws its error.
+ * @param {string[]} path
+ * @param {Response} response
+ * @param {string} text its body
+ */
+function decode(path, response, text) {
   const data = response.headers.get("Content-Type")?.includes("json") ? JSON.parse(text) : { detail: text };
   if (response.status === 401 && path[0] !== "session") signals.dispatchEvent(new Event("unauthorized"));
   if (!response.ok) throw new ApiError(response.status, data.detail || response.statusText);
-  return { data, tag: response.headers.get("ETag") ?? "" };
+  return data;
+}
+
+/**
+ * Yields the lines of JSON of an answer that may take any time, as long as they keep coming. Leaving the loop cancels
+ * the request.
+ * @param {string[]} path
+ * @param {Query} query
+ */
+export async function* streamLines(path, query) {
+  const cancel = new AbortController();
+  /** @type {<T>(step: Promise<T>) => Promise<T>} */
+  const inTime = (step) => {
+    const timer = setTimeout(() => cancel.abort(), readTimeout);
+    return step.catch(() => Promise.reject(new ApiError(0, "this node does not answer")))
+      .finally(() => clearTimeout(timer));
+  };
+  try {
+    const response = await inTime(fetch(urlOf(path, query), { headers: credentials(), signal: cancel.signal }));
+    if (!response.ok) decode(path, response, await inTime(response.text()));
+    const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
+    for (let rest = ""; reader;) {
+      const { done, value } = await inTime(reader.read());
+      if (done) return;
+      const lines = (rest + value).split("\n");
+      rest = lines.pop() ?? "";
+      yield* lines.map((line) => JSON.parse(line));
+    }
+  } finally {
+    cancel.abort();
+  }
 }
 
 /**

@@ -3,7 +3,9 @@
 import { change } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { count, number } from "../lib/format.js";
+import { messagesLink, originOf } from "../lib/history.js";
 import { go, href } from "../lib/route.js";
+import { lacks, permissionsOn } from "../lib/session.js";
 import { unreadWarning } from "../lib/unread.js";
 import { ask } from "../ui/dialog.js";
 import { button } from "../ui/parts.js";
@@ -38,7 +40,7 @@ function askMove({ queue, incarnation, messages }, verb) {
       if (taken === 0) throw new Error(`nothing was changed: ${why}`);
       // The page of a single message has nothing to show any more.
       if (verb !== "Copy" && location.hash.startsWith(`${href(["queues", queue, "messages"])}/`)) {
-        go(href(["queues", queue, "messages"]));
+        go(messagesLink(queue));
       }
       if (taken === messages.length) return taken === 1 ? `The message was ${done}.` : `${what} were ${done}.`;
       toast(`Only ${number(taken)} of ${what} could be ${done}: ${why}.`, "warning");
@@ -67,7 +69,16 @@ async function runOrWarn(action, values) {
  * @param {{lacks: string, small?: boolean}} options
  */
 export function messageActions(selection, options) {
+  const remove = button("Remove", () => askMove(selection, "Remove"), { ...options, kind: "danger" });
+  if (originOf(selection.queue)) return [remove];
   return [button("Copy", () => askMove(selection, "Copy"), options),
-    button("Move", () => askMove(selection, "Move"), options),
-    button("Remove", () => askMove(selection, "Remove"), { ...options, kind: "danger" })];
+    button("Move", () => askMove(selection, "Move"), options), remove];
+}
+
+/**
+ * Says why the user may not use those buttons in a queue or history, or returns "".
+ * @param {string} queue
+ */
+export async function lacksForActions(queue) {
+  return lacks(originOf(queue) ? "manage" : "consume", await permissionsOn(originOf(queue) || queue));
 }

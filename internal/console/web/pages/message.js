@@ -4,14 +4,14 @@ import { get } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { h } from "../lib/dom.js";
 import { bytes, moment, number } from "../lib/format.js";
+import { messagesLink, originOf } from "../lib/history.js";
 import { region } from "../lib/live.js";
 import { href, param } from "../lib/route.js";
-import { lacks, permissionsOn } from "../lib/session.js";
 import { bodyCard } from "../ui/body.js";
 import { card, columns, empty, facts, heading, mono, name, padded } from "../ui/parts.js";
 import { table } from "../ui/table.js";
 import { terminal } from "../ui/terminal.js";
-import { messageActions } from "./message-actions.js";
+import { lacksForActions, messageActions } from "./message-actions.js";
 import { messageBadges } from "./messages.js";
 
 /** @param {[string, string][]} entries */
@@ -23,22 +23,25 @@ const asFacts = (entries) => facts(entries.map(([key, value]) => [key, mono(valu
  */
 async function load(queue, position) {
   const query = { incarnation: param("incarnation") || param("life"), "body-offset": param("offset") };
-  /** @type {[API.MessageDetail, string[]]} */
-  const [detail, granted] = await Promise.all([
-    get(["queues", queue, "previews", position], query), permissionsOn(queue)]);
+  /** @type {[API.MessageDetail, string]} */
+  const [detail, lacking] = await Promise.all([
+    get(["queues", queue, "previews", position], query), lacksForActions(queue)]);
   const m = detail.message;
-  const missing = m.held ? "A consumer holds this message." : lacks("consume", granted);
+  const missing = m.held ? "A consumer holds this message." : lacking;
+  const origin = originOf(queue);
+  const id = m.id || detail.headers["duplicate-id"] || detail.headers["correlation-id"];
   const extras = [...Object.entries(m.properties), ...Object.entries(detail.annotations)];
   return [
     heading(`Message ${position}`, {
-      up: [["Queues and topics", href(["queues"])], [queue, href(["queues", queue, "messages"])]],
+      up: [["Queues and topics", href(["queues"])], [origin ? `History of ${origin}` : queue, messagesLink(queue)]],
       badges: messageBadges(m),
-      actions: messageActions({ queue, incarnation: detail.incarnation, messages: [m] }, { lacks: missing }),
+      actions: [id && h("a", { class: "button", href: href(["trace"], { id }) }, "Trace"),
+        messageActions({ queue, incarnation: detail.incarnation, messages: [m] }, { lacks: missing })],
     }),
     columns(
       card("Headers", padded(asFacts(Object.entries({
-        ...(m.id && { "message-id": m.id }), ...(m.arrived && { arrived: moment(m.arrived) }), ...detail.headers,
-        "delivery-count": number(m.count), size: bytes(m.bytes),
+        ...(m.id && { "message-id": m.id }), ...(m.arrived && { [origin ? "left" : "arrived"]: moment(m.arrived) }),
+        ...detail.headers, "delivery-count": number(m.count), size: bytes(m.bytes),
       })))),
       card("Properties and annotations", extras.length > 0 ? padded(asFacts(extras)) : empty("None"))),
     bodyCard(detail),

@@ -4,14 +4,14 @@ import { get } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { h, patch } from "../lib/dom.js";
 import { bytes, count, moment, number } from "../lib/format.js";
+import { originOf } from "../lib/history.js";
 import { region, reload, setParams } from "../lib/live.js";
 import { href, param, withParams } from "../lib/route.js";
-import { lacks, permissionsOn } from "../lib/session.js";
 import { form } from "../ui/form.js";
 import { badge, button, empty, mono, muted, name, padded, turn } from "../ui/parts.js";
 import { figure, table } from "../ui/table.js";
 import { terminal } from "../ui/terminal.js";
-import { messageActions } from "./message-actions.js";
+import { lacksForActions, messageActions } from "./message-actions.js";
 
 /** @param {API.MessageSummary} m */
 export function messageBadges(m) {
@@ -42,14 +42,15 @@ function selectable(queue, { incarnation, messages }, missing) {
     patch(within.children[0], bar(free.filter((_, i) => boxes[i].checked)));
   };
   return h("div", { class: "selectable", onclick }, h("div", { class: "selection" }, bar([])),
-    table("Messages", columnsOf(incarnation), messages));
+    table("Messages", columnsOf(queue, incarnation), messages));
 }
 
 /**
+ * @param {string} queue
  * @param {string} incarnation
  * @returns {import("../ui/table.js").Column<API.MessageSummary>[]}
  */
-function columnsOf(incarnation) {
+function columnsOf(queue, incarnation) {
   return [
     {
       title: "Message ID",
@@ -59,28 +60,29 @@ function columnsOf(incarnation) {
           name(m.id || `position ${m.position}`, href(["queues", m.queue, "messages", m.position], { incarnation })),
           messageBadges(m))),
     },
-    { title: "Arrived", cell: (m) => muted(moment(m.arrived) || "unknown") },
+    { title: originOf(queue) ? "Left" : "Arrived", cell: (m) => muted(moment(m.arrived) || "unknown") },
     {
       title: "Body", wraps: true,
       cell: (m) => (m.body.includes("\ufffd") ? muted("binary") : mono(m.body.replace(/\s+/g, " "))),
     },
     { title: "Size", numeric: true, minor: true, cell: (m) => bytes(m.bytes) },
-    { title: "Deliveries", numeric: true, minor: true, cell: (m) => figure(m.count) },
+    originOf(queue) ? { title: "What happened", cell: (m) => m.id && name("Trace", href(["trace"], { id: m.id })) }
+      : { title: "Deliveries", numeric: true, minor: true, cell: (m) => figure(m.count) },
   ];
 }
 
 /** @param {string} queue */
 async function load(queue) {
   const [selector, after] = [param("selector"), param("after")];
-  /** @type {[API.Previews, string[]]} */
-  const [page, granted] = await Promise.all([
-    get(["queues", queue, "previews"], { selector, after }), permissionsOn(queue)]);
-  let content = selectable(queue, page, lacks("consume", granted));
+  /** @type {[API.Previews, string]} */
+  const [page, lacking] = await Promise.all([
+    get(["queues", queue, "previews"], { selector, after }), lacksForActions(queue)]);
+  let content = selectable(queue, page, lacking);
   if (page.messages.length === 0 && page.next) {
     content = empty("No match so far", "A request searches only a part of a long queue. Continue with Next.", "search");
   } else if (page.messages.length === 0) {
     content = selector ? empty("No message matches", "Change the selector.", "search")
-      : empty(after ? "No more messages" : "The queue is empty");
+      : empty(after ? "No more messages" : `The ${originOf(queue) ? "history" : "queue"} is empty`);
   }
   return [content, h("footer", {}, terminal(command("msg browse", [queue], { selector })),
     h("div", { class: "row pager" }, muted(count(page.messages.length, "message")),

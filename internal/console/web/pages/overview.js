@@ -6,18 +6,18 @@ import { bytes, count, duration, number, rate } from "../lib/format.js";
 import { overview } from "../lib/health.js";
 import { region } from "../lib/live.js";
 import { href } from "../lib/route.js";
-import { depthChart, historyCharts, rateChart } from "../ui/history.js";
+import { depthChart, sampleCharts, rateChart } from "../ui/samples.js";
 import { icon } from "../ui/icons.js";
 import { card, empty, heading, name, stats } from "../ui/parts.js";
 import { figure, table } from "../ui/table.js";
 
-/** @type {import("../ui/history.js").HistoryChart} */
+/** @type {import("../ui/samples.js").HistoryChart} */
 const transactionChart = {
   title: "Transactions", unit: "per second",
   lines: [["Committed", "committed_per_s", "blue"], ["Rolled back", "rolled_back_per_s", "amber"]],
 };
 
-/** @type {import("../ui/history.js").HistoryChart} */
+/** @type {import("../ui/samples.js").HistoryChart} */
 const deadLetterChart = {
   title: "Failures", unit: "per second",
   lines: [["Redelivered", "redelivered_per_s", "amber"], ["Dead-lettered", "dead_lettered_per_s", "red"]],
@@ -70,7 +70,7 @@ export function overviewPage() {
   return [
     heading("Overview"),
     region(() => overview().then((o) => [healthSentence(o), totals(o)])),
-    ...historyCharts(["samples"], [rateChart, depthChart, transactionChart, deadLetterChart]),
+    ...sampleCharts(["samples"], [rateChart, depthChart, transactionChart, deadLetterChart]),
     card("Largest backlogs", region(deepest), h("a", { href: href(["queues"], { sort: "-depth" }) }, "All queues")),
   ];
 }

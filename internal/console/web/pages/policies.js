@@ -16,7 +16,7 @@ let known = [];
 
 /** @type {Record<string, [suffix: string, size: number][]>} */
 const units = {
-  milliseconds: [["h", 3_600_000], ["m", 60_000], ["s", 1000], ["ms", 1]],
+  milliseconds: [["d", 86_400_000], ["h", 3_600_000], ["m", 60_000], ["s", 1000], ["ms", 1]],
   bytes: [["GiB", 2 ** 30], ["MiB", 2 ** 20], ["KiB", 1024]],
 };
 

@@ -3,11 +3,12 @@
 import { get } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { h } from "../lib/dom.js";
-import { bytes, count, duration, number, sentence } from "../lib/format.js";
+import { bytes, count, duration, moment, number, sentence } from "../lib/format.js";
+import { historyOf } from "../lib/history.js";
 import { region } from "../lib/live.js";
 import { href } from "../lib/route.js";
 import { permissionsOn } from "../lib/session.js";
-import { depthChart, historyCharts, rateChart } from "../ui/history.js";
+import { depthChart, sampleCharts, rateChart } from "../ui/samples.js";
 import { card, columns, empty, heading, mono, name, notice, padded, stats, tabs } from "../ui/parts.js";
 import { table } from "../ui/table.js";
 import { terminal } from "../ui/terminal.js";
@@ -20,6 +21,28 @@ import { stateBadges } from "./queues.js";
 import { routesPanel } from "./routes.js";
 
 /** @param {API.Queue} q */
+function reach({ name: address, message_history: kept }) {
+  if (!kept) return { label: "History", value: "Off", note: "set by a policy" };
+  const tile = { label: "History", href: href(["queues", address, "history"]) };
+  if (!kept.oldest) return { ...tile, value: "Empty", note: `keeps ${duration(kept.retention_ms / 1000)}` };
+  const age = Math.max(0, Date.now() - Date.parse(kept.oldest)) / 1000;
+  return { ...tile, value: duration(age), note: `back, of ${duration(kept.retention_ms / 1000)}` };
+}
+
+/** @param {API.QueueHistory} kept */
+function historyFigures(kept) {
+  const [day, time] = moment(kept.oldest).split(" ");
+  return stats([
+    { label: "Reaches back to", value: time ?? "–", note: day },
+    { label: "Messages that have left", value: number(kept.records), note: bytes(kept.bytes) },
+    {
+      label: "Kept for", value: duration(kept.retention_ms / 1000),
+      note: kept.max_bytes ? `up to ${bytes(kept.max_bytes)}` : "while there is space",
+    },
+  ]);
+}
+
+/** @param {API.Queue} q */
 function figures(q) {
   return stats([
     { label: "Messages", value: number(q.depth), note: bytes(q.bytes) },
@@ -30,6 +53,7 @@ function figures(q) {
       label: "Consumers", value: number(q.consumers),
       note: q.kind === "topic" ? count(q.subscriptions, "subscription") : "attached now",
     },
+    reach(q),
   ]);
 }
 
@@ -66,6 +90,7 @@ async function top(address, tab, below) {
   });
   below.hidden = false;
   const names = ["", q.kind === "topic" ? "subscriptions" : "messages", "consumers"];
+  if (q.message_history) names.push("history");
   return [
     heading(address, {
       up: [["Queues and topics", href(["queues"])]], badges: stateBadges(q), actions: queueActions(q, granted),
@@ -75,6 +100,7 @@ async function top(address, tab, below) {
       t === tab,
     ])),
     !tab && figures(q),
+    tab === "history" && q.message_history && historyFigures(q.message_history),
   ];
 }
 
@@ -85,10 +111,12 @@ async function top(address, tab, below) {
  */
 export function queuePage(address, tab = "", position = "") {
   if (tab === "messages" && position) return messagePage(address, position);
-  const view = new Map([["messages", messageBrowser], ["consumers", consumerList], ["subscriptions", subscriptionList]])
-    .get(tab);
+  const view = new Map([
+    ["messages", messageBrowser], ["consumers", consumerList], ["subscriptions", subscriptionList],
+    ["history", () => messageBrowser(historyOf(address))],
+  ]).get(tab);
   const below = h("div", { class: "region" }, view ? view(address) : [
     region(() => diagnosis(address)), region(() => routesPanel(address)),
-    historyCharts(["queues", address, "samples"], [rateChart, depthChart])]);
+    sampleCharts(["queues", address, "samples"], [rateChart, depthChart])]);
   return [region(() => top(address, view ? tab : "", below)), below];
 }

@@ -15,6 +15,7 @@ import { queuePage } from "./queue.js";
 import { queuesPage } from "./queues.js";
 import { routesPage } from "./routes.js";
 import { sendPage } from "./send.js";
+import { tracePage } from "./trace.js";
 import { transactionsPage } from "./transactions.js";
 import { usersPage } from "./users.js";
 
@@ -38,6 +39,7 @@ export const sections = [
   { path: "cluster", title: "Cluster", icon: "cluster", page: clusterPage, cluster: true },
   { path: "queues", title: "Queues and topics", icon: "queues", page: queueOrList, group: "Messaging" },
   { path: "send", title: "Send", icon: "send", page: sendPage },
+  { path: "trace", title: "Trace", icon: "search", page: tracePage },
   { path: "dead-letters", title: "Dead letters", icon: "dead", page: deadLettersPage },
   { path: "transactions", title: "Transactions", icon: "transactions", page: transactionsPage, cluster: true },
   { path: "routes", title: "Routes", icon: "routes", page: routesPage },

@@ -26,6 +26,11 @@ export function demoTests(page) {
     const killed = await breakLeader(page, "Kill");
     await see(page, `kill ${killed}`, ".mark");
     assert.deepEqual(await page.locator(".zero-card.ok strong").allInnerTexts(), ["0", "0"]);
+    await page.locator(".figures div:has(dt:text('Committed')) dd:not(:text-is('0'))").waitFor();
+    await press(page, "Trace an order");
+    await see(page, "sent 3 messages", ".chain");
+    assert.deepEqual(await page.locator(".step .place .name").allInnerTexts(),
+      ["orders", "ledger.credit", "ledger.debit", "receipts"]);
     if (long) {
       await checkAccessibility(page, "dark");
       await page.locator("text=took effect exactly once").waitFor({ timeout: 240_000 });

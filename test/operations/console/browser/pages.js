@@ -81,6 +81,27 @@ export function pageTests(page) {
     await see(page, "The body is empty");
   });
 
+  it("traces a message back to its order, and opens that in history", async () => {
+    await open(page, "trace");
+    await fill(page, { id: "mail-881" });
+    await press(page, "Trace");
+    await see(page, "the mailbox is full", ".fork .fork .straight .step.match");
+    await see(page, "1 of 3 sent: not found", ".gap");
+    await see(page, "History is off in");
+    await see(page, "Consumed by shop · client worker-2", ".chain > li > .step");
+    await page.click(".step >> text=order-4711");
+    await see(page, '"sku": "PEAR-12"');
+    await see(page, "History of web.sales", ".crumbs");
+    await open(page, "trace?id=order-4711&in=(");
+    await see(page, "Not valid");
+  });
+
+  it("keeps histories out of the lists", async () => {
+    for (const path of ["queues", "queue-rates", "overview"]) {
+      assert.doesNotMatch(JSON.stringify(await api(path)), /\$history/, path);
+    }
+  });
+
   it("says whether a user may do something", async () => {
     await open(page, "users/check");
     await fill(page, { user: "desk", permission: "delete", address: "orders.eu" });
@@ -95,7 +116,7 @@ export function pageTests(page) {
     const fields = [
       ["queues", shown], [`queues/${name}`, `expired${shown}`], [`queues/${name}/messages`, shown],
       [`queues/${name}/consumers`, shown], [`queues/DLQ.${name}/messages/1`, shown],
-      [`dead-letters/DLQ.${name}`, shown],
+      [`dead-letters/DLQ.${name}`, shown], [`trace?id=${name}`, shown],
       [`queues/topic${name}/subscriptions`, shown], ["transactions", shown],
       ["transactions/prepared", "<b>'$(id)'</b>"],
       ["connections", shown], ["policies", shown], [`users/user/${user}`, shown], ["users/roles", shown],

@@ -75,5 +75,8 @@ await see(page, "was isolated");
 await watchFor(2500);
 await page.mouse.move(0, 0);
 await shoot("demo");
+await press(page, "Trace an order");
+await see(page, "sent 3 messages");
+await shoot("demo-trace");
 await demo.stop();
 await browser.close();

@@ -27,7 +27,7 @@ export const depthChart = {
  * @param {string[]} path of the history in the admin API
  * @param {HistoryChart[]} charts
  */
-export function historyCharts(path, charts) {
+export function sampleCharts(path, charts) {
   const minutes = () => (periods.has(Number(param("minutes"))) ? Number(param("minutes")) : 60);
   const choice = async () => tabs("Period",
     [...periods].map(([n, label]) => [label, withParams({ minutes: n }), n === minutes()]), "segments");
