@@ -107,6 +107,11 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "A certificate expires within 14 days."}
+      - alert: OncemqHistoryDropped
+        expr: delta((max without (instance, pod) (oncemq_history_dropped_total))[30m:1m]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "History was dropped early, because {{ $labels.cause }} ran short. See oncemq queue info."}
       # Only the leader reports the age. The range keeps a failover from ending the alert.
       - alert: OncemqBackupOld
         expr: min without (instance, pod) (last_over_time(oncemq_backup_age_seconds[15m])) > 26 * 3600

@@ -28,6 +28,7 @@ tests:
       - {series: 'oncemq_bridge_state{bridge="b", state="halted"}', values: 0x59 1x30}
       - {series: 'oncemq_route_suspended{route="r"}', values: 0x59 1x30}
       - {series: 'oncemq_insecure', values: 0x59 1x30}
+      - {series: 'oncemq_history_dropped_total{cause="disk"}', values: 7x69 9x20}
       - {series: 'oncemq_backup_age_seconds', values: 90000+60x90}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 55m, exp_samples: []}
@@ -55,6 +56,7 @@ tests:
           - {labels: '{alertname="OncemqLoginSourceDown"}', value: 1}
           - {labels: '{alertname="OncemqCertificateEnds"}', value: 1}
           - {labels: '{alertname="OncemqInsecure"}', value: 1}
+          - {labels: '{alertname="OncemqHistoryDropped"}', value: 1}
           - {labels: '{alertname="OncemqBackupOld"}', value: 1}
   # With the chart's labels, one release is down beside a healthy one, whose leader moves to another pod.
   - interval: 1m

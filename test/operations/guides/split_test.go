@@ -42,7 +42,7 @@ func TestSplitGuideMovesEachMessageOnceAndInOrder(t *testing.T) {
 	}, "\n")))
 }
 
-// splitPrograms are the shop and the worker of split.md. They answer each line of standard input when it is carried out.
+// splitPrograms are the shop and the worker of split.md. They carry out and answer each line of standard input.
 func splitPrograms() {
 	const oldCluster, newCluster, batch = "amqps://127.0.0.1,127.0.0.2,127.0.0.3", "amqps://127.0.0.6", 20
 	var sent int64
