@@ -5,6 +5,7 @@ package guides
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/manual"
+	"github.com/oncemq/oncemq/test/harness/stomp"
 )
 
 const firstProgram = "docs/start/first-program.md"
@@ -27,6 +29,14 @@ func TestFirstProgramInJava(t *testing.T) {
 func TestFirstProgramInPython(t *testing.T) {
 	runFirstProgram(t, "python", "worker.py", "ln -s '"+installed(t, ".cache/proton")+"' venv\n"+
 		`export PYTHONPATH="$checkout/python"`)
+}
+
+func TestFirstProgramInNode(t *testing.T) {
+	// stomp.Node installs the package beside its copy of a program.
+	empty := t.TempDir() + "/empty.js"
+	check(os.WriteFile(empty, nil, 0o600))
+	args := stomp.Node(t, empty).Args
+	runFirstProgram(t, "js", "worker.mjs", "ln -s '"+filepath.Dir(args[len(args)-1])+"/node_modules'")
 }
 
 // runFirstProgram follows the tutorial in one language. The tests have no network, so install, unless it is empty,
