@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -62,7 +63,8 @@ func (a *api) withMessage(ctx context.Context, incarnation uint64, m *Message, u
 		return err
 	}
 	defer release()
-	m.Encoded, err = a.Node.Message(nil, command.Incarnation(incarnation), m.Position)
+	storedIn := cmp.Or(m.storedIn, command.Incarnation(incarnation))
+	m.Encoded, err = a.Node.Message(nil, storedIn, cmp.Or(m.storedAs, m.Position))
 	if err == nil {
 		err = use()
 	}

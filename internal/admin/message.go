@@ -56,6 +56,9 @@ type Message struct {
 	Encoded []byte `json:"encoded"`
 
 	size uint32 // of Encoded, known before it is read
+	// storedIn and storedAs say where Encoded is, unless they are 0. A topic keeps its scheduled messages apart.
+	storedIn command.Incarnation
+	storedAs uint64
 }
 
 // Send is a message to store. Encoded has all of its AMQP sections, as on the wire.
@@ -151,9 +154,11 @@ func (q sliceQuery) read(v *state.View, queue string) (Slice, bool) {
 		command.MaxMoved, q.filter)
 	s := Slice{Incarnation: uint64(of), Next: next, More: more}
 	for _, x := range list {
+		storedIn, storedAs := v.StoredAs(queue, x.Position)
 		s.Messages = append(s.Messages, Message{
 			Position: x.Position, Count: x.Count, Held: x.Held, Delayed: x.Delayed, Overlay: x.Overlay,
 			Arrived: timeOf(x.Arrived), size: x.Size, Backoff: x.Delayed && x.Due == 0,
+			storedIn: storedIn, storedAs: storedAs,
 			// A sender can name a year that JSON cannot hold.
 			Due: timeOf(min(x.Due, command.MaxWall-1)), Expires: timeOf(min(x.Expires, command.MaxWall-1)),
 		})

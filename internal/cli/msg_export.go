@@ -104,18 +104,9 @@ func exportQueue(c *cobra.Command, f msgFlags, args []string) (err error) {
 	if err != nil && r.Messages == 0 {
 		return err
 	}
-	warnOfSchedule(&call{Command: c, api: api}, args[0])
 	_, printErr := fmt.Fprintf(c.ErrOrStderr(), "%d messages of queue %s, up to position %d\n",
 		r.Messages, args[0], r.Position)
 	return errors.Join(err, printErr)
-}
-
-// warnOfSchedule says if an export may lack messages. It is silent for a user who may not view the address.
-func warnOfSchedule(c *call, name string) {
-	if q, err := c.queue(name); err == nil && q.Kind == admin.KindTopic && q.Delayed > 0 {
-		c.PrintErrln("warning: this topic has delayed messages; those that it publishes only when they are due " +
-			"are not exported, but a backup has them")
-	}
 }
 
 // importQueue reads a file or standard input.

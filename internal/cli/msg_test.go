@@ -83,7 +83,7 @@ func TestExportAndImportResumeAndExplainErrors(t *testing.T) {
 	wantText(t, "an invalid URL", errs, "scheme")
 }
 
-func TestExportWarnsOfScheduledMessages(t *testing.T) {
+func TestScheduledMessageSurvivesExportAndImport(t *testing.T) {
 	n := startNode(t, filepath.Join(t.TempDir(), "n1"))
 	execute(t, exitOK, "topic", "create", "t", "--admin", n.admin)
 	c, err := oncemq.Dial(t.Context(), n.url, &oncemq.Config{})
@@ -105,6 +105,10 @@ func TestExportWarnsOfScheduledMessages(t *testing.T) {
 	if err := sender.Send(t.Context(), m); err != nil {
 		t.Fatal(err)
 	}
-	_, errs := execute(t, exitOK, "msg", "export", "t", "--admin", n.admin)
-	wantText(t, "export", errs, "are not exported", "0 messages")
+	file := filepath.Join(t.TempDir(), "export")
+	execute(t, exitOK, "msg", "export", "t", file, "--admin", n.admin)
+	execute(t, exitOK, "topic", "create", "copy", "--admin", n.admin)
+	execute(t, exitOK, "msg", "import", "copy", file, "--url", n.url)
+	out, _ := execute(t, exitOK, "msg", "export", "copy", "--admin", n.admin)
+	wantText(t, "a topic without subscriptions", out, "reminder", "x-opt-oncemq-publish-when-due")
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -108,22 +109,39 @@ func (v *View) BrowseAs(reader *Reader,
 	if a == nil || inc != 0 && a.inc != inc {
 		return dst, 0, after, false, false
 	}
+	scan := browseScan{list: dst, limit: limit, delayed: true, match: match, reader: reader}
 	next = after
-	scan := browseScan{a: a, s: a.queue, list: dst, limit: limit, delayed: true, match: match, reader: reader}
-	for at := a.resumeIndex(after); at < len(a.nextSeq); at++ {
+	if a.schedule != nil && (after == 0 || isScheduled(after)) {
+		if next, more = v.scanSchedule(&scan, a, after); more {
+			return scan.list, a.inc, next, true, true
+		}
+	}
+	if isScheduled(after) {
+		after = 0
+	}
+	last, more := v.scanAfter(&scan, a, a.resumeIndex(after), after)
+	return scan.list, a.inc, cmp.Or(last, next), more, true
+}
+
+// scanAfter scans the messages of a that follow a position, from the priority with the index at. It returns the last
+// position that it has examined, or else after.
+func (v *View) scanAfter(scan *browseScan, a *address, at int, after uint64) (next uint64, more bool) {
+	scan.a, scan.s = a, a.queue
+	next = after
+	for ; at < len(a.nextSeq); at++ {
 		from := seqnum.FirstOf(a.nextSeq[at])
 		if after != 0 && after>>seqnum.CounterBits == from>>seqnum.CounterBits {
 			from = after + 1
 		}
-		seq := v.scanRange(&scan, from, a.nextSeq[at])
+		seq := v.scanRange(scan, from, a.nextSeq[at])
 		if seq > from {
 			next = seq - 1
 		}
 		if seq < a.nextSeq[at] {
-			return scan.list, a.inc, next, true, true
+			return next, true
 		}
 	}
-	return scan.list, a.inc, next, false, true
+	return next, false
 }
 
 // browseScan holds the parameters and the results of one call of Slice or Browse.

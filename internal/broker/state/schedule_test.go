@@ -1,11 +1,13 @@
 package state
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
 )
@@ -152,4 +154,48 @@ func TestScheduledDuplicateIsSkippedWithoutSubscribers(t *testing.T) {
 	p.commit(command.Commit{Sends: []command.TxSend{send, send}})
 	p.send("t", string(send.Message))
 	p.wantDelayed("t", 1)
+}
+
+func TestBrowseListsEachScheduledMessageOnceBeforeTheOthers(t *testing.T) {
+	p := withEmptyTopic(newBroker(t))
+	p.listenTo(1, "t", command.Subscription{})
+	urgent := string(msgcodec.AppendHeader(nil, &msgcodec.Header{Priority: 9}))
+	p.send("t", note("d"), urgent+note("c"), inASecond("b"), urgent+inASecond("a"))
+	want := []uint64{seqnum.First(9) | scheduledBit, 1 | scheduledBit, seqnum.First(9), 1}
+	for limit := 1; limit <= len(want); limit++ {
+		var list []command.Browsed
+		for after, more := uint64(0), true; more && len(list) <= len(want); {
+			list, _, after, more, _ = p.m.Browse(list, "t", 0, after, limit, nil)
+		}
+		if !slices.EqualFunc(list, want, func(x command.Browsed, position uint64) bool {
+			return x.Position == position && x.Delayed == isScheduled(position) && x.Overlay == nil
+		}) {
+			t.Errorf("slices of %d list %+v, want the positions %d", limit, list, want)
+		}
+	}
+	if list, _, _, _, _ := p.m.Browse(nil, "t", 0, want[1]-1, 1, nil); list[0].Position != want[1] {
+		t.Errorf("the message at %d is %+v", want[1], list[0])
+	}
+	p.tick(1000)
+	if list, _, _, _, _ := p.m.Browse(nil, "t", 0, want[0], 10, nil); len(list) != len(want) {
+		t.Errorf("a scan during which the messages became due goes on with %+v", list)
+	}
+}
+
+func TestFullWildcardKeepsScheduledMessagesAndRecovers(t *testing.T) {
+	for _, rule := range []uint64{command.FullRefuse, command.FullHold} {
+		p := withEmptyTopic(newBroker(t))
+		p.policy("#", number(command.MaxMessages, 1), number(command.WhenFull, rule))
+		p.policy("t", number(command.MaxMessages, 10))
+		p.attach(&command.LinkOpen{Link: 1, Address: "#", Create: true, Routing: command.Multicast}, 0)
+		p.send("t", inASecond("a"), inASecond("b"), inASecond("c"))
+		p.tick(1000)
+		p.trySchedule("refused")
+		p.wantRefusal("is full")
+		p.allow(1, 10)
+		p.wantTexts("a", "b", "c")
+		p.settle(1, command.Accepted, p.refs()...)
+		p.trySchedule("accepted")
+		p.wantRefusal("")
+	}
 }
