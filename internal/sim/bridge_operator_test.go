@@ -420,3 +420,24 @@ func TestEveryBridgeCommandInEveryState(t *testing.T) {
 		t.Errorf("the commands have met only the states %v", seen)
 	}
 }
+
+// An earlier release has stored selectors that are refused today.
+func TestBridgeWhoseSelectorIsRefusedCanBeRemoved(t *testing.T) {
+	t.Parallel()
+	for _, direction := range []string{"push", "pull", "local"} {
+		for _, topic := range []bool{false, true} {
+			w := newOperatedBridge(1, direction, topic)
+			w.change(command.BridgeRemove)
+			w.await("the first bridge is removed", w.is(command.BridgeRemoved))
+			w.config.Selector = "color = \u2018red\u2019"
+			bridgeCommands["add"](w)
+			w.await("the selector is refused", w.is(command.BridgeBlocked))
+			w.change(command.BridgeRemove)
+			w.await("the bridge is removed", w.is(command.BridgeRemoved))
+			w.leaveNothing()
+			if len(w.violations) > 0 {
+				t.Errorf("%s from a %s: %s", direction, w.routing(), w.violations[0])
+			}
+		}
+	}
+}
