@@ -52,10 +52,10 @@ type Config struct {
 	Seed uint64
 }
 
-// Outdated reports whether the bridge has changed since c was made, so that it must start over. Its key changes without
-// a revision when the cluster reaches feature level 5.
+// Outdated reports whether the bridge has changed since c was made, so that it must start over. A new feature level can
+// change it without a revision.
 func (c *Config) Outdated(now *state.BridgeInfo) bool {
-	return now.Revision != c.Revision || now.Key.IsZero() != c.Key.IsZero()
+	return now.Revision != c.Revision || now.Key.IsZero() != c.Key.IsZero() || now.StoresAttempts != c.StoresAttempts
 }
 
 // End returns the configuration of one side.
@@ -90,6 +90,10 @@ type Bridge struct {
 	userIDs userIDs
 	// countRefused is set if Artemis does not tell the bridge how many messages the source has.
 	countRefused bool
+	// limitRefused is set if asking Artemis for its delivery limit has ended a run.
+	limitRefused bool
+	unsafeSource bool                   // the last run has ended with errNoRedelivery
+	attempts     command.BridgeAttempts // see attempts.go
 }
 
 // New returns a bridge whose state in cfg is active.
@@ -121,6 +125,7 @@ func (b *Bridge) Step(now time.Time) {
 	if b.run == nil && !b.done && !now.Before(b.retryAt) {
 		b.run = newRun(b, now)
 		b.status.Run = b.run.number
+		b.status.Attempt = command.NoAttempt
 	}
 	if b.run == nil {
 		return
@@ -139,6 +144,7 @@ func (b *Bridge) endRun(err error, now time.Time) {
 	if b.cfg.Hold != nil {
 		b.cfg.Hold.Close()
 	}
+	b.unsafeSource = errors.Is(err, errNoRedelivery)
 	removing := b.goal == command.BridgeRemoved
 	switch {
 	case !b.stopBy.IsZero():
@@ -155,9 +161,9 @@ func (b *Bridge) endRun(err error, now time.Time) {
 		b.status.State, b.done = b.goal, true
 		return
 	case !removing && (refusedWith(err, amqp.ErrCondBridgeDiverged) || errors.Is(err, errOtherCluster)),
-		errors.Is(err, errUndeliverable), errors.Is(err, errLastDelivery):
+		errors.Is(err, errUndeliverable), errors.Is(err, errLastDelivery), errors.Is(err, errNoAttemptLeft):
 		b.status.State, b.done = command.BridgeHalted, true
-	case r.refused:
+	case r.refused, b.unsafeSource:
 		b.note(command.BridgeBlocked, nil)
 	default:
 		b.note(command.BridgeConnecting, nil)

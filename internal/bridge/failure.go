@@ -79,6 +79,8 @@ func (p *pump) sourceFailed(said *amqp.Error, err error) error {
 	switch {
 	case source.failedOnMessage(said) && b.singly[Source] > 0:
 		return at(Source, fmt.Errorf("%w. It says: %w", errUndeliverable, said))
+	case p.attempt.asking != nil:
+		b.limitRefused = true
 	case p.probe.counting && source.isArtemis():
 		b.countRefused = true
 	case source.limitsDeliveries():
@@ -120,8 +122,9 @@ func (p *pump) countDelivery(x *item) {
 		return
 	}
 	h, _ := message.DecodeHeader(message.SplitHead(x.delivery.Payload).Header) // a malformed one counts as none
+	x.firstDelivery = h.FirstAcquirer || h.DeliveryCount == 0 && p.r.peers[Source].isArtemis()
 	if m := p.r.management; m != nil && h.DeliveryCount > 0 {
-		x.lastReturn = int64(h.DeliveryCount)+1 == m.latest.dropsAfter
+		x.lastReturn = uint64(h.DeliveryCount)+1 == m.latest.dropsAfter
 	}
 	left := &p.r.b.singly[Source]
 	staysSingle := h.DeliveryCount >= repeatedFailures && p.numbered-p.r.last < foreignWindow

@@ -2,6 +2,7 @@ package bridge
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"strconv"
 	"strings"
@@ -14,12 +15,13 @@ import (
 type queueInfo struct {
 	// messages counts those that wait. Artemis includes those that are scheduled or that consumers hold.
 	messages int64
-	// shared is set if other consumers may hold messages that are not counted.
-	shared bool
+	// consumers includes the bridge, and is 0 if unknown. The messages that they hold are not counted.
+	consumers int64
 	// dropsRejected is set if the queue is not known to keep the messages that a consumer rejects.
 	dropsRejected bool
-	// dropsAfter, if positive, is how often a message can return to the queue without being dropped.
-	dropsAfter int64
+	// dropsAfter, if not 0, is how often a message can return to the queue without being dropped.
+	// A policy of RabbitMQ may lower it.
+	dropsAfter uint64
 }
 
 // management asks the management address of RabbitMQ or Artemis about the source queue. AMQP itself cannot tell an
@@ -48,25 +50,62 @@ func manageRabbit(s *client.Session, path string) *management {
 	}
 }
 
-// manageArtemis attaches a sender, and a temporary queue for the replies. queue may be written as ADDRESS::QUEUE.
-func manageArtemis(s *client.Session, queue string) *management {
-	const address = "activemq.management"
+// artemisCount asks for the number of messages in a queue, which may be written as ADDRESS::QUEUE.
+func artemisCount(s *client.Session, link, queue string) *management {
 	if _, name, ok := strings.Cut(queue, "::"); ok {
 		queue = name
 	}
+	m := manageArtemis(s, link, "queue."+queue, "_AMQ_Attribute", "messageCount", []string{})
+	m.read = readArtemisCount
+	return m
+}
+
+// artemisSettings asks for the delivery limit of an address, which may be written as ADDRESS::QUEUE.
+func artemisSettings(s *client.Session, address string) *management {
+	address, _, _ = strings.Cut(address, "::")
+	m := manageArtemis(s, "settings", "broker", "_AMQ_OperationName", "getAddressSettingsAsJSON", []string{address})
+	m.read = readArtemisSettings
+	return m
+}
+
+// manageArtemis attaches a sender, and a temporary queue for the replies. link is the name of the sender,
+// which must be unique in the session. kind is the property that holds name.
+func manageArtemis(s *client.Session, link, resource, kind, name string, arguments []string) *management {
 	replies := s.Receive(client.Source{Temporary: true, Settled: true})
+	body, _ := json.Marshal(arguments) // strings always encode
 	return &management{
-		requests: s.NewPlainSender(address, address, client.LinkOptions{}),
+		requests: s.NewPlainSender("activemq.management", link, client.LinkOptions{}),
 		replies:  replies,
-		read:     readArtemisCount,
 		request: func() []byte {
 			request := message.AppendProperties(nil, &message.Properties{ReplyTo: replies.Address()})
 			request = message.AppendApplicationProperties(request, message.Map{
-				{Key: "_AMQ_ResourceName", Value: "queue." + queue}, {Key: "_AMQ_Attribute", Value: "messageCount"},
+				{Key: "_AMQ_ResourceName", Value: resource}, {Key: kind, Value: name},
 			})
-			return message.AppendAMQPValue(request, "[]")
+			return message.AppendAMQPValue(request, string(body))
 		},
 	}
+}
+
+// artemisDeliveries is the default of max-delivery-attempts.
+const artemisDeliveries = 10
+
+// readArtemisSettings reads a JSON array whose one string is a JSON object.
+func readArtemisSettings(s *message.Sections) (queueInfo, error) {
+	var answer [1]string
+	if err := json.Unmarshal(sectionValue(s.Body).Name(), &answer); err != nil {
+		return queueInfo{}, err
+	}
+	settings := struct {
+		DeadLetterAddress, DLA string // the name depends on the version
+		MaxDeliveryAttempts    int64
+	}{MaxDeliveryAttempts: artemisDeliveries}
+	switch err := json.Unmarshal([]byte(answer[0]), &settings); {
+	case err != nil, settings.DeadLetterAddress != "", settings.DLA != "", settings.MaxDeliveryAttempts <= 0:
+		return queueInfo{}, err
+	case settings.MaxDeliveryAttempts == 1:
+		return queueInfo{}, errNoRedelivery
+	}
+	return queueInfo{dropsAfter: uint64(settings.MaxDeliveryAttempts - 1)}, nil
 }
 
 func readArtemisCount(s *message.Sections) (queueInfo, error) {

@@ -45,6 +45,8 @@ type item struct {
 	settling *client.Settlement // set while the source takes it back or makes it a dead letter
 	// lastReturn is set if the source will take it back this time, but would drop it the next time.
 	lastReturn bool
+	// firstDelivery is set if another kind of source says that no consumer has had it before.
+	firstDelivery bool
 }
 
 // pump moves messages in order, with many in flight. It acknowledges each at the source once the target has stored it.
@@ -60,6 +62,7 @@ type pump struct {
 	settling int
 	intake   intake
 	left     leftBehind
+	attempt  attempt
 	// stored is the number of the last message that the target has, and numbered that of the last from the source.
 	// Each send names the number before its own, which for the first in queue is stored.
 	stored, numbered uint64
@@ -117,6 +120,9 @@ func (p *pump) step(now time.Time) (finished bool, err error) {
 		p.due = due
 		return false, nil
 	}
+	if granted, err := p.beginAttempt(now); !granted {
+		return false, err
+	}
 	p.r.receiver.SetWindow(p.window())
 	if err := p.count(now); err != nil {
 		return false, at(Source, err)
@@ -172,7 +178,7 @@ func (p *pump) receive(now time.Time) error {
 func (p *pump) send(now time.Time) {
 	for !p.rewinding && p.intake != returning && !now.Before(p.retryAt) && p.sent < min(len(p.queue), p.limit) {
 		x, after := p.queue[p.sent], p.stored
-		if x.dead != nil || x.settling != nil || !p.r.sender.HasCredit() {
+		if x.dead != nil || x.settling != nil || p.awaitsNewCount(x, now) || !p.r.sender.HasCredit() {
 			return
 		}
 		if x.expired(now) {

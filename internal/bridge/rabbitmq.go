@@ -66,7 +66,7 @@ func readRabbitQueue(s *message.Sections) (queueInfo, error) {
 	arguments := body.Lookup("arguments")
 	queue := queueInfo{
 		messages:      body.Lookup("message_count").Integer(),
-		shared:        body.Lookup("consumer_count").Integer() > 1,
+		consumers:     body.Lookup("consumer_count").Integer(),
 		dropsRejected: arguments.Lookup("x-dead-letter-exchange") == nil,
 	}
 	switch kind := string(body.Lookup("type").Name()); {
@@ -75,7 +75,10 @@ func readRabbitQueue(s *message.Sections) (queueInfo, error) {
 	case kind == "quorum" && queue.dropsRejected:
 		queue.dropsAfter = defaultDeliveryLimit
 		if limit := arguments.Lookup("x-delivery-limit"); limit != nil {
-			queue.dropsAfter = limit.Integer()
+			queue.dropsAfter = uint64(limit.Integer()) // a negative one means no limit
+		}
+		if queue.dropsAfter == 0 {
+			return queueInfo{}, errNoRedelivery
 		}
 	}
 	return queue, nil

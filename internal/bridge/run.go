@@ -252,7 +252,8 @@ func (r *run) claim(now time.Time) (err error) {
 		case err != nil:
 		case r.moves:
 			r.phase, r.pump = moving, newPump(r, now)
-			if r.b.singly[Source] <= 1 && r.b.singly[Target] == 0 { // otherwise it has yet to show that it works
+			// Otherwise it has yet to show that it works.
+			if r.b.singly[Source] <= 1 && r.b.singly[Target] == 0 && !r.b.unsafeSource {
 				r.b.note(command.BridgeRunning, nil)
 			}
 		case r.b.goal == command.BridgeRemoved:

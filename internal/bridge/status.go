@@ -25,6 +25,8 @@ type Status struct {
 	Error string
 	// Peer is what it knows of the other broker.
 	Peer command.BridgePeer
+	// Attempt says how Run must be counted. The bridge waits for that, so report a change at once.
+	Attempt command.AttemptKind
 }
 
 // reportEvery limits how often a bridge reports another error, because one that cannot connect has one for each host.
@@ -36,12 +38,15 @@ func (s Status) Report(have *state.BridgeInfo, node command.NodeID, now time.Tim
 	if have.Key.IsZero() { // the cluster is below feature level 5, and stores no peer
 		s.Peer = have.Peer
 	}
+	counted := have.Attempts.With(s.Run, s.Attempt) == have.Attempts
 	newError := s.Error != "" && s.Error != have.Error
-	if s.Run == 0 || s.State == have.State && node == have.Node && s.Peer == have.Peer &&
+	if s.Run == 0 || s.State == have.State && node == have.Node && s.Peer == have.Peer && counted &&
 		(!newError || now.Sub(time.UnixMilli(have.ErrorAt)).Abs() < reportEvery) {
 		return nil
 	}
-	report := &command.BridgeReport{Name: have.Name, Revision: have.Revision, Run: s.Run, State: s.State, Peer: s.Peer}
+	report := &command.BridgeReport{
+		Name: have.Name, Revision: have.Revision, Run: s.Run, State: s.State, Peer: s.Peer, Attempt: s.Attempt,
+	}
 	if newError || s.State == command.BridgeConnecting || s.State == command.BridgeBlocked {
 		report.Error = s.Error
 	}

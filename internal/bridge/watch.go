@@ -82,7 +82,7 @@ func (p *pump) reached(now, due time.Time) bool {
 // watchSource is watch for a bridge that has had no message for a while.
 func (p *pump) watchSource(now time.Time) (empty bool) {
 	b, x := p.r.b, &p.probe
-	if !p.r.peers[Source].oncemq && !p.browses() && p.r.management == nil && !b.cfg.UntilEmpty {
+	if !p.r.peers[Source].oncemq && !p.browses() && p.r.management == nil && !b.cfg.UntilEmpty && !p.countsEarlierRuns() {
 		b.note(command.BridgeRunning, nil)
 		return false
 	}
@@ -123,7 +123,7 @@ func (p *pump) startProbe(now time.Time) {
 	r, cfg := p.r, &p.r.b.cfg
 	countsAll := cfg.UntilEmpty && cfg.Selector == "" && !cfg.From.Topic
 	if r.management == nil && r.peers[Source].isArtemis() && countsAll && !r.b.countRefused {
-		r.management = manageArtemis(r.sessions[Source], cfg.From.Address)
+		r.management = artemisCount(r.sessions[Source], "count", cfg.From.Address)
 	}
 	p.probe = probe{began: now, counting: r.management != nil}
 	if p.probe.counting {
@@ -188,6 +188,7 @@ func (p *pump) judge() (empty bool) {
 	if x.began.Before(p.changed) || !errors.Is(x.drain.Err(), client.ErrNoMessage) {
 		return false
 	}
+	p.noteDrained()
 	value, _ := p.r.receiver.Drained().Lookup(string(amqp.PropBridge))
 	number, _ := value.(uint8)
 	status := command.SourceStatus(number)
@@ -198,7 +199,7 @@ func (p *pump) judge() (empty bool) {
 		b.note(command.BridgeBlocked, errWithheld)
 	case x.queue.messages > 0:
 		b.note(command.BridgeBlocked, errHeld)
-	case x.queue.shared && b.cfg.UntilEmpty:
+	case x.queue.consumers > 1 && b.cfg.UntilEmpty:
 		b.note(command.BridgeBlocked, errShared)
 	case sourceErrors[status] != nil:
 		b.note(command.BridgeBlocked, sourceErrors[status])

@@ -46,6 +46,7 @@ type Host struct {
 	runs    *bridge.Runs
 	workers map[string]*worker
 	halted  map[string]uint64 // the revision whose halt was logged, by name
+	wake    chan struct{}     // asks for a poll before the next tick
 	running sync.WaitGroup
 	share   atomic.Int64 // of the memory for bridges, for each one
 }
@@ -55,12 +56,15 @@ func (h *Host) Run(ctx context.Context) {
 	h.workers = map[string]*worker{}
 	h.halted = map[string]uint64{}
 	h.runs = &bridge.Runs{}
+	h.wake = make(chan struct{}, 1)
 	defer h.running.Wait()
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
+			h.poll(ctx)
+		case <-h.wake:
 			h.poll(ctx)
 		case <-ctx.Done():
 			return
@@ -94,6 +98,7 @@ func (h *Host) poll(ctx context.Context) {
 	h.share.Store(h.Budget.Limits().Bridges / int64(max(1, len(wanted))))
 	for name, w := range h.workers {
 		if info := wanted[name]; info != nil && !w.cfg.Outdated(info) && w.cfg.Runs == h.runs {
+			w.observe(info)
 			h.report(limited, w.status(), info)
 		} else {
 			w.stop()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/bridge"
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/budget"
 	"github.com/oncemq/oncemq/internal/client"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
@@ -21,7 +22,7 @@ const readBytes = 64 << 10
 // worker drives one revision of a bridge. It has a goroutine for the timers, and a reader and a writer for each socket.
 type worker struct {
 	cfg     bridge.Config
-	host    *Host // only its exported fields may be used
+	host    *Host // only its exported fields and wake may be used
 	stop    context.CancelFunc
 	done    chan struct{} // closed when all its goroutines have ended
 	wake    chan struct{} // tells run that the deadline has moved closer
@@ -62,6 +63,13 @@ func (w *worker) status() bridge.Status {
 	return w.bridge.Status()
 }
 
+// observe passes on what the cluster has stored, if the bridge counts its attempts.
+func (w *worker) observe(stored *state.BridgeInfo) {
+	if stored.Attempts.Run != 0 {
+		w.do(func(time.Time) { w.bridge.Observe(stored) })
+	}
+}
+
 func (w *worker) stopped() bool {
 	select {
 	case <-w.done:
@@ -100,7 +108,11 @@ func (w *worker) do(f func(now time.Time)) {
 	defer w.mu.Unlock()
 	now := time.Now()
 	f(now)
+	attempt := w.bridge.Status().Attempt
 	w.bridge.Step(now)
+	if w.bridge.Status().Attempt != attempt {
+		poke(w.host.wake)
+	}
 	for side := range w.sockets {
 		if s := w.syncSocket(bridge.Side(side)); s != nil && s.client.HasOutput() {
 			poke(s.output)

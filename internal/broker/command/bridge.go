@@ -265,9 +265,14 @@ type BridgeReport struct {
 	Error         string // the latest error, or empty if there is no new one
 	// Peer is zero unless a run has reached the other broker. It needs level 5.
 	Peer BridgePeer
+	// Attempt needs a Peer, and level 6.
+	Attempt AttemptKind
 }
 
 func (c *BridgeReport) level() uint32 {
+	if c.Attempt != NoAttempt {
+		return Level6
+	}
 	if c.Peer.Kind != PeerUnknown {
 		return Level5
 	}
@@ -286,13 +291,21 @@ func (c *BridgeReport) Header() Header {
 
 func (c *BridgeReport) append(dst []byte) []byte {
 	dst = appendUint(appendUint(appendString(appendUint(dst, c.Request), c.Name), c.Revision), c.Run)
-	return c.Peer.Append(appendString(append(dst, byte(c.State)), c.Error))
+	dst = c.Peer.Append(appendString(append(dst, byte(c.State)), c.Error))
+	if c.Attempt == NoAttempt {
+		return dst
+	}
+	return append(dst, byte(c.Attempt))
 }
 
 func (c *BridgeReport) decode(r *reader) {
-	*c = BridgeReport{r.Uint(), r.Text(), r.Uint(), r.Uint(), BridgeState(r.Byte()), r.Text(), BridgePeer{}}
+	*c = BridgeReport{r.Uint(), r.Text(), r.Uint(), r.Uint(), BridgeState(r.Byte()), r.Text(), BridgePeer{}, NoAttempt}
 	if r.more() {
 		c.Peer = ReadBridgePeer(&r.Reader)
+	}
+	if r.more() {
+		c.Attempt = AttemptKind(r.Byte())
+		r.needed(c.Attempt != NoAttempt)
 	}
 }
 

@@ -50,6 +50,33 @@ func ReadBridgePeer(r *varint.Reader) (p BridgePeer) {
 	return p
 }
 
+// AttemptKind says how a run counts at a source that drops a message after too many deliveries. The values are stored.
+type AttemptKind uint8
+
+// The kinds.
+const (
+	NoAttempt      AttemptKind = iota
+	FurtherAttempt             // the run may get messages that earlier runs have had
+	FirstAttempt               // no such message is left
+)
+
+// BridgeAttempts counts the runs of a bridge that may have taken the same message from its source.
+type BridgeAttempts struct {
+	// Run is the latest of them, or 0.
+	Run, Count uint64
+}
+
+// With returns a with a run counted. Counting it again in the same way changes nothing.
+func (a BridgeAttempts) With(run uint64, kind AttemptKind) BridgeAttempts {
+	switch {
+	case kind == FirstAttempt:
+		return BridgeAttempts{Run: run, Count: 1}
+	case kind == FurtherAttempt && run != a.Run:
+		return BridgeAttempts{Run: run, Count: a.Count + 1}
+	}
+	return a
+}
+
 // SourceStatus tells a bridge why its source gives it no message. It is the Number of the answer to an empty Settle on
 // the bridge's link. The values are sent to other clusters.
 type SourceStatus uint8

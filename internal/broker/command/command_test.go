@@ -127,6 +127,7 @@ func samples() []Command {
 		&BridgeReport{Request: 8, Name: "b", Revision: 5, Run: 3, State: BridgeRunning, Peer: BridgePeer{
 			Kind: PeerOncemQ, Cluster: [16]byte{1, 15: 2}, Key: BridgeKey{3, 15: 4},
 		}},
+		&BridgeReport{Request: 8, Name: "b", Run: 3, Peer: BridgePeer{Kind: PeerForeign}, Attempt: FurtherAttempt},
 		&BridgePut{Request: 8, Bridge: Bridge{Name: "b", RequireBody: true}},
 		&BridgePut{Request: 8, Bridge: Bridge{Name: "b", SkipRoutes: true, TextAsBytes: true, Subscription: "s"}},
 		&BridgeClaim{Conn: conn, Request: 8, Name: "b@1", Run: 3, Key: BridgeKey{3, 15: 4}, Cluster: [16]byte{1, 15: 2}},

@@ -257,6 +257,10 @@ const (
 	DelaysStayUnread Feature = Level6
 	// TopicSchedules lets a delayed message ask to go to the subscriptions that its topic has when it is due.
 	TopicSchedules Feature = Level6
+	// StoredAttempts counts the runs of a bridge that may have taken the same message from another kind of broker.
+	StoredAttempts Feature = Level6
+	// RepeatsAreNotMoved leaves another broker's dropped repeats out of the messages that a bridge has moved.
+	RepeatsAreNotMoved Feature = Level6
 	// WatchedTemporaries lets a connection hear of the temporary addresses of other connections.
 	WatchedTemporaries Feature = Level6
 	// SettingsStayLocal makes a change of a policy or a route visit only the addresses that it concerns; before, any

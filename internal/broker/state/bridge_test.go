@@ -225,3 +225,53 @@ func TestBridgesEndWithoutAKeyPassesToNobody(t *testing.T) {
 	b.subscribeAsBridge("other", 0, 2, 1)
 	b.wantRefusal("lost its record")
 }
+
+func bridgeAttemptsScenario(b *testBroker) {
+	b.queues("in")
+	b.do(1, &command.BridgePut{Bridge: command.Bridge{
+		Name: "b", From: command.BridgeEnd{Hosts: []string{"old:1"}, Address: "out"}, To: command.BridgeEnd{Address: "in"},
+	}})
+	report := func(run uint64, kind command.AttemptKind, state command.BridgeState, want uint64) {
+		b.Helper()
+		b.do(1, &command.BridgeReport{
+			Name: "b", Revision: b.m.Bridges(b.wall)[0].Revision, Run: run, State: state, Attempt: kind,
+			Peer: command.BridgePeer{Kind: command.PeerForeign},
+		})
+		if got := b.m.Bridges(b.wall)[0].Attempts.Count; got != want {
+			b.Fatalf("%d attempts are counted, want %d", got, want)
+		}
+	}
+	report(1, command.FurtherAttempt, command.BridgeRunning, 1)
+	report(1, command.FurtherAttempt, command.BridgeBlocked, 1)
+	report(2, command.FurtherAttempt, command.BridgeRunning, 2)
+	report(2, command.FirstAttempt, command.BridgeRunning, 1)
+	b.do(1, &command.BridgeChange{Name: "b", Action: command.BridgePause})
+	b.do(1, &command.BridgeChange{Name: "b", Action: command.BridgeResume})
+	report(3, command.NoAttempt, command.BridgeConnecting, 1)
+	report(4, command.FurtherAttempt, command.BridgeHalted, 2)
+	b.do(1, &command.BridgeChange{Name: "b", Action: command.BridgeReset})
+	report(5, command.FurtherAttempt, command.BridgeRunning, 1)
+}
+
+func TestBridgeCountsEachAttemptOnceUntilItIsReset(t *testing.T) {
+	bridgeAttemptsScenario(newBroker(t))
+}
+
+func TestDroppedRepeatDoesNotCountAsMoved(t *testing.T) {
+	for level, want := range map[uint32]uint64{command.Level5: 2, command.Level6: 1} {
+		b := newBrokerAt(t, level)
+		b.queues("in")
+		p := b.connect(1, "target")
+		b.do(1, &command.BridgeClaim{Conn: p.id, Name: "b@1", Generation: 1, Run: 1})
+		for n := range uint64(2) {
+			b.do(1, &command.Send{
+				Conn: p.id, Link: 1, Address: "in", Message: unique("_AMQ_DUPL_ID", "1", "m", 1),
+				Step: command.BridgeStep{After: n, Number: n + 1},
+			})
+		}
+		b.wantDepth("in", 1, 0)
+		if got := b.m.BridgeClaims()[0].Moved; got != want {
+			t.Errorf("level %d counts %d messages as moved, want %d", level, got, want)
+		}
+	}
+}

@@ -53,6 +53,7 @@ type bridge struct {
 	lastError string
 	errorAt   int64 // wall-clock time in ms
 	peer      command.BridgePeer
+	attempts  command.BridgeAttempts
 }
 
 // Compare orders bridges by name.
@@ -208,10 +209,12 @@ func (bt *bridgeTable) setHolder(k *bridgeClaim, holder uint64) {
 	k.holder = holder
 }
 
-// advance records that the message with a number has crossed.
-func (bt *bridgeTable) advance(k *bridgeClaim, number uint64) {
+// advance records that the message with a number has crossed. duplicate is set if the target has dropped it as one.
+func (bt *bridgeTable) advance(k *bridgeClaim, number uint64, duplicate bool) {
 	k.last = max(k.last, number)
-	k.moved++
+	if !duplicate || k.numbered || !bt.cluster.has(command.RepeatsAreNotMoved) {
+		k.moved++
+	}
 	bt.markClaim(k)
 }
 
@@ -231,8 +234,12 @@ func (bt *bridgeTable) flushBridges() {
 
 func (b *bridge) encode(dst []byte) []byte {
 	dst = putUint(putUint(putUint(putString(dst, b.claimName), b.generation), b.revision), uint64(b.timeline))
-	dst = putUint(append(putBools(dst, b.inDoubt, b.peer.Kind != command.PeerUnknown), byte(b.state)), uint64(b.node))
+	dst = putBools(dst, b.inDoubt, b.peer.Kind != command.PeerUnknown, b.attempts.Count != 0)
+	dst = putUint(append(dst, byte(b.state)), uint64(b.node))
 	dst = putInt(putString(dst, b.lastError), b.errorAt)
+	if b.attempts.Count != 0 {
+		dst = putUint(putUint(dst, b.attempts.Run), b.attempts.Count)
+	}
 	return command.AppendBridge(b.peer.Append(dst), &b.Bridge)
 }
 
@@ -246,6 +253,9 @@ func (m *loader) bridge(k, v *varint.Reader) (err error) {
 	b.state = command.BridgeState(v.Byte())
 	b.node = command.NodeID(v.Uint())
 	b.lastError, b.errorAt = v.Text(), v.Int()
+	if flags&4 != 0 {
+		b.attempts = command.BridgeAttempts{Run: v.Uint(), Count: v.Uint()}
+	}
 	if flags&2 != 0 {
 		b.peer = command.ReadBridgePeer(v)
 	}
@@ -300,6 +310,9 @@ type BridgeInfo struct {
 	Peer  command.BridgePeer
 	State command.BridgeState
 	Node  command.NodeID
+	// Attempts is zero unless StoresAttempts is set, which it is from feature level 6 on.
+	Attempts       command.BridgeAttempts
+	StoresAttempts bool
 	// Error is the latest error, and ErrorAt its wall-clock time in ms.
 	Error   string
 	ErrorAt int64
@@ -321,7 +334,7 @@ func (v *View) Bridge(name string, now int64) (BridgeInfo, bool) {
 	x := BridgeInfo{
 		Bridge: b.Bridge, ClaimName: b.claimName, Generation: b.generation, Revision: b.revision, InDoubt: b.inDoubt,
 		State: v.bridges.stateOf(b), Node: b.node, Error: b.lastError, ErrorAt: b.errorAt,
-		Key: v.keyOfBridge(b), Peer: b.peer,
+		Key: v.keyOfBridge(b), Peer: b.peer, Attempts: b.attempts, StoresAttempts: v.cluster.has(command.StoredAttempts),
 	}
 	x.From.Hosts = slices.Clone(b.From.Hosts)
 	x.To.Hosts = slices.Clone(b.To.Hosts)

@@ -97,7 +97,7 @@ func (dp *dispatcher) settle(l *link, di uint32, d *command.Disposition) {
 	switch d.Outcome {
 	case command.Accepted:
 		if l.bridge != nil {
-			dp.bridges.advance(l.bridge, dp.store.deliveries.At(di).order)
+			dp.bridges.advance(l.bridge, dp.store.deliveries.At(di).order, false)
 		}
 		dp.consume(l, di)
 	case command.Released:

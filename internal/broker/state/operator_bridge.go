@@ -116,6 +116,7 @@ func (op *operator) startGeneration(b *bridge) {
 	b.timeline = op.cluster.timeline
 	b.inDoubt = false
 	b.peer.Cluster = [16]byte{}
+	b.attempts = command.BridgeAttempts{}
 	b.lastError = ""
 	b.errorAt = 0
 }
@@ -231,6 +232,7 @@ func (op *operator) changeBridgeReport(c *command.BridgeReport, _ *plan) command
 	b.state, b.node = c.State, op.entry.record.Node
 	b.inDoubt = b.inDoubt && c.State != command.BridgePaused && c.State != command.BridgeDone
 	b.peer = cmp.Or(c.Peer, b.peer)
+	b.attempts = b.attempts.With(c.Run, c.Attempt)
 	if c.Error != "" {
 		b.lastError, b.errorAt = truncate(c.Error, maxBridgeError), op.cluster.wall.now
 	}

@@ -136,7 +136,7 @@ func (sn *senderTable) changeSend(c *command.Send, p *plan) {
 		sn.remember(p, kept)
 	}
 	if c.Step.Number != 0 && refused == nil {
-		sn.bridges.advance(sn.bridges.targets[p.conn.id], c.Step.Number)
+		sn.bridges.advance(sn.bridges.targets[p.conn.id], c.Step.Number, p.id.known)
 	}
 	if c.Number != 0 && !p.repeat {
 		st := p.sender.stream

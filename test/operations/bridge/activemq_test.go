@@ -54,15 +54,14 @@ func TestGuideMovesFromActiveMQWithoutStopping(t *testing.T) {
 		}
 	}
 	steps.next() // until it is empty
-	repeats := int(here.bridge("orders").Moved) - sent
+	here.wantMoved("orders", sent)
 	old.Kill()
 	steps.next() // the removal
 	here.takeInOrder("orders", 0, sent)
 	if len(steps.scripts) > 0 || here.bridge("orders").Name != "" {
 		t.Error("the guide has further steps, or has left its bridge")
 	}
-	t.Logf("%d messages once and in order, through 6 kills of OncemQ's leader and 2 of Classic; %d repeats dropped",
-		sent, repeats)
+	t.Logf("%d messages once and in order, through 6 kills of OncemQ's leader and 2 of Classic", sent)
 }
 
 // browseOpenWire returns ClassicCargo's description of each message in a queue.

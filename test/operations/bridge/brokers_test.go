@@ -104,7 +104,11 @@ func startArtemis(tb testing.TB, queues string) *broker {
 	check(os.WriteFile(settings, []byte(strings.NewReplacer("<max-disk-usage>90", "<max-disk-usage>100",
 		`<permission type="consume" roles="amq`, `<permission type="consume" roles="readers,amq`,
 		"</address-settings>", `<address-setting match="small"><max-size-messages>100</max-size-messages>
-		<address-full-policy>FAIL</address-full-policy></address-setting></address-settings>`,
+		<address-full-policy>FAIL</address-full-policy></address-setting>
+		<address-setting match="strict.#"><max-delivery-attempts>4</max-delivery-attempts>
+		<dead-letter-address/></address-setting>
+		<address-setting match="strict.once"><max-delivery-attempts>1</max-delivery-attempts></address-setting>
+		</address-settings>`,
 	).Replace(string(must(os.ReadFile(settings))))), 0o600))
 	for name, line := range map[string]string{"users": "reader = " + b.password, "roles": "readers = reader"} {
 		path := b.dir + "/a/etc/artemis-" + name + ".properties"
@@ -127,6 +131,7 @@ func startRabbit(tb testing.TB) *broker {
 			{"name": "impersonator", "password": %[2]q, "tags": ["impersonator"]}],
 		"permissions": [{"user": %[1]q, "vhost": "/", "configure": ".*", "write": ".*", "read": ".*"},
 			{"user": "impersonator", "vhost": "/", "configure": "", "write": ".*", "read": ""}],
+		"policies": [{"vhost": "/", "name": "strict", "pattern": "^strict", "definition": {"delivery-limit": 2}}],
 		"queues": [%[3]s, %s, %s]}`, b.user, b.password, fmt.Sprintf(queue, "in", ""), fmt.Sprintf(queue, "out", ""),
 		fmt.Sprintf(queue, "small", `, "x-max-length": 100, "x-overflow": "reject-publish"`)), 0o600))
 	check(os.WriteFile(b.dir+"/rabbitmq.conf", fmt.Appendf(nil, "listeners.tcp.1 = 127.0.0.1:%s\n"+

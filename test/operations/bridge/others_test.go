@@ -56,16 +56,17 @@ func bothDirections(t *testing.T, other *broker, dedups bool) {
 	here.cli("queue resume out")
 	add("pull", "other:out", "in")
 	restartNode := func() { n := here.Leader(); n.Kill(); n.StartAndWait() }
-	for i, fault := range []func(){restartNode, line.Cut, func() { other.kill(); other.start() }, restartNode} {
-		here.awaitBridge("pull", "moves", func(b admin.Bridge) bool { return b.Moved > uint64(i+1)*messages/8 })
+	for _, fault := range []func(){restartNode, line.Cut, func() { other.kill(); other.start() }, restartNode} {
+		next := min(here.depth("in")+messages/8, messages) // beyond the messages that the last fault has returned
+		here.awaitBridge("pull", "moves", func(b admin.Bridge) bool { return b.Moved >= uint64(next) })
 		fault()
 	}
 	here.awaitDepth("in", messages)
 	here.cli("bridge set pull --until-empty")
 	here.await("pull", "done", "")
-	repeats := here.bridge("pull").Moved - messages
+	here.wantMoved("pull", messages)
 	here.takeInOrder("in", 0, messages)
-	t.Logf("from the other broker: %d messages once and in order; %d repeats were dropped", messages, repeats)
+	t.Logf("from the other broker: %d messages once and in order", messages)
 
 	here.awaitDepth("out", 0)
 	here.fill("out", messages, messages+1, 8)
@@ -201,7 +202,7 @@ func TestGuideMovesFromArtemisWithoutStopping(t *testing.T) {
 	}
 	<-sent
 	steps.next() // until it is empty
-	repeats := here.bridge("orders").Moved - backlog - live
+	here.wantMoved("orders", backlog+live)
 	old.kill()
 	steps.next() // the removal
 	for i, m := range here.take("orders", backlog+live) {
@@ -216,8 +217,7 @@ func TestGuideMovesFromArtemisWithoutStopping(t *testing.T) {
 	if len(steps.scripts) > 0 || here.bridge("orders").Name != "" {
 		t.Error("the guide has further steps, or has left its bridge")
 	}
-	t.Logf("%d messages once and in order, through 6 kills of OncemQ's leader and 2 of Artemis; %d repeats dropped",
-		backlog+live, repeats)
+	t.Logf("%d messages once and in order, through 6 kills of OncemQ's leader and 2 of Artemis", backlog+live)
 }
 
 // textsOf returns the bodies of text messages.

@@ -32,6 +32,10 @@ func TestRabbitMQComesToNoHarm(t *testing.T) {
 	}{
 		{"an undeliverable message halts the bridge", queues, undeliverableMessageHalts},
 		{"restarts do not use up deliveries", "quorum", restartsKeepDeliveries},
+		{"a line that always breaks on one message halts the bridge", "quorum", brittleLineHalts},
+		{"attempts outlive the leader", "quorum", attemptsOutliveTheLeader},
+		{"separate failures do not add up", "quorum", separateFailuresDoNotAddUp},
+		{"a queue without redelivery is refused", "quorum", queueWithoutRedeliveryIsRefused},
 		{"a refused message stays", queues, refusedMessageStays},
 		{"a refused message goes to the dead-letter exchange", queues, refusedMessageIsRejected},
 		{"until-empty waits for a consumer that holds all", queues, untilEmptyWaits(false, "has another consumer")},
@@ -148,8 +152,7 @@ func restartsKeepDeliveries(t *testing.T, q *rabbitQueue) {
 	q.cli("policy set " + q.name + " max-messages=1 when-full=refuse")
 	q.pull("--until-empty")
 	for restarts := 0; ; restarts++ {
-		q.awaitBridge(q.name, "is refused", func(b admin.Bridge) bool { return b.State == "blocked" || b.State == "halted" })
-		if q.bridge(q.name).State == "halted" {
+		if q.awaitEither("blocked") {
 			break
 		}
 		if restarts == limit*messages {

@@ -89,6 +89,13 @@ func (s *site) bridge(name string) (b admin.Bridge) {
 	return b
 }
 
+func (s *site) wantMoved(name string, want int) {
+	s.tb.Helper()
+	if got := s.bridge(name).Moved; got != uint64(want) {
+		s.tb.Errorf("bridge %s counts %d messages as moved, want %d", name, got, want)
+	}
+}
+
 // await waits until a bridge is in a state, and its latest error contains text.
 func (s *site) await(name, state, text string) {
 	s.tb.Helper()
