@@ -71,6 +71,9 @@ func (r *run) moveConsumers() {
 			r.cli("sub", "create", from.Name, from.Subscription, "--client-id", q.client, "--selector", from.Selector)
 		}
 	}
+	if r.broker == "artemis" {
+		r.check(r.ask(step{Verb: "allow-redelivery"}, nil))
+	}
 	r.bridgeAll()
 }
 

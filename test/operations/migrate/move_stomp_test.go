@@ -102,6 +102,9 @@ func (r *run) readOverSTOMP(s step) ([]event, error) {
 				err = p.call(answer, nil, "id", id)
 			}
 		}
+		if err == nil && answer == "" && r.node == nil && r.broker == "artemis" {
+			return r.ask(step{Verb: "roll-back-stomp"}, nil)
+		}
 		return err
 	})
 }

@@ -53,6 +53,8 @@ public final class Moves {
                 case "queues" -> broker.queues();
                 case "count" -> broker.count(request.at("/From/Name").asText(),
                     request.at("/From/Selector").textValue());
+                case "allow-redelivery" -> ((OldArtemis) broker).allowRedelivery();
+                case "roll-back-stomp" -> ((OldArtemis) broker).rollBackStomp();
                 case "stop" -> stop();
                 default -> steps.run(request);
             });

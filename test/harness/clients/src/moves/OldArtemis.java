@@ -66,6 +66,31 @@ final class OldArtemis implements OldBroker {
         return count;
     }
 
+    /** Lifts max-delivery-attempts if a bridge would refuse it, and returns whether it has. */
+    boolean allowRedelivery() {
+        var all = server.getAddressSettingsRepository();
+        var settings = all.getMatch("#");
+        boolean refused = settings.getMaxDeliveryAttempts() == 1 && settings.getDeadLetterAddress() == null;
+        if (refused) {
+            all.addMatch("#", settings.setMaxDeliveryAttempts(-1));
+        }
+        return refused;
+    }
+
+    /**
+     * Rolls back the STOMP sessions that have a consumer, as the end of their connection does. Artemis 2.44 sometimes
+     * leaves a message in delivery for ever, without a consumer, if it closes the session at the same time.
+     */
+    boolean rollBackStomp() throws Exception {
+        for (var session : server.getSessions()) {
+            if (session.getRemotingConnection().getProtocolName().equals("STOMP") && session.getConsumerCount() > 0) {
+                session.stop();
+                session.rollback(true);
+            }
+        }
+        return true;
+    }
+
     /** Waits for the queue's thread, which adds new messages. flushExecutor can return before that has begun. */
     private static Queue settled(Queue queue) {
         return CompletableFuture.supplyAsync(() -> queue, queue.getExecutor()).join();
