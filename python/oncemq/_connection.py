@@ -89,6 +89,8 @@ class Received:
 
 Arrival = tuple[Received, bytes]
 """A delivery and its encoded message."""
+FollowUp = Callable[["Connection"], None]
+"""Queues frames right behind a commit, so that they share its round trip and its log entry."""
 
 
 class Connection(Channel):
@@ -183,6 +185,7 @@ class Connection(Channel):
         if ahead:
             self.check()
         elif limit > 1:
+            self._read_all()  # a full batch needs no drain
             await self._drain(link, limit, deadline)
         if not link.arrived:
             self._engine.ask_for(link, limit if ahead else 1)
@@ -349,11 +352,11 @@ class Connection(Channel):
         """Discard a staged transaction, and count no failure for its messages."""
         await self._outcome(self._discharge(handle, fail=True), Deadline(_channel.SILENCE))
 
-    async def commit(self, handle: bytes, deadline: Deadline, request: Source | None) -> None:
-        """Commit a staged transaction, and ask with it for the next message of request. Raises RolledBack."""
+    async def commit(self, handle: bytes, deadline: Deadline, then: FollowUp | None) -> None:
+        """Commit a staged transaction. Raises RolledBack."""
         discharge = self._discharge(handle, fail=False)
-        if request:  # after the commit, or the next message could overtake one that the commit returns
-            self.ask_for(request, 1)
+        if then:  # not before, or the next message could overtake one that the commit returns
+            then(self)
         if isinstance(refusal := await self._outcome(discharge, deadline), Condition):
             raise RolledBack(refusal.description, refusal.cause or refusal.name)
 

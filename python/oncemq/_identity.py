@@ -83,11 +83,13 @@ def name_of(address: str) -> str:
     return _PREFIX.sub("", address.partition("::")[0])
 
 
+@lru_cache
 def is_wildcard(address: str) -> bool:
     """Return whether the address stands for several topics."""
     return not {"*", "#"}.isdisjoint(name_of(address).split("."))
 
 
+@lru_cache
 def _queue_of(source: str) -> str:
     """Return one name for all spellings of a queue or a subscription. "q::q" is also a spelling of the queue q."""
     name, subscription = name_of(source), source.partition("::")[2]

@@ -181,7 +181,8 @@ def decode(sections: bytes, source: str = "", datetimes: bool = False, key: byte
 
     Timestamps in the body and the properties become datetimes if datetimes is set, or if they were sent as such.
     """
-    message = Message(_source=source)
+    message = Message()
+    message._source = source
     message.redelivered = True  # unless its header says otherwise
     reader = Reader(sections)
     parts: list[Any] = []

@@ -5,7 +5,7 @@ import copy
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 
-from ._connection import Send, Source
+from ._connection import Connection, Send, Source
 from ._deadline import Deadline
 from ._errors import Error, Failure, RolledBack, TransactionEnded
 from ._identity import Parts, TransactionSends, Uses, field_to, with_same_id
@@ -118,7 +118,8 @@ class TransactionCore:
 
     async def _commit(self, timeout: float | None) -> None:
         state = self.state
-        await self.finish(lambda job: state.commit(job, timeout))
+        then = None if state.subject else Connection.unsubscribe  # only a worker keeps its receivers
+        await self.finish(lambda job: state.commit(job, timeout, then))
 
     async def finish(self, action: Callable[[Job], Awaitable[None]]) -> None:
         """Run a job that commits, unless the result is final."""

@@ -4,7 +4,7 @@ import logging
 import time
 from collections.abc import Awaitable, Callable
 
-from ._connection import Arrival, Connection, Received, Send, Source
+from ._connection import Arrival, Connection, FollowUp, Received, Send, Source
 from ._deadline import Deadline
 from ._errors import (
     FORCED,
@@ -151,11 +151,8 @@ class TransactionState:
             if job.session.connection:
                 job.session.connection.give_back([received], None)
 
-    async def commit(self, job: Job, timeout: float | None, request: Source | None = None) -> None:
-        """Commit, or ask for the outcome of an earlier commit, and set the result.
-
-        The commit also asks for the next message of request.
-        """
+    async def commit(self, job: Job, timeout: float | None, then: FollowUp | None = None) -> None:
+        """Commit, or ask for the outcome of an earlier commit, and set the result."""
         if self.decided():  # by a thread that shares the transaction
             return
         began = time.monotonic()
@@ -163,10 +160,10 @@ class TransactionState:
             self._timeout if timeout is None else timeout,
             lambda: self._stopping() and time.monotonic() > began + _GRACE,
         )
-        result = await self._resolve(job, deadline) if self.ended() else await self._commit(job, deadline, request)
+        result = await self._resolve(job, deadline) if self.ended() else await self._commit(job, deadline, then)
         await self._end(job.session, result, Failure.of(result) if isinstance(result, Error) else None)
 
-    async def _commit(self, job: Job, deadline: Deadline, request: Source | None) -> Outcome | Error:
+    async def _commit(self, job: Job, deadline: Deadline, then: FollowUp | None) -> Outcome | Error:
         session = job.session
         self.ending = True
         if self._taken:  # an exception ended an earlier attempt, which had the sends
@@ -199,7 +196,7 @@ class TransactionState:
                 if job.interrupted():  # checked after id is set, so a caller that sees no ID knows the outcome
                     await connection.roll_back(handle)
                     break
-                await connection.commit(handle, deadline, request)
+                await connection.commit(handle, deadline, then)
                 return Outcome.COMMITTED
             except RolledBack as error:
                 if error.condition != "oncemq:transaction:decided":

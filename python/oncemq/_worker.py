@@ -153,7 +153,7 @@ class Worker:
     async def _commit(self, job: Job, state: TransactionState) -> None:
         """Commit, and receive the next message in the same job, which saves two switches between threads."""
         # Only this commit asks for the next message, so that none waits behind a handler that commits by itself.
-        await state.commit(job, None, request=None if self._stopping() else self._source)
+        await state.commit(job, None, None if self._stopping() else lambda each: each.ask_for(self._source, 1))
         state.reported()  # now, because the next receive closes the session if the worker stops
         if state.result is Outcome.COMMITTED and not self._stopping() and not job.interrupted():
             self._ahead = await self._receive(job)

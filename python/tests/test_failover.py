@@ -13,10 +13,10 @@ def before_next_commit(action):
     """Run action(connection, deadline) once, when a transaction's work has been sent and its commit has not."""
     commit, actions = Connection.commit, [action]
 
-    def interrupted(connection, handle, deadline, request):
+    def interrupted(connection, handle, deadline, then):
         if actions:
             actions.pop()(connection, deadline)
-        return commit(connection, handle, deadline, request)
+        return commit(connection, handle, deadline, then)
 
     return mock.patch.object(Connection, "commit", interrupted)
 
