@@ -48,6 +48,8 @@ func (o *outflow) review() {
 		case k.open && !k.finder:
 			k.allow()
 			k.stepDrain()
+		case k.earlyCredit && !k.over && !k.drain.on:
+			k.allow() // the state ignores it if it refuses the consumer
 		}
 	}
 	o.dirty = o.dirty[:0]

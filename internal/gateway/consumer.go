@@ -30,8 +30,8 @@ type Consumer struct {
 	late int
 	// unsettledInTx counts its deliveries that have that flag.
 	unsettledInTx int
-	// settlesAtCommit is the option of that name.
-	settlesAtCommit bool
+	// settlesAtCommit and earlyCredit are the options of those names.
+	settlesAtCommit, earlyCredit bool
 
 	open        bool
 	redelivered bool // see Redelivered
@@ -71,6 +71,8 @@ type ConsumerOptions struct {
 	Presettled bool
 	// SettlesAtCommit lets the client hold a whole transaction's deliveries beyond MaxUnsettled.
 	SettlesAtCommit bool
+	// EarlyCredit uses credit that the port has before Opened, which saves a log entry. It excludes Resume and Bridge.
+	EarlyCredit bool
 	// Confirm means that the client waits to hear that each outcome is applied, and settles afterwards. In a resumable
 	// session, the state then keeps the outcome until the client has settled [3.3].
 	Confirm bool
@@ -115,6 +117,7 @@ func (s *Session) AddConsumer(o ConsumerOptions, port ConsumerPort) (*Consumer, 
 		open.FilterText = o.FilterText
 	}
 	k.settlesAtCommit = o.SettlesAtCommit
+	k.earlyCredit = o.EarlyCredit
 	open.KeepMessages = o.Subscription.Durable && !o.Replace && c.has(command.ReplacementKeepsMessages)
 	if from.existing() {
 		k.visitor, open.Routing = true, command.AnyRouting // it reads a queue, which may be a topic's

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 	"github.com/oncemq/oncemq/internal/testkit"
@@ -105,4 +106,43 @@ func (f followUp) run(t *testing.T, waits bool) string {
 	}
 	return fmt.Sprintf("received %s, queue %s, dead letters %s, first settled %v",
 		texts(p.received()), r.depth("q"), r.depth("DLQ.q"), c.first.Settled)
+}
+
+// attachWithCredit sends the attach of a receiver that settles at its commit, and two credits, without waiting.
+func (p *pair) attachWithCredit(s *engine.Session, address string) *engine.Link {
+	a := receiverAttach("early-"+address, address)
+	a.Properties = message.Map{{Key: amqp.PropSettlesAtCommit, Value: true}}
+	l, err := s.Attach(*a)
+	testkit.Must(p.r.t, err)
+	testkit.Must(p.r.t, l.SetCredit(2, false))
+	return l
+}
+
+func TestCreditBehindAnAttachSharesItsRecord(t *testing.T) {
+	r := newRig(t)
+	p, s := r.fill("q", "1", "2", "3")
+	before := r.log.bodies
+	p.attachWithCredit(s, "q")
+	p.want("1 2")
+	if got := r.log.bodies - before; got != 1 {
+		t.Errorf("the first messages took %d records, want 1", got)
+	}
+}
+
+func TestCreditOfAReceiverThatNeverOpensTakesNoMessage(t *testing.T) {
+	r := newRig(t)
+	p, s := r.fill("q", "1", "2", "3")
+	p.attachWithCredit(s, "topic://q")
+	p.find(engine.LinkDetached)
+	r.log.held = true
+	l := p.attachWithCredit(s, "q")
+	r.pump()
+	testkit.Must(t, l.Detach(true, nil))
+	r.pump()
+	r.log.held = false
+	other := r.open("other")
+	other.receiver(other.begin(), "q", 3)
+	if !other.want("1 2 3")[0].head.FirstAcquirer {
+		t.Error("a message that was never written is marked as redelivered")
+	}
 }

@@ -59,6 +59,7 @@ func attachReceiver(base link, a *amqp.Attach) *amqp.Error {
 		atCommit, _ := a.Properties.Lookup(string(amqp.PropSettlesAtCommit))
 		o.SettlesAtCommit, _ = atCommit.(bool)
 		o.Resume = a.Unsettled != nil
+		o.EarlyCredit = o.SettlesAtCommit && !o.Resume && o.Bridge == nil // such a client may attach for each transaction
 		if o.Unsettled, err = base.s.unsettledOf(a); err != nil {
 			return err
 		}
