@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"unicode"
 	"unicode/utf8"
 
@@ -25,6 +26,8 @@ type api struct {
 	// backupMu allows one backup at a time, because each reads the whole state from disk. policyMu serializes
 	// this node's conditional policy changes.
 	backupMu, policyMu sync.Mutex
+	// replayRuns counts the requests for replays that are being served.
+	replayRuns atomic.Int32
 
 	// searches has an element for each search for a chain that is running.
 	searches chan struct{}

@@ -72,7 +72,7 @@ func op(
 func operations() []operation {
 	return withOldRoutes(slices.Concat(
 		addressOperations(), statusOperations(), userOperations(), clusterOperations(), diagnosisOperations(),
-		consoleOperations(), bridgeOperations(), routeOperations()))
+		consoleOperations(), bridgeOperations(), routeOperations(), replayOperations()))
 }
 
 func addressOperations() []operation {

@@ -62,6 +62,7 @@ func msgCommand() *cobra.Command {
 		withPositions(destructive(withSelection(onCluster("rm QUEUE", "Remove messages by position or selector",
 			removeSelected), 0))))
 	c.AddCommand(exportCommands()...)
+	c.AddCommand(replayCommands()...)
 	return c
 }
 

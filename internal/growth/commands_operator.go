@@ -11,6 +11,14 @@ func (b *broker) stocked() string {
 	return name
 }
 
+// newReplay returns the command that begins a replay from a new history with one record.
+func (b *broker) newReplay() *command.ReplayBegin {
+	name := b.name("kept")
+	b.addRecord(name)
+	h := b.Machine.History(name)
+	return &command.ReplayBegin{Replay: command.Replay{Source: name, History: h.Incarnation, End: h.Next, To: queue}}
+}
+
 func addressCommands() []operation {
 	return []operation{
 		entry("QueueCreate", 0, func(b *broker) command.Command { return &command.QueueCreate{Name: b.name("new")} }),
@@ -39,6 +47,13 @@ func addressCommands() []operation {
 			name := b.name("kept")
 			b.addRecord(name)
 			return keep(name, 1)
+		}),
+		entry("ReplayBegin", 0, func(b *broker) command.Command { return b.newReplay() }),
+		entry("ReplayStep", 0, func(b *broker) command.Command {
+			begin := b.newReplay()
+			b.must(begin)
+			r := b.Machine.Replays(begin.Replay.Source)[0]
+			return &command.ReplayStep{Source: r.Source, ID: r.ID, Positions: []uint64{1}}
 		}),
 		entry("SubscriptionCreate", 0, func(b *broker) command.Command {
 			return &command.SubscriptionCreate{Topic: crowdedTopic, User: user, Name: b.name("subscription"), Shared: true}

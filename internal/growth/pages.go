@@ -24,6 +24,7 @@ func pages() []operation {
 		page("getQueue", 0, "queues/"+queue),
 		page("getQueue of a history", 0, "queues/"+command.HistoryName(keptQueue)),
 		page("getDuplicateIDs", 0, "queues/"+deepQueue+"/duplicates"),
+		page("listReplays", 0, "queues/"+keptQueue+"/replays"),
 		page("browseMessages", 0, "queues/{stocked}/messages"),
 		page("listMessagePreviews", 0, "queues/{stocked}/previews"),
 		page("getMessagePreview", 0, "queues/{stocked}/previews/1"),

@@ -56,6 +56,8 @@ func (m *Machine) addHandlers() {
 		answered(m.entry, m.operator.checkSubscriptionChange, m.operator.changeSubscriptionChange),
 		answered(m.entry, m.operator.checkPublish, m.operator.changePublish),
 		on(unlessRefused(m.operator.checkMove), m.operator.changeMove),
+		answered(m.entry, m.operator.checkReplayBegin, m.operator.changeReplayBegin),
+		answered(m.entry, m.operator.checkReplayStep, m.operator.changeReplayStep),
 		on(m.duplicates.checkDuplicatesClear, m.duplicates.changeDuplicatesClear),
 		on(m.policies.checkPolicyPut, m.operator.changePolicyPut),
 		on(m.policies.checkPolicyDelete, m.operator.changePolicyDelete),

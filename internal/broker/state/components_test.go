@@ -36,6 +36,7 @@ var uses = map[string]string{
 	"routes":       "access",
 	"branches":     "access routes",
 	"bridges":      "",
+	"replays":      "",
 	"addresses":    "policies access routes branches",
 	"links":        "policies addresses",
 	"store":        "policies access addresses links",
@@ -51,7 +52,7 @@ var uses = map[string]string{
 	"sessions":     "access clients branches addresses dispatcher senders jobs endpoints",
 	"transactions": "access clients branches addresses links store history duplicates admission dispatcher sessions",
 	"members":      "clients sessions",
-	"operator": "policies access clients routes bridges addresses links store history backlog duplicates " +
+	"operator": "policies access clients routes bridges replays addresses links store history backlog duplicates " +
 		"admission jobs endpoints sessions members",
 	"meter": "policies access clients routes bridges addresses links store duplicates senders sessions",
 }

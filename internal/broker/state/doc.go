@@ -75,6 +75,7 @@
 //	routes        routes, and the addresses in which a sent message arrives
 //	branches      prepared transactions
 //	bridges       bridges, and their claims on addresses
+//	replays       replays from histories, and their progress
 //	addresses     addresses and subscriptions
 //	links         consumer links and their credit
 //	store         the records of messages and deliveries, and their timers

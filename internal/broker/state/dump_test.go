@@ -129,6 +129,9 @@ func (m *Machine) dump() string {
 			p("  %d of %d suspended, reach %q, surely %q", len(s.suspended), m.routes.suspended.Len(), s.reach, s.sure)
 		}
 	}
+	for r := range m.replays.order.From(0) {
+		p("replay %+v", r.ReplayInfo)
+	}
 	for _, name := range sortedKeys(m.bridges.byName) {
 		p("bridge %x", m.bridges.byName[name].encode(nil))
 	}
@@ -498,6 +501,9 @@ func (m *Machine) verifyByteTotals() error {
 	for _, overlay := range slices.Concat(slices.Collect(maps.Values(m.store.overlays)),
 		slices.Collect(maps.Values(m.store.subOverlays))) {
 		kept += overlayCost + uint64(len(overlay))
+	}
+	for r := range m.replays.order.From(0) {
+		kept += r.cost()
 	}
 	for _, r := range m.dispatcher.results {
 		kept += resultCost * uint64(len(r.states))

@@ -40,6 +40,7 @@ func (m *Machine) flush() {
 	m.store.flushMessages()
 	m.store.flushValues()
 	m.bridges.flushBridges()
+	m.replays.flushReplays()
 	m.routes.flushRoutes()
 	m.history.flushShedding()
 	m.flushClock()

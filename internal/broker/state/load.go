@@ -125,6 +125,8 @@ func (m *loader) record(kind byte, k, v *varint.Reader) error {
 		return m.sender(kind, k, v)
 	case keys.Duplicates, keys.DuplicateID:
 		return m.duplicateRecord(kind, k, v)
+	case keys.Replay:
+		m.replay(k, v)
 	case keys.Branch:
 		m.branch(k, v)
 	case keys.Results, keys.Result:

@@ -39,6 +39,7 @@ type View struct {
 	routes    *routeTable
 	branches  *branchTable
 	bridges   *bridgeTable
+	replays   *replayTable
 	addresses *addressTable
 	links     *linkTable
 	store     *messageStore

@@ -67,6 +67,7 @@ func (m *Machine) addTables() {
 		writer: m.writer, cluster: m.cluster, byName: make(map[string]*bridge),
 		claims: make(map[claimKey]*bridgeClaim), targets: make(map[command.ConnID]*bridgeClaim),
 	}
+	m.replays = &replayTable{writer: m.writer, totals: m.totals, bySource: make(map[string][]*storedReplay)}
 	m.addresses = &addressTable{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
 		routes: m.routes, access: m.access, branches: m.branches,
@@ -169,7 +170,7 @@ func (m *Machine) addControl() {
 		entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies, access: m.access,
 		clients: m.clients, addresses: m.addresses, links: m.links, store: m.store, backlog: m.backlog,
 		duplicates: m.duplicates, admission: m.admission, jobs: m.jobs, sessions: m.sessions, members: m.members,
-		bridges: m.bridges, endpoints: m.endpoints, routes: m.routes, history: m.history,
+		bridges: m.bridges, replays: m.replays, endpoints: m.endpoints, routes: m.routes, history: m.history,
 	}
 	m.meter = &memoryMeter{
 		cluster: m.cluster, totals: m.totals, policies: m.policies, access: m.access, clients: m.clients,

@@ -21,6 +21,7 @@ type operator struct {
 	clients    *clientTable
 	routes     *routeTable
 	bridges    *bridgeTable
+	replays    *replayTable
 	addresses  *addressTable
 	links      *linkTable
 	store      *messageStore

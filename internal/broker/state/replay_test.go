@@ -75,6 +75,7 @@ func record(t testing.TB) *recording {
 	for _, scenario := range []func(*testBroker){
 		bridgeSourceScenario, bridgeLifeScenario, siteAndLoginScenario, routeScenario,
 		unroutedBridgeScenario, subscriptionBridgeScenario, bridgeAttemptsScenario,
+		repeatedStepsScenario, renewedTimesScenario,
 		bridgeTakeoverScenario, bridgePeerScenario, qualifiedSendScenario, ledgerScenario, skippedSendsScenario,
 		boundQueueScenario, abandonedLinkScenario, closedTokenScenario, removedLeftoversScenario, sendersToldScenario,
 		originScenario, overfillScenario, divertedQualifiedScenario, suspendedRouteScenario, routedResendScenario,

@@ -15,7 +15,7 @@ import "github.com/oncemq/oncemq/internal/message"
 type Step uint8
 
 // The steps. Move is an operator's move, copy or retry. Export includes the import. History keeps a message that has
-// left, with a [Record].
+// left, with a [Record], and Replay sends a [Copy] of it as it left.
 const (
 	Route Step = iota
 	Move
@@ -24,6 +24,7 @@ const (
 	Bridge
 	Export
 	History
+	Replay
 	Steps // their number
 )
 
@@ -65,6 +66,8 @@ const (
 	// Remaining and Absolute keep the moment at which a duration ends: as the time that is left, or as a date.
 	Remaining Rule = "time left"
 	Absolute  Rule = "as a date"
+	// Renewed starts a duration again.
+	Renewed Rule = "renewed"
 	// TopicsOnly removes the queues from a list of addresses.
 	TopicsOnly Rule = "topics only"
 	// Checked keeps a duplicate ID, and lets the destination skip the message because of it.
@@ -89,7 +92,7 @@ const PublishWhenDue = "x-opt-oncemq-publish-when-due"
 
 type rules [Steps]Rule
 
-// table has the rules in the order Route, Move, DeadLetter, Expire, Bridge, Export, History. Read only.
+// table has the rules in the order Route, Move, DeadLetter, Expire, Bridge, Export, History, Replay. Read only.
 var table = [Fields]struct {
 	rules       rules
 	title       string
@@ -102,22 +105,26 @@ var table = [Fields]struct {
 	Annotations:           {always(Kept), "Annotations of senders and consumers", nil},
 
 	Attempts: {always(Cleared), "Delivery count, failures, back-off", nil},
-	Expiry:   {rules{Kept, Cleared, Cleared, Cleared, Remaining, Absolute, Cleared}, "TTL and expiry time", nil},
+	Expiry:   {rules{Kept, Cleared, Cleared, Cleared, Remaining, Absolute, Cleared, Renewed}, "TTL and expiry time", nil},
 	Delay: {
-		rules{Kept, Kept, Kept, Cleared, Cleared, Absolute, Cleared}, "Delay", []string{DeliveryDelay, DeliveryTime},
+		rules{Kept, Kept, Kept, Cleared, Cleared, Absolute, Cleared, Kept}, "Delay", []string{DeliveryDelay, DeliveryTime},
 	},
 
-	Deaths:        {rules{Kept, Extended, Extended, Extended, Kept, Kept, Kept}, "Deaths", []string{DeathAnnotation}},
-	OriginAddress: {rules{Set, SetOnce, SetOnce, SetOnce, Kept, Kept, Kept}, "Origin", []string{OriginalAddress}},
-	OriginQueue: {
-		rules{Kept, SetOnce, SetOnce, SetOnce, Kept, Kept, Kept}, "First queue", []string{OriginalQueue, OriginalID},
+	Deaths: {
+		rules{Kept, Extended, Extended, Extended, Kept, Kept, Kept, Kept}, "Deaths", []string{DeathAnnotation},
 	},
-	ExpiredAt: {rules{Kept, Kept, Kept, Set, Kept, Kept, Kept}, "When it expired", []string{ActualExpiry}},
+	OriginAddress: {rules{Set, SetOnce, SetOnce, SetOnce, Kept, Kept, Kept, Kept}, "Origin", []string{OriginalAddress}},
+	OriginQueue: {
+		rules{Kept, SetOnce, SetOnce, SetOnce, Kept, Kept, Kept, Kept}, "First queue", []string{OriginalQueue, OriginalID},
+	},
+	ExpiredAt: {rules{Kept, Kept, Kept, Set, Kept, Kept, Kept, Kept}, "When it expired", []string{ActualExpiry}},
 	Path: {
-		rules{Kept, TopicsOnly, Kept, Kept, Extended, TopicsOnly, Kept}, "Bridges crossed", []string{PathAnnotation},
+		rules{Kept, TopicsOnly, Kept, Kept, Extended, TopicsOnly, Kept, TopicsOnly},
+		"Bridges crossed",
+		[]string{PathAnnotation},
 	},
 	Via:         {always(Extended), "Addresses it may return to", []string{message.ViaAnnotation}},
-	DuplicateID: {rules{Kept, Kept, Kept, Kept, Checked, Kept, Kept}, "Duplicate ID", nil},
+	DuplicateID: {rules{Kept, Kept, Kept, Kept, Checked, Kept, Kept, Kept}, "Duplicate ID", nil},
 }
 
 func always(rule Rule) (all rules) {
@@ -132,7 +139,7 @@ func (s Step) Rule(f Field) Rule { return table[f].rules[s] }
 
 // String returns the step's name in the manual.
 func (s Step) String() string {
-	return [Steps]string{"route", "move", "dead letter", "expiry", "bridge", "export", "history"}[s]
+	return [Steps]string{"route", "move", "dead letter", "expiry", "bridge", "export", "history", "replay"}[s]
 }
 
 // String returns the field's name in the manual.

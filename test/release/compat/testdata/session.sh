@@ -102,6 +102,8 @@ json msg move orders.old orders --selector "region = 'US'"
 json msg rm orders.old --selector "region = 'EU'" --dry-run
 newer=1 json msg copy orders orders.old --position 1 --dry-run
 json msg recv orders.old
+newer=1 record 1 msg replay orders.old --since 1h
+newer=1 json msg replays orders.old
 json queue dedup show orders --id order-18
 json queue dedup clear orders --dry-run
 json queue dedup clear orders

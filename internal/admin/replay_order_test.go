@@ -1,0 +1,41 @@
+package admin
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/testkit"
+)
+
+func TestReplayOrderYieldsTheNewestRecordOfEachMessageInQueueOrder(t *testing.T) {
+	const records = 2000
+	for _, disorder := range []uint64{1, 10, 300, 5000} {
+		rng := rand.New(rand.NewPCG(disorder, 0))
+		var history, got, want []replayItem
+		newest := make([]replayItem, records+disorder)
+		for position := range uint64(records) {
+			origin := state.MessageOrigin{Incarnation: 1, Position: position + rng.Uint64N(disorder)}
+			history = append(history, replayItem{origin: origin, position: position})
+			newest[origin.Position] = history[position]
+		}
+		want = slices.DeleteFunc(newest[101:], func(x replayItem) bool { return x == replayItem{} })
+
+		var read uint64
+		o := replayOrder{limit: 100, read: func(from, to uint64) ([]replayItem, error) {
+			read += to - from
+			return slices.Clone(history[from:to]), nil
+		}}
+		for span := range slices.Chunk(history, 7) {
+			o.add(span)
+		}
+		testkit.Must(t, o.each(state.MessageOrigin{Incarnation: 1, Position: 100}, func(batch []replayItem) error {
+			got = append(got, batch...)
+			return nil
+		}))
+		if !slices.Equal(got, want) || disorder <= 10 && read > 2*records {
+			t.Errorf("disorder %d: %d messages, want %d; %d records were read", disorder, len(got), len(want), read)
+		}
+	}
+}

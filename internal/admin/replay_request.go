@@ -1,0 +1,101 @@
+package admin
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/input"
+	"github.com/oncemq/oncemq/internal/message/forward"
+)
+
+// replayable has the reasons that a replay can select. A moved or dead-lettered message went on to another queue.
+var replayable = []forward.Reason{
+	forward.Consumed, forward.Expired, forward.Dropped, forward.Replaced, forward.Purged, forward.Removed,
+	forward.Deleted,
+}
+
+func reasonNames(bits uint64) (names []string) {
+	for _, reason := range replayable {
+		if bits&(1<<reason) != 0 {
+			names = append(names, reason.String())
+		}
+	}
+	return names
+}
+
+func parseReasons(names []string) (bits uint64, err error) {
+	known := reasonNames(^uint64(0))
+	for _, name := range names {
+		at := slices.Index(known, input.Clean(name))
+		if at < 0 {
+			return 0, fmt.Errorf("reason %.60q: want one of %s", name, strings.Join(known, ", "))
+		}
+		bits |= 1 << replayable[at]
+	}
+	return cmp.Or(bits, 1<<forward.Consumed), nil
+}
+
+// asOfForm has the time from which ages count, and the incarnation and the end of the history.
+const asOfForm = "%d.%d.%d"
+
+// parse checks what needs no cluster, and returns the replay and the time from which its ages count. That is now,
+// unless the request has AsOf. Subscriptions that are given by name are not looked up.
+func (q *ReplayRequest) parse(source string, now int64) (r command.Replay, asOf int64, err error) {
+	r = command.Replay{Source: source, NewWork: q.NewWork}
+	r.To, _, _ = strings.Cut(cmp.Or(q.To, source), "::")
+	if (q.Name != "" || q.Resume) && !bridgeName.MatchString(q.Name) {
+		return r, 0, errors.New("a replay's name has 1 to 100 letters, digits, dots, hyphens and underscores")
+	}
+	if q.AsOf != "" {
+		if _, err := fmt.Sscanf(q.AsOf, asOfForm, &now, &r.History, &r.End); err != nil || now >= command.MaxWall {
+			return r, 0, fmt.Errorf("as_of %.60q: want the value from an earlier response", q.AsOf)
+		}
+	}
+	var errs [6]error
+	var filter []byte
+	filter, errs[0] = encodeSelector(strings.TrimSpace(q.Selector))
+	r.Filter = string(filter)
+	r.Reasons, errs[1] = parseReasons(q.Reasons)
+	r.Since, errs[2] = parseTimeOrAge(q.Since, now)
+	r.Until, errs[3] = parseTimeOrAge(q.Until, now)
+	r.Subscription, errs[4] = parseSubscriptionID(q.SubscriptionID)
+	r.ToSubscription, errs[5] = parseSubscriptionID(q.ToID)
+
+	// Replays that an earlier release began are found by this value, so it must never change.
+	r.Fingerprint = xxhash.Sum64String(fmt.Sprintf("%q %d %q %x %d %q %d %t", q.Subscription, r.Subscription,
+		cmp.Or(q.Typed, q.Since+"/"+q.Until), r.Filter, r.Reasons, cmp.Or(q.To, source), r.ToSubscription, r.NewWork))
+	r.Name = cmp.Or(q.Name, fmt.Sprintf("r-%08x", uint32(r.Fingerprint)))
+	return r, now, cmp.Or(errs[:]...)
+}
+
+// parseTimeOrAge returns ms since 1970, which are 0 only for an empty text.
+func parseTimeOrAge(text string, now int64) (int64, error) {
+	if text == "" {
+		return 0, nil
+	}
+	if at, err := time.Parse(time.RFC3339, text); err == nil {
+		return min(max(1, at.UnixMilli()), command.MaxWall-1), nil
+	}
+	age, err := input.Duration(text)
+	if err != nil || age < 0 {
+		return 0, fmt.Errorf("%.60q: want a time such as 2026-03-01T09:00:00Z, or an age such as 1h", text)
+	}
+	return max(1, now-age.Milliseconds()), nil
+}
+
+// parseSubscriptionID returns 0 for an empty text.
+func parseSubscriptionID(text string) (uint64, error) {
+	id, err := strconv.ParseUint(text, 16, 64)
+	if text != "" && (err != nil || id == 0) {
+		return 0, fmt.Errorf("subscription %.60q: want an ID from the list of subscriptions", text)
+	}
+	return id, nil
+}

@@ -1,0 +1,102 @@
+package state
+
+import (
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/message/forward"
+	"github.com/oncemq/oncemq/internal/message/selector"
+)
+
+// ReplaySelection is a replay with its selector decoded, ready for View.ReplayCandidates.
+type ReplaySelection struct {
+	ReplayInfo
+	match *selector.Selector // nil matches all messages
+}
+
+// NewReplaySelection decodes a replay's selector. It returns an error if this version cannot read the encoding.
+func NewReplaySelection(r ReplayInfo) (s ReplaySelection, err error) {
+	s.ReplayInfo = r
+	if r.Filter != "" {
+		s.match, err = selector.Decode([]byte(r.Filter))
+	}
+	return s, err
+}
+
+func (s *ReplaySelection) spans(record *forward.Record) bool {
+	return record.Time >= s.Since && (s.Until == 0 || record.Time < s.Until)
+}
+
+// ReplayCandidate is a record that meets a replay's times and selector. Its reason and subscription may be any.
+type ReplayCandidate struct {
+	// Position is its position in the history.
+	Position uint64
+	Origin   MessageOrigin
+	// IsCopy is set for a replayed copy. Work is the ID of the replay that gave it its IDs, or 0.
+	IsCopy bool
+	Work   uint64
+
+	Reason         forward.Reason
+	SubscriptionID uint64
+	Subscription   string
+	// Earlier is one of the other replays that selects or has sent this record, or nil.
+	Earlier *ReplaySelection
+}
+
+// ReplayCandidates examines the records of a replay's history from the position from, and before to. It stops after a
+// fixed amount of work, and next is where to continue. An error means that the records could not be read from disk.
+func (v *View) ReplayCandidates(
+	s *ReplaySelection, others []ReplaySelection, from, to uint64,
+) (found []ReplayCandidate, next uint64, err error) {
+	defer func() { err = v.store.pager.failed }()
+	h := v.operator.historyOfReplay(&s.Replay)
+	if h == nil || v.store.pager.failed != nil {
+		return nil, to, nil
+	}
+	defer catchPageFault(&v.store.pager.failed)
+	steps := 0
+	matches := func(s *ReplaySelection, mi uint32) bool {
+		if s.match == nil {
+			return true
+		}
+		fits := v.store.matches(s.match, mi, 0)
+		steps += matchSteps + len(v.entry.headBuf)/headPerStep
+		return fits
+	}
+	for next = max(from, h.history.first); next < to && steps < browseSteps; next++ {
+		steps += matchSteps
+		if !v.store.exists(h, next) {
+			continue
+		}
+		_, note := v.store.peek(h, next)
+		record := forward.DecodeRecord(note)
+		if !s.spans(&record) {
+			continue
+		}
+		steps += matchSteps
+		mi := v.store.find(h, next)
+		if !matches(s, mi) {
+			continue
+		}
+		mark := markOf(v.store.overlays[mi])
+		c := ReplayCandidate{
+			Position: next, Origin: originOf(s.Source, &record, v.store.overlays[mi]), IsCopy: mark != nil,
+			Work: markNumber(mark, markWork), Reason: record.Reason, SubscriptionID: record.SubscriptionID,
+			Subscription: record.Subscription,
+		}
+		madeBy := markNumber(mark, markReplay)
+		steps += len(others)
+		for i := range others {
+			o := &others[i]
+			if o.ID == madeBy || o.History == s.History && c.IsIn(&o.Replay) && o.spans(&record) && matches(o, mi) {
+				c.Earlier = o
+				break
+			}
+		}
+		found = append(found, c)
+	}
+	return found, next, nil
+}
+
+// IsIn reports whether a replay selects the candidate's position, reason and subscription.
+func (c *ReplayCandidate) IsIn(r *command.Replay) bool {
+	return c.Position < r.End && r.Reasons&(1<<c.Reason) != 0 && c.SubscriptionID == r.Subscription
+}

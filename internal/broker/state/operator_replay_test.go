@@ -1,0 +1,88 @@
+package state
+
+import (
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
+)
+
+// beginReplay proposes a replay of the whole history of q into q, as new work.
+func (b *testBroker) beginReplay(name string, latest uint64) command.Effect {
+	h := b.m.History("q")
+	b.do(1, &command.ReplayBegin{Request: 1, Latest: latest, Replay: command.Replay{
+		Source: "q", Name: name, History: h.Incarnation, End: h.Next, To: "q", NewWork: true,
+	}})
+	return b.one(command.EffectQueue)
+}
+
+// wantStep proposes a step, and checks how many copies the replay has sent after it.
+func (b *testBroker) wantStep(id, sent uint64, positions ...uint64) {
+	b.Helper()
+	b.do(2, &command.ReplayStep{Request: 2, Source: "q", ID: id, Positions: positions})
+	if got := b.accepted(command.EffectQueue).Detail.(command.ReplayProgress); got.Sent != sent {
+		b.Fatalf("%+v, want %d sent", got, sent)
+	}
+}
+
+func TestRepeatedAndLateStepsOfAReplaySendNothing(t *testing.T) { repeatedStepsScenario(newBroker(t)) }
+
+func repeatedStepsScenario(b *testBroker) {
+	p := withHistory(b, 9)
+	p.send("q", "a", "b", "c")
+	p.settle(1, command.Accepted, b.refs()...)
+	id := b.beginReplay("first", 0).Number
+	wantCondition(b, b.beginReplay("first", id), command.CondPrecondition)
+	wantCondition(b, b.beginReplay("rival", 0), command.CondPrecondition)
+	b.wantStep(id, 1, 1)
+	p.settle(1, command.Accepted, b.refs()...)
+	b.wantStep(id, 2, 1, 2, 4)
+	b.wantStep(id, 2)
+	b.wantStep(id, 2, 3)
+	b.wantDepth("q", 1, 1)
+
+	b.wantStep(b.beginReplay("second", id).Number, 1, 4, 1) // a copy and its original
+}
+
+func TestReplayIsRememberedWhileItsHistoryLasts(t *testing.T) {
+	b := newBroker(t)
+	p := withHistory(b, 9)
+	b.policy("#", number(command.History, 2*replayRetention))
+	p.send("q", "a")
+	p.settle(1, command.Accepted, b.refs()...)
+	b.beginReplay("fix", 0)
+	b.tick(replayRetention + hour)
+	wantCondition(t, b.beginReplay("fix", 0), command.CondPrecondition)
+	b.tick(replayRetention)
+	if e := b.beginReplay("fix", 0); e.Refusal != nil || b.m.replays.order.Len() != 1 {
+		t.Fatalf("%v, with %d replays", e.Refusal, b.m.replays.order.Len())
+	}
+}
+
+func TestCopyGetsANewTTLAndTheRestOfItsDelay(t *testing.T) { renewedTimesScenario(newBroker(t)) }
+
+func renewedTimesScenario(b *testBroker) {
+	const minute, precision = 60_000, 2000
+	p := withHistory(b, 0)
+	expiry := msgcodec.Opt[msgcodec.Timestamp]{V: msgcodec.Timestamp(b.wall + minute), Set: true}
+	for _, head := range [][]byte{
+		msgcodec.AppendHeader(nil, &msgcodec.Header{Priority: 4, TTL: msgcodec.Opt[uint32]{V: minute, Set: true}}),
+		msgcodec.AppendProperties(nil, &msgcodec.Properties{MessageID: "m", AbsoluteExpiryTime: expiry}),
+		msgcodec.AppendMessageAnnotations(nil,
+			msgcodec.Map{{Key: msgcodec.Symbol(forward.DeliveryDelay), Value: int64(11 * minute)}}),
+	} {
+		p.send("q", string(msgcodec.AppendData(head, []byte("x"))))
+	}
+	q, _ := b.m.Queue("q")
+	b.do(1, &command.Move{From: "q", Incarnation: q.Incarnation, Positions: []uint64{1, 2, 3}})
+	b.tick(10 * minute)
+	b.wantStep(b.beginReplay("late", 0).Number, 3, 1, 2, 3)
+	b.wantDepth("q", 3, 0)
+	copies, _, _, _, _ := b.m.Browse(nil, "q", 0, 0, 9, nil)
+	for i, at := range []int64{copies[0].Expires, copies[1].Expires, copies[2].Due} {
+		if left := at - b.wall; left < minute-precision || left > minute+precision {
+			b.Errorf("copy %d has %d ms left", i, left)
+		}
+	}
+}

@@ -1,0 +1,220 @@
+package history
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	_ "github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/oncesql"
+	"github.com/oncemq/oncemq/test/harness/cluster"
+	"github.com/oncemq/oncemq/test/harness/oldversions"
+)
+
+// beforeReplays is the last release whose clients know nothing of replays.
+const beforeReplays = "78410a60"
+
+// books is a database with a table of payments. The table has no unique key, so duplicate work shows.
+type books struct {
+	*site
+	db        *sql.DB
+	name, url string // name is also that of the queue
+}
+
+// worker starts to consume a queue.
+type worker func(b *books, queue string) (stop func())
+
+func TestReplayThroughAnInbox(t *testing.T) {
+	cluster.NeedSetup(t, "/usr/lib/postgresql")
+	cluster.NeedSetup(t, "../../../.cache/proton/libraries")
+	s := newSite(t, 1)
+	server := must(localcluster.StartPostgres(s.ctx, "fsync=off", "autovacuum=off", "jit=off"))
+	defer func() { check(server.Close()) }()
+	play := func(name string, story func(*books, worker), w worker) {
+		s.scenario(name, func(s *site) {
+			b := &books{site: s, name: name, url: strings.Replace(server.URL, "/postgres?", "/"+name+"?", 1)}
+			b.postgres("psql", server.URL, "-c", "CREATE DATABASE "+name)
+			b.db = must(sql.Open("pgx", b.url))
+			defer func() { check(b.db.Close()) }()
+			must(b.db.Exec("CREATE TABLE booked (n BIGINT)"))
+			story(b, w)
+		})
+	}
+	play("restore_go", restoreAndRedo, bookInGo)
+	play("forward_go", forwardAgain, splitInGo)
+	play("forward_python", forwardAgain, func(b *books, queue string) func() {
+		return b.spawn(cluster.Python(b.t, "worker.py", "split", b.URLs(), queue, b.name))
+	})
+	if !testkit.Long() {
+		return
+	}
+	tree := oldversions.Tree(t, beforeReplays)
+	play("restore_python", restoreAndRedo, bookInPython())
+	play("restore_released_python", restoreAndRedo, bookInPython("PYTHONPATH="+tree+"/python"))
+	play("restore_released_go", restoreAndRedo, bookInReleasedGo(t, tree))
+}
+
+// payment has each kind of ID in turn, and sometimes a high priority.
+func payment(n int) *oncemq.Message {
+	m := order(n)
+	switch n % 5 {
+	case 0:
+		m.DuplicateID = fmt.Sprint("payment-", n)
+	case 1:
+		m.ID = uint64(n)
+	case 2:
+		m.ID = oncemq.UUID{byte(n), byte(n >> 8), 1}
+	case 3:
+		m.ID = fmt.Append(nil, n)
+	}
+	if n%3 == 0 {
+		m.Priority = 7
+	}
+	return m
+}
+
+func restoreAndRedo(b *books, book worker) {
+	payments := testkit.ByForm(30, 2000)
+	dump := filepath.Join(b.t.TempDir(), "books.dump")
+	b.send(b.name, 1, payments/2, payment)
+	b.drain(b.name, book)
+	b.postgres("pg_dump", "--format=custom", "--file", dump, b.url)
+	b.send(b.name, payments/2+1, payments, payment)
+	b.send(b.name, payments-1, payments-1, payment) // a sender's repeat, which only the inbox can tell
+	b.drain(b.name, book)
+	b.wantBooked(payments, 1)
+
+	b.postgres("pg_restore", "--clean", "--dbname", b.url, dump)
+	b.wantBooked(payments/2, 1)
+	b.run("msg replay --since 1h "+b.name, fmt.Sprintf("^%d messages were", payments+1))
+	b.drain(b.name, book)
+	b.wantBooked(payments, 1)
+	b.t.Logf("restored to %d of %d payments; after the replay, each is booked once", payments/2, payments)
+
+	b.run("msg replay --since 1h --new-work --name bad-release "+b.name, "")
+	b.drain(b.name, book)
+	b.wantBooked(payments, 2)
+}
+
+// A worker without an inbox splits each payment, and the inbox is at the next queue.
+func forwardAgain(b *books, split worker) {
+	const payments = 10
+	source := b.name + ".whole"
+	wantBooked := func(times int) {
+		b.t.Helper()
+		b.drain(source, split)
+		b.drain(b.name, bookInGo)
+		b.wantBooked(2*payments, times)
+	}
+	b.send(source, 1, payments, payment)
+	wantBooked(1)
+	b.run("queue dedup clear "+b.name, "")
+	b.run("msg replay "+source, "")
+	wantBooked(1)
+	b.run("msg replay --new-work --name whole "+source, "")
+	wantBooked(2)
+	b.run("msg replay --new-work "+b.name, "")
+	b.drain(b.name, bookInGo)
+	b.wantBooked(2*payments, 4) // the parts of both works
+}
+
+func (b *books) drain(queue string, w worker) {
+	stop := w(b, queue)
+	defer stop()
+	testkit.AwaitWithin(b.t, testkit.ByForm(testkit.Patience, 10*time.Minute), "the queue is empty", func() bool {
+		q, _, err := b.Nodes[0].Queue(b.ctx, queue)
+		return err == nil && q.Depth == 0
+	})
+	if _, dead, _ := b.Nodes[0].Queue(b.ctx, "DLQ."+queue); dead {
+		b.t.Fatal("dead letters:\n", b.run("msg browse -o json --limit 1 DLQ."+queue, ".*")[0])
+	}
+}
+
+func (b *books) wantBooked(payments, times int) {
+	b.t.Helper()
+	var got, least, most int
+	const query = "SELECT count(*), min(times), max(times) FROM (SELECT count(*) AS times FROM booked GROUP BY n) AS t"
+	check(b.db.QueryRow(query).Scan(&got, &least, &most))
+	if got != payments || least != times || most != times {
+		b.t.Fatalf("%d payments are booked %d to %d times; want %d, %d times each", got, least, most, payments, times)
+	}
+}
+
+func (b *books) postgres(program string, args ...string) {
+	found := must(filepath.Glob("/usr/lib/postgresql/*/bin/" + program))
+	if out, err := exec.CommandContext(b.ctx, found[len(found)-1], args...).CombinedOutput(); err != nil {
+		b.t.Fatalf("%s: %v: %s", program, err, out)
+	}
+}
+
+func (b *books) spawn(cmd *exec.Cmd) (stop func()) {
+	cmd.Stderr = b.t.Output()
+	check(cmd.Start())
+	return func() {
+		check(cmd.Process.Kill())
+		_ = cmd.Wait() // it was killed
+	}
+}
+
+func (b *books) handle(queue string, fn oncemq.Handler) (stop func()) {
+	ctx, cancel := context.WithCancel(b.ctx)
+	var running sync.WaitGroup
+	running.Go(func() {
+		if err := oncemq.Consume(ctx, b.client, queue, 4, fn); ctx.Err() == nil {
+			b.t.Error(err)
+		}
+	})
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+func bookInGo(b *books, queue string) func() {
+	inbox := &oncesql.Inbox{DB: b.db, Consumer: "books"}
+	check(inbox.CreateTable(b.ctx))
+	return b.handle(queue, func(ctx context.Context, _ *oncemq.Tx, d *oncemq.Delivery) error {
+		return inbox.Handle(ctx, d, func(ctx context.Context, tx *sql.Tx) error {
+			_, err := tx.ExecContext(ctx, "INSERT INTO booked VALUES ($1)", d.Message.Value)
+			return err
+		})
+	})
+}
+
+func splitInGo(b *books, queue string) func() {
+	return b.handle(queue, func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
+		to := must(tx.Session().Sender(ctx, b.name))
+		part := *d.Message
+		part.Value = -numberOf(d.Message)
+		return errors.Join(tx.Send(ctx, to, d.Message), tx.Send(ctx, to, &part))
+	})
+}
+
+func bookInPython(env ...string) worker {
+	return func(b *books, queue string) func() {
+		cmd := cluster.Python(b.t, "worker.py", "book", b.URLs(), queue, b.url)
+		cmd.Env = append(cmd.Env, env...)
+		return b.spawn(cmd)
+	}
+}
+
+func bookInReleasedGo(t *testing.T, tree string) worker {
+	binary := filepath.Join(t.TempDir(), "bookkeeper")
+	build := exec.Command("go", "build", "-trimpath", "-o", binary, must(filepath.Abs("testdata/bookkeeper/main.go")))
+	build.Dir = tree + "/test"
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	return func(b *books, queue string) func() { return b.spawn(exec.Command(binary, b.URLs(), queue, b.url)) }
+}

@@ -1,0 +1,199 @@
+package history
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/message/forward"
+	"github.com/oncemq/oncemq/internal/security/auth"
+	"github.com/oncemq/oncemq/test/harness/cluster"
+)
+
+func TestReplay(t *testing.T) {
+	s := newSite(t, 1)
+	s.scenario("continues without later messages or its own copies", continuesAsItBegan)
+	s.scenario("sends a second time only with a new name", needsANameToRepeat)
+	s.scenario("begins once for requests at the same moment", beginsOnce)
+	s.scenario("reports what the history has lost", reportsLosses)
+	s.scenario("selects by time, selector and reason", selects)
+	s.scenario("reaches only its own subscription", keepsToItsSubscription)
+	s.scenario("takes no route and displaces nothing", displacesNothing)
+	s.scenario("needs its permissions until the end", needsPermissions)
+}
+
+func continuesAsItBegan(s *site) {
+	const command = "msg replay full --since 1h --wait 0"
+	s.pass("full", 1, 5)
+	s.run("policy set full max-messages=3", "")
+	s.fails(command, "is full.* 3 of 5 messages")
+	s.wantWaiting("full", 1, 2, 3)
+	s.consume("full", 3)
+	s.pass("full", 6, 7)
+	name := s.fails("msg replay full --since 70m", `continue that with --resume (\S+),`)[1]
+	s.run("msg replay full --dry-run --resume "+name, "^2 messages would be")
+	s.run(command, "^2 messages were replayed to full, after 3 in earlier runs")
+	s.wantWaiting("full", 4, 5)
+	s.run("msg replays full", name+" +complete +5 +5")
+}
+
+func needsANameToRepeat(s *site) {
+	s.pass("again", 1, 3)
+	s.run("msg replay again --new-work", "^3 messages were")
+	first := s.consume("again", 3)[0]
+	s.fails("msg replay again --new-work", "nothing was sent.*add a new --name")
+	s.run("msg replay again --name second", "an earlier replay.*^3 messages were")
+	s.run("msg replay again --name second", "warning: .* already complete.*^0 messages were")
+	s.fails("msg replay again --name second --new-work", "other options")
+	s.wantWaiting("again", 1, 2, 3)
+	second := s.consume("again", 3)[0]
+	if first.ID == "order-1" || second.ID != first.ID || second.Properties["oncemq_replay"] != "second" {
+		s.t.Errorf("the copies are %+v and %+v", first, second)
+	}
+}
+
+func beginsOnce(s *site) {
+	s.pass("race", 1, 600)
+	api := s.api()
+	var runs sync.WaitGroup
+	for i := range 8 {
+		runs.Go(func() {
+			request := admin.ReplayRequest{Since: fmt.Sprint(1+i%2, "h")}
+			_, err := api.Replay(s.ctx, "race", request, func(admin.ReplayReport) {})
+			if err != nil && admin.StatusOf(err) != http.StatusConflict {
+				s.t.Error(err)
+			}
+		})
+	}
+	runs.Wait()
+	s.wantWaiting("race", numbers(1, 600)...)
+}
+
+func reportsLosses(s *site) {
+	const command = "msg replay lost --wait 0"
+	s.pass("lost", 1, 6)
+	s.run("policy set lost max-messages=2", "")
+	s.fails(command, "2 of 6")
+	s.consume("lost", 2)
+	s.run("msg rm $history.lost -s n=3", "")
+	s.fails(command, "4 of 6")
+	s.wantWaiting("lost", 4, 5)
+	s.run("queue purge $history.lost", "")
+	s.consume("lost", 2)
+	s.fails(command, "2 of 6 messages were dropped or erased")
+	s.wantWaiting("lost")
+}
+
+func selects(s *site) {
+	s.pass("some", 1, 2)
+	cluster.Hold(5 * time.Millisecond)
+	s.pass("some", 3, 5)
+	s.send("some", 6, 6, order)
+	s.run("msg rm some --limit 1", "")
+	third := time.UnixMilli(s.records("some", 6)[3].Time).In(time.FixedZone("", -5*3600)).Format(time.RFC3339Nano)
+	s.run("msg replay some -s n<>4 --since "+third, "left out: 1 removed.*^2 messages were")
+	s.run("msg replay some --since 2d --until "+third, "only reaches back to.*^2 messages were")
+	s.run("msg replay some --reason removed,purged", "^1 messages were")
+	s.wantWaiting("some", 3, 5, 1, 2, 6)
+	s.fails("msg replay some --since 2200-01-01", "in the future")
+	s.fails("msg replay some --since 1h --until 2h", "not before")
+	s.fails("msg replay some --since=", "is empty")
+	s.fails("msg replay some --to nowhere --dry-run", "no queue")
+	s.fails("msg replay smoe", "check the name")
+}
+
+func keepsToItsSubscription(s *site) {
+	subscribe := func(topic, name, selector string) *oncemq.Receiver {
+		return must(s.session.NewReceiver(s.ctx, "topic://"+topic, &oncemq.ReceiverOptions{
+			Subscription: &oncemq.Subscription{Name: name, Durable: true}, Selector: selector,
+		}))
+	}
+	all := []*oncemq.Receiver{
+		subscribe("news.eu", "till", ""), subscribe("news.eu", "picky", "n = 2"), subscribe("news.#", "archive", ""),
+	}
+	wantReceived := func(want string) {
+		s.t.Helper()
+		got := make([][]int, len(all))
+		for i, r := range all {
+			for d, err := r.ReceiveNoWait(s.ctx); err == nil; d, err = r.ReceiveNoWait(s.ctx) {
+				got[i] = append(got[i], numberOf(d.Message))
+				check(d.Accept(s.ctx))
+			}
+		}
+		if fmt.Sprint(got) != want {
+			s.t.Fatalf("the subscriptions got %v, want %s", got, want)
+		}
+	}
+	s.send("topic://news.eu", 1, 2, order)
+	wantReceived("[[1 2] [2] [1 2]]")
+	s.fails("msg replay news.eu", "is a topic")
+	s.fails("msg replay news.eu::till --to news.eu", "is a topic")
+	s.run("msg replay news.eu::till", "^2 messages were")
+	wantReceived("[[1 2] [] []]")
+	s.run("msg replay news.#::archive", "^2 messages were")
+	wantReceived("[[] [] [1 2]]")
+	s.run("msg replay news.eu::till --to news.eu::picky", "^1 messages were.* 1 skipped")
+	wantReceived("[[] [2] []]")
+}
+
+func displacesNothing(s *site) {
+	s.pass("old", 1, 3)
+	s.run("policy set ring max-messages=3 when-full=ring", "")
+	s.send("ring", 9, 9, order)
+	s.run("route add back --from ring --to old", "")
+	s.fails("msg replay old --to ring --wait 0", "would push out")
+	s.wantWaiting("ring", 9, 1, 2)
+	s.wantWaiting("old")
+
+	s.run("policy set old last-value-key=n", "")
+	s.send("old", 2, 2, order)
+	s.run("msg replay old", "^2 messages were.* 1 skipped")
+	s.wantWaiting("old", 2, 1, 3)
+	if newer := s.consume("old", 3)[0]; newer.Properties[forward.ReplayProperty] != nil {
+		s.t.Error("a copy has replaced a newer value")
+	}
+}
+
+func needsPermissions(s *site) {
+	s.pass("bank", 1, 3)
+	s.run("queue create redo", "")
+	s.run("policy set redo max-messages=1", "")
+	s.run("user add ann --password-file -", "")
+	ann := s.api()
+	ann.Token = auth.Password(s.run("token add ann work", `omq_\S+`)[0])
+	wantDenied := func(request admin.ReplayRequest, reason string, progress func(admin.ReplayReport)) {
+		s.t.Helper()
+		_, err := ann.Replay(s.ctx, "bank", request, progress)
+		if admin.StatusOf(err) != http.StatusForbidden || !strings.Contains(err.Error(), reason) {
+			s.t.Fatalf("got %v, want a refusal with %q", err, reason)
+		}
+	}
+	ignore := func(admin.ReplayReport) {}
+	request := admin.ReplayRequest{Name: "fix", To: "redo", Selector: "secret IS NULL", WaitMillis: 600_000}
+	for lacking, grants := range map[string]string{
+		"manage": "bank=browse,consume,send redo=send", "browse": "bank=manage redo=send",
+		"send": "bank=manage,browse,send redo=view",
+	} {
+		s.run("grant set ann "+grants, "")
+		wantDenied(request, "lacks the "+lacking, ignore)
+	}
+	s.run("grant set ann bank=manage,browse,send redo=send", "")
+	revoke := sync.OnceFunc(func() { s.run("grant set ann redo=view", "") })
+	wantDenied(request, "has lost", func(r admin.ReplayReport) {
+		if r.Sent > 0 {
+			revoke()
+		}
+	})
+	wantDenied(admin.ReplayRequest{Name: "fix", Resume: true}, "lacks the send", ignore)
+	s.wantWaiting("redo", 1)
+	s.run("events ^audit.replay -o json", `"ann"`)
+	if log := must(os.ReadFile(s.Nodes[0].LogPath)); strings.Contains(string(log), "IS NULL") {
+		s.t.Error("the log has the selector")
+	}
+}

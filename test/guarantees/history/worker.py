@@ -1,0 +1,38 @@
+"""A worker for the tests of this folder, which also runs with the last release.
+
+worker.py book URL QUEUE DATABASE books the payments of a queue through an inbox.
+worker.py split URL QUEUE TO sends each message on as two parts.
+"""
+
+import sys
+from dataclasses import replace
+from typing import Any
+
+import psycopg
+
+import oncemq
+import oncemq.sql
+
+job, url, queue, target = sys.argv[1:]
+
+
+def connect() -> Any:
+    return psycopg.connect(target)
+
+
+def book(db: Any, message: oncemq.Message) -> None:
+    db.cursor().execute("INSERT INTO booked VALUES (%s)", [int(message.body)])
+
+
+def split(tx: oncemq.Transaction, message: oncemq.Message) -> None:
+    tx.send(target, message)
+    tx.send(target, replace(message, body=-message.body))
+
+
+with oncemq.connect(url) as client:
+    if job == "split":
+        client.consume(queue, split)
+    else:
+        inbox = oncemq.sql.Inbox("books")
+        inbox.create_table(connect())
+        client.consume(queue, inbox.handler(connect, book))
