@@ -1,5 +1,5 @@
 // One stompjs connection to one node, in the mode that docs/reference/stomp-extensions.md describes.
-import { Client, FrameImpl, type StompHeaders, Versions } from "@stomp/stompjs";
+import { Client, type StompHeaders, Versions } from "@stomp/stompjs";
 import { Deadline } from "./deadline.js";
 import { brokerError, describe, lost, type OncemQError, Refused } from "./errors.js";
 import type { Node, Settings } from "./settings.js";
@@ -8,6 +8,7 @@ import { Socket } from "./socket.js";
 const TICK_MS = 500;
 /** The node waits for two of the client's heart-beats, so a handler can block the event loop for this long. */
 const HEARTBEAT_MS = 20_000;
+const ESCAPES: Record<string, string> = { "\\": "\\\\", "\r": "\\r", "\n": "\\n", ":": "\\c" };
 
 /** The scheme, the port, a certificate or the node's version is wrong. Another node may do better. */
 export class Misconfigured extends Refused {}
@@ -48,7 +49,9 @@ export class Connection {
       heartbeatToleranceMultiplier: Infinity, // see #watch
       onStompError: ({ headers }) => {
         if (headers["oncemq-outcome"] === "rolled-back") this.refusedCommit = headers["receipt-id"];
-        this.abandon(brokerError(headers.message, headers["oncemq-condition"]));
+        const code = headers["oncemq-condition"];
+        const text = String(headers.message).replaceAll("\\c", ":"); // stompjs reads no escapes before the login
+        this.abandon(code ? brokerError(text, code) : new Misconfigured(`${node.url}: ${text}`));
       },
     });
     this.ready = this.ended.race(new Promise((resolve) => {
@@ -84,16 +87,29 @@ export class Connection {
     return `${this.token}/${++this.#transactions}`;
   }
 
-  /** Writes a whole transaction, and waits for its commit. A send waits for a full address for waitMs. */
+  /**
+   * Writes a whole transaction, and waits for its commit. A send waits for a full address for waitMs.
+   *
+   * The frames do not go through stompjs, which cannot ask for the receipt of a COMMIT, and would copy each body.
+   */
   commit(id: string, sends: Send[], acks: StompHeaders[], waitMs: number): Promise<unknown> {
     return this.request((receipt) => {
-      const headers = { transaction: id, "oncemq-wait": String(Math.ceil(waitMs)) };
-      this.stomp.begin(id);
-      for (const send of sends) this.stomp.publish({ destination: send.address, headers, binaryBody: send.sections });
-      for (const { ack, subscription } of acks) this.stomp.ack(ack, subscription, { transaction: id });
-      // The commit of stompjs cannot ask for a receipt.
-      this.#socket.send(FrameImpl.marshall({ command: "COMMIT", headers: { transaction: id, receipt } }));
+      const member = `transaction:${id}\n`;
+      let text = `BEGIN\n${member}\n\0`;
+      for (const { address, sections } of sends) {
+        text += `SEND\n${member}destination:${address.replace(/[\\\r\n:]/g, (special) => ESCAPES[special])}\n`;
+        this.#socket.send(`${text}oncemq-wait:${Math.ceil(waitMs)}\ncontent-length:${sections.length}\n\n`);
+        this.#socket.send(sections);
+        text = "\0";
+      }
+      for (const { ack } of acks) text += `ACK\n${member}id:${ack}\n\n\0`;
+      this.#socket.send(`${text}COMMIT\n${member}receipt:${receipt}\n\n\0`);
     }, id);
+  }
+
+  /** Asks for a subscription's next message. With drain, it takes that request back unless a message is available. */
+  ask(subscription: string, drain: boolean): void {
+    this.#socket.send(`SEND\ndestination:$oncemq.next\nsubscription:${subscription}\noncemq-drain:${drain}\n\n\0`);
   }
 
   /** Subscribes, and returns the headers of the RECEIPT. */

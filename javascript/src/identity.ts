@@ -102,7 +102,8 @@ export function deathsOf(annotations: Record<string, unknown>): (Record<string, 
 
 /** Returns an address without its subscription, and without a prefix that states its kind. */
 export function nameOf(address: string): string {
-  return address.split("::", 1)[0].replace(PREFIX, "");
+  const end = address.indexOf("::");
+  return (end < 0 ? address : address.slice(0, end)).replace(PREFIX, "");
 }
 
 export function isWildcard(address: string): boolean {
@@ -119,7 +120,7 @@ function queueOf(source: string): string {
 }
 
 export function newId(): string {
-  return DEFAULT_ID + randomUUID().replaceAll("-", "");
+  return DEFAULT_ID + randomUUID();
 }
 
 function idText(id: MessageId | null | undefined): string {

@@ -77,12 +77,7 @@ export class Receiver {
   ask(): void {
     if (this.#asked || this.#arrived) return;
     this.#asked = true;
-    this.#tell({});
-  }
-
-  #tell(headers: Record<string, string>): void {
-    if (this.connection.ended.passed) return;
-    this.connection.stomp.publish({ destination: "$oncemq.next", headers: { subscription: this.#id, ...headers } });
+    this.connection.ask(this.#id, false);
   }
 
   /** Returns the next message, or undefined at the deadline. It throws if the connection has ended. */
@@ -98,7 +93,7 @@ export class Receiver {
   /** Takes back the request of next. It returns a message if one was available, on whichever node it was stored. */
   async drain(): Promise<Delivery | undefined> {
     this.#draining = true;
-    this.#tell({ "oncemq-drain": "true" });
+    this.connection.ask(this.#id, true);
     while (this.#draining) await this.#change();
     return this.#take();
   }

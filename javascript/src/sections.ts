@@ -137,7 +137,7 @@ export function decode(headers: Record<string, string>, data: Buffer, source: st
   const properties = recordOf(sections.get(APPLICATION_PROPERTIES));
   const duplicateId = typeof properties[DUPLICATE_ID] === "string" && properties[DUPLICATE_ID] || null;
   if (duplicateId) delete properties[DUPLICATE_ID];
-  const fields = {
+  const fields: Record<string, unknown> = {
     properties, duplicateId, id, correlationId, replyTo, subject, contentType, groupId,
     priority: Math.min(priority ?? 4, 9), // as a queue treats it
     ttl: ttl ? Math.min(ttl, Number(headers.expiration ?? ttl)) : null,
@@ -148,8 +148,10 @@ export function decode(headers: Record<string, string>, data: Buffer, source: st
     userId: userId?.toString() || null,
     deadLetter: deadLetterOf(annotations),
   };
-  const present = Object.entries(fields).filter(([, value]) => value !== null && value !== undefined);
-  const message: Message = Object.assign(new Message(content), Object.fromEntries(present));
+  const message = new Message(content) as Message & Record<string, unknown>;
+  for (const name in fields) {
+    if (fields[name] !== null && fields[name] !== undefined) message[name] = fields[name];
+  }
   message[ORIGIN] = new Origin(message, source, BigInt(headers["oncemq-position"]), annotations, sections);
   return message.address || isWildcard(source) ? message : Object.assign(message, { address: nameOf(source) });
 }

@@ -1,10 +1,12 @@
 // Commits that only send. They can be repeated, so they outlast a failover.
 import type { Connection, Send } from "./connection.js";
 import { backOff, Deadline } from "./deadline.js";
-import { ENVIRONMENTAL, FORCED, FULL, HELD_BACK, outcomeUnknown, RolledBack, rolledBack } from "./errors.js";
+import { FORCED, FULL, HELD_BACK, NOT_FOUND, outcomeUnknown, RolledBack, rolledBack, UNAUTHORIZED } from "./errors.js";
 import type { Pool } from "./pool.js";
 import type { Result, Session } from "./session.js";
 
+/** The refusals that any message for the address would meet. */
+const OF_ADDRESS = [NOT_FOUND, UNAUTHORIZED, "amqp:not-allowed"];
 const BATCH_CALLS = 256;
 const BATCH_BYTES = 256 << 10;
 /** The longest that one attempt waits for a full address. It then lets other addresses have its connection. */
@@ -25,6 +27,7 @@ export interface Sent {
 
 interface Call {
   sends: Send[];
+  bytes: number;
   deadline: Deadline;
   id?: string;
   /** Set from before its commit is written until the outcome is known. */
@@ -50,6 +53,7 @@ export class Sender {
     return new Promise((resolve) => {
       const call: Call = {
         sends,
+        bytes: sends.reduce((sum, { sections }) => sum + sections.length, 0),
         deadline,
         finish: (result) => {
           this.#calls.delete(call);
@@ -99,7 +103,7 @@ export class Sender {
     const batch: Call[] = [];
     let bytes = 0;
     for (const call of this.#calls) {
-      for (const { sections } of call.sends) bytes += sections.length;
+      bytes += call.bytes;
       if (batch.length === this.#batchCalls || batch.length > 0 && bytes > BATCH_BYTES) break;
       batch.push(call);
     }
@@ -119,9 +123,11 @@ export class Sender {
     } else if (condition === HELD_BACK) {
       this.#batchCalls = 1; // a transaction takes no space until it commits, so a large one would overfill the address
       final = [...this.#calls].filter(({ deadline }) => deadline.left() <= RESERVE_MS);
-    } else if (batch.length > 1 && (condition === FULL || !ENVIRONMENTAL.has(condition))) {
+    } else if (batch.length > 1 && !OF_ADDRESS.includes(condition)) {
       this.#batchCalls = batch.length >> 1;
       final = [];
+    } else if (condition === FULL) { // each further refusal would cost a connection
+      final = [...this.#calls].filter(({ bytes }) => bytes >= batch[0]?.bytes);
     }
     for (const call of final) call.finish(result);
   }

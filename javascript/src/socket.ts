@@ -41,9 +41,9 @@ export class Socket implements IStompSocket {
   }
 
   /** Writes all the frames of one turn of the event loop together. */
-  send(data: string | ArrayBuffer): void {
+  send(data: string | Buffer): void {
     if (this.#output.length === 0) process.nextTick(() => this.#flush());
-    this.#output.push(typeof data === "string" ? Buffer.from(data) : Buffer.from(data));
+    this.#output.push(typeof data === "string" ? Buffer.from(data) : data);
   }
 
   #flush(): void {

@@ -61,7 +61,7 @@ export class Writer {
     if (typeof value === "bigint") return value < 2n ** 63n ? long(0x81, value) : ulong(value);
     if (value instanceof TypedNumber) return number(value.type, value.value);
     if (value instanceof UUID) return Buffer.from(`98${value.text.replaceAll("-", "")}`, "hex");
-    if (isBytes(value)) return sized(BINARY, new Uint8Array(value));
+    if (isBytes(value)) return sized(BINARY, types.isUint8Array(value) ? value : new Uint8Array(value));
     if (types.isDate(value)) {
       this.hasDates = true;
       return timestamp(value);
@@ -240,7 +240,8 @@ export class Reader {
     const end = this.at + size;
     const length = this.#size(code);
     const element = (code | WIDE) === ARRAY && length > 0 ? this.#code() : undefined;
-    const items = Array.from({ length }, () => this.#content(element ?? this.#code()));
+    const items: unknown[] = [];
+    while (items.length < length) items.push(this.#content(element ?? this.#code()));
     this.at = end;
     if ((code | WIDE) !== MAP) return items;
     const entries = pairs(items);

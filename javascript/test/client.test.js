@@ -17,7 +17,7 @@ test("require and import give the same classes", () => {
 });
 
 test("bodies and fields arrive as they were sent", async (t) => {
-  const [client, queue] = [await open(t), newQueue()];
+  const [client, queue] = [await open(t), `${newQueue()}:\\nü`];
   const id = new UUID("00000000-0000-0000-0000-0000000000ff");
   const properties = { " a:b\n": " C:\\new\0 ", n: -7, x: 1.5, big: 2n ** 60n, b: false, t: new Date(5), id, z: null };
   const fields = {
@@ -67,6 +67,7 @@ test("connect says what is wrong", async () => {
     await assert.rejects(connect(urls, PATIENT), /Refused.*certificate/);
     await assert.rejects(connect(urls, { ...PATIENT, caFile: site.ca, user: "shop", password: "wrong" }), Refused);
   }
+  await assert.rejects(connect(site.admin, PATIENT), /Refused.*admin API \(http:/);
   const signal = AbortSignal.abort(); // so that nothing is dialled
   await assert.rejects(connect("shop:secret@mq1.invalid", { signal }), /in clear/);
   for (const urls of ["", "http://a", "a:0", "a,,b", "ws://a,wss://b", "shop:sec/ret@a", "shop:sec%0Aret@localhost"]) {
@@ -121,12 +122,14 @@ test("concurrent requests get their own replies", async (t) => {
 });
 
 test("sends that share a commit have the results that they would have alone", async (t) => {
-  const [client, queue] = [await open(t), newQueue()];
+  const proxy = await startProxy(t);
+  const [client, queue] = [await open(t, proxy.url), newQueue()];
   await cli("policy", "set", queue, "max-messages=3", "when-full=refuse");
-  const results = await Promise.all([..."aabcde"].map((id) =>
+  const results = await Promise.all([..."aabcdefghijklmnopqrstuvw"].map((id) =>
     client.send(queue, id, { duplicateId: id }).catch((error) => `${error.name} ${error.condition}`)));
-  assert.deepEqual(results, [...Array(4), ...Array(2).fill("RolledBack amqp:resource-limit-exceeded")]);
+  assert.deepEqual(results, [...Array(4), ...Array(20).fill("RolledBack amqp:resource-limit-exceeded")]);
   assert.deepEqual(await bodies(client, queue), [..."abc"]);
+  assert.ok(proxy.connections < 20, "each refused send has cost a connection");
 });
 
 test("a full address holds up no other", async (t) => {
