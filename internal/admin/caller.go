@@ -141,11 +141,21 @@ func (n need) address(r *http.Request) string {
 	return cmp.Or(r.PathValue(n.to), anyAddress)
 }
 
+// grant returns what the caller must have. A history has the permissions of its address, and removing its records is for
+// those who could turn it off. The state refuses whatever else a history does not allow.
+func (n need) grant(r *http.Request) (command.Permission, string) {
+	address, isHistory := command.CutHistory(n.address(r))
+	if isHistory && n.permission == command.PermConsume {
+		return command.PermManage, address
+	}
+	return n.permission, address
+}
+
 func (n need) metBy(c caller, r *http.Request) bool {
 	if n.to == toEach {
 		return c.permit.Has(n.permission)
 	}
-	return c.permit.Allows(n.permission, n.address(r))
+	return c.permit.Allows(n.grant(r))
 }
 
 var errUnauthenticated = errors.New("the request has no valid token, password or client certificate: " +
@@ -177,7 +187,8 @@ func (a *api) admit(w http.ResponseWriter, r *http.Request, n need) *http.Reques
 		markAuthenticated(r.Context())
 		return r
 	default:
-		a.deny(w, r, n.permission, n.address(r))
+		permission, address := n.grant(r)
+		a.deny(w, r, permission, address)
 	}
 	return nil
 }
@@ -193,12 +204,6 @@ func (a *api) auditLogin(r *http.Request, c caller) {
 // require checks an additional permission, such as one on an address in the body. On failure it writes the
 // response.
 func (a *api) require(w http.ResponseWriter, r *http.Request, right command.Permission, address string) bool {
-	// A history has the permissions of its address, and removing its records is for those who could turn it off.
-	if origin, ok := command.CutHistory(address); ok && right == command.PermConsume {
-		right, address = command.PermManage, origin
-	} else if ok {
-		address = origin
-	}
 	ok := callerOf(r).permit.Allows(right, address)
 	if !ok {
 		a.deny(w, r, right, address)

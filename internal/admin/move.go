@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -55,12 +56,18 @@ func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) {
 		From: r.PathValue("name"), Incarnation: command.Incarnation(cmp.Or(body.PlainKey, body.Incarnation)), To: to,
 		Keep: body.Keep, User: callerOf(r).withQuotas(),
 	}
+	_, erases := command.CutHistory(c.From)
+	consumes := to == "" && r.URL.Query().Get("consumed") == "true"
+	if erases && consumes {
+		writeError(w, http.StatusConflict, errors.New("records cannot be consumed: use oncemq msg browse or msg replay"))
+		return
+	}
 	recorded, ok := read(a, w, r, func(v *state.View) bool { return v.History(c.From).Retention != 0 })
 	if !ok {
 		return
 	}
 	if recorded {
-		c.User, c.Consumes = callerOf(r).name, to == "" && r.URL.Query().Get("consumed") == "true"
+		c.User, c.Consumes = callerOf(r).name, consumes
 	}
 	batches := [][]uint64{body.Positions}
 	if qualified || body.Subscription != "" {
@@ -84,7 +91,7 @@ func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) {
 			break
 		}
 	}
-	if _, erased := command.CutHistory(c.From); erased {
+	if erases {
 		a.logQueueChange(c.From, fmt.Sprintf("%d records erased", done.Messages))
 	}
 	writeJSON(w, http.StatusOK, done)

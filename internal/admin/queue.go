@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -139,6 +140,11 @@ func (a *api) changeQueue(w http.ResponseWriter, r *http.Request, what string, c
 }
 
 func (a *api) deleteQueue(w http.ResponseWriter, r *http.Request) {
+	if _, isHistory := command.CutHistory(r.PathValue("name")); isHistory {
+		writeError(w, http.StatusConflict,
+			errors.New("a history cannot be deleted: purge it, or set history=0 in the policy of its queue"))
+		return
+	}
 	a.changeQueue(w, r, "deleted", &command.QueueDelete{Name: r.PathValue("name")})
 }
 

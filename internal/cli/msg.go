@@ -20,6 +20,7 @@ import (
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cli/export"
 	"github.com/oncemq/oncemq/internal/cli/terminal"
 	"github.com/oncemq/oncemq/internal/config"
@@ -27,6 +28,9 @@ import (
 )
 
 const messageColumns = "position id count held properties body arrived | delayed bytes reason from"
+
+// recordColumns are those of a history, in which a message arrives when it leaves its queue.
+const recordColumns = "position id reason description properties body arrived | bytes from"
 
 const aboutMoves = `
 Each message moves atomically, even if a node fails. Messages held by consumers are not moved,
@@ -121,6 +125,9 @@ func (c *call) scan(
 }
 
 func (c *call) browse(queue, columns string) error {
+	if _, isHistory := command.CutHistory(queue); isHistory {
+		columns = recordColumns
+	}
 	var rows []admin.MessageSummary
 	if err := c.scan(admin.Browse{Queue: queue}, func(m *admin.Message) (bool, error) {
 		rows = append(rows, diagnose.Summarize(queue, m))

@@ -26,6 +26,8 @@ type Config struct {
 	Standby bool
 	// Vendors adds clients that speak the protocols of other brokers.
 	Vendors bool
+	// History makes all addresses keep a history.
+	History bool
 	// Stress adds steady traffic and a situation that random faults seldom produce. Nodes must be 0.
 	Stress Stress
 	// Skip leaves out the faults with these numbers, counted in the order of planning. The shrinker sets it.
@@ -66,6 +68,8 @@ type simulation struct {
 	cluster  *cluster
 	workload *workload
 	injector *injector
+
+	recordedSince int64 // the moment at which history was known to be on, or 0
 }
 
 // Run runs one simulation to its end. A panic in the product or in the simulator is reported as a violation.
@@ -91,6 +95,7 @@ func Run(cfg Config) (r *Result) {
 	}
 	w.logf("seed %d, liveness %v, knobs %+v", cfg.Seed, cfg.Liveness, w.knobs)
 	w.bootstrap()
+	w.startHistory()
 	w.startJobs()
 	w.injector.planFaults()
 	w.injector.planDrill()
@@ -109,6 +114,7 @@ func Run(cfg Config) (r *Result) {
 func (w *simulation) finalChecks() *Result {
 	w.drain()
 	w.check()
+	w.checkRecords()
 	w.loseSite()
 	w.close()
 	w.checker.judge()

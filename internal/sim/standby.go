@@ -108,6 +108,7 @@ func (w *simulation) loseSite() {
 		w.fail("K10", "the promoted site has not kept its %d members", len(standbys))
 	}
 	w.askAfterPromotion(w.checker.history.txs[before:])
+	w.checkPromotedRecords(standbys)
 }
 
 func (w *workload) killAll() {

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
 )
@@ -55,7 +57,27 @@ func summarize(queue string, m *admin.Message, decoded *oncemq.Message, body str
 	s.From = last.Queue
 	s.Reason = last.Reason
 	s.Description = last.Description
+	if address, isHistory := command.CutHistory(queue); isHistory {
+		summarizeRecord(&s, address, m.Overlay)
+	}
 	return s
+}
+
+// summarizeRecord makes a summary say how a message in a history has left its address.
+func summarizeRecord(s *admin.MessageSummary, address string, overlay []byte) {
+	r, _ := forward.RecordOf(overlay)
+	s.From, s.Reason = address, r.Reason.String()
+	if r.Subscription != "" {
+		s.From += "::" + r.Subscription
+	}
+	var parts []string
+	if r.To != "" {
+		parts = append(parts, "to "+r.To)
+	}
+	if r.User != "" {
+		parts = append(parts, "by "+r.User)
+	}
+	s.Description = strings.Join(parts, " ")
 }
 
 // idText writes UUIDs and binary IDs as JMS does.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/message/forward"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 // mi and di are the slab indexes of a message and of a delivery, which is a message's state in one subscription. A
@@ -126,6 +127,9 @@ func (dp *dispatcher) returnDelivery(l *link, di uint32, mode returnMode) {
 	dp.unassign(l, di)
 	dp.entry.steps++
 	d := dp.store.deliveries.At(di)
+	if mutant.On(mutant.ReturnIsRecorded) {
+		dp.history.record(s, d.message, forward.Consumed, "")
+	}
 	dp.countAttempt(d, mode)
 	dp.store.markDelivery(di)
 	dp.links.dropIfDrained(l)

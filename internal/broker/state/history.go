@@ -30,6 +30,7 @@ type historian struct {
 	// The other fields are scratch of the current entry.
 	changed    []*history // those whose places in the heaps may be out of date
 	written    int        // number of new records
+	copied     int        // bytes of the heads in those of topics
 	cause      settlement
 	head, note []byte
 }
@@ -48,6 +49,9 @@ type settlement struct {
 
 // maxRecordedName limits the name of a client or a subscription in a record, in bytes.
 const maxRecordedName = 256
+
+// recordedPerStep is how many bytes of a head make its record cost one more step.
+const recordedPerStep = 1024
 
 // keeps reports whether the messages that leave a are recorded.
 func (hs *historian) keeps(a *address) bool {
@@ -78,6 +82,13 @@ func (hs *historian) record(s *subscription, mi uint32, reason forward.Reason, t
 	if !hs.keeps(s.address) {
 		return
 	}
+	// A queue's record takes the place of its message, but a topic's head is copied for each subscription, and nothing
+	// can be paged out before the entry ends.
+	if s.ofTopic() && hs.copied > maxCopiedHeads {
+		hs.shedding.forMemory++
+		hs.shedding.marked = true
+		return
+	}
 	r := hs.describe(s, mi)
 	r.Reason, r.To = reason, to
 	hs.note = r.Append(hs.note[:0])
@@ -87,7 +98,10 @@ func (hs *historian) record(s *subscription, mi uint32, reason forward.Reason, t
 	hs.addresses.countRecord(h)
 	hs.markChanged(h)
 	hs.written++
-	hs.entry.steps++
+	if s.ofTopic() {
+		hs.copied += len(hs.head)
+	}
+	hs.entry.steps += 1 + len(hs.head)/recordedPerStep
 }
 
 // recordIfSelected is record for a message that the selector of s may not have examined yet.

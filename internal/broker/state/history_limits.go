@@ -49,6 +49,7 @@ func (hs *historian) reviewChanged() (written int) {
 		hs.review(h)
 	}
 	hs.changed = resetList(hs.changed)
+	hs.copied = 0
 	written, hs.written = hs.written, 0
 	return written
 }
@@ -120,7 +121,8 @@ func (hs *historian) nextCut() int64 {
 
 // shortOfDisk reports whether records must go for disk space. Once senders are held back, all of them must.
 func (hs *historian) shortOfDisk() bool {
-	return hs.shedding.owed > 0 || hs.totals.capacity.disk != command.CapacityOK
+	room := &hs.totals.capacity // its disk alone may be due to the last report of a node that is down
+	return hs.shedding.owed > 0 || room.tight && room.disk != command.CapacityOK
 }
 
 // mustShed reports whether there is a record whose disk space or memory is needed. Histories may use only the memory

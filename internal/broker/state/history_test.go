@@ -222,6 +222,22 @@ func TestHistoryGivesWayToWorkInMemory(t *testing.T) {
 	}
 }
 
+func TestRecordsOfOneEntryCopyLimitedBytes(t *testing.T) {
+	const head = 1 << 20
+	const fit = maxCopiedHeads / head
+	b := newBroker(t)
+	b.noTwin = true
+	p := withHistory(b, 0)
+	for n := range uint32(fit + 3) {
+		p.attach(&command.LinkOpen{Link: n + 2, Address: "t", Create: true, Routing: command.Multicast}, 0)
+	}
+	p.send("t", withProperty("large", strings.Repeat("x", head)))
+	b.do(1, &command.QueueDelete{Name: "t"})
+	if h, totals := b.m.History("t"), b.m.HistoryTotals(); h.Records != fit || totals.ShedForMemory != 3 {
+		t.Errorf("%+v, %+v", h, totals)
+	}
+}
+
 func TestHistoryIsCutStepwiseWhileADiskIsTight(t *testing.T) {
 	const stocked, cut = 40_000, minCut / (recordSize + 1)
 	b := newBroker(t)

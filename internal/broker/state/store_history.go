@@ -4,6 +4,7 @@ import (
 	"math/bits"
 
 	"github.com/oncemq/oncemq/internal/message/forward"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 // This file stores the records of histories (history.go), and counts their memory apart from that of other messages.
@@ -90,6 +91,9 @@ type bodyCounts []map[bodyChunk]uint64
 
 // in returns a bit for each body of a chunk whose count is not 0.
 func (c bodyCounts) in(at bodyChunk) (bodies uint64) {
+	if mutant.On(mutant.RecordLosesBody) {
+		return 0
+	}
 	for _, digit := range c {
 		bodies |= digit[at]
 	}

@@ -138,7 +138,11 @@ var (
 	// MovedStays leaves a message that an operator moves in its source queue too.
 	MovedStays = define("moved-stays", "C13", bySim)
 	// SendsUnlinked does not note in a sent message which commit sent it.
-	SendsUnlinked = define("sends-unlinked", "history", bySim)
+	SendsUnlinked = define("sends-unlinked", "C24", bySim)
+	// RecordLosesBody deletes the body of a message although a history still refers to it.
+	RecordLosesBody = define("record-loses-body", "C24", bySim)
+	// ReturnIsRecorded records a delivery that goes back to its queue as consumed.
+	ReturnIsRecorded = define("return-is-recorded", "C24", bySim)
 	// RouteLeavesMoved keeps a message in its source although a route has moved it.
 	RouteLeavesMoved = define("route-leaves-moved-message", "C13", bySim)
 	// PagedBeforeStored pages messages out before the store has their changes.

@@ -50,7 +50,7 @@ func TestMessageKeepsItsMeaningThroughAnyChainOfSteps(t *testing.T) {
 	running.Wait()
 	t.Log(counts.events)
 	for _, event := range strings.Fields(
-		"route move copy retry rejected max-failures eviction expiry failure bridge loop export return send-back") {
+		"route move copy retry rejected max-failures eviction expiry failure bridge loop export history return send-back") {
 		if counts.of(event) == 0 && *chains >= pairs {
 			t.Errorf("no chain had the event %q", event)
 		}

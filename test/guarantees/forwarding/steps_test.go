@@ -18,7 +18,7 @@ import (
 // are listed twice, because all others end it.
 var actions = []func(*chain){
 	(*chain).move, (*chain).retry, (*chain).reject, (*chain).evict, (*chain).expire, (*chain).fail,
-	(*chain).bridge, (*chain).bridge, (*chain).export, (*chain).export,
+	(*chain).bridge, (*chain).bridge, (*chain).export, (*chain).export, (*chain).record,
 }
 
 // died follows the message through a step within its cluster.
@@ -147,10 +147,29 @@ func (c *chain) bridge() {
 	c.closeWay(way)
 }
 
-func (c *chain) export() {
+// record takes the message into its queue's history, and out again through an export.
+func (c *chain) record() {
+	from := c.at
+	removePolicy := from.setPolicy(c.ctx, admin.Settings{"history": time.Hour.Milliseconds()})
+	if c.want.due.isSet() || c.rng.IntN(2) == 0 {
+		from.purge(c.ctx)
+	} else {
+		from.consume(c.ctx, func(d *oncemq.Delivery) error { return d.Accept(c.ctx) })
+	}
+	history := place{from.site, "$history." + from.queue}
+	c.note("history", history)
+	c.died(forward.History, "", history)
+	c.at = from
+	c.exportFrom(history, removePolicy)
+}
+
+func (c *chain) export() { c.exportFrom(c.at, func() { c.at.purge(c.ctx) }) }
+
+// exportFrom exports the message from its queue or that queue's history, calls remove, and imports it somewhere.
+func (c *chain) exportFrom(source place, remove func()) {
 	var file bytes.Buffer
-	must(export.Export(c.ctx, c.at.api, admin.Browse{Queue: c.at.queue}, &file))
-	c.at.purge(c.ctx)
+	must(export.Export(c.ctx, c.at.api, admin.Browse{Queue: source.queue}, &file))
+	remove()
 	way := c.openWay()
 	c.note("export", way.entry)
 	c.want.apply(forward.Export, c.at, "", 0)

@@ -34,6 +34,8 @@ var (
 
 	vendors = flag.Bool("vendors", false, "whether every world has clients of other brokers' protocols")
 
+	history = flag.Bool("history", false, "whether every world keeps the messages that have left")
+
 	stress = flag.Int("stress", 0, "the number of the sim.Stress that every world has; 0: the seed decides")
 )
 
@@ -42,13 +44,14 @@ var (
 const firstFiveSeed = 1000
 
 // configOf returns the configuration of a seed. Every fourth runs in liveness mode, every seventh has five
-// voters, every third has clients of other protocols, and every thirteenth has a stress. These periods share no
-// factor with those that select the other kinds of run, so all combinations occur.
+// voters, every third has clients of other protocols, every thirteenth has a stress, and every seventeenth has history.
+// These periods share no factor with those that select the other kinds of run, so all combinations occur.
 func configOf(seed uint64) sim.Config {
 	cfg := sim.Config{Seed: seed, Liveness: *liveness || seed%4 == 0, Jobs: *jobs, Judge: judge}
 	cfg.Five = *five || seed >= firstFiveSeed && seed%7 == 3
 	cfg.Standby = *standby || !cfg.Five && seed >= firstFiveSeed && seed%11 == 5
 	cfg.Vendors = *vendors || seed >= firstFiveSeed && seed%3 == 1
+	cfg.History = *history || seed%17 == 9
 	cfg.Stress = sim.Stress(*stress)
 	if cfg.Stress == 0 && seed%13 == 6 {
 		cfg.Stress = sim.Stress(1 + seed/13%sim.Stresses)

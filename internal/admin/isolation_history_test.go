@@ -1,0 +1,86 @@
+package admin
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"slices"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testkit"
+)
+
+// This is TestUsersStayWithinTheirGrants for messages that are only in histories.
+func TestRecordsStayWithinTheGrantsOfTheirQueue(t *testing.T) {
+	t.Parallel()
+	done := map[string]int{}
+	for seed := *isolationSeed; seed < *isolationSeed+*isolationSeeds; seed++ {
+		x := newIsolation(t, command.Level, seed, done)
+		x.purgeIntoHistories()
+		for _, h := range x.Machine.Histories("", 100) {
+			if fault := x.tryHistory(h.Name); fault != "" {
+				t.Fatalf("-isolation.seed=%d -isolation.seeds=1: history of %s: %s\n%q", seed, h.Name, fault, x.steps)
+			}
+		}
+	}
+	if min(done["read a record"], done["erased a record"]) == 0 && *isolationSeeds >= 20 {
+		t.Errorf("users have only succeeded in %v", done)
+	}
+}
+
+func (x *isolation) purgeIntoHistories() {
+	for _, pattern := range []string{"#", "DLQ.#", "$events.#"} {
+		x.must(&command.PolicyPut{Pattern: pattern, Values: []command.PolicyValue{{Setting: command.History, Number: 1e9}}})
+	}
+	for _, q := range x.Machine.Queues() {
+		x.must(&command.QueuePurge{Name: q.Name})
+	}
+}
+
+// recorded returns the planted messages in the history of an address.
+func (x *isolation) recorded(address string) []*plant {
+	var content []byte
+	list, inc, _, _, _ := x.Machine.Browse(nil, command.HistoryName(address), 0, 0, 1000, nil)
+	for _, m := range list {
+		var err error
+		content, err = x.Message(content, inc, m.Position)
+		testkit.Must(x.t, err)
+	}
+	return slices.DeleteFunc(slices.Clone(x.planted), func(p *plant) bool { return !bytes.Contains(content, p.body) })
+}
+
+// tryHistory lets the user try every operation on the history of an address, and returns the first violation.
+func (x *isolation) tryHistory(address string) (fault string) {
+	name, before, plants := command.HistoryName(address), x.Machine.History(address), x.recorded(address)
+	first := Move{Incarnation: uint64(before.Incarnation), Positions: []uint64{before.First}}
+	away := first
+	away.To, away.Keep = pick(x.r, sinks...), x.r.IntN(2) == 0
+	x.seen = nil
+	x.receive(name)
+	x.try("forbidden", http.MethodPost, Path("queues", name, "move"), away)
+	x.try("forbidden", http.MethodPost, Path("queues", name, "move")+"?consumed=true", first)
+	x.try("forbidden", http.MethodPost, Path("queues", name, "messages"), Send{Encoded: []byte("\x00\x53\x77\x40")})
+	x.try("forbidden", http.MethodPut, Path("routes", "out"), RouteSpec{From: name, To: away.To})
+	x.try("forbidden", http.MethodPut, Path("routes", "in"), RouteSpec{From: away.To, To: name})
+	if x.done["forbidden"] > 0 || x.Machine.History(address) != before {
+		return "a record was added, consumed or passed on"
+	}
+	x.request(http.MethodGet, Path("queues", name, "messages"), nil)
+	if x.r.IntN(2) == 0 {
+		x.try("erase", http.MethodPost, Path("queues", name, "move"), first)
+	} else {
+		x.try("purge", http.MethodPost, Path("queues", name, "purge"), nil)
+	}
+	left := x.recorded(address)
+	q, _ := x.Machine.Queue(address)
+	for _, p := range plants {
+		read, erased, manages := bytes.Contains(x.seen, p.body), !slices.Contains(left, p), x.granted(p, command.PermManage)
+		x.count("read a record", read)
+		x.count("erased a record", erased)
+		if p.origin == x.temp || read && (!x.granted(p, command.PermBrowse) || q.Topic && !manages) || erased && !manages {
+			return fmt.Sprintf("%s was read: %t, erased: %t", p.body, read, erased)
+		}
+	}
+	return ""
+}

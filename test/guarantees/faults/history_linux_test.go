@@ -1,0 +1,38 @@
+package faults
+
+import (
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/cluster"
+)
+
+// Twice the size of the disks passes through a queue whose history has no limit.
+func TestHistoryGivesWayBeforeADiskIsLow(t *testing.T) {
+	testkit.LongOnly(t)
+	Need(t, "mount")
+	const disk, batch = 320 << 20, 4 << 20
+	sc := New(t, Options{Disks: NewTinyDisk(disk), Rate: 20})
+	sc.Run(func() {
+		n := sc.Leader()
+		cluster.CLI(t, n.Admin, "", "policy", "set", "kept", "history=1d")
+		for range 2 * disk / batch {
+			sc.store("kept", 16, batch/16)
+			cluster.CLI(t, n.Admin, "", "queue", "purge", "kept")
+			sc.Commits(5, failover) // this also paces the load
+			if room := sc.status(n).Capacity; room.Cluster != "ok" {
+				t.Fatalf("senders are held back: %+v", room)
+			}
+		}
+		q, _, err := n.Queue(sc.ctx, "kept")
+		testkit.Must(t, err)
+		t.Logf("%+v", q.History)
+		reports := 0
+		for _, n := range sc.Nodes {
+			reports += n.CountInLog("queue.history-dropped")
+		}
+		if reports == 0 {
+			t.Error("no node has reported that history was dropped")
+		}
+	})
+}
