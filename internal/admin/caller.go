@@ -141,8 +141,8 @@ func (n need) address(r *http.Request) string {
 	return cmp.Or(r.PathValue(n.to), anyAddress)
 }
 
-// grant returns what the caller must have. A history has the permissions of its address, and removing its records is for
-// those who could turn it off. The state refuses whatever else a history does not allow.
+// grant returns what the caller must have. A history has the permissions of its address, and removing its records is
+// for those who could turn it off. The state refuses whatever else a history does not allow.
 func (n need) grant(r *http.Request) (command.Permission, string) {
 	address, isHistory := command.CutHistory(n.address(r))
 	if isHistory && n.permission == command.PermConsume {

@@ -48,7 +48,7 @@ func (ad *addressTable) historyOf(origin string) *history {
 	return a.history
 }
 
-// registerHistory makes a new or loaded address a history, if it has the name of one. No other name can have the prefix.
+// registerHistory makes a new or loaded address a history, if it has the name of one. That prefix is reserved.
 func (ad *addressTable) registerHistory(a *address) {
 	origin, ok := command.CutHistory(a.name)
 	if !ok {
@@ -93,3 +93,8 @@ func (ad *addressTable) isEmptyHistory(name string) bool {
 
 // internal reports whether a is a schedule or a history, which clients cannot name.
 func (a *address) internal() bool { return a.isSchedule || a.history != nil }
+
+// isRecord reports whether a message is in a history.
+func (ad *addressTable) isRecord(msg *message) bool {
+	return ad.histories.count > 0 && ad.bySlot[msg.address].history != nil
+}

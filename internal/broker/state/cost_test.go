@@ -102,7 +102,7 @@ func TestCountedMemoryCoversRealUse(t *testing.T) {
 			before := b.m.meter.memoryUsed()
 			tt.fill(b)
 			m := b.m
-			counted := int64(m.meter.memoryUsed() + m.store.historyMemory() - before)
+			counted := int64(m.meter.memoryUsed() + m.history.memory() - before)
 			*b = testBroker{} // keep only the machine alive
 			with := int64(heapInUse())
 			runtime.KeepAlive(m)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
@@ -146,7 +147,7 @@ func (dp *dispatcher) returnDelivery(l *link, di uint32, mode returnMode) {
 		dp.store.dropDelivery(s, di)
 		dp.backlog.unref(s, mi)
 	case limit != 0 && uint64(d.failures) >= limit && !dp.addresses.isOwnDLQ(s.address):
-		dp.admission.deadLetter(s, di, reasonLimit, dp.store.lastError(s, d.message, mode))
+		dp.admission.deadLetter(s, di, reasonLimit, dp.lastError(s, d.message, mode))
 	case dp.store.expired(d.message):
 		dp.admission.expireFor(s, d.message)
 		mi := d.message
@@ -288,4 +289,13 @@ func (dp *dispatcher) transfer(from, to *link, di uint32) {
 	dp.store.markDelivery(di)
 	dp.links.markCredit(to)
 	dp.entry.steps++
+}
+
+// lastError returns the error description for a message that has reached its redelivery limit: the cause in
+// mode, or else the consumer's last report. It returns "" if neither is known.
+func (dp *dispatcher) lastError(s *subscription, mi uint32, mode returnMode) string {
+	if mode.why != "" || !dp.cluster.has(command.DeathHasLastError) {
+		return mode.why
+	}
+	return string(msgcodec.Encoded(dp.store.overlayOf(s, mi)).Lookup(annotationLastError).Name())
 }

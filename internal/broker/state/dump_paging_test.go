@@ -33,7 +33,7 @@ func (m *Machine) verifyBodyRefs() error {
 	holders := make(map[bodyLocation]uint32)
 	recorded := make(map[bodyLocation]int)
 	for mi, from := range m.store.moved {
-		if m.store.isRecord(m.store.messages.At(mi)) {
+		if m.addresses.isRecord(m.store.messages.At(mi)) {
 			recorded[bodyLocation{inc: from.inc, seq: from.seq}]++
 		} else {
 			holders[from]++

@@ -94,7 +94,7 @@ func (hs *historian) record(s *subscription, mi uint32, reason forward.Reason, t
 	hs.note = r.Append(hs.note[:0])
 	hs.head = hs.store.head(hs.head[:0], mi)
 	h := hs.addresses.historyOf(s.address.name)
-	hs.store.putRecord(h.address, s, mi, hs.head, hs.note)
+	hs.putRecord(h.address, s, mi, hs.head, hs.note)
 	hs.addresses.countRecord(h)
 	hs.markChanged(h)
 	hs.written++
@@ -139,7 +139,7 @@ func (hs *historian) describe(s *subscription, mi uint32) forward.Record {
 	}
 	cause.recorded = true
 	r := forward.Record{
-		SentBy: hs.store.sentBy(mi), Incarnation: uint64(s.address.inc), Position: msg.seq,
+		SentBy: hs.sentBy(mi), Incarnation: uint64(s.address.inc), Position: msg.seq,
 		Time: hs.cluster.wall.now, ClockShift: hs.cluster.wall.shift, Arrived: hs.cluster.arrived(arrival),
 		User: cause.by.principal, Client: truncate(cause.by.container, maxRecordedName),
 		Commit: cause.commit, Transaction: cause.name, Sent: cause.sent,
@@ -162,4 +162,26 @@ func consumerOf(c *conn, l *link) clientKey {
 	}
 	name, _, _ := strings.Cut(l.bridge.key.name, "@")
 	return clientKey{principal: c.identity.principal, container: "bridge " + name}
+}
+
+// putRecord stores a record of the message mi of s under the next position of the history a.
+func (hs *historian) putRecord(a *address, s *subscription, mi uint32, head, note []byte) {
+	record := hs.store.putMessage(a, a.nextSeq[0], hs.store.messages.At(mi).size&sizeMask)
+	hs.store.setBodyRef(record, hs.store.bodyOf(s.address, mi))
+	if overlay := hs.store.overlayOf(s, mi); overlay != nil {
+		hs.store.restoreOverlay(record, overlay)
+	}
+	hs.store.keepHead(record, head, note, hs.store.groupCode(mi))
+	hs.store.markCreated(record, nil)
+	hs.store.weigh(record) // at once, or it would count against the sends that follow in this entry
+}
+
+// sentBy returns the commit that sent a message, or 0 if that wrote no record.
+func (hs *historian) sentBy(mi uint32) uint64 {
+	if hs.store.messages.At(mi).head&headNoted == 0 {
+		return 0
+	}
+	_, note := hs.store.headAndNote(mi)
+	sentBy, _ := forward.Commits(note)
+	return sentBy
 }

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"math/bits"
+
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/message/forward"
@@ -60,7 +62,7 @@ func (hs *historian) review(h *history) {
 	hs.bytes -= h.bytes
 	h.bytes, h.due = 0, 0
 	if !a.deleting && a.depth > 0 {
-		if first := hs.store.firstRecord(a); first != h.first {
+		if first := hs.firstRecord(a); first != h.first {
 			h.first = first
 			_, note := hs.store.peek(a, first)
 			h.oldest, h.oldestSteady = forward.Times(note)
@@ -133,7 +135,7 @@ func (hs *historian) mustShed() bool {
 	}
 	budget := hs.totals.capacity.budget
 	return hs.shortOfDisk() ||
-		budget != 0 && hs.totals.meter.memoryUsed()+hs.store.historyMemory() >= budget/100*lowShare
+		budget != 0 && hs.totals.meter.memoryUsed()+hs.memory() >= budget/100*lowShare
 }
 
 // nextToShrink returns the history whose oldest record must go, or nil. shed is false if its policy demands that.
@@ -171,4 +173,18 @@ func (s *shedding) encode(dst []byte) []byte {
 
 func (m *loader) shedding(v *varint.Reader) {
 	m.history.shedding = shedding{persistence{stored: true}, v.Uint(), v.Uint(), v.Uint(), v.Int()}
+}
+
+// firstRecord returns the position of the oldest record of a history that is not empty.
+func (hs *historian) firstRecord(a *address) uint64 {
+	chunkNo, _ := a.usedChunks.Next(0)
+	ch := hs.store.chunks.At(hs.store.chunk(a, chunkNo))
+	return ch.seq(bits.TrailingZeros64(uint64(ch.present)))
+}
+
+// memory returns the bytes of state that histories take in addition to memoryUsed.
+func (hs *historian) memory() uint64 {
+	u, waiting := hs.store.usage.history, hs.store.waitingWeight()
+	return hs.store.cached(waiting+u.pageable()) - hs.store.cached(waiting) + uint64(u.chunks)*historyChunkCost +
+		uint64(hs.addresses.histories.count)*historyCost + hs.store.bodyRefs.recorded.cost()
 }

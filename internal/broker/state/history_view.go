@@ -79,5 +79,5 @@ type HistoryTotals struct {
 // HistoryTotals returns the sums over all histories.
 func (v *View) HistoryTotals() HistoryTotals {
 	s := &v.history.shedding
-	return HistoryTotals{v.history.bytes, v.store.historyMemory(), s.forMemory, s.forDisk}
+	return HistoryTotals{v.history.bytes, v.history.memory(), s.forMemory, s.forDisk}
 }

@@ -34,7 +34,8 @@ func (mm *memoryMeter) memoryUsed() uint64 {
 	n += uint64(len(mm.access.accounts.payers)) * payerCost
 	n += uint64(len(mm.store.moved))*movedCost + mm.store.bodyRefs.cost(mm.cluster)
 	n += uint64(len(mm.addresses.subscriptionByID))*subscriptionCost + uint64(len(mm.store.deliveryAt))*topicDeliveryCost
-	n += uint64(len(mm.addresses.byInc)-mm.addresses.histories.count)*mm.cluster.queueCost() + uint64(len(mm.links.byID))*linkCost
+	n += uint64(len(mm.addresses.byInc)-mm.addresses.histories.count) * mm.cluster.queueCost()
+	n += uint64(len(mm.links.byID)) * linkCost
 	n += uint64(len(mm.clients.conns))*connCost + uint64(len(mm.sessions.byID))*sessionCost +
 		uint64(len(mm.senders.streams))*streamCost
 	n += uint64(len(mm.senders.windows)) * windowCost

@@ -76,7 +76,7 @@ func (st *messageStore) setBodyRef(i uint32, from bodyLocation) {
 	msg := st.messages.At(i)
 	msg.size |= flagMoved
 	st.moved[i] = from
-	if st.isRecord(msg) {
+	if st.addresses.isRecord(msg) {
 		st.bodyRefs.recorded.change(from, true)
 	} else {
 		st.bodyRefs.add(from)
@@ -101,7 +101,7 @@ func (st *messageStore) existsAt(at bodyLocation) bool {
 
 // dropBodyRef undoes setBodyRef.
 func (st *messageStore) dropBodyRef(i uint32) {
-	if st.isRecord(st.messages.At(i)) {
+	if st.addresses.isRecord(st.messages.At(i)) {
 		st.bodyRefs.recorded.change(st.moved[i], false)
 	} else {
 		st.bodyRefs.remove(st.moved[i])

@@ -35,7 +35,7 @@ func (st *messageStore) withDeath(s *subscription, mi uint32, head *msgcodec.Hea
 	if di := st.deliveryOf(s, mi); di != 0 {
 		d = *st.deliveries.At(di)
 	}
-	deaths, n := st.keptDeaths(before)
+	deaths, n := keptDeaths(before)
 	var hops uint32
 	if (reason == reasonExpired || reason == reasonFull) && st.cluster.has(command.DeathCountsHops) {
 		hops = min(lastHops(before), maxHops) + 1
@@ -120,7 +120,7 @@ const maxDescription = 256
 
 // keptDeaths returns the encoded deaths of an overlay and their number, without the oldest ones if that is
 // needed to make space for one more.
-func (st *messageStore) keptDeaths(overlay msgcodec.Encoded) (list []byte, n int) {
+func keptDeaths(overlay msgcodec.Encoded) (list []byte, n int) {
 	items, n := overlay.Lookup(forward.DeathAnnotation).List32()
 	for ; n >= forward.MaxDeaths; n-- {
 		// The list is shorter than it claims, because a consumer has overwritten the annotation. It may claim
@@ -213,13 +213,4 @@ func returnModeFor(reason string, cause *command.CommitRefusal) returnMode {
 		}
 	}
 	return returnCounted
-}
-
-// lastError returns the error description for a message that has reached its redelivery limit: the cause in
-// mode, or else the consumer's last report. It returns "" if neither is known.
-func (st *messageStore) lastError(s *subscription, mi uint32, mode returnMode) string {
-	if mode.why != "" || !st.cluster.has(command.DeathHasLastError) {
-		return mode.why
-	}
-	return string(msgcodec.Encoded(st.overlayOf(s, mi)).Lookup(annotationLastError).Name())
 }

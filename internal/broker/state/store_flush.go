@@ -141,7 +141,7 @@ func (st *messageStore) flushMessage(c *createdMessage) {
 		}
 		return
 	}
-	if !st.isRecord(msg) {
+	if !st.addresses.isRecord(msg) {
 		st.writer.valueBuf = st.moved[c.index].append(st.writer.valueBuf[:0])
 		st.writer.insert(st.writer.messageKey(keys.Moved, inc, msg.seq), st.writer.valueBuf)
 	}
@@ -162,7 +162,7 @@ func (st *messageStore) encodeMessage(mi uint32) int {
 	if x := st.access.accounts.payerOf(mi); x != nil {
 		r.payer = x.name
 	}
-	if st.isRecord(msg) {
+	if st.addresses.isRecord(msg) {
 		r.body = st.moved[mi]
 	}
 	head, note := st.headAndNote(mi)

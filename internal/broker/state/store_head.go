@@ -118,10 +118,15 @@ func (st *messageStore) forgetHead(msg *message) {
 func (st *messageStore) matches(f *selector.Selector, mi, count uint32) bool {
 	st.entry.headBuf = st.head(st.entry.headBuf[:0], mi)
 	s := msgcodec.SplitHead(st.entry.headBuf)
+	overlay := st.overlays[mi]
+	if st.addresses.isRecord(st.messages.At(mi)) {
+		record := st.recordOf(mi)
+		overlay = record.Overlay(overlay)
+	}
 	return mutant.On(mutant.AnythingFits) || f.Match(&selector.Message{
 		Header: s.Header, MessageAnnotations: s.MessageAnnotations,
 		Properties: s.Properties, ApplicationProperties: s.ApplicationProperties,
-		DeliveryCount: count, Overlay: st.shownOverlay(mi),
+		DeliveryCount: count, Overlay: overlay,
 	})
 }
 

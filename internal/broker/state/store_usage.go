@@ -55,7 +55,7 @@ func (st *messageStore) setWeight(msg *message, weight uint32) {
 	change := uint64(weight) - uint64(msg.weight) // wraps around if the weight falls, and adding it then subtracts
 	msg.weight = weight
 	st.usage.messages += change
-	if st.isRecord(msg) {
+	if st.addresses.isRecord(msg) {
 		st.usage.history.weight += change
 	}
 	if msg.holders > 0 {

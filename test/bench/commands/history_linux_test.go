@@ -121,8 +121,8 @@ type roundFigures map[string][]float64
 func (f roundFigures) add(unit string, value float64) { f[unit] = append(f[unit], value) }
 
 func (f roundFigures) report(b *testing.B) {
-	b.Logf("%.3f", map[string][]float64(f))
 	for unit, values := range f {
+		b.Logf("%s: %.3f", unit, values)
 		b.ReportMetric(interleave.Median(values), unit)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"reflect"
 	"runtime/debug"
@@ -17,6 +18,7 @@ import (
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 
@@ -138,6 +140,11 @@ func (c *chain) run(sender, receiver protocol) {
 	}
 	c.equal("the delivery count", failures, c.want.failures)
 	c.equal("the duplicate ID", got.DuplicateID, sent.DuplicateID)
+	if c.want.recorded != "" && got.Annotations[forward.RecordPrefix+"time"] != nil { // JMS shows no such annotations
+		c.equal("the exported record's reason", got.Annotations[forward.RecordPrefix+"reason"], c.want.recorded)
+		isRecord := func(name string, _ any) bool { return strings.HasPrefix(name, forward.RecordPrefix) }
+		maps.DeleteFunc(got.Annotations, isRecord)
+	}
 	for field, want := range contentOf(twin) {
 		c.equal(field.String(), contentOf(got)[field], want)
 	}

@@ -42,6 +42,7 @@ type model struct {
 	expires, due span
 	failures     uint32
 	note         string
+	recorded     string // the reason in its last record that was exported
 	// deaths is the whole history. The last recent of them came after the latest bridge or import.
 	deaths                     []death
 	recent                     int

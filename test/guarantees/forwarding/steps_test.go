@@ -152,8 +152,10 @@ func (c *chain) record() {
 	from := c.at
 	removePolicy := from.setPolicy(c.ctx, admin.Settings{"history": time.Hour.Milliseconds()})
 	if c.want.due.isSet() || c.rng.IntN(2) == 0 {
+		c.want.recorded = "purged"
 		from.purge(c.ctx)
 	} else {
+		c.want.recorded = "consumed"
 		from.consume(c.ctx, func(d *oncemq.Delivery) error { return d.Accept(c.ctx) })
 	}
 	history := place{from.site, "$history." + from.queue}
