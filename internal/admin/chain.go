@@ -15,12 +15,14 @@ import (
 type Chain struct {
 	// Steps is a forest in reading order. The parent of a step is the last one before it with a lower Depth.
 	Steps []ChainStep `json:"steps"`
-	// Truncated reports that messages were left out because of max-steps.
-	Truncated bool `json:"truncated"`
+	// Truncated reports that messages were left out because of max-steps, or after 2 MiB of headers and properties.
+	// MoreMatches reports that some of those have the ID.
+	Truncated   bool `json:"truncated"`
+	MoreMatches bool `json:"more_matches"`
 	// Searched counts the messages that were read.
 	Searched uint64 `json:"searched"`
 	// HistoryOff names the searched addresses that keep no history, apart from temporary ones. Reach describes the
-	// others, the one with the shortest history first.
+	// others, the shortest first. Both begin with the addresses of the steps.
 	HistoryOff []string       `json:"history_off"`
 	Reach      []HistoryReach `json:"reach"`
 	// NotSearched lists the addresses that the caller may view but not browse.
@@ -73,10 +75,12 @@ type ChainStep struct {
 	// Sent counts the messages that Commit sent. Missing is how many of them, at least, the search did not find.
 	Sent    uint32 `json:"sent,omitempty"`
 	Missing int    `json:"missing,omitempty"`
-	// ConsumedWith lists the other messages that Commit consumed. Only the step that has its sends lists them.
+	// ConsumedWith lists the other messages that Commit consumed, if it sent any. Only the step that has its sends
+	// lists them.
 	ConsumedWith []MessageSummary `json:"consumed_with,omitempty"`
-	// Notes are sentences for people. They say where and why the chain breaks off.
-	Notes []string `json:"notes,omitempty"`
+	// Origin and Notes are sentences for people. They say why the chain breaks off before and after this step.
+	Origin string   `json:"origin,omitempty"`
+	Notes  []string `json:"notes,omitempty"`
 }
 
 // MessageLocation identifies a stored message. Queue may be the name of a history.

@@ -24,7 +24,11 @@ type chainNode struct {
 
 // arrangeChain links the steps, adds their notes, and returns them in reading order. coverage is only read.
 func arrangeChain(nodes []*chainNode, coverage *Chain) []ChainStep {
+	anyLeft := slices.ContainsFunc(nodes, func(n *chainNode) bool { return !n.Left.IsZero() })
 	slices.SortStableFunc(nodes, func(a, b *chainNode) int {
+		if !anyLeft { // a plain list, in which each queue keeps its delivery order
+			return cmp.Compare(a.Message.Queue, b.Message.Queue)
+		}
 		return cmp.Or(a.Message.Arrived.Compare(b.Message.Arrived), cmp.Compare(a.Message.Queue, b.Message.Queue),
 			cmp.Compare(len(a.Message.Position), len(b.Message.Position)), cmp.Compare(a.Message.Position, b.Message.Position))
 	})
@@ -43,7 +47,7 @@ func arrangeChain(nodes []*chainNode, coverage *Chain) []ChainStep {
 	}
 	steps := []ChainStep{}
 	for _, n := range nodes {
-		onlyInBatch := n.Match == "" && len(n.children) == 0 && n.Commit != "" && carriers[n.Commit] != n
+		onlyInBatch := n.Match == "" && len(n.children) == 0 && n.Sent > 0 && carriers[n.Commit] != n
 		if n.parent == nil && !onlyInBatch {
 			steps = n.appendTree(steps, 0)
 		}
@@ -51,14 +55,14 @@ func arrangeChain(nodes []*chainNode, coverage *Chain) []ChainStep {
 	return steps
 }
 
-// chooseCarriers returns, for each commit, the message that it consumed which is closest to the ID that was asked for.
+// chooseCarriers returns, for each commit that sent messages, the one that it consumed which is closest to the ID.
 func chooseCarriers(nodes []*chainNode) map[string]*chainNode {
 	distance := func(n *chainNode) int {
 		return slices.Index([]bool{n.Match != "", n.found.Later, n.found.Earlier, true}, true)
 	}
 	carriers := map[string]*chainNode{}
 	for _, n := range nodes {
-		if other := carriers[n.Commit]; n.Commit != "" && (other == nil || distance(n) < distance(other)) {
+		if other := carriers[n.Commit]; n.Commit != "" && n.Sent > 0 && (other == nil || distance(n) < distance(other)) {
 			carriers[n.Commit] = n
 		}
 	}
@@ -101,23 +105,23 @@ func (n *chainNode) note(format string, args ...any) {
 
 // explainTransactions notes what is not shown of the transactions that sent and consumed the message.
 func (n *chainNode) explainTransactions(carriers map[string]*chainNode, truncated bool) {
-	absent := "not found in the queues and histories that were searched"
+	why := "history is off or too short there, or that queue was not searched"
 	if truncated {
-		absent = "not found, or left out"
+		why = "the search has reached its limit, or history is off or too short there"
 	}
 	if n.parent == nil && n.SentBy != "" && n.found.Earlier {
-		n.note("a transaction sent it; what that consumed was %s", absent)
+		n.Origin = "a transaction sent it, but what that consumed was not found: " + why
 	}
 	switch carrier := carriers[n.Commit]; {
 	case carrier == nil:
 	case carrier != n:
 		carrier.ConsumedWith = append(carrier.ConsumedWith, n.Message)
 		n.note("the same transaction consumed %s, and is shown there", carrier.Message.Label())
-	case n.Sent > 0 && !n.found.Later && len(n.children) == 0:
+	case !n.found.Later && len(n.children) == 0:
 		n.note("trace this message to see what its transaction sent")
 	case int(n.Sent) > n.countSent():
 		n.Missing = int(n.Sent) - n.countSent()
-		n.note("%d of %d sent: %s", n.Missing, n.Sent, absent)
+		n.note("%d of %d not found: %s", n.Missing, n.Sent, why)
 	}
 }
 

@@ -66,7 +66,11 @@ func traceChain(a *api, w http.ResponseWriter, r *http.Request) {
 	s := &chainSearch{
 		api: a, request: r, out: &deadlineWriter{w: w, control: http.NewResponseController(w)}, admitted: time.Now(),
 	}
-	if s.line.Chain, err = s.run(q); err != nil {
+	if err = s.awaitTurn(); err == nil {
+		defer func() { <-a.searches }()
+		s.line.Chain, err = s.run(q)
+	}
+	if err != nil {
 		status := cmp.Or(StatusOf(err), http.StatusServiceUnavailable)
 		s.line.Error = &Problem{http.StatusText(status), status, err.Error()}
 	}
@@ -84,10 +88,6 @@ type chainSearch struct {
 }
 
 func (s *chainSearch) run(q trace.Query) (*Chain, error) {
-	if err := s.awaitTurn(); err != nil {
-		return nil, err
-	}
-	defer func() { <-s.api.searches }()
 	s.rested = time.Now()
 	q.Pace = s.pace
 	found, err := trace.Search(s.request.Context(), s.api.Node, q)

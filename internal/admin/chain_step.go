@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -71,7 +72,7 @@ func decimal(n uint64) string {
 // describeCoverage returns a chain without steps, which tells where the search could look.
 func describeCoverage(found *trace.Result, who caller) *Chain {
 	chain := &Chain{
-		Truncated: found.Truncated, Searched: found.Searched,
+		Truncated: found.Truncated, MoreMatches: found.MoreMatches, Searched: found.Searched,
 		HistoryOff: []string{}, Reach: []HistoryReach{}, NotSearched: []SkippedQueue{},
 	}
 	for _, h := range found.Histories {
@@ -81,11 +82,17 @@ func describeCoverage(found *trace.Result, who caller) *Chain {
 			chain.HistoryOff = append(chain.HistoryOff, h.Name)
 		}
 	}
+	rank := map[string]int{}
+	for _, x := range found.Steps {
+		rank[x.Address] = -1
+	}
+	slices.SortStableFunc(chain.HistoryOff, func(a, b string) int { return rank[a] - rank[b] })
 	slices.SortStableFunc(chain.Reach, func(a, b HistoryReach) int {
+		shorter := b.Since.Compare(a.Since)
 		if a.Since.IsZero() || b.Since.IsZero() {
-			return a.Since.Compare(b.Since)
+			shorter = -shorter
 		}
-		return b.Since.Compare(a.Since)
+		return cmp.Or(rank[a.Queue]-rank[b.Queue], shorter)
 	})
 	for _, name := range found.Denied {
 		why := fmt.Sprintf("user %s lacks the browse permission on %q", who.name, name)

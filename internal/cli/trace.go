@@ -76,18 +76,14 @@ func (c *call) search(q admin.ChainQuery) (traced, error) {
 		return c.scanWaiting(q)
 	}
 	result := traced{Messages: []admin.MessageSummary{}, Chain: chain}
-	matches := uint64(0)
 	for _, step := range chain.Steps {
-		if step.Match != "" {
-			matches++
-		}
 		if step.Match == trace.MessageID && step.Left.IsZero() {
 			result.Messages = append(result.Messages, step.Message)
 		}
 	}
 	slices.SortStableFunc(result.Messages, func(a, b admin.MessageSummary) int { return cmp.Compare(a.Queue, b.Queue) })
-	// Scripts rely on all messages being listed, and the limit may have cut off matches.
-	if format := c.text("output"); chain.Truncated && matches > q.MaxSteps/2 && (format == "json" || format == "yaml") {
+	// Scripts rely on all messages being listed.
+	if format := c.text("output"); chain.MoreMatches && (format == "json" || format == "yaml") {
 		all, err := c.scanWaiting(q)
 		result.Messages = all.Messages
 		return result, err

@@ -51,18 +51,10 @@ func (s *story) line(when, branches, event string) {
 // tell writes what happened to the first step of a tree, and then to the others.
 func (s *story) tell(tree []admin.ChainStep, indent string) {
 	step := &tree[0]
-	deaths := step.Message.Deaths
-	if step.Via == admin.ViaMoved { // the parent has told all but the cause of the last
-		if d := deaths[len(deaths)-1]; d.Reason == forward.ReasonMoved {
-			deaths = nil
-		} else {
-			deaths = []admin.Death{d}
-		}
+	if step.Origin != "" {
+		s.line("", indent, "("+step.Origin+")")
 	}
-	for _, d := range deaths {
-		fmt.Fprintf(s, "%-19s  %sleft %s\n", localTime(d.Time), indent,
-			quoteIfUnsafe(strings.TrimSpace(d.Queue+" ("+d.Reason+") "+d.Description)))
-	}
+	s.tellDeaths(step, indent)
 	if step.Left.IsZero() {
 		s.line("now", indent, waitingText(step))
 	} else {
@@ -93,6 +85,21 @@ func (s *story) tell(tree []admin.ChainStep, indent string) {
 	}
 	if at := slices.IndexFunc(children, isMove); at >= 0 {
 		s.tell(children[at], indent)
+	}
+}
+
+// tellDeaths writes which queues a message has left before, or only why if its parent has told the rest.
+func (s *story) tellDeaths(step *admin.ChainStep, indent string) {
+	deaths := step.Message.Deaths
+	if step.Via == admin.ViaMoved {
+		if last := deaths[len(deaths)-1]; last.Reason != forward.ReasonMoved && last.Reason != forward.ReasonExpired {
+			s.line("", indent, strings.TrimSpace("cause: ("+last.Reason+") "+last.Description))
+		}
+		return
+	}
+	for _, d := range deaths {
+		fmt.Fprintf(s, "%-19s  %sleft %s\n", localTime(d.Time), indent,
+			quoteIfUnsafe(strings.TrimSpace(d.Queue+" ("+d.Reason+") "+d.Description)))
 	}
 }
 
@@ -135,11 +142,15 @@ func transactionText(step *admin.ChainStep) string {
 		text = "in transaction " + step.Transaction + ", which "
 	}
 	var others []string
-	for _, m := range step.ConsumedWith {
+	for i, m := range step.ConsumedWith {
+		if i == 3 { // no count follows, because the list may be truncated
+			others[i-1] += " and others"
+			break
+		}
 		others = append(others, m.Label())
 	}
 	if len(others) > 0 {
-		text += "also consumed " + firstFew(others) + ", and "
+		text += "also consumed " + strings.Join(others, ", ") + ", and "
 	}
 	switch step.Sent {
 	case 0:
@@ -162,7 +173,7 @@ func coverageText(chain *admin.Chain) (text string) {
 	}
 	add := func(start string, items []string) {
 		if len(items) > 0 {
-			text += start + quoteIfUnsafe(firstFew(items)) + "\n"
+			text += start + quoteIfUnsafe(firstOf(items, len(items))) + "\n"
 		}
 	}
 	add("history is off in ", chain.HistoryOff)
@@ -173,8 +184,6 @@ func coverageText(chain *admin.Chain) (text string) {
 	}
 	return text
 }
-
-func firstFew(items []string) string { return firstOf(items, len(items)) }
 
 // firstOf lists up to five items, and counts the rest of total.
 func firstOf(items []string, total int) string {

@@ -49,7 +49,8 @@ func newBroker(t *testing.T, patterns ...string) *broker {
 	opened := b.must(&command.ConnOpen{Local: 1, Principal: "billing", ContainerID: "app"})
 	b.conn = opened[0].Detail.(*command.ConnOpened).Conn
 	for _, pattern := range patterns {
-		b.must(&command.PolicyPut{Pattern: pattern, Values: []command.PolicyValue{{Setting: command.History, Number: 60_000}}})
+		minute := command.PolicyValue{Setting: command.History, Number: 60_000}
+		b.must(&command.PolicyPut{Pattern: pattern, Values: []command.PolicyValue{minute}})
 	}
 	return b
 }

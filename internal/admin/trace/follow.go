@@ -9,6 +9,9 @@ import (
 	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
+// maxHeadBytes limits the memory of a result, because senders choose the size of their properties.
+const maxHeadBytes = 2 << 20
+
 type location struct {
 	incarnation command.Incarnation
 	position    uint64
@@ -35,11 +38,13 @@ func (s *search) examine(x *state.Searchable, position uint64, head, note []byte
 	if x.IsHistory && !s.Reader.MayRead(x.Name, &record) {
 		return
 	}
-	if len(s.taken) == s.MaxSteps || match == "" && !s.takeShare(sender, consumer) {
+	if len(s.taken) == s.MaxSteps || s.headBytes >= maxHeadBytes || match == "" && !s.takeShare(sender, consumer) {
 		s.result.Truncated = true
+		s.result.MoreMatches = s.result.MoreMatches || match != ""
 		return
 	}
 	s.taken[at] = true
+	s.headBytes += len(head)
 	step := &Step{Address: x.Name, Incarnation: x.Incarnation, Head: bytes.Clone(head), Record: record, Match: match}
 	step.Located.Position = position
 	s.result.Steps = append(s.result.Steps, step)
@@ -73,7 +78,9 @@ func (s *search) follow() {
 			}
 			if !x.Later && (x.Match != "" || sender != nil && sender.later) {
 				x.Later, changed = true, true
-				s.transaction(x.Record.Commit).later = true
+				if x.Record.Sent > 0 { // otherwise the rest of its batch is no part of the story
+					s.transaction(x.Record.Commit).later = true
+				}
 			}
 		}
 	}

@@ -71,8 +71,9 @@ type Result struct {
 	Denied []string
 	// Searched counts the messages that were read.
 	Searched uint64
-	// Truncated is true if messages were left out because of Query.MaxSteps.
-	Truncated bool
+	// Truncated is true if messages were left out because of Query.MaxSteps or their size, and MoreMatches if
+	// some of those have the ID.
+	Truncated, MoreMatches bool
 }
 
 // search is the state of one call of Search.
@@ -89,6 +90,7 @@ type search struct {
 	denied    map[string]bool
 
 	taken        map[location]bool
+	headBytes    int                     // the size of the heads of those that were taken
 	transactions map[uint64]*transaction // those that are followed, by commit
 	fresh        []uint64                // the sorted commits that this round follows for the first time
 }

@@ -24,7 +24,7 @@ func (b *broker) sell() {
 
 func wantNote(t *testing.T, step admin.ChainStep, text string) {
 	t.Helper()
-	if !strings.Contains(strings.Join(step.Notes, "\n"), text) {
+	if !strings.Contains(step.Origin+strings.Join(step.Notes, "\n"), text) {
 		t.Errorf("the notes of %s are %q, want %q", step.Message.Label(), step.Notes, text)
 	}
 }
@@ -122,6 +122,24 @@ func TestBatchAppearsOnceAndIsLimited(t *testing.T) {
 	}
 	if b.want("sum&max-steps=300", "o0 in orders consumed, with 29", ". sum in sums waiting").Truncated {
 		t.Error("a complete chain is reported as truncated")
+	}
+}
+
+func TestBatchThatSentNothingIsNotFollowed(t *testing.T) {
+	b := newBroker(t, "#")
+	b.commit(nil, numbered(30, "o%d@orders")...)
+	b.commit(b.take(30, "orders"))
+	if b.want("o7", "o7 in orders consumed").Truncated {
+		t.Error("a complete chain is reported as truncated")
+	}
+}
+
+func TestLargePropertiesLimitTheResult(t *testing.T) {
+	b := newBroker(t)
+	large := b.message("q", &oncemq.Message{ID: "a", Properties: map[string]any{"p": strings.Repeat("x", 32<<10)}})
+	b.commitSends(nil, slices.Repeat([]command.TxSend{large}, 70)...)
+	if chain := b.request("a").Chain; len(chain.Steps) != 64 || !chain.MoreMatches {
+		t.Errorf("%d steps, more matches: %v", len(chain.Steps), chain.MoreMatches)
 	}
 }
 

@@ -17,7 +17,7 @@ const auditBatch = 64
 func (d *Demo) audit(ctx context.Context, auditUntil context.Context, index int, queue string,
 	report func(record),
 ) error {
-	client, err := d.dial(ctx, index, nil)
+	client, err := d.dial(ctx, "auditor", index, nil)
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"sync"
@@ -282,12 +283,14 @@ func (d *Demo) audits() []struct {
 	}
 }
 
-// dial connects a client, which tries the node with index first before the others.
-func (d *Demo) dial(ctx context.Context, first int, onEvent func(oncemq.Event)) (*oncemq.Client, error) {
+// dial connects a client, which tries the node with index first before the others. Its role shows in traces.
+func (d *Demo) dial(ctx context.Context, role string, first int, onEvent func(oncemq.Event)) (*oncemq.Client, error) {
 	call, cancel := context.WithTimeout(ctx, d.callTimeout)
 	defer cancel()
 	client, err := oncemq.Dial(call, d.urls(first), &oncemq.Config{
-		OnEvent: onEvent, Failover: oncemq.Failover{IgnoreServerList: true}, Logger: slog.New(slog.DiscardHandler),
+		// The random part makes a restarted client a new one.
+		ClientID: fmt.Sprintf("%s-%d-%06x", role, first+1, rand.N(1<<24)),
+		OnEvent:  onEvent, Failover: oncemq.Failover{IgnoreServerList: true}, Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("connecting: %w", err)

@@ -77,7 +77,7 @@ func (d *Demo) readDeadLetters(ctx context.Context) error {
 func (d *Demo) readDeadLetterQueue(ctx context.Context, queue string, depth int) error {
 	call, cancel := context.WithTimeout(ctx, d.callTimeout)
 	defer cancel()
-	client, err := d.dial(call, 0, nil)
+	client, err := d.dial(call, "checker", 0, nil)
 	if err != nil {
 		return err
 	}

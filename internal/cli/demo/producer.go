@@ -30,7 +30,7 @@ type pending struct {
 // produce sends numbered orders until produceUntil is closed. It returns when each outcome is known or has
 // timed out.
 func (d *Demo) produce(ctx context.Context, produceUntil <-chan struct{}, producer int) error {
-	client, err := d.dial(ctx, producer, nil)
+	client, err := d.dial(ctx, "producer", producer, nil)
 	if err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ type worker struct {
 
 // work runs the worker with the given index until workUntil ends.
 func (d *Demo) work(ctx context.Context, workUntil context.Context, index int) error {
-	client, err := d.dial(ctx, index, func(e oncemq.Event) {
+	client, err := d.dial(ctx, "worker", index, func(e oncemq.Event) {
 		if c, ok := e.(oncemq.Connected); ok {
 			d.workerAddrs[index].Store(&c.Addr)
 		}

@@ -50,7 +50,8 @@ function askChange(s, verb) {
     },
     Delete: {
       word: "rm", method: "DELETE", path: [],
-      loss: `This deletes the subscription with ${count(s.depth, "message")} for good, and it gets no new ones.`,
+      loss: `This deletes the subscription with ${count(s.depth, "message")} for good, unless the topic keeps ` +
+        "history. It gets no new messages.",
     },
   }[verb];
   ask({

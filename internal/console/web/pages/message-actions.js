@@ -25,7 +25,8 @@ function askMove({ queue, incarnation, messages }, verb) {
   /** @type {import("../ui/dialog.js").Action} */
   const action = {
     title: `${verb} ${what}`, label: verb,
-    loss: verb === "Remove" && `This deletes ${what} from ${queue} for good.`,
+    loss: verb === "Remove" &&
+      `This deletes ${what} from ${queue} for good${originOf(queue) ? "" : ", unless the queue keeps history"}.`,
     fields: verb === "Remove" ? [] : [{ name: "to", label: "To queue", required: true, value: source }],
     command: ({ to }) =>
       command(`msg ${word}`, verb === "Remove" ? [queue] : [queue, to || "TO"], { position, incarnation }),

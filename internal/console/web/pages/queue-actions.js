@@ -23,11 +23,14 @@ function askPause(q) {
 }
 
 /** @param {API.Queue} q */
+const howFinal = (q) => (q.message_history ? "(its history keeps copies)" : "for good");
+
+/** @param {API.Queue} q */
 export function askPurge(q) {
   ask({
     title: `Purge ${q.name}`, label: "Purge",
-    loss: `This deletes ${count(Math.max(0, q.depth - q.in_flight), "message")} for good, and any that arrive before ` +
-      "you confirm. Messages that consumers hold are kept.",
+    loss: `This deletes ${count(Math.max(0, q.depth - q.in_flight), "message")} ${howFinal(q)}, and any that ` +
+      "arrive before you confirm. Messages that consumers hold are kept.",
     command: () => command(`${q.kind} purge`, [q.name]),
     run: async () => {
       /** @type {API.Done} */
@@ -42,7 +45,7 @@ function askDelete(q) {
   const subscriptions = q.kind === "topic" ? ` and ${count(q.subscriptions, "subscription")}` : "";
   ask({
     title: `Delete ${q.name}`, label: "Delete",
-    loss: `This deletes the ${q.kind} with ${count(q.depth, "message")}${subscriptions} for good, and detaches ` +
+    loss: `This deletes the ${q.kind} with ${count(q.depth, "message")}${subscriptions} ${howFinal(q)}, and detaches ` +
       `${count(q.consumers, "consumer")}.`,
     command: () => command(`${q.kind} rm`, [q.name]),
     run: async () => {

@@ -22,11 +22,11 @@ import { routesPanel } from "./routes.js";
 
 /** @param {API.Queue} q */
 function reach({ name: address, message_history: kept }) {
-  if (!kept) return { label: "History", value: "Off", note: "set by a policy" };
+  if (!kept) return { label: "History", value: "Off", note: "a policy turns it on" };
   const tile = { label: "History", href: href(["queues", address, "history"]) };
   if (!kept.oldest) return { ...tile, value: "Empty", note: `keeps ${duration(kept.retention_ms / 1000)}` };
   const age = Math.max(0, Date.now() - Date.parse(kept.oldest)) / 1000;
-  return { ...tile, value: duration(age), note: `back, of ${duration(kept.retention_ms / 1000)}` };
+  return { ...tile, value: duration(age), note: `of at most ${duration(kept.retention_ms / 1000)}` };
 }
 
 /** @param {API.QueueHistory} kept */
@@ -34,7 +34,7 @@ function historyFigures(kept) {
   const [day, time] = moment(kept.oldest).split(" ");
   return stats([
     { label: "Reaches back to", value: time ?? "–", note: day },
-    { label: "Messages that have left", value: number(kept.records), note: bytes(kept.bytes) },
+    { label: "Messages kept", value: number(kept.records), note: bytes(kept.bytes) },
     {
       label: "Kept for", value: duration(kept.retention_ms / 1000),
       note: kept.max_bytes ? `up to ${bytes(kept.max_bytes)}` : "while there is space",
@@ -93,7 +93,8 @@ async function top(address, tab, below) {
   if (q.message_history) names.push("history");
   return [
     heading(address, {
-      up: [["Queues and topics", href(["queues"])]], badges: stateBadges(q), actions: queueActions(q, granted),
+      up: [["Queues and topics", href(["queues"])]], badges: stateBadges(q),
+      actions: tab !== "history" && queueActions(q, granted), // Purge and Delete would seem to mean the history
     }),
     tabs(`Views of the ${q.kind}`, names.map((t) => [
       t ? t[0].toUpperCase() + t.slice(1) : "Summary", href(t ? ["queues", address, t] : ["queues", address]),

@@ -60,7 +60,7 @@ export function tracePage() {
     inline: true, label: "Trace", submit: (values) => setParams({ ...values, "max-steps": "" }),
     fields: [
       { name: "id", label: "Message ID, duplicate ID or correlation ID", value: param("id"), required: true },
-      { name: "in", label: "Only in queues that match", value: param("in"), placeholder: "^orders|^receipts" },
+      { name: "in", label: "Only in queues that match", value: param("in"), placeholder: "a regular expression" },
     ],
   });
   let latest = 0;

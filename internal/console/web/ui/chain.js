@@ -18,8 +18,11 @@ const states = {
   replaced: ["Replaced by a newer value", "warning", "warning"],
 };
 
-/** @param {API.MessageSummary} m */
-const idOf = (m) => m.id || `message ${m.position}`;
+/**
+ * A long ID loses its middle, because IDs often differ only at their ends.
+ * @param {API.MessageSummary} m
+ */
+const idOf = (m) => (m.id || `message ${m.position}`).replace(/^(.{40}).{2,}(.{24})$/su, "$1…$2");
 
 /**
  * @param {string[]} items
@@ -34,14 +37,30 @@ function firstFew(items, total = items.length) {
 function circumstances(step) {
   const names = step.subscriptions ?? [];
   const attempts = step.left ? step.attempts : step.message.count;
+  const user = step.user !== "ANONYMOUS" && step.user;
   return [
-    step.to && ` to ${step.to}`, step.user && ` by ${step.user}`,
+    step.to && ` to ${step.to}`, (user || step.client) && ` by ${user || step.client}`,
     names.length > 0 && ` for ${firstFew(names, step.subscribers)}`,
     names.length === 0 && step.subscribers > 0 && ` for ${count(step.subscribers, "subscription")}`,
     attempts > (step.left ? 1 : 0) && `, after ${count(attempts, "attempt")}`,
-    step.client && muted(` · client ${step.client}`),
+    user && step.client && muted(` · client ${step.client}`),
   ];
 }
+
+/**
+ * Tells which queues the message has left before, or only why if the box above has told the rest.
+ * @param {API.ChainStep} step
+ */
+function pastOf({ via, message }) {
+  const deaths = message.deaths ?? [];
+  /** @param {API.Death} d */
+  const cause = (d) => (d.description ? `${d.reason} (${d.description.replace(/^oncemq:\w+: /, "")})` : d.reason);
+  if (via !== "moved") return deaths.map((d) => `Left ${d.from} at ${moment(d.time)}: ${cause(d)}`);
+  return deaths.slice(-1).filter((d) => !["moved", "expired"].includes(d.reason)).map((d) => `Cause: ${cause(d)}`);
+}
+
+/** @param {API.ChainStep} step */
+const transactionID = (step) => step.transaction && h("code", { class: "tx" }, `tx ${step.transaction}`);
 
 /**
  * @param {API.ChainStep} step
@@ -51,31 +70,30 @@ function box(step, links) {
   const { message: m, stored } = step;
   const [label, tone, picture] = states[step.state] ?? [sentence(step.state).slice(0, -1), "warning", "warning"];
   const whole = href(["queues", stored.queue, "messages", stored.position], { incarnation: stored.incarnation });
-  const deaths = (m.deaths ?? []).slice(step.via === "moved" ? -1 : 0);
   const replay = m.properties.oncemq_replay;
   return h("div", { class: `step ${tone} ${step.match ? "match" : ""}` },
     h("span", { class: "sign" }, icon(picture)),
     h("div", {},
-      h("header", {},
+      h("header", { class: "spread" },
         h("div", { class: "row" }, h("strong", {}, name(idOf(m), links ? whole : undefined)),
           h("span", { class: "place" }, muted("in"), name(m.queue, links ? href(["queues", m.queue]) : undefined)),
           step.match && step.match !== "message-id" && badge(`found by its ${step.match.replace("-id", " ID")}`)),
         h("time", { title: m.arrived && `Arrived ${moment(m.arrived)}` },
           step.left ? moment(step.left) : m.arrived && `since ${moment(m.arrived)}`)),
-      h("p", {}, h("strong", { class: "state" }, label), circumstances(step)),
+      h("div", { class: "spread" }, h("p", {}, h("strong", { class: "state" }, label), circumstances(step)),
+        !step.sent && transactionID(step)),
       replay && h("p", { class: "muted" }, `A copy from the replay ${replay}`),
-      deaths.map((d) => h("p", { class: "muted" },
-        `Left ${d.from} at ${moment(d.time)} (${d.reason})`, d.description && `: ${d.description}`)),
+      pastOf(step).map((text) => h("p", { class: "muted" }, text)),
       step.via !== "moved" && m.body && !m.body.includes("\ufffd") && mono(m.body.replace(/\s+…$/, ""))));
 }
 
 /** @param {API.ChainStep} step */
 function transaction(step) {
   const others = (step.consumed_with ?? []).map((m) => `${idOf(m)} in ${m.queue}`);
+  const also = `also consumed ${others.slice(0, 3).join(", ")}${others.length > 3 ? " and others" : ""}, and `;
   return h("div", { class: "joint" }, h("span", { class: "sign" }, icon("transactions")),
-    h("p", {}, "The same transaction ", others.length > 0 && `also consumed ${firstFew(others)}, and `,
-      h("strong", {}, step.sent ? `sent ${count(step.sent, "message")}` : "sent nothing"), " ",
-      step.transaction && mono(step.transaction)));
+    h("div", { class: "spread" }, h("p", {}, "The same transaction ", others.length > 0 && also,
+      h("strong", {}, `sent ${count(step.sent, "message")}`)), transactionID(step)));
 }
 
 /**
@@ -97,8 +115,10 @@ function tree([step, ...rest], links) {
   const children = subtrees(rest).map((child) => tree(child, links));
   const gaps = (step.notes ?? []).map((note) => h("li", {}, h("p", { class: "gap" }, sentence(note))));
   const below = [...children, ...gaps];
-  return h("li", {}, box(step, links), step.commit && transaction(step),
+  const own = h("li", {}, box(step, links), step.sent > 0 && transaction(step),
     below.length > 0 && h("ul", { class: below.length > 1 ? "fork" : "straight" }, below));
+  if (!step.origin) return own;
+  return h("li", {}, h("p", { class: "gap" }, sentence(step.origin)), h("ul", { class: "straight" }, own));
 }
 
 /**
@@ -107,7 +127,7 @@ function tree([step, ...rest], links) {
  */
 export function drawChain(chain, { links }) {
   if (chain.steps.length === 0) {
-    return empty("No message has this ID", "It has left its queue and is in no history, its transaction is not " +
+    return empty("No message found", "It has left its queue and is in no history, its transaction is not " +
       "committed, or it never arrived.", "search");
   }
   return h("ul", { class: "chain" }, subtrees(chain.steps).map((steps) => tree(steps, links)));
@@ -118,14 +138,12 @@ export function drawChain(chain, { links }) {
  * @param {API.Chain} chain
  */
 export function coverage(chain) {
-  const involved = new Set(chain.steps.map((step) => step.message.queue));
-  const reach = chain.reach.filter((r) => r.since)
-    .sort((a, b) => Number(involved.has(b.queue)) - Number(involved.has(a.queue)));
+  const reach = chain.reach.filter((r) => r.since);
   const shown = reach.slice(0, 8);
   return facts([
     ["Searched", count(chain.searched, "message")],
     ["History reaches back to", reach.length > 0 && [
-      shown.map((r) => h("div", { class: "reach" }, name(r.queue), h("time", {}, moment(r.since)))),
+      shown.map((r) => h("div", { class: "reach spread" }, name(r.queue), h("time", {}, moment(r.since)))),
       reach.length > shown.length && muted(`and ${number(reach.length - shown.length)} more`)]],
     ["History is empty in", firstFew(chain.reach.filter((r) => !r.since).map((r) => r.queue))],
     ["History is off in", firstFew(chain.history_off)],

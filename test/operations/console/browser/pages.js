@@ -86,7 +86,7 @@ export function pageTests(page) {
     await fill(page, { id: "mail-881" });
     await press(page, "Trace");
     await see(page, "the mailbox is full", ".fork .fork .straight .step.match");
-    await see(page, "1 of 3 sent: not found", ".gap");
+    await see(page, "1 of 3 not found", ".gap");
     await see(page, "History is off in");
     await see(page, "Consumed by shop · client worker-2", ".chain > li > .step");
     await page.click(".step >> text=order-4711");
@@ -96,9 +96,16 @@ export function pageTests(page) {
     await see(page, "Not valid");
   });
 
+  it("says that a purge leaves copies in history", async () => {
+    await open(page, "queues/web.picking");
+    await press(page, "Purge");
+    await see(page, "its history keeps copies", "dialog");
+  });
+
   it("keeps histories out of the lists", async () => {
-    for (const path of ["queues", "queue-rates", "overview"]) {
-      assert.doesNotMatch(JSON.stringify(await api(path)), /\$history/, path);
+    for (const view of ["queues?search=web.", "overview"]) {
+      await open(page, view);
+      assert.doesNotMatch(await page.innerText("main"), /\$history/, view);
     }
   });
 
