@@ -19,11 +19,11 @@ func (a *api) describeStep(r *http.Request, x *trace.Step) (ChainStep, error) {
 		Match: x.Match, Left: timeOf(record.Time), To: record.To,
 		User: record.User, Client: record.Client, Transaction: record.Transaction, Attempts: record.Attempts,
 		SentBy: decimal(record.SentBy), Commit: decimal(record.Commit), Sent: record.Sent,
-		Stored: MessageLocation{x.Address, decimal(uint64(x.Incarnation)), decimal(at.Position)},
+		Stored: MessageLocation{x.Address, decimal(uint64(at.ListedIn)), decimal(at.ListedAs)},
 	}
 	m := Message{
-		Position: at.Position, Count: at.Count, Held: at.Held, Delayed: at.Delayed, Overlay: at.Overlay,
-		Arrived: timeOf(at.Arrived), size: at.Size,
+		Position: at.ListedAs, Count: at.Count, Held: at.Held, Delayed: at.Delayed, Overlay: at.Overlay,
+		Arrived: timeOf(at.Arrived), size: at.Size, storedAs: at.Position,
 	}
 	err := a.withMessage(r.Context(), uint64(x.Incarnation), &m, func() error {
 		step.Message = a.Codec.Summarize(x.Address, &m)

@@ -172,7 +172,8 @@ func (b *broker) want(query string, lines ...string) *admin.Chain {
 }
 
 func (b *broker) countRead() {
-	if b.reads++; b.beforeRead != nil {
+	b.reads++
+	if b.beforeRead != nil {
 		b.beforeRead()
 	}
 }

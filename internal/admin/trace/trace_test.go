@@ -11,6 +11,7 @@ import (
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // sell makes a chain that forks: an order gives an invoice and a parcel, and each of those a further message.
@@ -188,6 +189,20 @@ func TestRecordsOfSubscriptionsArePrivate(t *testing.T) {
 	b.want("entry", "entry in entries waiting")
 	if step := b.want("price", "price in prices waiting").Steps[0]; step.Subscriptions != nil {
 		t.Errorf("a user without view sees the subscriptions %q", step.Subscriptions)
+	}
+}
+
+func TestScheduledMessageHasItsPositionInTheTopic(t *testing.T) {
+	b := newBroker(t)
+	b.attach(&command.LinkOpen{Address: "prices", Routing: command.Multicast})
+	b.commitSends(nil, b.message("prices", &oncemq.Message{
+		ID: "price", Value: "7", DeliveryDelay: time.Hour, Annotations: map[string]any{forward.PublishWhenDue: true},
+	}))
+	step := b.want("price", "price in prices delayed").Steps[0]
+	list, inc, _, _, _ := b.state.Machine.Browse(nil, "prices", 0, 0, 1, nil)
+	want := admin.MessageLocation{Queue: "prices", Incarnation: fmt.Sprint(inc), Position: fmt.Sprint(list[0].Position)}
+	if step.Stored != want || step.Message.Body != "7" || want.Position == "1" {
+		t.Errorf("got %+v, want it in the schedule at %+v", step, want)
 	}
 }
 

@@ -80,6 +80,9 @@ func (v *View) Positions(inc command.Incarnation, span Span) (sets []PositionSet
 // Located describes a stored message as Browse does.
 type Located struct {
 	command.Browsed
+	// ListedIn and ListedAs are its incarnation and position for Browse, which lists a schedule with its topic.
+	ListedIn command.Incarnation
+	ListedAs uint64
 	// Subscribers counts the subscriptions that still have a topic's message, and Subscriptions has the first ten
 	// names among them.
 	Subscribers   int
@@ -99,6 +102,10 @@ func (v *View) Locate(inc command.Incarnation, position uint64) (x Located, ok b
 		return x, false
 	}
 	x.Browsed = scan.list[0]
+	x.ListedIn, x.ListedAs = v.addresses.countedIn(a).inc, position
+	if a.isSchedule {
+		x.ListedAs |= scheduledBit
+	}
 	defer catchPageFault(&v.store.pager.failed)
 	mi := v.store.find(a, position)
 	for _, s := range a.subs {
