@@ -1,5 +1,6 @@
 """The loop of consume, for both interfaces."""
 
+import contextlib
 import time
 from collections.abc import Callable
 from typing import Any, NamedTuple
@@ -156,7 +157,9 @@ class Worker:
         await state.commit(job, None, None if self._stopping() else lambda each: each.ask_for(self._source, 1))
         state.reported()  # now, because the next receive closes the session if the worker stops
         if state.result is Outcome.COMMITTED and not self._stopping() and not job.interrupted():
-            self._ahead = await self._receive(job)
+            # An exception here would stop the worker. The next receive meets the cause again, if it lasts.
+            with contextlib.suppress(Unavailable, Refused):
+                self._ahead = await self._receive(job)
 
     async def _await_own_outcome(self, state: TransactionState) -> Error | None:
         """Return the error of a handler's transaction, if the next handler has to wait for that."""
