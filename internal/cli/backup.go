@@ -176,19 +176,20 @@ func createBackup(c *cobra.Command, f backupFlags, file string) error {
 	if err != nil {
 		return err
 	}
-	if info.Unchecked == nil && !f.stale {
-		noteGoodBackup(c, file, &info)
-	}
+	noteBackup(c, file, &info, f.stale)
 	return printBackup(c, "created", file, &info)
 }
 
-// noteGoodBackup tells "backup prune" and the cluster of a backup. A failure is only a warning, because the file is
-// usable, and the backup's age then errs on the safe side.
-func noteGoodBackup(c *cobra.Command, file string, info *backup.Info) {
+// noteBackup tells "backup prune" of a backup, and the cluster too if it is a good one. A failure is only a warning,
+// because the file is usable, and the backup's age then errs on the safe side.
+func noteBackup(c *cobra.Command, file string, info *backup.Info, stale bool) {
 	if _, prunable := timeInBackupName(filepath.Base(file)); prunable {
-		if err := backup.MarkGood(file, info); err != nil {
+		if err := backup.WriteChecksumFile(file, info); err != nil {
 			c.PrintErrln("warning: cannot write the backup's checksum file:", err)
 		}
+	}
+	if stale || info.Unchecked != nil {
+		return
 	}
 	err := recordBackup(c, info)
 	tooOld := admin.StatusOf(err) == http.StatusNotFound || admin.StatusOf(err) == http.StatusNotImplemented

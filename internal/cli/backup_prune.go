@@ -1,7 +1,10 @@
 package cli
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -53,9 +56,9 @@ func nextBackupName(c *cobra.Command, dir string, now time.Time) string {
 
 func pruneBackupsCommand() *cobra.Command {
 	c := local("prune DIR", `Delete all but the newest backups in a directory
-It deletes only backups with the names that "backup create" chooses if it is given no FILE. It also
-keeps the newest one that is intact, and deletes nothing if it finds none.`, pruneBackups)
-	c.Flags().Uint64("keep", 0, "keep the newest `N` backups; at least 1")
+It deletes only backups with the names that "backup create" chooses if it is given no FILE. It counts
+each cluster's backups separately, and also keeps the newest one of each that is intact.`, pruneBackups)
+	c.Flags().Uint64("keep", 0, "keep the newest `N` backups of each cluster; at least 1")
 	return c
 }
 
@@ -64,49 +67,88 @@ func pruneBackups(c *call) error {
 	if keep == 0 {
 		return config.Fault("keep", c.text("keep"), "no backup would be left", "1 or more")
 	}
-	names, err := backupsIn(c.args[0])
+	dir := c.args[0]
+	names, err := backupsIn(dir)
 	if err != nil {
 		return err
 	}
-	path := func(name string) string { return filepath.Join(c.args[0], name) }
-	names = slices.DeleteFunc(names, func(name string) bool {
-		foreign := !backup.Is(path(name))
-		if foreign {
-			c.PrintErrf("warning: %s is not a readable backup, so it is neither counted nor deleted\n", name)
+	kept, byOrigin := c.groupBackups(dir, names)
+	old := []string{}
+	for _, origin := range slices.Sorted(maps.Keys(byOrigin)) {
+		own := byOrigin[origin]
+		label := cmp.Or(origin, "an unknown cluster")
+		rivals := own
+		if origin == "" {
+			// These are mostly from before an upgrade, so they must give way to the later backups of a known cluster.
+			rivals = kept
 		}
-		return foreign
-	})
-	surplus := uint64(len(names)) - min(keep, uint64(len(names)))
-	old, kept := slices.Clone(names[:surplus]), names[surplus:]
-	if len(old) > 0 {
-		good, err := c.newestGoodBackup(c.args[0], names)
+		count := uint64(len(rivals))
+		surplus, err := c.surplusBackups(dir, own, rivals[count-min(keep, count)])
 		if err != nil {
-			return err
+			return fmt.Errorf("nothing was deleted, because of the backups of %s: %w", label, err)
 		}
-		if good < len(old) {
-			kept = append([]string{names[good]}, kept...)
-			old = slices.Delete(old, good, good+1)
+		old = append(old, surplus...)
+		if len(byOrigin) > 1 {
+			c.PrintErrf("note: keeping %s of %s, up to %s\n",
+				counted(len(own)-len(surplus), "backup"), label, own[len(own)-1])
 		}
 	}
+	slices.Sort(old)
 	for _, name := range old {
-		if err := backup.Remove(path(name)); err != nil {
+		if err := backup.Remove(filepath.Join(dir, name)); err != nil {
 			return err
 		}
 	}
+	kept = slices.DeleteFunc(kept, func(name string) bool { return slices.Contains(old, name) })
 	return c.printResult(object{"deleted": old, "kept": kept}, "deleted %s and kept %d",
 		counted(len(old), "backup"), len(kept))
 }
 
-// newestGoodBackup returns the index of the last of the named backups that is intact, and warns of those after it.
-func (c *call) newestGoodBackup(dir string, names []string) (int, error) {
+// groupBackups returns those of the named files that are backups, both as one list and by their [backup.Origin].
+func (c *call) groupBackups(dir string, names []string) (all []string, byOrigin map[string][]string) {
+	all = []string{}
+	byOrigin = map[string][]string{}
+	for _, name := range names {
+		origin, err := backup.Origin(filepath.Join(dir, name))
+		if err != nil {
+			c.PrintErrf("warning: %s is neither counted nor deleted: %v\n", name, err)
+			continue
+		}
+		all = append(all, name)
+		byOrigin[origin] = append(byOrigin[origin], name)
+	}
+	return all, byOrigin
+}
+
+// surplusBackups returns those of one cluster's backups that sort before firstKept, except for its best one.
+func (c *call) surplusBackups(dir string, names []string, firstKept string) ([]string, error) {
+	if names[0] >= firstKept {
+		return nil, nil
+	}
+	best, err := c.bestBackup(dir, names)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name >= firstKept || name == best }), nil
+}
+
+// bestBackup returns the last of the named backups that is intact, or else the last that cannot be checked. It warns
+// of each one that it passes over.
+func (c *call) bestBackup(dir string, names []string) (string, error) {
 	prepareTempDir(c.Command)
-	for i, name := range slices.Backward(names) {
+	unchecked := ""
+	for _, name := range slices.Backward(names) {
 		err := backup.Check(c.Context(), filepath.Join(dir, name))
 		if err == nil || c.Context().Err() != nil {
-			return i, c.Context().Err()
+			return name, c.Context().Err()
 		}
 		c.PrintErrf("warning: %s: %v\n", name, err)
+		if errors.Is(err, backup.ErrUnchecked) {
+			unchecked = cmp.Or(unchecked, name)
+		}
 	}
-	return 0, fmt.Errorf(`nothing was deleted, because no backup in %s is known to be intact; `+
-		`run "oncemq backup create" there first`, dir)
+	if unchecked == "" {
+		return "", errors.New(`none is intact; run "oncemq backup create" in that directory, or delete them by hand`)
+	}
+	return unchecked, nil
 }

@@ -56,6 +56,86 @@ func TestPruneKeepsForeignFilesAndTheLastGoodBackup(t *testing.T) {
 	}
 }
 
+// backupDir is a directory with at most one backup for each of the days 1 to 9.
+type backupDir struct {
+	t     *testing.T
+	path  string
+	flags []string // for "backup create"
+}
+
+func newBackupDir(t *testing.T, encrypted bool) backupDir {
+	d := backupDir{t: t, path: t.TempDir()}
+	if encrypted {
+		key, err := age.GenerateHybridIdentity()
+		testkit.Must(t, err)
+		d.flags = []string{"--recipient", key.Recipient().String()}
+	}
+	return d
+}
+
+func (d backupDir) file(day int) string {
+	return filepath.Join(d.path, fmt.Sprintf("oncemq-2026010%d-000000.backup", day))
+}
+
+func (d backupDir) checksumFile(day int) string {
+	return filepath.Join(d.path, "."+filepath.Base(d.file(day))+".sha256")
+}
+
+func (d backupDir) create(n testNode, day int, flags ...string) {
+	d.t.Helper()
+	execute(d.t, exitOK, slices.Concat([]string{"backup", "create", d.file(day), "--admin", n.admin}, d.flags, flags)...)
+}
+
+func (d backupDir) wantAfterPrune(keep string, days ...int) {
+	d.t.Helper()
+	execute(d.t, exitOK, "backup", "prune", d.path, "--keep", keep)
+	var left []int
+	for day := range 10 {
+		if _, err := os.Stat(d.file(day)); err == nil {
+			left = append(left, day)
+		}
+	}
+	if !slices.Equal(left, days) {
+		d.t.Fatalf("--keep %s left the days %v, want %v", keep, left, days)
+	}
+}
+
+func TestPruneCountsEachClusterSeparately(t *testing.T) {
+	t.Parallel()
+	quiet, busy := startNode(t, t.TempDir()), startNode(t, t.TempDir())
+	for _, encrypted := range []bool{false, true} {
+		d := newBackupDir(t, encrypted)
+		d.create(quiet, 1)
+		d.create(quiet, 2, "--stale")
+		d.create(busy, 3)
+		d.create(busy, 4)
+		d.create(busy, 5, "--stale")
+		if !encrypted {
+			testkit.Must(t, os.Remove(d.checksumFile(1)))
+		}
+		d.wantAfterPrune("2", 1, 2, 4, 5)
+		testkit.Must(t, os.Truncate(d.file(2), 70))
+		d.wantAfterPrune("1", 1, 2, 5)
+	}
+}
+
+// Release 0.5.0 wrote no checksum files.
+func TestPruneDeletesEncryptedBackupsWithoutChecksumFilesExceptTheNewest(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, t.TempDir())
+	d := newBackupDir(t, true)
+	for day := 1; day <= 3; day++ {
+		d.create(n, day)
+		testkit.Must(t, os.Remove(d.checksumFile(day)))
+	}
+	d.wantAfterPrune("2", 2, 3)
+	d.create(n, 4)
+	d.create(n, 5)
+	d.wantAfterPrune("2", 3, 4, 5)
+	testkit.Must(t, os.WriteFile(d.checksumFile(4), []byte("damaged"), 0o600))
+	d.wantAfterPrune("1", 3, 4, 5)
+}
+
 func TestOnlyAStoredAndVerifiedBackupIsRecorded(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, t.TempDir())

@@ -33,11 +33,18 @@ type reader struct {
 	buf    []byte
 }
 
+func newReader(r io.Reader) *reader {
+	return &reader{r: r, hash: xxhash.New(), buf: make([]byte, blockHead+dataBytes)}
+}
+
 // read reads a whole stream and passes its files to t. It returns ErrCorrupt, ErrVersion, or an error of r or
 // t.
 func read(r io.Reader, t target) (Info, error) {
-	s := &reader{r: r, hash: xxhash.New(), buf: make([]byte, blockHead+dataBytes)}
-	err := s.begin(t)
+	s := newReader(r)
+	err := s.begin()
+	if err == nil {
+		err = t.begin(&s.info)
+	}
 	for i := 0; err == nil && i < len(s.info.Manifest.Files); i++ {
 		err = s.file(&s.info.Manifest.Files[i], t)
 	}
@@ -48,7 +55,7 @@ func read(r io.Reader, t target) (Info, error) {
 }
 
 // begin reads the header and the manifest.
-func (s *reader) begin(t target) error {
+func (s *reader) begin() error {
 	head := make([]byte, headerBytes)
 	if err := s.fill(head); err != nil {
 		return err
@@ -71,7 +78,7 @@ func (s *reader) begin(t target) error {
 		return s.corrupt("its manifest is invalid")
 	}
 	s.info.Manifest = m
-	return t.begin(&s.info)
+	return nil
 }
 
 // file reads one file and its checksum.
