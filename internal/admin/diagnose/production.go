@@ -153,6 +153,7 @@ func isLoopback(address string) bool {
 
 func (s *survey) addresses() (faults []string, otherwise string) {
 	otherwise = "every node advertises an address to its clients"
+	owners := map[string]string{}
 	for _, n := range s.nodes {
 		for _, setting := range n.Unadvertised {
 			faults = append(faults, fmt.Sprintf("%s listens on all interfaces, so some clients cannot fail over to it: "+
@@ -164,6 +165,11 @@ func (s *survey) addresses() (faults []string, otherwise string) {
 			otherwise = "the nodes use loopback addresses, which suits only a trial on one machine"
 		case address == "" || isLoopback(address):
 			faults = append(faults, n.Name+" has no address for clients on other machines: set listen-tls and advertise-tls")
+		case owners[address] != "":
+			faults = append(faults, fmt.Sprintf("%s and %s both advertise %s, so some clients cannot fail over: "+
+				"give each its own address, or skip this part if that is a load balancer", owners[address], n.Name, address))
+		default:
+			owners[address] = n.Name
 		}
 	}
 	return faults, otherwise

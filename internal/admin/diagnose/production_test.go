@@ -49,6 +49,7 @@ func TestProductionCheckFindsEachMistakeAlone(t *testing.T) {
 		{"voters", "mq3 is down or behind", func(r *reports) { r.nodes[2].Behind = true }},
 		{"addresses", "set advertise-tls", func(r *reports) { r.Unadvertised = []string{"advertise-tls"} }},
 		{"addresses", "set listen-tls", func(r *reports) { r.Members[2].AMQPS = "localhost:5671" }},
+		{"addresses", "mq1 and mq3 both", func(r *reports) { r.Members[2].AMQPS = r.Members[0].AMQPS }},
 		{"certificates", "tls-cert", func(r *reports) { r.Certificates = r.Certificates[:1] }},
 		{"certificates", "cluster init", func(r *reports) { r.Certificates = r.Certificates[1:] }},
 		{"certificates", "renew", func(r *reports) { r.Certificates[0].Expires = time.Now().AddDate(0, 0, 13) }},
