@@ -22,9 +22,12 @@ type commandPage struct {
 	strings.Builder
 	// shared has, by flag name, the description that the most commands use, if several do.
 	shared map[string]string
-	// described maps each paragraph of help text to the first command that has it.
+	// described maps each paragraph of help text, and each description of a flag, to the first command that has it.
 	described map[string]*cobra.Command
 }
+
+// listFlags are the shared flags of every list command. The page's introduction names them.
+var listFlags = []string{"`--every`", "`--limit`", "`--sort`", "`--watch`", "`--where`"}
 
 // commandSections returns the list of shared flags, an index, and a section for every command.
 func commandSections(*testing.T) string {
@@ -39,8 +42,7 @@ func commandSections(*testing.T) string {
 		var links []string
 		for _, c := range root.Commands() {
 			if c.GroupID == group.ID {
-				anchor := regexp.MustCompile(`[^a-z -]`).ReplaceAllString(strings.ToLower(c.Use), "")
-				links = append(links, fmt.Sprintf("[`%s`](#%s)", c.Name(), strings.ReplaceAll(anchor, " ", "-")))
+				links = append(links, commandLink(c))
 			}
 		}
 		fmt.Fprintf(p, "- %s %s\n", group.Title, strings.Join(links, ", "))
@@ -92,31 +94,64 @@ func (p *commandPage) writeCommand(c *cobra.Command, heading string) {
 	if c.Hidden {
 		return
 	}
-	fmt.Fprintf(p, "\n%s `%s`\n", heading, strings.TrimPrefix(c.Parent().CommandPath()+" "+c.Use, "oncemq "))
+	fmt.Fprintf(p, "\n%s `%s`\n", heading, commandTitle(c))
 	p.writeDescription(c)
-	var facts, shared, own []string
+	p.writeFlags(c)
+	for _, verb := range c.Commands() {
+		p.writeCommand(verb, "###")
+	}
+}
+
+// writeFlags describes the flags that are new on the page, and only names the others.
+func (p *commandPage) writeFlags(c *cobra.Command) {
+	var shared, own []string
+	borrowed := map[string][]string{} // by the link to the command that describes them
 	for _, f := range ownFlags(c) {
-		if text := describeFlag(f); text == p.shared[f.Name] {
-			shared = append(shared, inCode("--"+f.Name))
-		} else {
+		text, name := describeFlag(f), inCode("--"+f.Name)
+		switch first := p.described[text]; {
+		case text == p.shared[f.Name]:
+			shared = append(shared, name)
+		case first != nil:
+			link := commandLink(first)
+			borrowed[link] = append(borrowed[link], name)
+		default:
+			p.described[text] = c
 			own = append(own, "- "+text+"\n")
 		}
 	}
-	if len(c.Aliases) > 0 {
-		facts = append(facts, "Alias: `"+strings.Join(c.Aliases, "`, `")+"`.")
-	}
+	var groups []string
 	if len(shared) > 0 {
-		facts = append(facts, "Flags: "+strings.Join(shared, ", ")+".")
+		groups = append(groups, strings.Join(foldListFlags(shared), ", "))
 	}
-	if len(facts) > 0 {
-		fmt.Fprintf(p, "\n%s\n", strings.Join(facts, " "))
+	for _, link := range slices.Sorted(maps.Keys(borrowed)) {
+		groups = append(groups, strings.Join(borrowed[link], ", ")+" as in "+link)
+	}
+	if len(groups) > 0 {
+		fmt.Fprintf(p, "\nFlags: %s.\n", strings.Join(groups, "; "))
 	}
 	if len(own) > 0 {
 		fmt.Fprint(p, "\n", strings.Join(own, ""))
 	}
-	for _, verb := range c.Commands() {
-		p.writeCommand(verb, "###")
+}
+
+// foldListFlags replaces listFlags by one link, if names has all of them.
+func foldListFlags(names []string) []string {
+	others := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(listFlags, name) })
+	if len(names)-len(others) < len(listFlags) {
+		return names
 	}
+	return append(others, "[list flags](#common-flags)")
+}
+
+// commandTitle returns the words of a command and its arguments.
+func commandTitle(c *cobra.Command) string {
+	return strings.TrimPrefix(c.Parent().CommandPath()+" "+c.Use, "oncemq ")
+}
+
+func commandLink(c *cobra.Command) string {
+	anchor := regexp.MustCompile(`[^a-z0-9 -]`).ReplaceAllString(strings.ToLower(commandTitle(c)), "")
+	name := strings.TrimPrefix(c.CommandPath(), "oncemq ")
+	return fmt.Sprintf("[`%s`](#%s)", name, strings.ReplaceAll(anchor, " ", "-"))
 }
 
 // writeDescription keeps indented paragraphs as they are, and refers back to paragraphs that were already printed.
@@ -130,7 +165,7 @@ func (p *commandPage) writeDescription(c *cobra.Command) {
 		switch first := p.described[paragraph]; {
 		case i > 0 && first == c.Parent():
 		case i > 0 && first != nil:
-			fmt.Fprintf(p, "\nSee also `%s`.\n", strings.TrimPrefix(first.CommandPath(), "oncemq "))
+			fmt.Fprintf(p, "\nSee also %s.\n", commandLink(first))
 		case strings.Contains("\n"+paragraph, "\n  "):
 			fmt.Fprintf(p, "\n```text\n%s\n```\n", paragraph)
 		default:
