@@ -9,14 +9,14 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the tables into docs/internals/testing/databases.md")
+var rewrite = flag.Bool("rewrite", false, "write the table into docs/internals/testing/databases.md")
 
 func TestPageShowsTheTable(t *testing.T) {
-	const path, begin, end = "../../../docs/internals/testing/databases.md", "| scenario |", "\n## "
+	const path, begin, end = "../../../docs/internals/testing/databases.md", "| library |", "\n## "
 	page := string(must(os.ReadFile(path)))
 	before, rest, _ := strings.Cut(page, begin)
 	_, after, _ := strings.Cut(rest, end)
-	current := before + tables() + end + after
+	current := before + wayTable() + end + after
 	if *rewrite {
 		check(os.WriteFile(path, []byte(current), 0o644))
 	} else if page != current {
@@ -24,16 +24,11 @@ func TestPageShowsTheTable(t *testing.T) {
 	}
 }
 
-// tables returns the scenarios and the ways in Markdown, and the reasons why some cells are empty.
-func tables() string {
+// wayTable returns the ways in Markdown, and the reasons why some cells are empty.
+func wayTable() string {
 	var b strings.Builder
 	var reasons []string
-	b.WriteString("| scenario | what it shows |\n|---|---|\n")
-	for _, s := range scenarios {
-		fmt.Fprintf(&b, "| %s | %s |\n", s.name, s.promise)
-	}
-	b.WriteString("\nEach cell below has the number of scenarios that run, and in brackets those of the fast form.\n")
-	b.WriteString("\n| library | postgres | pgbouncer | mariadb | sqlite |\n|---|---|---|---|---|\n")
+	b.WriteString("| library | postgres | pgbouncer | mariadb | sqlite |\n|---|---|---|---|---|\n")
 	for _, l := range libraries {
 		fmt.Fprintf(&b, "| `%s` |", l.name)
 		for _, database := range []string{"postgres", "pgbouncer", "mariadb", "sqlite"} {

@@ -83,6 +83,7 @@ func runColumn(t *testing.T, rows []scenario, create func(*testing.T) *cell) {
 		cells.Go(func() {
 			defer func() { <-slots }()
 			t.Run(s.name, func(t *testing.T) {
+				t.Log(s.promise)
 				c := create(t)
 				s.play(c)
 				c.finish()

@@ -3,6 +3,7 @@ package workers
 import (
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -24,30 +25,29 @@ func TestPageShowsTheTable(t *testing.T) {
 	}
 }
 
-// table returns the scenarios by client in Markdown, and the numbered reasons of the empty cells.
+// table returns the scenarios in Markdown, each with the clients that cannot run it, and the numbered reasons.
 func table() string {
 	var b strings.Builder
 	var notes []string
-	b.WriteString("| scenario | what it shows |")
-	for _, c := range allClients {
-		fmt.Fprintf(&b, " %s |", c.name)
-	}
-	b.WriteString("\n|" + strings.Repeat("---|", 2+len(allClients)))
+	b.WriteString("| scenario | what it shows | not run with |\n|---|---|---|")
 	for _, s := range scenarios {
-		fmt.Fprintf(&b, "\n| %s | %s |", s.name, s.promise)
+		lacking := map[int][]string{} // by the number of the reason
 		for _, c := range allClients {
-			switch reason := c.lacks[s.needs]; {
-			case reason != "":
-				if !slices.Contains(notes, reason) {
-					notes = append(notes, reason)
-				}
-				fmt.Fprintf(&b, " (%d) |", slices.Index(notes, reason)+1)
-			case !s.isFastFor(c):
-				b.WriteString(" long |")
-			default:
-				b.WriteString(" yes |")
+			reason := c.lacks[s.needs]
+			if reason == "" {
+				continue
 			}
+			if !slices.Contains(notes, reason) {
+				notes = append(notes, reason)
+			}
+			number := slices.Index(notes, reason) + 1
+			lacking[number] = append(lacking[number], c.name)
 		}
+		var groups []string
+		for _, number := range slices.Sorted(maps.Keys(lacking)) {
+			groups = append(groups, fmt.Sprintf("%s (%d)", strings.Join(lacking[number], ", "), number))
+		}
+		fmt.Fprintf(&b, "\n| %s | %s | %s |", s.name, s.promise, strings.Join(groups, "; "))
 	}
 	b.WriteString("\n\n")
 	for i, note := range notes {
