@@ -146,6 +146,8 @@ func (b *broker) apply(o *op) string {
 		return b.decide(o)
 	case opMove, opCopy, opRemove:
 		return b.move(o)
+	case opReplay:
+		return b.replay(o)
 	case opPurge, opPause, opResume, opDelete, opCreate, opClearIDs:
 		return b.operate(o)
 	case opPolicy:

@@ -38,6 +38,9 @@ func (m *model) leave(q *queue, e *entry, reason, to string) {
 	if m.number(q.address, "history") != 0 {
 		m.records[q.address] = append(slices.Clip(m.records[q.address]), showRecord(e.id, q.name, reason, to, e.attempts))
 		m.note("record: " + reason)
+		if reason == "consumed" && e.replay == 0 {
+			m.originals[q.address] = append(slices.Clip(m.originals[q.address]), original{*e, q.born})
+		}
 	}
 }
 
@@ -46,6 +49,7 @@ func (m *model) consume(q *queue, e *entry) { m.leave(q, e, "consumed", "") }
 // forgetRecords drops the records of the addresses whose history is off.
 func (m *model) forgetRecords() {
 	maps.DeleteFunc(m.records, func(address string, _ []string) bool { return m.number(address, "history") == 0 })
+	maps.DeleteFunc(m.originals, func(address string, _ []original) bool { return m.records[address] == nil })
 }
 
 func (m *model) addRecords(v *view) {

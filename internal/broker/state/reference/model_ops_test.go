@@ -41,6 +41,8 @@ func (m *model) apply(o *op) string {
 		return m.decide(o)
 	case opMove, opCopy, opRemove:
 		return m.move(o)
+	case opReplay:
+		return m.replay(o)
 	case opPurge, opPause, opResume, opDelete, opCreate, opClearIDs:
 		return m.operate(o)
 	case opPolicy:

@@ -17,6 +17,7 @@ type message struct {
 	duplicate  string
 	group      string
 	unrouted   bool // it asks to skip routes
+	replay     int  // the number of the replay that made this copy, or 0
 }
 
 // entry is a message in one queue or subscription.
@@ -62,6 +63,7 @@ type queue struct {
 	last          int            // the consumer that got the last message
 	groups        map[string]int // the consumer of each group
 	positions     [10]int        // how many messages of each priority have entered
+	born          int            // rises with each new queue
 }
 
 func (q *queue) subscription() bool { return q.name != q.address }
@@ -136,7 +138,8 @@ type model struct {
 	// lapsed records, by address and ID, when each ID that has outlived its retention was stored.
 	lapsed map[[2]string]int
 
-	records map[string][]string // the history of each address
+	records   map[string][]string   // the history of each address
+	originals map[string][]original // the part of it that a replay sends
 
 	expired, displaced, dead int
 
@@ -154,12 +157,14 @@ func newModel() *model {
 	return &model{
 		now: 1, policies: map[string]settings{}, forgotten: map[string][]duplicate{}, lapsed: map[[2]string]int{},
 		addresses: map[string]*address{topicX: {}, topicY: {}}, routes: map[int]route{}, records: map[string][]string{},
+		originals: map[string][]original{},
 	}
 }
 
 func (m *model) clone() *model {
 	c := *m
 	c.routes, c.records = maps.Clone(m.routes), maps.Clone(m.records)
+	c.originals = maps.Clone(m.originals)
 	c.policies, c.forgotten, c.addresses = maps.Clone(m.policies), maps.Clone(m.forgotten), maps.Clone(m.addresses)
 	for name, a := range m.addresses {
 		c.addresses[name] = &address{a.paused, a.autoDelete, slices.Clone(a.duplicates)}
@@ -206,7 +211,7 @@ func (m *model) ensure(name string, byClient bool) *queue {
 	if q := m.queue(name); q != nil {
 		return q
 	}
-	q := &queue{name: name, groups: map[string]int{}}
+	q := &queue{name: name, groups: map[string]int{}, born: m.next()}
 	q.address, _, _ = strings.Cut(name, "::")
 	if m.addresses[q.address] == nil {
 		autoDelete := byClient && m.rule(q.address, "auto-delete") == true

@@ -89,6 +89,8 @@ func (o *op) String() string {
 		return fmt.Sprintf("%s from %s, messages %b (lowest bit first)", o.kind, o.name, o.n) + optional(", to", o.to)
 	case opRoute, opRemoveRoute:
 		return fmt.Sprintf("%s %d %+v", o.kind, o.n, o.route)
+	case opReplay:
+		return fmt.Sprintf("replay %d from %s to %s", o.n, o.name, o.to)
 	case opWait:
 		return fmt.Sprintf("wait %d ms", o.n)
 	default:

@@ -37,7 +37,7 @@ func TestBrokerBehavesLikeTheModel(t *testing.T) {
 	for seed := first; seed < first+uint64(*seeds); seed++ {
 		history := generate(seed, *length)
 		if seed%4 == 1 {
-			history = withHistory(seed, history)
+			history = withReplays(seed, withHistory(seed, history))
 		}
 		if fault, _ := run(history, events); fault == "" {
 			continue
@@ -96,7 +96,7 @@ func requiredEvents() []string {
 		"refused: a queue or delivery is gone", "refused: a route is suspended",
 		"route: moved", "route: copied", "route: a cycle is refused", "route: its end is not deleted",
 		"record: consumed", "record: expired", "record: dropped", "record: replaced", "record: purged",
-		"record: removed", "record: moved", "record: dead-lettered", "record: deleted",
+		"record: removed", "record: moved", "record: dead-lettered", "record: deleted", "replay: sent",
 	}
 	for kind := range weights {
 		all = append(all, "op "+string(kind))
