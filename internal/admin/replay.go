@@ -112,7 +112,7 @@ func replayOperations() []operation {
 func showReplay(r *state.ReplayInfo) Replay {
 	shown := Replay{
 		Name: r.Name, State: ReplayUnfinished, SubscriptionID: hexUnlessZero(r.Subscription), Since: timeOf(r.Since),
-		Until: timeOf(min(cmp.Or(r.Until, r.Began), r.Began)), To: r.To, ToID: hexUnlessZero(r.ToSubscription),
+		Until: timeOf(min(cmp.Or(r.Until, r.AsOf), r.AsOf)), To: r.To, ToID: hexUnlessZero(r.ToSubscription),
 		NewWork: r.NewWork, User: r.By, Began: timeOf(r.Began), Total: r.Total, Sent: r.Sent, Skipped: r.Skipped,
 		Reasons: reasonNames(r.Reasons),
 	}

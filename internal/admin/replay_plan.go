@@ -10,6 +10,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // This file finds the replay that a request means, or else works out a new one. It changes nothing.
@@ -24,8 +25,23 @@ type replayFacts struct {
 	sources, targets []uint64
 }
 
+// awaitRecords waits for a purge or deletion whose messages a replay selects. It would otherwise get only some of them.
+func (x *replayRun) awaitRecords(r *command.Replay) error {
+	if r.Reasons&(1<<forward.Purged|1<<forward.Deleted) == 0 || x.request.AsOf != "" {
+		return nil
+	}
+	for giveUp := time.Now().Add(x.RequestTimeout / 2); time.Now().Before(giveUp); x.pause(replayPause) {
+		emptying, err := askInTime(x, x.Node.Read, func(v *state.View) bool { return v.IsEmptying(r.Source) })
+		if err != nil || !emptying {
+			return err
+		}
+	}
+	return failure(http.StatusServiceUnavailable, "a purge or deletion is still adding to the history of %.300q; "+
+		"try again in a moment", r.Source)
+}
+
 // lookUp sets x.replay, whose ID is 0 if it is new.
-func (x *replayRun) lookUp(wanted command.Replay, asOf int64) error {
+func (x *replayRun) lookUp(wanted command.Replay) error {
 	q := x.request
 	_, toName, _ := strings.Cut(q.To, "::")
 	facts, err := askInTime(x, x.Node.Read, func(v *state.View) (f replayFacts) {
@@ -44,8 +60,8 @@ func (x *replayRun) lookUp(wanted command.Replay, asOf int64) error {
 		wanted.History, wanted.End = facts.history.Incarnation, facts.history.Next
 	}
 	wanted.End = min(wanted.End, facts.history.Next)
-	x.report = ReplayReport{AsOf: fmt.Sprintf(asOfForm, asOf, wanted.History, wanted.End)}
-	x.replay = state.ReplayInfo{Replay: wanted, Began: asOf}
+	x.report = ReplayReport{AsOf: fmt.Sprintf(asOfForm, wanted.AsOf, wanted.History, wanted.End)}
+	x.replay = state.ReplayInfo{Replay: wanted, Began: wanted.AsOf}
 	at := slices.IndexFunc(facts.replays, func(r state.ReplayInfo) bool { return r.Name == wanted.Name })
 	if at < 0 {
 		return x.checkNew()
@@ -79,7 +95,7 @@ func (x *replayRun) checkNew() error {
 			"messages with oncemq policy set PATTERN history=7d", r.Source)
 	case r.History != 0 && r.History != history.Incarnation:
 		return failure(http.StatusConflict, "the history of %.300q was dropped after the count", r.Source)
-	case r.Since > r.Began:
+	case r.Since > r.AsOf:
 		return failure(http.StatusBadRequest, "the start, %s, is in the future; add its date or its zone", since)
 	case r.Until != 0 && r.Until <= r.Since:
 		return failure(http.StatusBadRequest, "the start, %s, is not before the end, %s", since,
@@ -88,7 +104,7 @@ func (x *replayRun) checkNew() error {
 		return failure(http.StatusBadRequest, "%.300q is a topic: name the subscription whose messages to replay, as "+
 			"TOPIC::NAME", r.Source)
 	}
-	if oldest := cmp.Or(history.Oldest, r.Began); r.Since != 0 && r.Since < oldest {
+	if oldest := cmp.Or(history.Oldest, r.AsOf); r.Since != 0 && r.Since < oldest {
 		x.report.HistorySince = timeOf(oldest)
 	}
 	return nil

@@ -46,17 +46,17 @@ func parseReasons(names []string) (bits uint64, err error) {
 // asOfForm has the time from which ages count, and the incarnation and the end of the history.
 const asOfForm = "%d.%d.%d"
 
-// parse checks what needs no cluster, and returns the replay and the time from which its ages count. That is now,
-// unless the request has AsOf. Subscriptions that are given by name are not looked up.
-func (q *ReplayRequest) parse(source string, now int64) (r command.Replay, asOf int64, err error) {
+// parse checks what needs no cluster, and returns the replay. Ages count from now, unless the request has AsOf.
+// Subscriptions that are given by name are not looked up.
+func (q *ReplayRequest) parse(source string, now int64) (r command.Replay, err error) {
 	r = command.Replay{Source: source, NewWork: q.NewWork}
 	r.To, _, _ = strings.Cut(cmp.Or(q.To, source), "::")
 	if (q.Name != "" || q.Resume) && !bridgeName.MatchString(q.Name) {
-		return r, 0, errors.New("a replay's name has 1 to 100 letters, digits, dots, hyphens and underscores")
+		return r, errors.New("a replay's name has 1 to 100 letters, digits, dots, hyphens and underscores")
 	}
 	if q.AsOf != "" {
 		if _, err := fmt.Sscanf(q.AsOf, asOfForm, &now, &r.History, &r.End); err != nil || now >= command.MaxWall {
-			return r, 0, fmt.Errorf("as_of %.60q: want the value from an earlier response", q.AsOf)
+			return r, fmt.Errorf("as_of %.60q: want the value from an earlier response", q.AsOf)
 		}
 	}
 	var errs [6]error
@@ -73,7 +73,8 @@ func (q *ReplayRequest) parse(source string, now int64) (r command.Replay, asOf 
 	r.Fingerprint = xxhash.Sum64String(fmt.Sprintf("%q %d %q %x %d %q %d %t", q.Subscription, r.Subscription,
 		cmp.Or(q.Typed, q.Since+"/"+q.Until), r.Filter, r.Reasons, cmp.Or(q.To, source), r.ToSubscription, r.NewWork))
 	r.Name = cmp.Or(q.Name, fmt.Sprintf("r-%08x", uint32(r.Fingerprint)))
-	return r, now, cmp.Or(errs[:]...)
+	r.AsOf = now
+	return r, cmp.Or(errs[:]...)
 }
 
 // parseTimeOrAge returns ms since 1970, which are 0 only for an empty text.

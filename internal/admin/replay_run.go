@@ -58,7 +58,7 @@ func (a *api) replay(w http.ResponseWriter, r *http.Request) {
 	source := r.PathValue("name")
 	r.Body = http.MaxBytesReader(w, r.Body, smallBody)
 	err := bodyOf(r, &x.request)
-	wanted, asOf, invalid := x.request.parse(source, a.now().UnixMilli())
+	wanted, invalid := x.request.parse(source, a.now().UnixMilli())
 	if err = cmp.Or(err, invalid); err != nil {
 		writeError(w, http.StatusBadRequest, err)
 		return
@@ -72,18 +72,21 @@ func (a *api) replay(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	wanted.By = callerOf(r).name
-	err = x.run(wanted, asOf)
+	err = x.run(wanted)
 	for errors.Is(err, errOvertaken) {
 		x.request.AsOf = x.report.AsOf
 		wanted.History, wanted.End = x.replay.History, x.replay.End
-		err = x.run(wanted, asOf)
+		err = x.run(wanted)
 	}
 	x.finish(err)
 }
 
-func (x *replayRun) run(wanted command.Replay, asOf int64) error {
+func (x *replayRun) run(wanted command.Replay) error {
 	x.order, x.planned = replayOrder{read: x.readSpan, limit: sortedAtOnce}, false
-	if err := x.lookUp(wanted, asOf); err != nil {
+	if err := x.awaitRecords(&wanted); err != nil {
+		return err
+	}
+	if err := x.lookUp(wanted); err != nil {
 		return err
 	}
 	if !x.streaming && !x.require(x.w, x.r, command.PermSend, x.replay.To) {
@@ -151,12 +154,16 @@ func (x *replayRun) send(batch []replayItem) error {
 		if waited >= patience {
 			return failure(http.StatusInsufficientStorage, "%s", e.Reason)
 		}
-		select {
-		case <-time.After(min(waited, replayPause)):
-		case <-x.r.Context().Done(): // the next step reports it
-		}
+		x.pause(min(waited, replayPause))
 	}
 	return nil
+}
+
+func (x *replayRun) pause(d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-x.r.Context().Done(): // the next read or step reports it
+	}
 }
 
 func (x *replayRun) step(items []replayItem) (command.Effect, error) {

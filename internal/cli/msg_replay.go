@@ -65,6 +65,8 @@ type replayer struct {
 	source  string
 	request admin.ReplayRequest
 	wait    time.Duration
+	// counted is the latest count of a replay that has yet to begin.
+	counted uint64
 }
 
 func replayMessages(c *call) error {
@@ -85,7 +87,7 @@ func replayMessages(c *call) error {
 	if err := c.confirm("Replay %s to %s?", counted(left, "message"), replayTarget(&plan.Replay)); err != nil {
 		return err
 	}
-	x.request.DryRun = false
+	x.request.DryRun, x.counted = false, plan.Total
 	done, err := x.run()
 	switch {
 	case admin.StatusOf(err) == http.StatusConflict:
@@ -94,8 +96,9 @@ func replayMessages(c *call) error {
 		return fmt.Errorf("%w; replay %s has sent at least %d of %d messages: run the same command to continue it",
 			err, plan.Name, max(plan.Sent, done.Sent), plan.Total)
 	}
-	done.Missing += plan.Total - min(plan.Total, done.Total) // dropped while the question was open
-	done.Total = max(plan.Total, done.Total)
+	dropped := plan.Total - min(plan.Total, x.counted) // while the question was open
+	done.Missing += dropped
+	done.Total += dropped
 	done.Existed, done.SentBefore = plan.Existed, plan.Sent
 	return x.printOutcome(&done, done.Sent-plan.Sent)
 }
@@ -151,6 +154,9 @@ func (x *replayer) run() (admin.ReplayReport, error) {
 		_, err := x.api.Replay(x.Context(), x.source, x.request, func(r admin.ReplayReport) {
 			if latest.Swap(&r).Sent != r.Sent || r.State == admin.ReplayCounting {
 				advanced = time.Now()
+			}
+			if !r.Existed && r.State != admin.ReplayCounting {
+				x.counted = r.Total
 			}
 			x.request.AsOf = r.AsOf
 		})

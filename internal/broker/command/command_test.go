@@ -143,7 +143,7 @@ func samples() []Command {
 		&UserPut{Rule: UserChange, Name: "anna", Keys: ScramKeys{
 			Iterations: 4096, Previous: PreviousKeys{[32]byte{1, 31: 2}, [64]byte{3, 63: 4}, [16]byte{5, 15: 6}},
 		}},
-		&ReplayBegin{8, Replay{"q", "fix", 1, 2, 3, 4, 5, 6, 7, "f", "to", 8, true, 9, "anna"}, 10},
+		&ReplayBegin{8, Replay{"q", "fix", 1, 2, 3, 11, 4, 5, 6, 7, "f", "to", 8, true, 9, "anna"}, 10},
 		&ReplayStep{Request: 8, Source: "q", ID: 9, Positions: []uint64{3, 2}, User: "anna"},
 	}
 }

@@ -14,6 +14,8 @@ type Replay struct {
 	// History is the incarnation of the source's history. Only its records before the position End count.
 	History Incarnation
 	End     uint64
+	// AsOf is when End was the end of the history, in ms since 1970.
+	AsOf int64
 	// Subscription is the ID of the subscription that the messages have left, or 0 for a queue.
 	Subscription uint64
 	// The messages left at or after Since and before Until, in ms since 1970. An Until of 0 sets no limit.
@@ -42,7 +44,7 @@ func AppendReplay(dst []byte, r *Replay) []byte {
 	} {
 		dst = appendUint(dst, n)
 	}
-	dst = appendInt(appendInt(dst, r.Since), r.Until)
+	dst = appendInt(appendInt(appendInt(dst, r.AsOf), r.Since), r.Until)
 	return appendBool(dst, r.NewWork)
 }
 
@@ -51,7 +53,8 @@ func ReadReplay(r *varint.Reader) Replay {
 	return Replay{
 		Source: r.Text(), Name: r.Text(), Filter: r.Text(), To: r.Text(), By: r.Text(),
 		Fingerprint: r.Uint(), History: Incarnation(r.Uint()), End: r.Uint(), Subscription: r.Uint(), Reasons: r.Uint(),
-		ToSubscription: r.Uint(), Total: r.Uint(), Since: r.Int(), Until: r.Int(), NewWork: r.UintUpTo(1) == 1,
+		ToSubscription: r.Uint(), Total: r.Uint(), AsOf: r.Int(), Since: r.Int(), Until: r.Int(),
+		NewWork: r.UintUpTo(1) == 1,
 	}
 }
 

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"slices"
+
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/message/selector"
@@ -99,4 +101,11 @@ func (v *View) ReplayCandidates(
 // IsIn reports whether a replay selects the candidate's position, reason and subscription.
 func (c *ReplayCandidate) IsIn(r *command.Replay) bool {
 	return c.Position < r.End && r.Reasons&(1<<c.Reason) != 0 && c.SubscriptionID == r.Subscription
+}
+
+// IsEmptying reports whether a purge or a deletion has yet to write some records into the history of an address.
+func (v *View) IsEmptying(name string) bool {
+	a := v.addresses.byName[name]
+	return a != nil && slices.ContainsFunc(a.subs, (*subscription).discarding) ||
+		slices.ContainsFunc(v.addresses.cleanups, func(s *subscription) bool { return s.address.name == name })
 }

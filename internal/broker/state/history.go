@@ -147,6 +147,9 @@ func (hs *historian) describe(s *subscription, mi uint32) forward.Record {
 	if di := hs.store.deliveryOf(s, mi); di != 0 {
 		r.Attempts = hs.store.deliveries.At(di).attempt
 	}
+	if msg.size&flagDelayed != 0 && r.Attempts == 0 {
+		r.Delay = uint64(max(0, hs.cluster.wall.toWall(hs.store.lifetimeOf(mi).due)-r.Time))
+	}
 	if s.ofTopic() {
 		r.SubscriptionID = s.id
 		r.Subscription = truncate(s.options.Name, maxRecordedName)

@@ -63,8 +63,8 @@ func (op *operator) copyOf(r *storedReplay, h *address, mi uint32, record *forwa
 	if deaths := before.Lookup(forward.DeathAnnotation); deaths == nil || forward.KeepsExpiry(deaths) {
 		in.expires = expiryOf(&in.head, wall)
 	}
-	if record.Attempts == 0 {
-		in.due = unservedDelay(&in.head, arrived, wall)
+	if due := record.Time + int64(record.Delay); record.Delay != 0 && !wall.reached(due) {
+		in.due = due
 	}
 
 	var added msgcodec.MapBuilder
@@ -79,19 +79,6 @@ func (op *operator) copyOf(r *storedReplay, h *address, mi uint32, record *forwa
 	}
 	in.overlay, _ = forward.Merge(before, added.Bytes()) // the mark matters most
 	return in
-}
-
-// unservedDelay returns the end of the delay of a message that arrived at that time, or 0 if it has passed.
-func unservedDelay(head *msgcodec.Head, arrived int64, wall *wallClock) int64 {
-	const precision = 1000 // of arrived, in ms
-	due := dueAt(head, wall)
-	if due < 0 { // it counts from now
-		due = wall.toWall(due) - max(0, wall.now-arrived-precision)
-	}
-	if wall.reached(due) {
-		return 0
-	}
-	return due
 }
 
 // work returns what a replay adds to IDs. It differs from that of any other, also after a restore of the cluster.

@@ -50,6 +50,8 @@ type Record struct {
 	Time, Arrived int64
 	// ClockShift, added to Time, gives the steady time from which the record's age counts. Readers do not see it.
 	ClockShift int64
+	// Delay is how much of its sender's delay was left at Time, in ms. Only replays read it.
+	Delay uint64
 	// Position is the message's position in the address that it left, and Incarnation the ID of that address.
 	Incarnation, Position uint64
 	// Attempts counts its deliveries, and Sent the messages that Commit sent.
@@ -79,6 +81,9 @@ func (r *Record) Append(dst []byte) []byte {
 	for _, text := range [...]string{r.User, r.Client, r.Transaction, r.To, r.Subscription, r.Owner} {
 		dst = append(binary.AppendUvarint(dst, uint64(len(text))), text...)
 	}
+	if r.Delay != 0 {
+		dst = binary.AppendUvarint(dst, r.Delay)
+	}
 	return dst
 }
 
@@ -100,6 +105,9 @@ func DecodeRecord(note []byte) Record {
 	r.User, r.Client = f.Text(), f.Text()
 	r.Transaction, r.To = f.Text(), f.Text()
 	r.Subscription, r.Owner = f.Text(), f.Text()
+	if f.Len() > 0 {
+		r.Delay = f.Uint()
+	}
 	return r
 }
 
