@@ -125,7 +125,7 @@ var allClients = []*client{
 	pythonClient,
 	asyncioClient,
 	nodeClient,
-	npmPackage("node-ws", "ws", universal),
+	npmPackage("node-ws", "ws", beyond),
 	{name: "jms", command: layer("false"), newRecognizer: newAMQP, ours: true, fastFrom: universal, lacks: jmsLacks},
 	{name: "listener", command: layer("true"), newRecognizer: newAMQP, ours: true, fastFrom: beyond, lacks: jmsLacks},
 	qpidClient,

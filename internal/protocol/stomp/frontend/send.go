@@ -201,7 +201,7 @@ func (s *sender) Rejected(receipt any, tx *gateway.Tx, no *gateway.Refusal) {
 	r.finish(no)
 }
 
-// blameless reports whether a frame was refused for the state of its address. As in a failed commit, that does not count
+// blameless reports whether a refusal is due to the state of an address. As in a failed commit, that does not count
 // against the worker's message. Otherwise one missing permission would turn a whole queue into dead letters.
 func blameless(no *gateway.Refusal) bool {
 	return no.Condition == command.CondUnauthorized || no.Condition == command.CondNotFound ||
