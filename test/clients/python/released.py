@@ -14,6 +14,10 @@ import oncemq._channel
 import pytest
 
 PRIVATE = re.compile(r"oncemq(\.\w+)*\._[a-z]|\._(core|commits)\b")
+CORRECTED = {
+    "test_wrapped_outage_counts_no_failure": "v0.4.0 and the manual of v0.5.0 count a failure for any other exception",
+}
+"""The tests that expect a wrong result, and must now fail. CHANGELOG.md lists each change."""
 
 
 def private_functions(file: Path) -> set[str]:
@@ -55,6 +59,9 @@ class OnlyPublic:
         left_out = [item for item in items if self.private[item.path] & {item.originalname, "setUp"}]
         config.hook.pytest_deselected(items=left_out)
         items[:] = [item for item in items if item not in left_out]
+        for item in items:
+            if item.name in CORRECTED:
+                item.add_marker(pytest.mark.xfail(reason=CORRECTED[item.name], strict=True))
 
 
 def main() -> int:
