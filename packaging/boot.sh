@@ -32,14 +32,29 @@ oncemq check ready --wait 30s
 oncemq msg browse orders | grep pears
 test "$(systemctl is-enabled oncemq-backup.timer)" = disabled
 systemctl start oncemq-backup && exit 1
+echo BACKUP_DIR=/var/tmp >>/etc/oncemq/backup.env
+systemctl start oncemq-backup && exit 1
+systemctl reset-failed oncemq-backup
 install -d -o oncemq '/srv/mq backups'
 printf 'BACKUP_DIR=/srv/mq backups\nBACKUP_KEEP=2\nBACKUP_OPTIONS=--rate 0\n' >>/etc/oncemq/backup.env
 for _ in 1 2 3; do systemctl start oncemq-backup; done
 test "$(ls '/srv/mq backups' | wc -l)" = 2
 oncemq check production | grep 'OK backup'
+# The timer makes up for a run that it has missed. The oldest backup goes only once the new one is there.
+oldest=$(ls '/srv/mq backups'/* | head -n 1)
+mkdir -p /var/lib/systemd/timers /etc/systemd/system/oncemq-backup.timer.d
+touch -d '2 days ago' /var/lib/systemd/timers/stamp-oncemq-backup.timer
+printf '[Timer]\nRandomizedDelaySec=0\nAccuracySec=1s\n' >/etc/systemd/system/oncemq-backup.timer.d/now.conf
 systemctl enable --now oncemq-backup.timer
+timeout 90 sh -c 'while test -e "$0"; do sleep 0.2; done' "$oldest"
+test "$(ls '/srv/mq backups' | wc -l)" = 2
 systemctl stop oncemq
 test $(systemctl show -P Result oncemq) = success
+find /var/lib/oncemq -mindepth 1 -delete
+runuser -u oncemq -- oncemq backup restore - --data /var/lib/oncemq <"$(ls '/srv/mq backups'/* | tail -n 1)"
+runuser -u oncemq -- oncemq cluster init
+systemctl start oncemq
+oncemq msg browse orders | grep pears
 dpkg --purge oncemq
 systemctl is-active oncemq-backup.timer && exit 1
 test -n "$(ls /var/lib/oncemq)"
