@@ -112,7 +112,7 @@ func (b *Inbox) once(ctx context.Context, d *oncemq.Delivery, fn func(context.Co
 	if e.rights, err = b.rightsOn(ctx, t, b.DB); err != nil {
 		return oncemq.RetryLater(err)
 	}
-	a := attempt{entry: e, db: b.DB, uses: uses, scopes: &b.scopes}
+	a := attempt{entry: e, db: b.DB, uses: uses, call: uses.CountInboxCall(), scopes: &b.scopes}
 	if !b.callsRisky.Load() {
 		if err = a.run(ctx, fn); !errors.Is(err, errNotFlagged) {
 			return err

@@ -15,6 +15,7 @@ type attempt struct {
 	*entry
 	db      *sql.DB
 	uses    *received.Uses
+	call    int  // tells apart the calls of Handle for one delivery, as for two databases
 	flagged bool // flagRoutine is set
 	tx      *transaction
 	scope   scope         // as it was before the work
@@ -54,6 +55,8 @@ func (a attempt) run(ctx context.Context, fn func(context.Context, *sql.Tx) erro
 	a.table = a.pinnedTo(before)
 	a.uses.NoteWorking(a.note(a.marker))
 	defer a.uses.NoteWorking("")
+	inboxWork.Store(a.tx.Tx, a.newWorkIDs())
+	defer inboxWork.Delete(a.tx.Tx)
 	if a.rights != allRights {
 		return a.workUnmarked(ctx, fn)
 	}

@@ -3,7 +3,6 @@ package oncesql
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"database/sql"
 	"errors"
 	"fmt"
@@ -90,7 +89,8 @@ func (o *Outbox) warn(what string, err error) {
 const maxMessage = 64 << 20
 
 // Add arranges for m to be sent to m.To if tx commits. It neither modifies nor retains m. If m has no DuplicateID, the
-// sent message gets a random one. So does a received message whose ID is used up, as by an inbox.
+// sent message gets a new one. So does a received message whose ID is used up, as by an inbox. In an inbox's function,
+// that ID follows from the handled message and the content of m. Elsewhere it is random.
 //
 // The TTL and DeliveryDelay count from this call. A message that expires in the table expires on its arrival at
 // the broker.
@@ -114,8 +114,12 @@ func (o *Outbox) Add(ctx context.Context, tx *sql.Tx, m *oncemq.Message) error {
 	return err
 }
 
-func (o *Outbox) add(ctx context.Context, tx *sql.Tx, own oncemq.Message, row *received.Row) error {
-	own.DuplicateID = cmp.Or(own.DuplicateID, rand.Text())
+func (o *Outbox) add(ctx context.Context, tx *sql.Tx, own oncemq.Message, row *received.Row) (err error) {
+	if own.DuplicateID == "" {
+		if own.DuplicateID, err = defaultID(tx, own); err != nil {
+			return err
+		}
+	}
 	encoded, err := own.MarshalBinary()
 	if err != nil {
 		return err

@@ -3,7 +3,6 @@
 import contextlib
 import hashlib
 import re
-import secrets
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
@@ -67,6 +66,7 @@ class Uses(str):
         self.message_id = id  # it counts if the program removes the duplicate ID
         self.expired = False  # it has expired in another queue, as in a retry queue
         self.tx_sends = TransactionSends()  # shared with the transaction that consumes it
+        self.inbox_calls = 0
         self.work_has_sent = False  # an inbox's function has made one of them
         self.working = ""  # while an inbox's function runs, the note of its inbox's row
         self.recorded: list[str] = []  # the notes of the rows that record has added; a rollback may have removed them
@@ -279,7 +279,7 @@ class Parts:
 
     def _number(self, address: str, message: Message, uses: Uses) -> int | None:
         """Return the part's number, or None if another transaction has given that to another part."""
-        content = _content(address, message, self._encode)
+        content = content_of(address, message, self._encode)
         sent = uses.sent.setdefault(name_of(address), [])
         key = (uses, message._place, name_of(address))
         number = self._counts[key]
@@ -300,7 +300,7 @@ class Parts:
             del sent[number:]
 
 
-def _content(address: str, message: Message, encode: Encode) -> str:
+def content_of(address: str, message: Message, encode: Encode) -> str:
     """Return a hash without what may differ in a repeat: a default ID, the time and the trace context."""
     properties = {key: each for key, each in message.properties.items() if key not in ("traceparent", "tracestate")}
     return digest(encode(address, replace(message, id=0, _created=0, properties=properties)))
@@ -377,7 +377,9 @@ def _goes_back(address: str, message: Message) -> bool:
     return name_of(message._source) in (name_of(address), "DLQ." + name_of(address))
 
 
-def for_outbox(address: str, message: Message, duplicate_id: str | None, encode: Encode) -> tuple[Message, Row | None]:
+def for_outbox(
+    address: str, message: Message, duplicate_id: str | None, encode: Encode, new_id: Callable[[str, Message], str]
+) -> tuple[Message, Row | None]:
     """Return the message with the duplicate ID that it has in an outbox. Raises Reject as Parts.add does.
 
     If that ID depends on a received one, it also returns a Row. The caller must check its rivals, and forget it unless
@@ -389,10 +391,10 @@ def for_outbox(address: str, message: Message, duplicate_id: str | None, encode:
         message = with_same_id(message, duplicate_id)
     if not message.duplicate_id or duplicate_id or used_up:
         # With the old ID's list of earlier addresses, the broker would also store a relay's repeats.
-        return replace(message, duplicate_id=duplicate_id or secrets.token_hex(16), _via=None), None
+        return replace(message, duplicate_id=duplicate_id or new_id(address, message), _via=None), None
     if uses is None:
         return message, None
-    content = _content(address, message, encode)
+    content = content_of(address, message, encode)
     if uses.sent.get(name_of(address), [])[:1] not in ([], [content]):
         raise loose_part()
     return _part(address, message, uses, 0), Row(content, uses.rows.setdefault(name_of(address), []))

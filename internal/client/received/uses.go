@@ -28,6 +28,7 @@ type Uses struct {
 	sent     map[string][]digest // by address, the content of each part
 	counts   map[batch]int       // how many parts a transaction has
 	rows     []*Row
+	calls    int // of inboxes
 }
 
 type digest = [sha256.Size]byte
@@ -50,6 +51,14 @@ func NewUses(place Place) *Uses { return &Uses{place: place} }
 
 // Place returns where the delivery comes from.
 func (u *Uses) Place() Place { return u.place }
+
+// CountInboxCall notes that an inbox is asked to handle the delivery, and returns the number of that call.
+func (u *Uses) CountInboxCall() int {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.calls++
+	return u.calls
+}
 
 // NoteWorking notes that an inbox's function runs for the row with that RowNote, or with "" that it has ended.
 func (u *Uses) NoteWorking(note string) {

@@ -13,6 +13,7 @@ from ._classify import excuse, is_transient
 from ._connections import is_closed
 from ._database import Database, Dialect, NoTransaction
 from ._ledger import Entry, Flag
+from ._outbox_id import ids_for
 from ._scope import Scope, ScopeChanges, enter, scope_of
 from ._watch import Watch
 
@@ -132,7 +133,7 @@ class Attempt:
         return finished
 
     async def _call(self, database: Database) -> None:
-        with working(self._message, self._entry.note()):
+        with working(self._message, self._entry.note()), ids_for(self._entry.work_name):
             async with self.watch.over(database):
                 result = self._work(database.db, self._message)
                 if self._awaited:

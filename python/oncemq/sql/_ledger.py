@@ -16,6 +16,7 @@ from .._identity import ONWARD, digest, hash_name, id_of, inbox_id, is_direct, r
 from .._message import Message
 from ._classify import is_forbidden
 from ._database import Database, Dialect
+from ._outbox_id import name_work
 from ._table import Table
 
 _UNFINISHED = 1 << 62  # the lowest marker
@@ -46,6 +47,7 @@ class Entry:
 
     def __init__(self, table: Table, consumer: str, message: Message) -> None:
         self.id = _id_of(message)
+        self.work_name = name_work(table.name, consumer, self.id, message)
         self._table = table
         self._message = message
         self._consumer, self._places = consumer_keys(consumer)

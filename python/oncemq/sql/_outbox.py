@@ -12,6 +12,7 @@ from .._waiting import block
 from ._connections import Connections
 from ._database import Database, Dialect, adapt
 from ._locks import check_locks, lock_group, order_key
+from ._outbox_id import default_id
 from ._outbox_parts import replace_rivals
 from ._outbox_schema import OutboxTable
 from ._outbox_status import OutboxStatus, read_status
@@ -39,7 +40,7 @@ class OutboxCore:
         self, db: Any, address: str, message: Message | str | bytes, duplicate_id: str | None, awaited: bool = False
     ) -> None:
         check_target(address)
-        message, row = for_outbox(address, as_message(message), duplicate_id, encode)
+        message, row = for_outbox(address, as_message(message), duplicate_id, encode, default_id)
         try:
             await self._insert(adapt(db, awaited), address, message, row)
         except Exception:
@@ -83,7 +84,8 @@ class Outbox(OutboxCore):
     def add(self, db: Any, address: str, message: Message | str | bytes, *, duplicate_id: str | None = None) -> None:
         """Arrange for the message to be sent if the open transaction of db commits.
 
-        Without a duplicate ID it gets a random one. So does a received message whose ID is used up, as by an inbox.
+        Without a duplicate ID it gets a new one. So does a received message whose ID is used up, as by an inbox.
+        In an inbox's function, that ID follows from the handled message and the content. Elsewhere it is random.
         Messages with the same address and group_id arrive in commit order; for that, add locks the pair until the
         transaction ends. The ttl and the delay count from this call.
 

@@ -52,6 +52,10 @@ func TestReplayThroughAnInbox(t *testing.T) {
 		})
 	}
 	play("restore_go", restoreAndRedo, bookInGo)
+	play("outbox_go", restoreAnOutbox, passOnInGo)
+	play("outbox_python", restoreAnOutbox, func(b *books, queue string) func() {
+		return b.spawn(cluster.Python(b.t, "worker.py", "pass-on", b.URLs(), queue, b.url))
+	})
 	play("forward_go", forwardAgain, splitInGo)
 	play("forward_python", forwardAgain, func(b *books, queue string) func() {
 		return b.spawn(cluster.Python(b.t, "worker.py", "split", b.URLs(), queue, b.name))
@@ -105,6 +109,37 @@ func restoreAndRedo(b *books, book worker) {
 	b.run("msg replay --since 1h --new-work --name bad-release "+b.name, "")
 	b.drain(b.name, book)
 	b.wantBooked(payments, 2)
+}
+
+// A worker passes each payment on three times through an outbox: as it came, and as two equal new messages.
+// It then loses its inbox's rows, while the next worker keeps its own.
+func restoreAnOutbox(b *books, passOn worker) {
+	const payments = 10
+	source := b.name + ".first"
+	outbox := &oncesql.Outbox{DB: b.db}
+	check(outbox.CreateTable(b.ctx))
+	ctx, cancel := context.WithCancel(b.ctx)
+	var relay sync.WaitGroup
+	relay.Go(func() { _ = outbox.Relay(ctx, b.client) }) // it ends with ctx
+	defer relay.Wait()
+	defer cancel()
+	wantBooked := func(times int) {
+		b.t.Helper()
+		b.drain(source, passOn)
+		testkit.AwaitWithin(b.t, testkit.Patience, "the outbox is empty", func() bool {
+			return must(outbox.Status(b.ctx)).Rows == 0
+		})
+		b.drain(b.name, bookInGo)
+		b.wantBooked(payments, times)
+	}
+	b.send(source, 1, payments, payment)
+	wantBooked(3)
+	must(b.db.Exec("DELETE FROM oncemq_inbox WHERE consumer LIKE 'pass-on%'"))
+	b.run("queue dedup clear "+b.name, "")
+	b.run("msg replay "+source, "")
+	wantBooked(3)
+	b.run("msg replay --new-work --name again "+source, "")
+	wantBooked(6)
 }
 
 // A worker without an inbox splits each payment, and the inbox is at the next queue.
@@ -188,6 +223,19 @@ func bookInGo(b *books, queue string) func() {
 		return inbox.Handle(ctx, d, func(ctx context.Context, tx *sql.Tx) error {
 			_, err := tx.ExecContext(ctx, "INSERT INTO booked VALUES ($1)", d.Message.Value)
 			return err
+		})
+	})
+}
+
+func passOnInGo(b *books, queue string) func() {
+	inbox, outbox := &oncesql.Inbox{DB: b.db, Consumer: "pass-on"}, &oncesql.Outbox{DB: b.db}
+	check(inbox.CreateTable(b.ctx))
+	return b.handle(queue, func(ctx context.Context, _ *oncemq.Tx, d *oncemq.Delivery) error {
+		return inbox.Handle(ctx, d, func(ctx context.Context, tx *sql.Tx) error {
+			same := *d.Message
+			same.To = b.name
+			fresh := &oncemq.Message{To: b.name, Value: same.Value, Properties: map[string]any{"a": 1, "b": 2}}
+			return errors.Join(outbox.Add(ctx, tx, &same), outbox.Add(ctx, tx, fresh), outbox.Add(ctx, tx, fresh))
 		})
 	})
 }

@@ -1,0 +1,53 @@
+"""The duplicate IDs of messages that are added to an outbox without one.
+
+If a database is restored and an inbox's work is done again, the same messages get the same IDs. Other content always
+gets another ID, so it is never skipped.
+"""
+
+import contextlib
+import secrets
+from collections import Counter
+from collections.abc import Iterator
+from contextvars import ContextVar
+from dataclasses import replace
+
+from .._identity import Uses, content_of, digest
+from .._message import Message, is_default_id
+from .._sections import encode
+
+# The name of the work that is running, and how often it has added each content.
+_running: ContextVar[tuple[str, Counter[str]] | None] = ContextVar("oncemq_inbox_work", default=None)
+
+
+def name_work(table: str, consumer: str, id: str, message: Message) -> str:
+    """Return a name for this call of an inbox, which is empty unless the message was received."""
+    if not isinstance(message._uses, Uses) or not message._place:
+        return ""
+    message._uses.inbox_calls += 1  # one handler may make several, as for two databases
+    _, first, _, position = message._place
+    return repr((table, consumer, id, first, position, message._uses.inbox_calls))
+
+
+@contextlib.contextmanager
+def ids_for(work: str) -> Iterator[None]:
+    """Derive the IDs in the block from a result of name_work."""
+    token = _running.set((work, Counter()) if work else None)
+    try:
+        yield
+    finally:
+        _running.reset(token)
+
+
+def default_id(address: str, message: Message) -> str:
+    """Return a duplicate ID for the message. Outside an inbox's function it is random."""
+    running = _running.get()
+    if running is None:
+        return secrets.token_hex(16)
+    work, added = running
+    # These differ if the message is a changed copy of a replayed one.
+    properties = {key: each for key, each in message.properties.items() if key != "oncemq_replay"}
+    bare = replace(message, properties=properties, ttl=None, _via=None)
+    own_id = None if is_default_id(message.id) else message.id
+    content = f"{content_of(address, bare, encode)} {own_id!r}"
+    added[content] += 1
+    return digest(f"{work} {content} {added[content]}")
