@@ -136,10 +136,12 @@ func (p *pump) askArtemisForLimit() (known bool, _ error) {
 	default:
 		a.limit = a.asking.latest.dropsAfter
 		if a.limit != 0 && !from.Topic {
+			a.asking.close()
 			a.asking = artemisCount(p.r.sessions[Source], "backlog", from.Address)
 			return false, nil
 		}
 	}
+	a.asking.close()
 	a.asking = nil
 	return true, nil
 }

@@ -137,3 +137,9 @@ func (m *management) ask() (answered bool, err error) {
 	}
 	return err == nil, err
 }
+
+// close detaches both links, so that Artemis deletes the queue for the replies.
+func (m *management) close() {
+	m.requests.Close()
+	m.replies.Close()
+}

@@ -44,6 +44,7 @@ final class OldArtemis implements OldBroker {
     public List<Held> queues() {
         return server.getPostOffice().getAllBindings().filter(QueueBinding.class::isInstance)
             .map(binding -> settled(((QueueBinding) binding).getQueue()))
+            .filter(q -> !q.isTemporary())
             .map(q -> new Held(q.getAddress().toString(), q.getName().toString(),
                 q.getMessageCount(), q.getConsumerCount() + q.getDeliveringCount() > 0))
             .toList();
