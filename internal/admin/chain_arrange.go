@@ -46,13 +46,24 @@ func arrangeChain(nodes []*chainNode, coverage *Chain) []ChainStep {
 		n.explainMove(coverage)
 	}
 	steps := []ChainStep{}
+	var aside []ChainStep
 	for _, n := range nodes {
 		onlyInBatch := n.Match == "" && len(n.children) == 0 && n.Sent > 0 && carriers[n.Commit] != n
-		if n.parent == nil && !onlyInBatch {
+		switch sibling := slices.IndexFunc(nodes, n.sentWith); {
+		case n.parent != nil || onlyInBatch:
+		case !n.found.Earlier && sibling >= 0:
+			n.Origin = "sent by the same transaction as " + nodes[sibling].Message.Label()
+			aside = n.appendTree(aside, 0)
+		default:
 			steps = n.appendTree(steps, 0)
 		}
 	}
-	return steps
+	return append(steps, aside...)
+}
+
+// sentWith reports whether one transaction sent n and another message that led to a match.
+func (n *chainNode) sentWith(other *chainNode) bool {
+	return n.SentBy != "" && other.SentBy == n.SentBy && other.found.Earlier
 }
 
 // chooseCarriers returns, for each commit that sent messages, the one that it consumed which is closest to the ID.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
 	"testing"
 
@@ -67,6 +68,7 @@ func (x *isolation) tryHistory(address string) (fault string) {
 		return "a record was added, consumed or passed on"
 	}
 	x.request(http.MethodGet, Path("queues", name, "messages"), nil)
+	x.trace("^" + regexp.QuoteMeta(address) + "$")
 	if x.r.IntN(2) == 0 {
 		x.try("erase", http.MethodPost, Path("queues", name, "move"), first)
 	} else {

@@ -222,7 +222,7 @@ func (x *isolation) run() (fault string) {
 	for _, q := range x.Machine.Queues() {
 		x.request(http.MethodGet, Path("queues", q.Name, "messages"), nil)
 	}
-	x.trace()
+	x.trace("")
 	for _, name := range sinks {
 		x.attach(&amqp.Source{Address: msgcodec.Some(name)})
 	}

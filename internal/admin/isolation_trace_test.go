@@ -3,6 +3,7 @@ package admin
 import (
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -14,10 +15,11 @@ import (
 // plantCorrelation is the correlation ID of all the owner's messages, so that one trace asks for all of them.
 const plantCorrelation = "plant"
 
-// trace searches as the user. The answer may name only addresses that the user may view or browse. run checks the
-// messages, which watchingCodec has added to what the user has seen.
-func (x *isolation) trace() {
-	path := fmt.Sprint(Path("trace", "chain"), "?message-id=", plantCorrelation, "&max-steps=", MaxChainSteps)
+// trace searches as the user. The answer may name only addresses that the user may view or browse. The caller checks
+// the messages, which watchingCodec has added to what the user has seen.
+func (x *isolation) trace(in string) {
+	path := fmt.Sprint(Path("trace", "chain"), "?message-id=", plantCorrelation, "&max-steps=", MaxChainSteps,
+		"&in=", url.QueryEscape(in))
 	status, answer := x.request(http.MethodGet, path, nil)
 	if status == http.StatusForbidden {
 		return

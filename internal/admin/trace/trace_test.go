@@ -50,6 +50,9 @@ func TestChainFollowsTransactionsBothWays(t *testing.T) {
 		t.Errorf("the order's step is %+v", order)
 	}
 	wantNote(t, b.want("receipt", lines[:4]...).Steps[3], "trace this message")
+	orphans := b.want("parcel&in=invoices|parcels", "parcel in parcels consumed, missing 1",
+		"invoice in invoices consumed")
+	wantNote(t, orphans.Steps[1], "same transaction as parcel in parcels")
 	b.want("order&in=orders|parcels", "order in orders consumed, missing 1", ". parcel in parcels consumed, missing 1")
 }
 

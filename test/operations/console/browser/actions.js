@@ -11,6 +11,17 @@ const depth = async (queue) => (await api(`queues/${queue}`)).depth;
 
 /** @param {Page} page */
 function queueTests(page) {
+  it("erases a message from history", async () => {
+    await open(page, "queues/web.billing/history");
+    await page.click("tbody >> text=invoice-881");
+    await see(page, "History of web.billing");
+    await press(page, "Remove");
+    await confirm(page, { command: "oncemq msg rm '$history.web.billing'", reports: "The message was removed" });
+    await see(page, "The history is empty");
+    await open(page, "trace?id=receipt-881");
+    await see(page, "what that consumed was not found", ".gap");
+  });
+
   it("creates, fills, pauses, purges and deletes a queue, and audits that", async () => {
     await open(page, "queues");
     await press(page, "Create");
