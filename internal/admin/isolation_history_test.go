@@ -19,6 +19,12 @@ func TestRecordsStayWithinTheGrantsOfTheirQueue(t *testing.T) {
 	for seed := *isolationSeed; seed < *isolationSeed+*isolationSeeds; seed++ {
 		x := newIsolation(t, command.Level, seed, done)
 		x.purgeIntoHistories()
+		x.trace()
+		for _, p := range x.planted {
+			if bytes.Contains(x.seen, p.body) && !x.granted(p, command.PermBrowse) {
+				t.Fatalf("-isolation.seed=%d -isolation.seeds=1: a trace shows %s\n%q", seed, p.body, x.steps)
+			}
+		}
 		for _, h := range x.Machine.Histories("", 100) {
 			if fault := x.tryHistory(h.Name); fault != "" {
 				t.Fatalf("-isolation.seed=%d -isolation.seeds=1: history of %s: %s\n%q", seed, h.Name, fault, x.steps)

@@ -43,7 +43,8 @@ func addressCommands() []operation {
 			h := b.Machine.History(keptQueue)
 			return &command.Move{From: command.HistoryName(h.Name), Incarnation: h.Incarnation, Positions: []uint64{h.First}}
 		}),
-		entry("PolicyPut that shrinks a history", 0, func(b *broker) command.Command {
+		// Every change of a policy visits the relays: see settingCommands.
+		entry("PolicyPut that shrinks a history", relays, func(b *broker) command.Command {
 			name := b.name("kept")
 			b.addRecord(name)
 			return keep(name, 1)

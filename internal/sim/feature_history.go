@@ -57,7 +57,8 @@ func (w *simulation) checkRecords() {
 	}
 	at := slices.IndexFunc(w.cluster.nodes, func(n *node) bool { return n.up && n.step.Machine() == machine })
 	records := w.readRecords(w.cluster.nodes[at])
-	complete := machine.HistoryTotals().ShedForDisk == 0
+	totals := machine.HistoryTotals()
+	complete := totals.ShedForDisk+totals.ShedForMemory == 0
 	if !complete {
 		w.count("history: shed")
 	}
