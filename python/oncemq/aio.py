@@ -152,9 +152,12 @@ class Client:
 
 
 async def _call(handler: Handler, tx: TransactionCore, message: Message) -> object:
+    transaction = Transaction(tx)
     try:
-        result = handler(Transaction(tx), message)
-        return await result if isinstance(result, Awaitable) else NOT_ASYNC
+        running = handler(transaction, message)
+        result = await running if isinstance(running, Awaitable) else NOT_ASYNC
+        await transaction._finish_rollback()
+        return result
     except asyncio.CancelledError as error:
         task = asyncio.current_task()
         if task and task.cancelling():
@@ -207,6 +210,7 @@ class Transaction:
     def __init__(self, core: TransactionCore) -> None:
         """Use Client.transaction instead."""
         self._core = core
+        self._rollback_wanted = False
 
     @property
     def id(self) -> str | None:
@@ -217,6 +221,7 @@ class Transaction:
         return self
 
     async def __aexit__(self, kind: object, error: BaseException | None, traceback: TracebackType | None) -> None:
+        await self._finish_rollback()
         await self._core.leave(error)
 
     def send(
@@ -253,11 +258,20 @@ class Transaction:
 
         A cancelled commit takes effect completely or not at all. Call it again, or resolve id, to learn which.
         """
+        await self._finish_rollback()
         await self._core.commit(timeout)
 
-    async def rollback(self) -> None:
-        """Discard the sends, and return the received messages, with a failure counted for each."""
-        await self._core.rollback()
+    def rollback(self) -> Coroutine[Any, Any, None]:
+        """Discard the sends, and return the received messages, with a failure counted for each.
+
+        The call itself rules out a later commit, so a forgotten await consumes nothing.
+        """
+        self._rollback_wanted = True
+        return self._core.rollback()
+
+    async def _finish_rollback(self) -> None:
+        if self._rollback_wanted and not self._core.state.ending:
+            await self._core.rollback()
 
 
 async def _sent() -> None:

@@ -219,6 +219,23 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
         await other.close()
         self.assertEqual(cluster.depth(self.queue), 0)
 
+    async def test_rollback_without_await_commits_nothing(self):
+        async def handle(tx, message):
+            await tx.send(self.queue, "never")
+            tx.rollback().close()
+            self.client.stop()
+
+        await self.client.send(self.queue, "x")
+        await self.client.consume(self.queue, handle)
+        async with self.client.transaction() as tx:
+            await handle(tx, None)
+        tx = self.client.transaction()
+        await handle(tx, None)
+        with self.assertRaises(oncemq.RolledBack):
+            await tx.commit()
+        self.assertEqual(cluster.depth(self.queue), 0)
+        self.assertEqual(await self.take_all(f"DLQ.{self.queue}"), ["x"])
+
     async def test_forgotten_transaction_of_a_closed_loop_lets_go(self):
         await self.client.send(self.queue, "x")
         other = oncemq.aio.connect(cluster.urls)
