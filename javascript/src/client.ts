@@ -102,6 +102,7 @@ export class Client {
       const tx = new Work(this.#pool);
       try {
         const value = checkResult(await work(tx));
+        tx.checkComplete();
         const result = await tx.finish(options);
         if (result !== "committed" && !tx.declined) throw result;
         return value;
@@ -129,7 +130,9 @@ export class Client {
       checkAddress(address);
       checkOptions(options, ["concurrency", "selector", "subscription", "signal"]);
       const { concurrency = 1, selector, subscription, signal } = options;
-      if (typeof handler !== "function") throw new TypeError("the handler must be a function");
+      if (typeof handler !== "function" || handler.length > 2) {
+        throw new TypeError("the handler must be a function of (tx, message). It gets no callback, but may be async");
+      }
       if (!Number.isInteger(concurrency) || concurrency < 1) throw new RangeError("concurrency must be 1 or more");
       const stopping = new Deadline(Infinity, signal, this.#stopping);
       const task = { source: { address, selector, subscription }, handler: handler as Handler, concurrency, stopping };

@@ -2,6 +2,7 @@
 import { Client, type StompHeaders, Versions } from "@stomp/stompjs";
 import { Deadline } from "./deadline.js";
 import { brokerError, describe, lost, type OncemQError, Refused } from "./errors.js";
+import type { Message } from "./message.js";
 import type { Node, Settings } from "./settings.js";
 import { Socket } from "./socket.js";
 
@@ -17,6 +18,8 @@ export class Misconfigured extends Refused {}
 export interface Send {
   address: string;
   sections: Buffer;
+  /** The message that it replies to. */
+  request?: Message;
 }
 
 /** It does not reconnect. The node closes it after any refusal. */
@@ -96,8 +99,9 @@ export class Connection {
     return this.request((receipt) => {
       const member = `transaction:${id}\n`;
       let text = `BEGIN\n${member}\n\0`;
-      for (const { address, sections } of sends) {
+      for (const { address, sections, request } of sends) {
         text += `SEND\n${member}destination:${address.replace(/[\\\r\n:]/g, (special) => ESCAPES[special])}\n`;
+        if (request || acks.length > 0) text += "oncemq-drop-if-gone:true\n"; // or the request would come for ever
         this.#socket.send(`${text}oncemq-wait:${Math.ceil(waitMs)}\ncontent-length:${sections.length}\n\n`);
         this.#socket.send(sections);
         text = "\0";

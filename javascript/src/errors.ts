@@ -3,6 +3,7 @@ import { inspect } from "node:util";
 
 export const UNAUTHORIZED = "amqp:unauthorized-access";
 export const NOT_FOUND = "amqp:not-found";
+export const DELETED = "amqp:resource-deleted";
 export const FULL = "amqp:resource-limit-exceeded";
 export const FORCED = "amqp:connection:forced";
 export const HELD_BACK = "oncemq:held-back";
@@ -11,8 +12,8 @@ const INTERNAL = "amqp:internal-error";
 
 /** The conditions that come from the state of the broker or the user's permissions, rather than from a message. */
 export const ENVIRONMENTAL = new Set([
-  UNAUTHORIZED, NOT_FOUND, FULL, FORCED, HELD_BACK, DETACHED, INTERNAL,
-  "amqp:resource-deleted", "amqp:resource-locked", "amqp:illegal-state",
+  UNAUTHORIZED, NOT_FOUND, DELETED, FULL, FORCED, HELD_BACK, DETACHED, INTERNAL,
+  "amqp:resource-locked", "amqp:illegal-state",
 ]);
 const OTHER_PREFIXES = [FORCED, HELD_BACK, DETACHED, "amqp:link:message-size-exceeded", "amqp:transaction:rollback"];
 

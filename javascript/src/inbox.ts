@@ -1,8 +1,8 @@
 // An inbox in PostgreSQL, for a pool of the package pg.
-import { checkOptions, checkResult, describe, Reject, RetryLater } from "./errors.js";
+import { BadHandler, checkOptions, checkResult, describe, Reject, RetryLater } from "./errors.js";
 import { consumerKeys, Entry } from "./inbox-rows.js";
 import type { Message } from "./message.js";
-import type { Transaction } from "./transaction.js";
+import { type Transaction, Work } from "./transaction.js";
 
 /** The connection that an inbox's function gets. Its query is that of pg. */
 export interface Database {
@@ -67,16 +67,29 @@ export class Inbox {
     if (pool?.totalCount === undefined || typeof work !== "function") {
       throw new TypeError("an inbox's handler needs a pg.Pool and a function");
     }
-    return (_tx, message) => inTransaction(pool, async (db) => {
-      const entry = new Entry(db, this.#table, this.#consumer, message);
-      if (!await entry.claim().catch(retryLater)) return;
-      entry.origin.working = entry.note();
+    return async (tx, message) => {
+      if (!(tx instanceof Work)) throw new BadHandler("the parameters of an inbox's handler are (tx, message)");
+      tx.inboxCalls++;
       try {
-        await guarded(db, (guard) => work(guard, message));
+        await inTransaction(pool, (db) => this.#once(db, message, async (guard) => {
+          checkResult(await work(guard, message));
+          tx.checkUse();
+        }));
       } finally {
-        entry.origin.working = "";
+        tx.inboxCalls--;
       }
-    });
+    };
+  }
+
+  async #once(db: Database, message: Message, work: (db: Database) => Promise<void>): Promise<void> {
+    const entry = new Entry(db, this.#table, this.#consumer, message);
+    if (!await entry.claim().catch(retryLater)) return;
+    entry.origin.working = entry.note();
+    try {
+      await guarded(db, work);
+    } finally {
+      entry.origin.working = "";
+    }
   }
 
   /** Forgets the messages that were handled before a time, and returns the number of their IDs. */
@@ -128,7 +141,7 @@ async function inTransaction(pool: DatabasePool, work: (db: Database) => Promise
 }
 
 /** Calls work with a connection on which no statement can run outside the transaction that has the inbox's rows. */
-async function guarded(db: Database, work: (db: Database) => unknown): Promise<void> {
+async function guarded(db: Database, work: (db: Database) => Promise<void>): Promise<void> {
   let refusal: Error | undefined;
   const guard: Database = {
     query(query, ...rest) {
@@ -140,7 +153,7 @@ async function guarded(db: Database, work: (db: Database) => unknown): Promise<v
     },
   };
   try {
-    checkResult(await work(guard));
+    await work(guard);
     if (refusal) throw refusal; // the function has caught it
   } finally {
     refusal = new Error("the inbox's transaction has ended: its function must await all its work");

@@ -1,6 +1,7 @@
 // The temporary queue in which a client gets the replies to all of its requests.
 import type { Connection } from "./connection.js";
 import type { Deadline } from "./deadline.js";
+import { describe, OncemQError } from "./errors.js";
 import type { Message } from "./message.js";
 import type { Pool } from "./pool.js";
 import { decode } from "./sections.js";
@@ -34,8 +35,12 @@ export class Replies {
 
   async #open(connection: Connection): Promise<ReplyQueue> {
     const { destination } = await connection.subscribe("/temp-queue/replies", {}, (headers, body) => {
-      const reply = decode(headers, body, destination);
-      this.waiting.get(reply.correlationId)?.(reply);
+      try {
+        const reply = decode(headers, body, destination);
+        this.waiting.get(reply.correlationId)?.(reply);
+      } catch (cause) { // nothing else would catch it, so the process would end
+        this.pool.settings.onError(new OncemQError(`cannot decode a reply: ${describe(cause)}`, { cause }));
+      }
     });
     return { address: destination, ended: connection.ended };
   }

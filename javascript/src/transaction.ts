@@ -17,6 +17,7 @@ import type { Result, Session } from "./session.js";
 const GRACE_MS = 3000;
 /** How long a worker's commit waits for a full address. It is below GRACE_MS, so that a stop counts no failure. */
 const WORKER_HOLD_MS = 2000;
+const INBOX_IS_RUNNING = "await an inbox's handler before you use tx or return; its function must not use tx";
 
 export interface ReceiveOptions extends WaitOptions {
   /** Takes only the messages that match it. */
@@ -53,6 +54,8 @@ export class Work implements Transaction {
   id: string | undefined;
   /** Whether the program has called rollback. */
   declined = false;
+  /** How many of an inbox's handlers are running for it. */
+  inboxCalls = 0;
   readonly #pool: Pool;
   readonly #job?: Job;
   readonly #parts = new Parts(encode);
@@ -63,9 +66,10 @@ export class Work implements Transaction {
   readonly #receivers: Receiver[] = [];
   #bytes = 0;
   #session?: Session;
-  /** The end of the latest receive. They take turns. */
+  /** The end of the running receive. */
   #receiving?: Promise<unknown>;
   #result?: Promise<Result>;
+  #misuse?: BadHandler;
 
   constructor(pool: Pool, job?: Job) {
     this.#pool = pool;
@@ -76,21 +80,28 @@ export class Work implements Transaction {
     this.#receivers.push(job.subject.receiver);
   }
 
+  /** A handler that takes its first parameter for the message would otherwise consume the queue unread. */
+  get body(): never {
+    return this.#refuse("a handler's parameters are (tx, message), and tx has no body");
+  }
+
   send(address: string, message: unknown, fields?: MessageFields): void {
-    this.#checkOpen();
-    checkAddress(address);
-    if (this.#received[0]?.message[ORIGIN]?.working) {
-      throw new BadHandler("an inbox's function must not use tx: it does not run again if only that commit fails");
-    }
-    const sections = this.#parts.add(address, asMessage(message, fields), fields?.duplicateId);
-    if (this.#bytes + sections.length > MAX_SIZE) throw new RangeError("a transaction can send at most 64 MiB");
-    this.#bytes += sections.length;
-    this.#sends.push({ address, sections });
+    this.#add(address, message, fields);
   }
 
   reply(request: Message, message: unknown, fields?: MessageFields): void {
+    if (!request.replyTo || this.#pool.goneCallers.has(request)) return;
     const correlationId = request.correlationId ?? request.id;
-    if (request.replyTo) this.send(request.replyTo, message, { ...fields, correlationId });
+    this.#add(request.replyTo, message, { ...fields, correlationId }, request);
+  }
+
+  #add(address: string, message: unknown, fields?: MessageFields, request?: Message): void {
+    this.#checkMayAdd();
+    checkAddress(address);
+    const sections = this.#parts.add(address, asMessage(message, fields), fields?.duplicateId);
+    if (this.#bytes + sections.length > MAX_SIZE) throw new RangeError("a transaction can send at most 64 MiB");
+    this.#bytes += sections.length;
+    this.#sends.push({ address, sections, request });
   }
 
   #hold(delivery: Delivery): void {
@@ -103,23 +114,53 @@ export class Work implements Transaction {
     if (this.#ending.passed) throw new TransactionEnded("the transaction has ended: await all of its work");
   }
 
-  async receive<Body>(address: string, options: ReceiveOptions = {}): Promise<Message<Body> | undefined> {
+  #checkMayAdd(): void {
     this.#checkOpen();
+    // An inbox's function does not run again if only the broker's commit fails.
+    if (this.inboxCalls > 0) this.#refuse(INBOX_IS_RUNNING);
+    // A node closes the connection if it refuses an address, which would delete the subscription's backlog.
+    if (this.#job?.subject.receiver.isPrivate) {
+      this.#refuse("a topic's handler can use tx to send or receive only if consume has the option subscription");
+    }
+  }
+
+  #refuse(why: string): never {
+    this.#misuse ??= new BadHandler(why);
+    throw this.#misuse;
+  }
+
+  /** Throws an earlier BadHandler again, because the program may have caught it. */
+  checkUse(): void {
+    if (this.#misuse && !this.#ending.passed) throw this.#misuse;
+  }
+
+  /** Throws BadHandler if a commit now would consume a message whose work is not done. */
+  checkComplete(): void {
+    this.checkUse();
+    if (this.inboxCalls > 0 && !this.#ending.passed) this.#refuse(INBOX_IS_RUNNING);
+  }
+
+  async receive<Body>(address: string, options: ReceiveOptions = {}): Promise<Message<Body> | undefined> {
+    this.#checkMayAdd();
     checkAddress(address);
     checkOptions(options, ["timeout", "signal", "selector", "subscription"]);
     const { selector, subscription, ...wait } = options;
-    const earlier = this.#receiving;
-    const message = this.#pool.deadline(wait, this.#ending).during(async (deadline) => {
-      await earlier;
-      return this.#receive({ address, selector, subscription }, deadline, wait.signal);
-    });
+    // After Promise.race, the commit would consume a message that the program has never seen.
+    if (this.#receiving) this.#refuse("await each tx.receive before the next: to end its wait, use timeout or signal");
+    const message = this.#pool.deadline(wait, this.#ending).during((deadline) =>
+      this.#receive({ address, selector, subscription }, deadline, wait.signal));
     this.#receiving = message.catch(() => {});
+    await this.#receiving;
+    this.#receiving = undefined;
     return message as Promise<Message<Body> | undefined>;
   }
 
   async #receive(source: Source, deadline: Deadline, signal?: AbortSignal): Promise<Message | undefined> {
     for (;;) {
       const receiver = await this.#pool.deadline({ signal }, this.#ending).during((limit) => this.#open(source, limit));
+      if (receiver.isPrivate) {
+        this.#refuse(`the topic ${source.address} keeps no messages between transactions: name a subscription`);
+      }
       let delivery;
       try {
         delivery = await receiver.next(deadline) ?? await receiver.drain();
@@ -158,6 +199,7 @@ export class Work implements Transaction {
   }
 
   async commit(options: WaitOptions = {}): Promise<void> {
+    this.checkComplete();
     const earlier = this.#result;
     const result = await (earlier ? this.askAgain(options) : this.finish(options));
     if (result !== "committed") throw result;
@@ -238,7 +280,10 @@ export class Work implements Transaction {
   async #decideAndRelease(decide: () => Result | Promise<Result>): Promise<Result> {
     await this.#receiving;
     const result = await decide();
-    if (result instanceof RolledBack) this.#parts.undo();
+    if (result instanceof RolledBack) {
+      this.#parts.undo();
+      this.#pool.goneCallers.note(this.#sends, result);
+    }
     const own = this.#receivers.splice(this.#job ? 1 : 0);
     await Promise.all(own.map((receiver) => receiver.close(this.#pool.settings.silence)));
     if (this.#session && !this.#job) this.#pool.putBack(this.#session);

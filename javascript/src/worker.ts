@@ -2,7 +2,7 @@
 import type { Handler } from "./client.js";
 import { backOff, type Deadline } from "./deadline.js";
 import {
-  BadHandler, checkResult, describe, ENVIRONMENTAL, FULL, isBlameless, OutcomeExpired, OutcomeUnknown, Refused,
+  BadHandler, checkResult, describe, ENVIRONMENTAL, FULL, isBlameless, lost, OutcomeExpired, OutcomeUnknown, Refused,
   RetryLater, UNAUTHORIZED, Unavailable,
 } from "./errors.js";
 import type { Pool } from "./pool.js";
@@ -77,6 +77,9 @@ export class Worker {
       if (receiver.isPrivate && concurrency > 1) {
         throw new TypeError(`each handler would get every message of the topic ${source.address}: name a subscription`);
       }
+      if (receiver.isPrivate && this.#hasSubscribed) {
+        this.#report(lost(`messages of the topic ${source.address} may have been missed: name a subscription`));
+      }
       this.#hasSubscribed = true;
       if (this.#retries.size === 0) this.#setbacks = 0;
       while (!stopping.passed && !connection.ended.passed && connection.doubts === 0) {
@@ -118,6 +121,7 @@ export class Worker {
     let failure: Error | undefined;
     try {
       checkResult(await handler(tx, subject.message));
+      tx.checkComplete();
     } catch (error) {
       failure = this.#failureOf(error);
       await tx.abort(failure);

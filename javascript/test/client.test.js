@@ -209,3 +209,52 @@ test("a send gets a new token if an operator has removed its own", async (t) => 
   await client.send(queue, 1);
   assert.deepEqual(await bodies(client, queue), [1]);
 });
+
+test("a handler with the wrong parameters consumes nothing", async (t) => {
+  const [client, queue] = [await open(t), newQueue()];
+  await client.send(queue, "x");
+  const withCallback = (/** @type {unknown} */ tx, /** @type {unknown} */ message, /** @type {unknown} */ done) =>
+    [client.stop(), tx, message, done];
+  await assert.rejects(client.consume(queue, Object(withCallback)), /no callback/);
+  await assert.rejects(client.consume(queue, (message) => [client.stop(), Object(message).body]), /tx has no body/);
+  assert.equal((await drain(client, queue))[0].deliveryCount, 0);
+});
+
+test("a handler needs a subscription to use its transaction on a topic", async (t) => {
+  const [client, topic, queue] = [await open(t), `topic://${newQueue()}`, newQueue()];
+  let handled = false;
+  const refused = assert.rejects(client.consume(topic, async (tx) => {
+    handled = true;
+    client.stop();
+    tx.send(queue, "y");
+  }), /the option subscription/);
+  while (!handled) await client.send(topic, "x"); // nothing tells when it has subscribed
+  await refused;
+});
+
+test("a request whose reply queue is missing holds up no other", async (t) => {
+  const [client, queue, missing, log] = [await open(t), newQueue(), newQueue(), newQueue()];
+  await cli("policy", "set", missing, "auto-create=false");
+  await client.send(queue, 1, { replyTo: missing });
+  await client.send(queue, 2, { replyTo: "temp-queue:gone" });
+  let calls = 0;
+  await client.consume(queue, (tx, request) => {
+    tx.send(log, request.body);
+    tx.reply(request, "y");
+    if (++calls === 3) client.stop();
+  });
+  assert.deepEqual(await bodies(client, log), [1, 2]);
+});
+
+test("a send to a temporary queue that is gone is rolled back", async (t) => {
+  const client = await open(t);
+  await assert.rejects(client.send("temp-queue:gone", "x"), { name: "RolledBack", condition: "amqp:not-found" });
+});
+
+test("receives that would lose messages are refused", async (t) => {
+  const [client, queue] = [await open(t), newQueue()];
+  await Promise.all([1, 2].map((n) => client.send(queue, n)));
+  await assert.rejects(client.transaction((tx) => Promise.race([tx.receive(queue), tx.receive(queue)])), /await each/);
+  await assert.rejects(client.transaction((tx) => tx.receive(`topic://${newQueue()}`, { timeout: 0 })), /subscription/);
+  assert.deepEqual((await drain(client, queue)).map((each) => [each.body, each.deliveryCount]), [[1, 0], [2, 0]]);
+});

@@ -69,3 +69,22 @@ test("work cannot send in the broker's transaction", async (t) => {
   const consuming = client.consume(name, (tx, message) => inbox.handler(pool, () => tx.send(name, "z"))(tx, message));
   await assert.rejects(consuming, /must not use tx/);
 });
+
+test("work that catches a refused use of the broker's transaction is rolled back", async (t) => {
+  const { name, attempt, booked } = await setUp(t);
+  /** @type {((tx: Transaction) => Promise<unknown>)[]} */
+  const uses = [(tx) => tx.commit(), (tx) => tx.receive(name, { timeout: 0 }), async (tx) => tx.send(name, "z")];
+  for (const use of uses) await assert.rejects(attempt((_, tx) => use(tx).catch(() => {})), /must not use tx/);
+  assert.equal(await booked(), 0);
+});
+
+test("a handler that does not await the inbox consumes nothing", async (t) => {
+  const { client, name, inbox, pool } = await setUp(t);
+  await client.send(name, "y");
+  const fail = inbox.handler(pool, (db) => db.query("SELECT 1/0"));
+  await assert.rejects(client.consume(name, (tx, message) => {
+    fail(tx, message).catch(() => {});
+    client.stop();
+  }), /await an inbox's handler/);
+  assert.equal((await drain(client, name))[0].deliveryCount, 0);
+});

@@ -91,7 +91,8 @@ func (s *sender) onSend(r *request, f *stomp.Frame) (no *gateway.Refusal) {
 		r.counted = f.Get("transaction") != "" && blameless(no)
 		return no
 	}
-	m.To.DropIfGone = true // a requester that has left must not end its responder's connection
+	// A requester that has left must not end its responder's connection. An extended client marks its replies.
+	m.To.DropIfGone = !c.extended || f.Is("oncemq-drop-if-gone")
 	tx, no := c.txs.of(f)
 	if no == nil {
 		no = s.encode(&m, f, to)
