@@ -63,7 +63,8 @@ func TestPackage(t *testing.T) {
 func TestReleasedTestsStillPass(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
-	tests := oldversions.Tree(t, "78410a60") + "/python/tests"
+	// released.py resolves links, and pytest ignores only a path that is spelled the same.
+	tests := must(filepath.EvalSymlinks(oldversions.Tree(t, "78410a60") + "/python/tests"))
 	cmd := cluster.Python(t, "released.py", tests, "--ignore", tests+"/database") // test/guarantees/database runs those
 	cmd.Env = append(cmd.Env, certificates(t))
 	run(t, cmd)
