@@ -161,6 +161,8 @@ class Pika:
 
 def start_rabbit(installation: Path, scratch: Path) -> None:
     programs = installation / "lib/rabbitmq/sbin"
+    # A node that starts the port mapper itself does not wait for it, and fails on a busy machine.
+    subprocess.Popen([installation / "bin/epmd"])
     settings = "cluster_formation.peer_discovery_backend = classic_config\n"
     for number in range(3):
         directory = scratch / f"rabbit{number}"
@@ -181,9 +183,17 @@ def start_rabbit(installation: Path, scratch: Path) -> None:
             "RABBITMQ_ENABLED_PLUGINS_FILE": directory / "plugins",
         }
         server = subprocess.Popen([programs / "rabbitmq-server"], env=environment, stdout=subprocess.PIPE, text=True)
-        if not any("completed with" in line for line in server.stdout):
-            raise SystemExit("RabbitMQ did not start")
+        await_start(server)
     subprocess.run([programs / "rabbitmqctl", "-q", "await_online_nodes", "3"], env=environment, check=True)
+
+
+def await_start(server: subprocess.Popen[str]) -> None:
+    output = ""
+    for line in server.stdout:
+        if "completed with" in line:
+            return
+        output += line
+    raise SystemExit(f"RabbitMQ did not start:\n{output}")
 
 
 def measure(side: Ours | Pika, method: str, count: int, filled: bool) -> tuple[float, float]:
