@@ -21,9 +21,22 @@ const ByPeer = ""
 // its deliveries count as failed, and whether its sessions wait for it to come back. Codec.Closed is not called.
 // reason is for the node's log.
 func (c *Conn) Close(cause command.EndCause, reason string) {
-	c.proposeEnd(cause)
+	c.proposeEnd(c.causeForState(cause))
 	c.xa.leave(true)
 	c.finish(Ending{cause, reason})
+}
+
+// causeForState replaces a cause that counts a failure if a consumer's oldest delivery may not be to blame.
+func (c *Conn) causeForState(cause command.EndCause) command.EndCause {
+	if cause != command.EndReset && cause != command.EndSilent {
+		return cause
+	}
+	for _, k := range inOrder(c.out.consumers) {
+		if k.mayBeAhead != nil && k.mayBeAhead() {
+			return command.EndForced
+		}
+	}
+	return cause
 }
 
 // LogFault tells the operator which rule of the protocol the client has broken. Call it once, before Close.

@@ -32,6 +32,8 @@ type Consumer struct {
 	unsettledInTx int
 	// settlesAtCommit and earlyCredit are the options of those names.
 	settlesAtCommit, earlyCredit bool
+	// mayBeAhead is the option of that name.
+	mayBeAhead func() bool
 
 	open        bool
 	redelivered bool // see Redelivered
@@ -71,6 +73,9 @@ type ConsumerOptions struct {
 	Presettled bool
 	// SettlesAtCommit lets the client hold a whole transaction's deliveries beyond MaxUnsettled.
 	SettlesAtCommit bool
+	// MayBeAhead, if not nil, reports whether the client may be working on a later delivery than its oldest one. If so,
+	// the loss of its connection counts no failure, because that could go to the wrong message.
+	MayBeAhead func() bool
 	// EarlyCredit uses credit that the port has before Opened, which saves a log entry. It excludes Resume and Bridge.
 	EarlyCredit bool
 	// Confirm means that the client waits to hear that each outcome is applied, and settles afterwards. In a resumable
@@ -118,6 +123,7 @@ func (s *Session) AddConsumer(o ConsumerOptions, port ConsumerPort) (*Consumer, 
 	}
 	k.settlesAtCommit = o.SettlesAtCommit
 	k.earlyCredit = o.EarlyCredit
+	k.mayBeAhead = o.MayBeAhead
 	open.KeepMessages = o.Subscription.Durable && !o.Replace && c.has(command.ReplacementKeepsMessages)
 	if from.existing() {
 		k.visitor, open.Routing = true, command.AnyRouting // it reads a queue, which may be a topic's

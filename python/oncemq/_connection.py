@@ -6,7 +6,7 @@ import math
 import time
 import uuid
 from collections.abc import Callable, Collection
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Self
 
 from . import _channel
@@ -24,6 +24,8 @@ from ._values import NULL, binary, fields, string
 from .types import symbol
 
 _NAMES = "$oncemq.tx"
+_WORKS_AHEAD = "oncemq:works-ahead"
+_SETTLE_TIMEOUT = "oncemq:settle-timeout"
 _CACHED_SENDERS = 64
 _KEY = 16  # the bytes at the start of a delivery-tag that name the queue and the message
 _REPORT_FULL = 1.0  # seconds after which a wait for a full address is logged
@@ -57,6 +59,8 @@ class Source:
     browse: bool = False
     shared: bool = False
     """Whether several receivers must share the messages. On a bare topic, each would get them all."""
+    works_ahead: bool = field(default=False, compare=False)
+    """Whether the receiver wants to handle messages before earlier ones are committed."""
 
     def __post_init__(self) -> None:
         if not self.address:
@@ -149,7 +153,8 @@ class Connection(Channel):
         capabilities = ["topic", "shared", "global"] if source.subscription else ["queue"] * source.shared
         terminus = terms.source(source.address, source.selector, bool(source.subscription), source.browse, capabilities)
         name = f"{source.subscription or ''}|{uuid.uuid4()}"
-        link = self._engine.attach_receiver(name, terminus, {"oncemq:settles-at-commit": True})
+        properties = {"oncemq:settles-at-commit": True, _WORKS_AHEAD: source.works_ahead}
+        link = self._engine.attach_receiver(name, terminus, properties)
         self._engine.ask_for(link, request)
         try:
             await self._await_attach(deadline, link)
@@ -160,6 +165,11 @@ class Connection(Channel):
         self._links.append(link)
         self._receivers[source] = link
         return self
+
+    def may_work_ahead(self, source: Source) -> bool:
+        """Return whether the broker would not blame the oldest message if a later one's handler crashed or hung."""
+        link = self._receivers.get(source)
+        return bool(link and link.properties.get(_WORKS_AHEAD) and not link.properties.get(_SETTLE_TIMEOUT))
 
     def unsubscribe(self) -> None:
         """Release all messages and close all receivers. Unlike close, this would delete a durable subscription."""
@@ -195,7 +205,7 @@ class Connection(Channel):
                 self._read_all()
             else:
                 await self._drain(link, limit, deadline)
-        settle_timeout = (link.properties.get("oncemq:settle-timeout") or math.inf) / 1000
+        settle_timeout = (link.properties.get(_SETTLE_TIMEOUT) or math.inf) / 1000
         now = time.monotonic()
         arrivals = []
         for delivery in link.take(limit):

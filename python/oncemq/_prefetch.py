@@ -2,6 +2,7 @@
 
 import time
 from collections import deque
+from dataclasses import replace
 
 from ._connection import Connection, Received, Source
 from ._driver import sleep
@@ -29,11 +30,12 @@ class PrefetchingWorker(Worker):
     def __init__(
         self, borrowed: BorrowedSession, source: Source, bind: Bind, timeout: float, stopping: Stopping, prefetch: int
     ) -> None:
-        super().__init__(borrowed, source, bind, timeout, stopping)
+        super().__init__(borrowed, replace(source, works_ahead=True), bind, timeout, stopping)
         self._prefetch = prefetch
         self._window = 1
         self._buffer: deque[tuple[Received, Message]] = deque()
         self._connection: Connection | None = None  # that of the buffer
+        self._may_work_ahead = False  # on that connection
         self._restart = True  # whether the buffer must go back
         self._refilling = False  # whether the worker waits for more messages
         self._filled = time.monotonic()
@@ -60,7 +62,7 @@ class PrefetchingWorker(Worker):
         elif time.monotonic() > self._shared_at + _GATHER:
             await self._borrowed.waiter.let_others_run()
             self._shared_at = time.monotonic()
-        # A crash counts against the oldest uncommitted message. So one that may have caused a crash is handled alone.
+        # A message that may have caused a crash is handled alone, so that the broker can blame it for the next one.
         suspect = bool(self._buffer) and self._buffer[0][1].delivery_count > 0
         if self._failed or suspect:
             await self._await_commits()
@@ -71,7 +73,7 @@ class PrefetchingWorker(Worker):
         state.add_subject(received)
         state.before_receive = self._release  # or the handler would get a later message, or wait for a buffered one
         self._current = state
-        self._alone = suspect or self._window == 1
+        self._alone = suspect or self._window == 1 or not self._may_work_ahead
         return state, message
 
     def _stale(self) -> bool:
@@ -95,6 +97,7 @@ class PrefetchingWorker(Worker):
         batch = TransactionState(self._timeout, self._stopping)
         self._buffer.extend(await batch.receive_ahead(job, self._source, self._window))
         self._connection = job.session.connection
+        self._may_work_ahead = bool(self._connection and self._connection.may_work_ahead(self._source))
         self._filled = time.monotonic()
 
     def _next_window(self) -> int:

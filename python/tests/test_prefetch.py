@@ -81,6 +81,12 @@ class BlockingTest(unittest.TestCase):
         rest = [(message.body, message.delivery_count) for message in self.observer.browse(self.queue)]
         self.assertEqual(rest, [(number, 0) for number in range(80, 100)])
 
+    def test_no_finished_message_waits_where_a_settle_timeout_could_blame_it(self):
+        cluster.run("policy", "set", self.queue, "settle-timeout=10m")
+        self.fill(10)
+        self.consume(9)
+        self.assertEqual(len({tx.id for tx, _ in self.calls}), 10)
+
     def test_error_concerns_only_its_message_and_keeps_the_order(self):
         self.fill(60)
         errors = {5: KeyError, 15: oncemq.RetryLater, 25: oncemq.Reject}
@@ -170,6 +176,7 @@ class CrashTest(unittest.TestCase):
     @nodes.long_only
     def test_only_the_message_that_crashes_its_worker_becomes_a_dead_letter(self):
         program = """import os
+oncemq._prefetch._GATHER = oncemq._prefetch._SLOW = 120
 def handle(tx, message):
     if message.body == "7":
         os._exit(9)
@@ -177,7 +184,7 @@ def handle(tx, message):
         client.stop()
 with oncemq.connect(sys.argv[1]) as client:
     client.consume("crashes", handle, prefetch=20)"""
-        cluster.run("policy", "set", "crashes", "max-failures=2", "exclusive=true")
+        cluster.run("policy", "set", "crashes", "max-failures=1", "exclusive=true")
         client = self.enterContext(oncemq.connect(cluster.urls))
         for number in range(20):
             client.send("crashes", str(number))

@@ -11,6 +11,9 @@ const (
 	PropSettleTimeout message.Symbol = "oncemq:settle-timeout"
 	// PropSettlesAtCommit, in a receiver's Attach.Properties, says that it gives outcomes only when it commits.
 	PropSettlesAtCommit message.Symbol = "oncemq:settles-at-commit"
+	// PropWorksAhead, in a receiver's Attach.Properties, says that it may process later messages before it settles
+	// one whose delivery-count is 0. The broker repeats it in its answer.
+	PropWorksAhead message.Symbol = "oncemq:works-ahead"
 	// AnnotationKeepAlive makes a declare restart the idle time-out of a transaction that is already open.
 	AnnotationKeepAlive message.Symbol = "x-opt-oncemq-keep-alive"
 	// AnnotationOnRollback, on a discharge, is a FailureAction.

@@ -25,6 +25,7 @@ type receiver struct {
 	presettled bool
 	browses    bool
 	qualified  bool // the address names a subscription, as in address::queue
+	worksAhead bool // see amqp.PropWorksAhead
 	stale      staleWatch
 }
 
@@ -58,6 +59,9 @@ func attachReceiver(base link, a *amqp.Attach) *amqp.Error {
 		o.Presettled, o.Confirm = k.presettled, a.ReceiverSettleMode == amqp.ReceiverSettleSecond
 		atCommit, _ := a.Properties.Lookup(string(amqp.PropSettlesAtCommit))
 		o.SettlesAtCommit, _ = atCommit.(bool)
+		ahead, _ := a.Properties.Lookup(string(amqp.PropWorksAhead))
+		k.worksAhead, _ = ahead.(bool)
+		o.MayBeAhead = k.mayBeAhead
 		o.Resume = a.Unsettled != nil
 		o.EarlyCredit = o.SettlesAtCommit && !o.Resume && o.Bridge == nil // such a client may attach for each transaction
 		if o.Unsettled, err = base.s.unsettledOf(a); err != nil {
@@ -65,6 +69,20 @@ func attachReceiver(base link, a *amqp.Attach) *amqp.Error {
 		}
 	}
 	return k.added(base.s.gw.AddConsumer(o, k))
+}
+
+// mayBeAhead is gateway.ConsumerOptions.MayBeAhead. A lost connection raises the delivery-count, so a message is
+// excused at most once.
+func (k *receiver) mayBeAhead() bool {
+	if !k.worksAhead || k.eng.Unsettled() < 2 {
+		return false
+	}
+	var oldest *gateway.Delivery
+	k.eng.EachUnsettled(func(d *engine.Delivery) bool {
+		oldest, _ = d.Data.(*gateway.Delivery)
+		return false
+	})
+	return oldest != nil && oldest.Envelope().Count == 0
 }
 
 // attachLookup handles an Attach without a source, which looks up the durable subscription that has the link's
@@ -148,6 +166,9 @@ func (k *receiver) Opened(detail *command.LinkOpened) {
 	}
 	if k.c.resumable {
 		reply.Properties = message.Map{{Key: amqp.PropSettleTimeout, Value: detail.SettleTimeout}}
+	}
+	if k.worksAhead {
+		reply.Properties = append(reply.Properties, message.Pair{Key: amqp.PropWorksAhead, Value: true})
 	}
 	if reply.Target == nil {
 		reply.Target = &amqp.Target{}
