@@ -86,3 +86,15 @@ func renewedTimesScenario(b *testBroker) {
 		}
 	}
 }
+
+func TestQueueIsEmptyingUntilItsPurgeIsRecorded(t *testing.T) {
+	b := newBroker(t)
+	withHistory(b, 0).send("q", "a", "b", "c", "d", "e", "f", "g", "h")
+	b.m.LimitSteps(4)
+	b.do(1, &command.QueuePurge{Name: "q"})
+	before := b.m.IsEmptying("q")
+	b.tick(0)
+	if records := b.m.History("q").Records; !before || b.m.IsEmptying("q") || records != 8 {
+		t.Fatalf("emptying: %t, then %t with %d records", before, b.m.IsEmptying("q"), records)
+	}
+}
