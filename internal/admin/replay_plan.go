@@ -92,7 +92,7 @@ func (x *replayRun) checkNew() error {
 		return failure(http.StatusNotFound, "%.300q has no replay %s; see oncemq msg replays", r.Source, r.Name)
 	case history.Incarnation == 0 && (history.Retention == 0 || !x.facts.exists):
 		return failure(http.StatusNotFound, "%.300q has no history: check the name, or turn it on for later "+
-			"messages with oncemq policy set PATTERN history=7d", r.Source)
+			"messages with the policy setting history=7d", r.Source)
 	case r.History != 0 && r.History != history.Incarnation:
 		return failure(http.StatusConflict, "the history of %.300q was dropped after the count", r.Source)
 	case r.Since > r.AsOf:
@@ -208,7 +208,7 @@ func (x *replayRun) count(others []state.ReplaySelection) (earlier *state.Replay
 					earlier = c.Earlier
 					x.report.Repeats++
 				}
-			case c.SubscriptionID == r.Subscription && slices.Contains(replayable, c.Reason):
+			case c.WasFor(r.Subscription) && slices.Contains(replayable, c.Reason):
 				x.report.OtherReasons[c.Reason.String()]++
 			}
 		}

@@ -39,6 +39,7 @@ type ReplayCandidate struct {
 	Reason         forward.Reason
 	SubscriptionID uint64
 	Subscription   string
+	Scheduled      bool
 	// Earlier is one of the other replays that selects or has sent this record, or nil.
 	Earlier *ReplaySelection
 }
@@ -82,7 +83,7 @@ func (v *View) ReplayCandidates(
 		c := ReplayCandidate{
 			Position: next, Origin: originOf(s.Source, &record, v.store.overlays[mi]), IsCopy: mark != nil,
 			Work: markNumber(mark, markWork), Reason: record.Reason, SubscriptionID: record.SubscriptionID,
-			Subscription: record.Subscription,
+			Subscription: record.Subscription, Scheduled: record.Scheduled,
 		}
 		madeBy := markNumber(mark, markReplay)
 		steps += len(others)
@@ -100,7 +101,13 @@ func (v *View) ReplayCandidates(
 
 // IsIn reports whether a replay selects the candidate's position, reason and subscription.
 func (c *ReplayCandidate) IsIn(r *command.Replay) bool {
-	return c.Position < r.End && r.Reasons&(1<<c.Reason) != 0 && c.SubscriptionID == r.Subscription
+	return c.Position < r.End && r.Reasons&(1<<c.Reason) != 0 && c.WasFor(r.Subscription)
+}
+
+// WasFor reports whether the message was meant for a subscription, or with 0 for a queue. One that its topic had yet
+// to publish was meant for all.
+func (c *ReplayCandidate) WasFor(subscription uint64) bool {
+	return c.SubscriptionID == subscription || c.Scheduled
 }
 
 // IsEmptying reports whether a purge or a deletion has yet to write some records into the history of an address.

@@ -143,6 +143,7 @@ func (hs *historian) describe(s *subscription, mi uint32) forward.Record {
 		Time: hs.cluster.wall.now, ClockShift: hs.cluster.wall.shift, Arrived: hs.cluster.arrived(arrival),
 		User: cause.by.principal, Client: truncate(cause.by.container, maxRecordedName),
 		Commit: cause.commit, Transaction: cause.name, Sent: cause.sent,
+		Stamped: hs.policies.rulesOf(s.address).stampSender, Scheduled: s.address.isSchedule,
 	}
 	if di := hs.store.deliveryOf(s, mi); di != 0 {
 		r.Attempts = hs.store.deliveries.At(di).attempt

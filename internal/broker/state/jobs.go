@@ -216,10 +216,7 @@ func (jb *jobs) skipEmpty(s *subscription, pr *priorityState, r *droppedRun, seq
 func (jb *jobs) cleanMessage(s *subscription, r *droppedRun, mi uint32) {
 	a := s.address
 	msg := jb.store.messages.At(mi)
-	reason := forward.Purged
-	if a.deleting {
-		reason = forward.Deleted
-	}
+	reason := jb.cleanupReason(a)
 	if a.topic {
 		jb.backlog.dropDeliveries(a, mi)
 	} else if di := jb.store.deliveryOf(s, mi); di != 0 {

@@ -1,5 +1,7 @@
 package state
 
+import "github.com/oncemq/oncemq/internal/message/forward"
+
 // This file drops the records of histories. history_limits.go decides which. mi is the slab index of a record.
 
 // trimHistories drops up to budget records that must go. It may also drop two for each that the entry has written, so
@@ -34,4 +36,12 @@ func (jb *jobs) deleteHistory(h *history) {
 	jb.addresses.unlistHistory(h)
 	jb.history.review(h)
 	jb.cleanUpDeleted(h.address)
+}
+
+// cleanupReason returns why a job drops the messages of a. The purge of a topic deletes its schedule.
+func (jb *jobs) cleanupReason(a *address) forward.Reason {
+	if !a.deleting || a.isSchedule && jb.addresses.byName[a.name] != nil {
+		return forward.Purged
+	}
+	return forward.Deleted
 }

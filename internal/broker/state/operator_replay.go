@@ -55,7 +55,7 @@ func (op *operator) findReplayTarget(r *command.Replay, p *plan) *command.Refusa
 	case r.ToSubscription != 0:
 		if s == nil || s.unreachable() || s.ending || s.address != p.address {
 			return refusal(command.CondNotFound, "topic %+.300q has no subscription with the ID %x; if it was deleted, "+
-				"name another destination", r.To, r.ToSubscription)
+				"name another or its successor with --to TOPIC::NAME", r.To, r.ToSubscription)
 		}
 	case p.address == nil:
 		return refusal(command.CondNotFound, "there is no queue %+.300q: create it first", r.To)
@@ -177,7 +177,7 @@ func (op *operator) replayRecord(r *storedReplay, h *address, seq uint64, p *pla
 	if full := op.checkCopyFits(to, &in, user); full != nil {
 		return full
 	}
-	op.admission.admitFrom(h, to, &in)
+	op.admission.admit(to, &in)
 	r.Last = origin
 	r.Sent++
 	return nil

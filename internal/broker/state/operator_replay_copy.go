@@ -50,6 +50,10 @@ func (op *operator) copyOf(r *storedReplay, h *address, mi uint32, record *forwa
 	in := op.admission.reread(h, mi)
 	in.only = p.subscription
 	before := msgcodec.Encoded(op.store.overlays[mi])
+	if record.Scheduled {
+		published := msgcodec.MapWithout(before, annotationClient)
+		before = published.Bytes()
+	}
 	wall := &op.cluster.wall
 	arrived := cmp.Or(record.Arrived, record.Time)
 
@@ -60,6 +64,9 @@ func (op *operator) copyOf(r *storedReplay, h *address, mi uint32, record *forwa
 		changes.ExpiryTime = max(expired, wall.now+min(expired-arrived, command.MaxWall))
 	}
 	in.replaceHead(changes.Head(&in.head))
+	if !record.Stamped && op.policies.rulesOf(p.address).stampSender { // its user-id is only its sender's claim
+		in.replaceHead(in.head.WithSender(""))
+	}
 	if deaths := before.Lookup(forward.DeathAnnotation); deaths == nil || forward.KeepsExpiry(deaths) {
 		in.expires = expiryOf(&in.head, wall)
 	}
@@ -77,7 +84,7 @@ func (op *operator) copyOf(r *storedReplay, h *address, mi uint32, record *forwa
 		source := itinerary{op.duplicates.visitOf(key, r.Source, record.SubscriptionID != 0)}
 		before = parseItinerary(before).followedBy(source).addTo(before)
 	}
-	in.overlay, _ = forward.Merge(before, added.Bytes()) // the mark matters most
+	in.overlay, _ = forward.Merge(before, added.Bytes(), true) // the mark matters most
 	return in
 }
 

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -97,4 +98,61 @@ func TestQueueIsEmptyingUntilItsPurgeIsRecorded(t *testing.T) {
 	if records := b.m.History("q").Records; !before || b.m.IsEmptying("q") || records != 8 {
 		t.Fatalf("emptying: %t, then %t with %d records", before, b.m.IsEmptying("q"), records)
 	}
+}
+
+func TestConsumerCannotPushOutTheMarkOfACopy(t *testing.T) {
+	b := newBroker(t)
+	p := withHistory(b, 9)
+	p.send("q", "a")
+	p.settle(1, command.Accepted, b.refs()...)
+	first := b.beginReplay("first", 0).Number
+	b.wantStep(first, 1, 1)
+	var large msgcodec.MapBuilder
+	large.Text("x-stack", strings.Repeat("x", msgcodec.MaxOverlay-64))
+	b.do(1, &command.Settle{Conn: p.id, Link: 1, Refs: b.refs(), Disposition: command.Disposition{
+		Outcome: command.Modified, Annotations: large.Bytes(),
+	}})
+	p.settle(1, command.Accepted, b.refs()...)
+	b.wantStep(b.beginReplay("second", first).Number, 1, 1, 2)
+}
+
+func TestCopyKeepsOnlyAStampedSender(t *testing.T) {
+	b := newBroker(t)
+	p := withHistory(b, 9)
+	claim := string(msgcodec.AppendProperties(nil, &msgcodec.Properties{UserID: []byte("boss")})) + note("pay")
+	p.send("q", claim)
+	p.settle(1, command.Accepted, b.refs()...)
+	b.policy("q", number(command.StampSender, 1))
+	p.send("q", claim)
+	p.settle(1, command.Accepted, b.refs()...)
+	records, _ := b.records("q")
+	b.wantStep(b.beginReplay("again", 0).Number, 2, 1, 2)
+	copies := b.kind(command.EffectDeliver)
+	before, after := b.body(copies[0]), b.body(copies[1])
+	if strings.Contains(before, "boss") || !strings.Contains(after, records[1].User) {
+		t.Fatalf("the copies are %q and %q", before, after)
+	}
+}
+
+func TestReplayUndoesThePurgeOfAScheduledMessage(t *testing.T) {
+	b := newBroker(t)
+	b.policy("#", number(command.History, hour))
+	p := withEmptyTopic(b)
+	p.listenTo(1, "t", command.Subscription{})
+	p.trySchedule("later")
+	b.do(1, &command.QueuePurge{Name: "t"})
+	h, id := b.m.History("t"), b.m.addresses.byName["t"].subs[0].id
+	r := command.Replay{
+		Source: "t", Subscription: id, History: h.Incarnation, End: h.Next, Reasons: 1 << forward.Purged,
+		To: "t", ToSubscription: id,
+	}
+	found, _, err := b.m.ReplayCandidates(&ReplaySelection{ReplayInfo: ReplayInfo{Replay: r}}, nil, 0, r.End)
+	if err != nil || len(found) != 1 || !found[0].IsIn(&r) {
+		t.Fatalf("the candidates are %+v: %v", found, err)
+	}
+	b.do(1, &command.ReplayBegin{Request: 1, Replay: r})
+	b.do(1, &command.ReplayStep{Source: "t", ID: b.accepted(command.EffectQueue).Number, Positions: []uint64{1}})
+	b.wantTexts()
+	b.tick(1000)
+	b.wantTexts("later")
 }

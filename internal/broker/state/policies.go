@@ -191,7 +191,7 @@ func (pt *policyTable) refreshRules(a *address) {
 		return
 	}
 	r := pt.rulesFor(a.history.origin)
-	a.rules = rules{history: r.history, historyBytes: r.historyBytes, stampSender: r.stampSender}
+	a.rules = rules{history: r.history, historyBytes: r.historyBytes}
 }
 
 // findPolicy returns the index of a pattern's policy in pt.list, or where it would be inserted, and whether it

@@ -248,7 +248,7 @@ func (st *messageStore) setSubOverlay(di uint32, overlay []byte) {
 // subscription sees them.
 func (st *messageStore) annotate(s *subscription, di uint32, annotations []byte) {
 	mi := st.deliveries.At(di).message
-	overlay, complete := forward.Merge(st.overlayOf(s, mi), annotations)
+	overlay, complete := forward.Merge(st.overlayOf(s, mi), annotations, st.cluster.has(command.KeepsHistory))
 	if !st.cluster.has(command.HistoryOutranksAnnotations) {
 		overlay = msgcodec.MergeOverlay(st.overlayOf(s, mi), annotations)
 	} else if !complete {

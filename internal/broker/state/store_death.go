@@ -72,7 +72,7 @@ func (st *messageStore) withDeath(s *subscription, mi uint32, head *msgcodec.Hea
 	if next := step.NextPath(path, ""); next != path {
 		m.Text(forward.PathAnnotation, truncate(next, maxDeathName))
 	}
-	overlay, _ := forward.Merge(before, m.Bytes()) // the new death matters most
+	overlay, _ := forward.Merge(before, m.Bytes(), st.cluster.has(command.KeepsHistory)) // the new death matters most
 	return overlay
 }
 

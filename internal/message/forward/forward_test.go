@@ -92,12 +92,12 @@ func TestMergeMakesSpaceWithoutLosingRecords(t *testing.T) {
 		return m.Bytes()
 	}
 	under := message.MergeOverlay(overlay(OriginalQueue, 200), overlay("old", 3000))
-	merged, complete := Merge(under, overlay("new", 3000))
+	merged, complete := Merge(under, overlay("new", 3000), true)
 	if want := message.MergeOverlay(overlay(OriginalQueue, 200), overlay("new", 3000)); !complete ||
 		!bytes.Equal(merged, want) {
 		t.Errorf("complete: %t; merged: %.60q", complete, merged)
 	}
-	if _, complete := Merge(under, overlay("new", 4000)); complete {
+	if _, complete := Merge(under, overlay("new", 4000), true); complete {
 		t.Error("a record was lost without notice")
 	}
 }

@@ -75,14 +75,16 @@ func joinDeaths(earlier, later message.Encoded) message.Encoded {
 }
 
 // Merge is message.MergeOverlay, except that it makes space by dropping only the annotations of consumers. complete is
-// false if that was not enough, so that the result lacks what earlier steps have recorded.
-func Merge(under, over []byte) (merged []byte, complete bool) {
+// false if that was not enough, so that the result lacks what earlier steps have recorded. In a cluster without
+// replays, ReplayAnnotation is a consumer's like any other.
+func Merge(under, over []byte, hasReplays bool) (merged []byte, complete bool) {
 	merged = message.MergeOverlay(under, over)
 	if len(under)+len(over) <= message.MaxOverlay {
 		return merged, true
 	}
 	records := slices.DeleteFunc(pairs(split(message.ScanMap(under))), func(x entry) bool {
-		return fieldOf(x.key) == Annotations
+		isMark := hasReplays && string(x.key.Name()) == ReplayAnnotation
+		return fieldOf(x.key) == Annotations && !isMark
 	})
 	isLost := func(x entry) bool { return message.Encoded(merged).Lookup(string(x.key.Name())) == nil }
 	if slices.ContainsFunc(records, isLost) {

@@ -52,6 +52,9 @@ type Record struct {
 	ClockShift int64
 	// Delay is how much of its sender's delay was left at Time, in ms. Only replays read it.
 	Delay uint64
+	// Stamped is set if its address stamped senders at Time. Scheduled is set if it left a topic before it was published,
+	// so that no subscription had it yet. Only replays read them.
+	Stamped, Scheduled bool
 	// Position is the message's position in the address that it left, and Incarnation the ID of that address.
 	Incarnation, Position uint64
 	// Attempts counts its deliveries, and Sent the messages that Commit sent.
@@ -65,13 +68,26 @@ type Record struct {
 	Subscription, Owner string
 }
 
-// Append appends the record's note to dst. docs/format/state.md describes it.
+// These bits share a byte of the note with the reason.
+const (
+	noteScheduled = 0x40
+	noteStamped   = 0x80
+)
+
+// Append appends the record's note to dst. docs/format/history.md describes it.
 func (r *Record) Append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, r.SentBy)
 	if r.Reason == 0 {
 		return dst
 	}
-	dst = append(binary.AppendUvarint(dst, r.Commit), byte(r.Reason))
+	reason := byte(r.Reason)
+	if r.Scheduled {
+		reason |= noteScheduled
+	}
+	if r.Stamped {
+		reason |= noteStamped
+	}
+	dst = append(binary.AppendUvarint(dst, r.Commit), reason)
 	for _, n := range [...]int64{r.Time, r.ClockShift, r.Time - r.Arrived} {
 		dst = binary.AppendVarint(dst, n)
 	}
@@ -96,7 +112,10 @@ func DecodeRecord(note []byte) Record {
 	if f.Len() == 0 {
 		return r
 	}
-	r.Commit, r.Reason = f.Uint(), Reason(f.Byte())
+	r.Commit = f.Uint()
+	reason := f.Byte()
+	r.Reason = Reason(reason &^ (noteScheduled | noteStamped))
+	r.Scheduled, r.Stamped = reason&noteScheduled != 0, reason&noteStamped != 0
 	r.Time, r.ClockShift = f.Int(), f.Int()
 	r.Arrived = r.Time - f.Int()
 	r.Incarnation = f.Uint()

@@ -143,7 +143,10 @@ func (x *intruder) createTemporary() (*engine.Link, error) {
 }
 
 func (x *intruder) settle() error {
-	forged := message.Map{{Key: message.Symbol(forward.DeathAnnotation), Value: gatewaytest.Forged}}
+	forged := message.Map{
+		{Key: message.Symbol(forward.DeathAnnotation), Value: gatewaytest.Forged},
+		{Key: message.Symbol(forward.ReplayAnnotation), Value: gatewaytest.Forged},
+	}
 	for _, l := range x.receivers {
 		for _, d := range x.inbox[l] {
 			d.Dispose(x.state(gatewaytest.Pick[amqp.DeliveryState](x.u, &amqp.Accepted{}, &amqp.Accepted{}, &amqp.Rejected{},

@@ -165,12 +165,7 @@ func dispositionOf(state amqp.DeliveryState) (d command.Disposition, err *amqp.E
 		}
 	case *amqp.Modified:
 		d = command.Disposition{Outcome: command.Modified, Failed: x.DeliveryFailed, UndeliverableHere: x.UndeliverableHere}
-		// Only the broker may set the death annotation, because "oncemq dlq retry" sends a message to the
-		// address in it, with an operator's permissions.
-		isDeath := func(p message.Pair) bool {
-			return p.Key == message.Symbol(forward.DeathAnnotation) || p.Key == forward.DeathAnnotation
-		}
-		if own := slices.DeleteFunc(slices.Clone(x.MessageAnnotations), isDeath); len(own) > 0 {
+		if own := slices.DeleteFunc(slices.Clone(x.MessageAnnotations), isBrokerOnly); len(own) > 0 {
 			d.Annotations = message.AppendValue(nil, own)
 		}
 	default:
@@ -178,4 +173,15 @@ func dispositionOf(state amqp.DeliveryState) (d command.Disposition, err *amqp.E
 	}
 	err = amqpError(gateway.CheckDisposition(&d))
 	return d, err
+}
+
+// isBrokerOnly reports whether a consumer may not set an annotation. "oncemq dlq retry" sends a message to the address
+// in its death, with an operator's permissions. A replay leaves out a message if another has the mark of its copy.
+func isBrokerOnly(p message.Pair) bool {
+	switch p.Key {
+	case forward.DeathAnnotation, message.Symbol(forward.DeathAnnotation),
+		forward.ReplayAnnotation, message.Symbol(forward.ReplayAnnotation):
+		return true
+	}
+	return false
 }
