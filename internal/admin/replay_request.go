@@ -51,6 +51,11 @@ const asOfForm = "%d.%d.%d"
 func (q *ReplayRequest) parse(source string, now int64) (r command.Replay, err error) {
 	r = command.Replay{Source: source, NewWork: q.NewWork}
 	r.To, _, _ = strings.Cut(cmp.Or(q.To, source), "::")
+	for _, name := range [...]string{source, r.To} {
+		if address, isHistory := command.CutHistory(name); isHistory {
+			return r, fmt.Errorf("name the queue or topic itself, %.300q, and not its history", address)
+		}
+	}
 	if (q.Name != "" || q.Resume) && !bridgeName.MatchString(q.Name) {
 		return r, errors.New("a replay's name has 1 to 100 letters, digits, dots, hyphens and underscores")
 	}

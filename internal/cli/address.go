@@ -56,6 +56,7 @@ func (c *call) deleteAddress(kind, name string) error {
 	if err != nil {
 		return err
 	}
+	c.warnIfKept(q)
 	return c.removeMessages(http.MethodDelete, addressPath(kind, name), "deleted")
 }
 
@@ -83,6 +84,7 @@ func (c *call) purgeAddress(kind, name string) error {
 			return err
 		}
 	}
+	c.warnIfKept(q)
 	return c.removeMessages(http.MethodPost, addressPath(kind, name, "purge"), "purged")
 }
 

@@ -76,6 +76,9 @@ func (c *call) move(queue string, to func(*admin.Message) destination) error {
 	if err != nil {
 		return err
 	}
+	if to == nil {
+		c.warnIfKept(&q)
+	}
 	var seen atomic.Uint64
 	x := mover{
 		call: c, queue: queue, batch: map[destination][]uint64{}, closed: map[destination]error{},

@@ -76,7 +76,8 @@ func (c *call) movePositions(queue string, to destination) error {
 	if err != nil {
 		return err
 	}
-	if _, err := c.peek(admin.KindQueue, queue); err != nil {
+	q, err := c.peek(admin.KindQueue, queue)
+	if err != nil {
 		return err
 	}
 	named, incarnation := uint64(len(positions)), c.number("incarnation")
@@ -86,6 +87,7 @@ func (c *call) movePositions(queue string, to destination) error {
 		}
 	}
 	if to.address == "" && len(positions) > 0 {
+		c.warnIfKept(q)
 		if err := c.confirm("Remove %s from queue %s?", counted(len(positions), "message"), queue); err != nil {
 			return err
 		}

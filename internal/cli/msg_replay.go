@@ -218,6 +218,7 @@ func (x *replayer) explain(r *admin.ReplayReport) {
 	if !r.HistorySince.IsZero() {
 		x.PrintErrf("warning: the history only reaches back to %s\n", withZone(r.HistorySince))
 	}
+	x.warnIfUnread(r.To)
 	if r.Repeats > 0 {
 		x.PrintErrln("warning: an earlier replay has some of these messages too; see oncemq msg replays")
 	}

@@ -5,7 +5,6 @@ import (
 	"io"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -60,18 +59,6 @@ func addressCommand(kind, columns string) *cobra.Command {
 		onCluster("resume"+arg, "Resume delivery", pause(http.MethodDelete, "resumed")),
 		onCluster("why"+arg, "Explain why messages are waiting, and show the policies that apply",
 			func(c *call) error { return why(c, kind) }))
-}
-
-// historyLines returns the lines of "queue info" that say how far back a history reaches, if there is one.
-func historyLines(h *admin.QueueHistory) []string {
-	switch {
-	case h == nil:
-		return nil
-	case h.Records == 0:
-		return []string{"history:\tno records"}
-	}
-	return []string{fmt.Sprintf("history:\t%s of %s, back to %s", counted(h.Records, "record"), counted(h.Bytes, "byte"),
-		cell("oldest", h.Oldest.UTC().Format(time.RFC3339)))}
 }
 
 // creation says what a create command has done.

@@ -26,6 +26,21 @@ func TestReplay(t *testing.T) {
 	s.scenario("reaches only its own subscription", keepsToItsSubscription)
 	s.scenario("takes no route and displaces nothing", displacesNothing)
 	s.scenario("needs its permissions until the end", needsPermissions)
+	s.scenario("finds its records after slips of the operator", survivesSlips)
+}
+
+func survivesSlips(s *site) {
+	s.run("policy set slip history=7d", "")
+	s.send("slip", 1, 4, order)
+	for _, rm := range []string{"msg rm slip --position 1", "msg rm slip -s n=2", "queue purge slip", "queue rm slip"} {
+		s.run(rm, "warning: the messages stay in .*history.slip")
+	}
+	s.fails("policy set slip history=7", "add a unit")
+	s.fails("policy set slip max-messages=9", "may drop its history")
+	s.run("queue create slip", "")
+	s.run("msg replay slip --reason removed,purged", "^4 messages were")
+	s.wantWaiting("slip", 1, 2, 3, 4)
+	s.run("policy set slip max-messages=9 --yes", "was set")
 }
 
 func continuesAsItBegan(s *site) {
@@ -106,6 +121,7 @@ func selects(s *site) {
 	s.fails("msg replay some --since=", "is empty")
 	s.fails("msg replay some --to nowhere --dry-run", "no queue")
 	s.fails("msg replay smoe", "check the name")
+	s.fails("msg replay $history.some", "not its history")
 }
 
 func keepsToItsSubscription(s *site) {
@@ -147,7 +163,7 @@ func displacesNothing(s *site) {
 	s.run("policy set ring max-messages=3 when-full=ring", "")
 	s.send("ring", 9, 9, order)
 	s.run("route add back --from ring --to old", "")
-	s.fails("msg replay old --to ring --wait 0", "would push out")
+	s.fails("msg replay old --to ring --wait 0", "nobody reads .ring.*would push out")
 	s.wantWaiting("ring", 9, 1, 2)
 	s.wantWaiting("old")
 
