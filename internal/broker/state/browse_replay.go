@@ -69,7 +69,8 @@ func (v *View) ReplayCandidates(
 		if !v.store.exists(h, next) {
 			continue
 		}
-		_, note := v.store.peek(h, next)
+		head, note := v.store.peek(h, next)
+		steps += len(head) / recordedPerStep // nothing is paged out before the call ends
 		record := forward.DecodeRecord(note)
 		if !s.spans(&record) {
 			continue

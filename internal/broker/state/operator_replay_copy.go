@@ -6,6 +6,8 @@ import (
 	"encoding/hex"
 	"slices"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
@@ -19,6 +21,7 @@ import (
 const (
 	markReplay = "replay"
 	markWork   = "work"
+	markDeaths = "deaths"
 
 	markSource            = "source"
 	markSourceIncarnation = "source-incarnation"
@@ -33,6 +36,12 @@ const (
 func markNumber(mark msgcodec.Encoded, key string) uint64 {
 	n, _ := mark.Lookup(key).Bits64()
 	return n
+}
+
+// isReplayedSinceDeath reports whether a message with deaths was replayed after the last of them.
+func isReplayedSinceDeath(overlay msgcodec.Encoded) bool {
+	mark := markOf(overlay)
+	return mark != nil && markNumber(mark, markDeaths) == xxhash.Sum64(overlay.Lookup(forward.DeathAnnotation))
 }
 
 // originOf returns the origin of a record in the history of source.
@@ -108,6 +117,9 @@ func newMark(
 		m.Long(markWork, int64(r.ID))
 	} else if work := markNumber(earlier, markWork); work != 0 {
 		m.Long(markWork, int64(work))
+	}
+	if deaths := overlay.Lookup(forward.DeathAnnotation); deaths != nil {
+		m.Long(markDeaths, int64(xxhash.Sum64(deaths)))
 	}
 	origin := originOf(r.Source, record, overlay)
 	m.Text(markSource, truncate(r.Source, maxDeathName))

@@ -156,3 +156,19 @@ func TestReplayUndoesThePurgeOfAScheduledMessage(t *testing.T) {
 	b.tick(1000)
 	b.wantTexts("later")
 }
+
+func TestReplayReadsFewLargeHeadsAtATime(t *testing.T) {
+	b := newBroker(t)
+	b.noTwin = true
+	p := withHistory(b, 0)
+	for range 3 {
+		p.send("q", withProperty("large", strings.Repeat("x", browseSteps*recordedPerStep/2)))
+	}
+	b.do(1, &command.QueuePurge{Name: "q"})
+	b.tick(0)
+	b.beginReplay("large", 0)
+	found, _, err := b.m.ReplayCandidates(&ReplaySelection{ReplayInfo: b.m.Replays("q")[0]}, nil, 0, 4)
+	if records := b.m.History("q").Records; err != nil || len(found) != 2 || records != 3 {
+		t.Fatalf("one call has read %d of %d records: %v", len(found), records, err)
+	}
+}

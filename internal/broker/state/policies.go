@@ -465,7 +465,11 @@ func (pt *policyTable) ttlApplies(a *address, overlay []byte) bool {
 		return true
 	}
 	all := parseDeaths(overlay)
-	return len(all) == 0 || r.expiryAddress != a.name && all[len(all)-1].queue != a.name
+	if len(all) == 0 {
+		return true
+	}
+	replayed := pt.cluster.has(command.KeepsHistory) && isReplayedSinceDeath(overlay)
+	return r.expiryAddress != a.name && (all[len(all)-1].queue != a.name || replayed)
 }
 
 // anyHold reports whether some policy sets when-full=hold.

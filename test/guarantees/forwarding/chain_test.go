@@ -52,7 +52,8 @@ func TestMessageKeepsItsMeaningThroughAnyChainOfSteps(t *testing.T) {
 	running.Wait()
 	t.Log(counts.events)
 	for _, event := range strings.Fields(
-		"route move copy retry rejected max-failures eviction expiry failure bridge loop export history return send-back") {
+		"route move copy retry rejected max-failures eviction expiry failure bridge loop export " +
+			"history replay return send-back") {
 		if counts.of(event) == 0 && *chains >= pairs {
 			t.Errorf("no chain had the event %q", event)
 		}
@@ -138,12 +139,20 @@ func (c *chain) run(sender, receiver protocol) {
 	if sender.stampsTime {
 		twin.CreatedAt = got.CreatedAt
 	}
+	if c.want.replay != "" {
+		marked := map[string]any{forward.ReplayProperty: c.want.replay}
+		maps.Copy(marked, twin.Properties)
+		twin.Properties = marked
+	}
 	c.equal("the delivery count", failures, c.want.failures)
 	c.equal("the duplicate ID", got.DuplicateID, sent.DuplicateID)
 	if c.want.recorded != "" && got.Annotations[forward.RecordPrefix+"time"] != nil { // JMS shows no such annotations
 		c.equal("the exported record's reason", got.Annotations[forward.RecordPrefix+"reason"], c.want.recorded)
+	}
+	if c.want.recorded != "" {
 		isRecord := func(name string, _ any) bool { return strings.HasPrefix(name, forward.RecordPrefix) }
 		maps.DeleteFunc(got.Annotations, isRecord)
+		maps.DeleteFunc(got.Properties, isRecord) // STOMP has only headers
 	}
 	for field, want := range contentOf(twin) {
 		c.equal(field.String(), contentOf(got)[field], want)

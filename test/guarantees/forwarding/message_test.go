@@ -90,7 +90,7 @@ const noteAnnotation = "x-opt-note"
 // recorded are the annotations that a message gains on its way.
 var recorded = []string{
 	forward.DeathAnnotation, forward.OriginalAddress, forward.OriginalQueue, forward.OriginalID, forward.ActualExpiry,
-	forward.PathAnnotation, message.ViaAnnotation, noteAnnotation,
+	forward.PathAnnotation, message.ViaAnnotation, noteAnnotation, forward.ReplayAnnotation,
 }
 
 // contentOf returns the fields that a sender sets, other than times and the duplicate ID.

@@ -43,6 +43,7 @@ type model struct {
 	failures     uint32
 	note         string
 	recorded     string // the reason in its last record that was exported
+	replay       string // the name of the latest
 	// deaths is the whole history. The last recent of them came after the latest bridge or import.
 	deaths                     []death
 	recent                     int
@@ -70,6 +71,10 @@ func (m *model) apply(step forward.Step, from place, reason string, took time.Du
 			m.expires = span{}
 		case cell{forward.Expiry, forward.Remaining}, cell{forward.Expiry, forward.Absolute}:
 			m.expires = m.expires.widened(took)
+		case cell{forward.Expiry, forward.Renewed}:
+			if m.expires.isSet() { // the time of each arrival is known only to the second
+				m.expires.to = time.Now().Add(lifetime + maxActions*time.Second)
+			}
 		case cell{forward.Delay, forward.Cleared}:
 			m.due = span{}
 		case cell{forward.Delay, forward.Absolute}:

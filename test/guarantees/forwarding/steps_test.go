@@ -18,7 +18,7 @@ import (
 // are listed twice, because all others end it.
 var actions = []func(*chain){
 	(*chain).move, (*chain).retry, (*chain).reject, (*chain).evict, (*chain).expire, (*chain).fail,
-	(*chain).bridge, (*chain).bridge, (*chain).export, (*chain).export, (*chain).record,
+	(*chain).bridge, (*chain).bridge, (*chain).export, (*chain).export, (*chain).record, (*chain).replay,
 }
 
 // died follows the message through a step within its cluster.
@@ -94,6 +94,24 @@ func (c *chain) expire() {
 	c.note("expiry", to)
 	defer c.at.setPolicy(c.ctx, admin.Settings{"expiry-address": to.queue, "max-ttl": 1})()
 	c.died(forward.Expire, "expired", to)
+}
+
+// replay takes the message through its queue's history.
+func (c *chain) replay() {
+	from, to := c.at, c.choose(c.at.site)
+	c.note("replay", to)
+	defer from.setPolicy(c.ctx, admin.Settings{"history": time.Hour.Milliseconds()})()
+	if c.want.due.isSet() {
+		from.purge(c.ctx)
+	} else {
+		from.consume(c.ctx, func(d *oncemq.Delivery) error { return d.Accept(c.ctx) })
+	}
+	c.want.replay = fmt.Sprint("step-", len(c.story))
+	request := admin.ReplayRequest{Name: c.want.replay, To: to.queue, Reasons: []string{"consumed", "purged"}}
+	c.equal("the copies", must(from.api.Replay(c.ctx, from.queue, request, func(admin.ReplayReport) {})).Sent, uint64(1))
+	c.want.apply(forward.Replay, from, "replayed", 0)
+	c.arrive(to)
+	c.checkStored()
 }
 
 // fail lets a consumer return the message with an annotation.

@@ -27,6 +27,25 @@ func TestReplay(t *testing.T) {
 	s.scenario("takes no route and displaces nothing", displacesNothing)
 	s.scenario("needs its permissions until the end", needsPermissions)
 	s.scenario("finds its records after slips of the operator", survivesSlips)
+	s.scenario("has a prepared message only after its commit", waitsForTheDecision)
+}
+
+func waitsForTheDecision(s *site) {
+	s.send("sales", 1, 1, order)
+	bills := must(s.session.Sender(s.ctx, "bills"))
+	s.run("queue create ledger", "")
+	s.run("route add book --from bills --to ledger --copy", "")
+	from := must(s.session.NewReceiver(s.ctx, "sales", nil))
+	tx := must(s.session.Begin(s.ctx))
+	check(tx.Accept(must(from.Receive(s.ctx))))
+	check(tx.Send(s.ctx, bills, order(2)))
+	check(tx.Prepare(s.ctx, "sale-1"))
+	check(from.Close(s.ctx))
+	s.run("msg replay sales", "^0 messages were")
+	check(s.client.CommitPrepared(s.ctx, "sale-1"))
+	s.run("trace order-1 --in sales|bills|ledger", "in transaction sale-1.*order-2 in bills.*order-2 in ledger")
+	s.run("msg replay sales", "^1 messages were")
+	s.wantWaiting("sales", 1)
 }
 
 func survivesSlips(s *site) {
