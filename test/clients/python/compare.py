@@ -28,12 +28,12 @@ PERSISTENT = pika.BasicProperties(delivery_mode=2)
 
 # Each has its method, the messages of one run, whether they must be there first, and what the two clients do.
 WORKLOADS = [
-    ("send", 1200, False, "`client.send`", "publish with a confirm"),
-    ("send_batches", 10_000, False, "100 sends in a transaction", "the same"),
-    ("work", 1000, True, "`consume`, with a send", "publish with a confirm, then ack"),
-    ("receive_batches", 10_000, True, "`receive_batch` of 100", "100 messages, then one ack"),
-    ("receive", 10_000, True, "`consume` without a send, `prefetch=100`", "ack each, without waiting"),
-    ("receive_singly", 1000, True, "`consume` without a send", "ack each in a transaction"),
+    ("send", 1200, False, "`client.send`", "pika: publish with a confirm"),
+    ("send_batches", 10_000, False, "100 sends in a transaction", "pika: the same"),
+    ("work", 1000, True, "`consume`, with a send", "pika: publish with a confirm, then ack"),
+    ("receive_batches", 10_000, True, "`receive_batch` of 100", "pika: 100 messages, then one ack"),
+    ("receive", 10_000, True, "`consume` without a send, `prefetch=100`", "pika: ack each, without waiting"),
+    ("receive_singly", 1000, True, "`consume` without a send", "pika: ack each in a transaction"),
 ]
 ASYNCIO_WORKLOADS = [
     ("work", 1000, True, "asyncio's `consume`, with a send", "our blocking one"),
@@ -91,6 +91,22 @@ class Ours:
 
 
 class OursWithAsyncio(Ours):
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        self.runner = asyncio.Runner()
+        self.async_client = oncemq.aio.connect(self.address)
+
+    def send_batches(self, count: int) -> None:
+        """Like the blocking client's, this leaves a connection open for the worker."""
+
+        async def send_batch() -> None:
+            async with self.async_client.transaction() as tx:
+                for _ in range(BATCH):
+                    await tx.send("in", BODY)
+
+        for _ in range(count // BATCH):
+            self.runner.run(send_batch())
+
     def work(self, count: int, forward: bool = True, prefetch: int = 1) -> None:
         async def handle(tx: oncemq.aio.Transaction, message: oncemq.Message) -> None:
             nonlocal count
@@ -98,14 +114,14 @@ class OursWithAsyncio(Ours):
                 await tx.send("out", message.body)
             count -= 1
             if not count:
-                client.stop()
+                self.async_client.stop()
 
-        async def consume() -> None:
-            async with client:
-                await client.consume("in", handle, prefetch=prefetch)
+        self.runner.run(self.async_client.consume("in", handle, prefetch=prefetch))
 
-        client = oncemq.aio.connect(self.address)
-        asyncio.run(consume())
+    def close(self) -> int:
+        self.runner.run(self.async_client.close())
+        self.runner.close()
+        return super().close()
 
 
 class Pika:
@@ -212,7 +228,7 @@ def measure(side: Ours | Pika, method: str, count: int, filled: bool) -> tuple[f
 
 
 def compare(cluster: Cluster, pairs: int, scale: float, only: str) -> str:
-    lines = ["| Ours | pika's | Messages a second | Ratio (range) | Client's CPU, µs |", "|---|---|---|---|---|"]
+    lines = ["| Ours | Compared with | Messages a second | Ratio (range) | Client's CPU, µs |", "|---|---|---|---|---|"]
     rows = [(partial(Ours, cluster), Pika, *each) for each in WORKLOADS]
     rows += [(partial(OursWithAsyncio, cluster), partial(Ours, cluster), *each) for each in ASYNCIO_WORKLOADS]
     for our_side, its_side, method, full_count, filled, our_way, its_way in rows:
