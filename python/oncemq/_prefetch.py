@@ -135,7 +135,8 @@ class PrefetchingWorker(Worker):
 
     async def _commit(self, job: Job, state: TransactionState) -> None:
         await state.commit(job, None)
-        state.reported()
+        if not job.interrupted():
+            state.reported()
 
     async def _commit_finished(self, job: Job) -> None:
         joint = TransactionState(self._timeout, self._stopping)

@@ -155,8 +155,10 @@ class Worker:
         """Commit, and receive the next message in the same job, which saves two switches between threads."""
         # Only this commit asks for the next message, so that none waits behind a handler that commits by itself.
         await state.commit(job, None, None if self._stopping() else lambda each: each.ask_for(self._source, 1))
+        if job.interrupted():  # the broker must keep the outcome, because the application may ask for it
+            return
         state.reported()  # now, because the next receive closes the session if the worker stops
-        if state.result is Outcome.COMMITTED and not self._stopping() and not job.interrupted():
+        if state.result is Outcome.COMMITTED and not self._stopping():
             # An exception here would stop the worker. The next receive meets the cause again, if it lasts.
             with contextlib.suppress(Unavailable, Refused):
                 self._ahead = await self._receive(job)

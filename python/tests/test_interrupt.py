@@ -13,6 +13,7 @@ import logging
 import os
 import signal
 import sys
+import threading
 import unittest
 from unittest import mock
 
@@ -318,7 +319,25 @@ class ApplicationThreadTest(Sweep):
                 self.assertEqual(signal.getsignal(signal.SIGTERM), signal.SIG_DFL)
                 self.expect(["copy", "copy"] if handled and self.outcome(handled[0]) else ["original"])
 
+        # The end of consume would let the broker forget the outcomes that this compares.
+        self.enterContext(mock.patch("oncemq._connection.Connection.close_token", return_value=False))
         self.sweep(scenario, depth=None if nodes.LONG else 2)
+
+    def test_broker_keeps_the_outcome_of_a_workers_interrupted_commit(self):
+        async def interrupted(state, job, *rest):
+            await commit(state, job, *rest)
+            ids.append(state.id)
+            signal.pthread_kill(threading.main_thread().ident, signal.SIGUSR1)
+            await oncemq._driver.sleep(WAIT, job.interrupted)
+
+        ids = []
+        commit = TransactionState.commit
+        self.addCleanup(signal.signal, signal.SIGUSR1, signal.signal(signal.SIGUSR1, signal.default_int_handler))
+        for prefetch in (1, 5):
+            self.observer.send(self.queue, "original")
+            with mock.patch.object(TransactionState, "commit", interrupted), self.assertRaises(KeyboardInterrupt):
+                self.client.consume(self.queue, lambda tx, message: None, prefetch=prefetch)
+            self.assertIs(self.observer.resolve(ids.pop()), oncemq.Outcome.COMMITTED)
 
     @nodes.long_only
     def test_consume_with_prefetch(self):
