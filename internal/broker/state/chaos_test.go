@@ -697,7 +697,7 @@ func (c *chaos) finishUp() {
 		}
 	}
 	if c.m.store.messages.Len()+c.m.store.deliveries.Len()+c.m.store.chunks.Len()+
-		len(c.m.store.overlays)+len(c.m.store.subOverlays)+len(c.m.store.moved)+len(c.m.store.excluded) != 0 {
+		len(c.m.store.overlays)+len(c.m.store.subOverlays)+c.m.store.moved.Len()+len(c.m.store.excluded) != 0 {
 		c.Fatal("memory is left")
 	}
 	if d := c.m.duplicates; d.ids.Len()+len(d.newest)+len(d.byName)+len(d.due.Items)+len(d.idle.Items)+

@@ -32,7 +32,11 @@ func (m *Machine) pagedChunks() int { return m.store.chunks.Len() - m.store.fram
 func (m *Machine) verifyBodyRefs() error {
 	holders := make(map[bodyLocation]uint32)
 	recorded := make(map[bodyLocation]int)
-	for mi, from := range m.store.moved {
+	moved := m.movedBodies()
+	if len(moved) != m.store.moved.Len() {
+		return fmt.Errorf("%d messages refer to bodies, but %d locations are kept", len(moved), m.store.moved.Len())
+	}
+	for mi, from := range moved {
 		if m.addresses.isRecord(m.store.messages.At(mi)) {
 			recorded[bodyLocation{inc: from.inc, seq: from.seq}]++
 		} else {
@@ -144,4 +148,27 @@ func (m *Machine) verifyChunk(ch *chunk, sum *storeUsage) error {
 		return fmt.Errorf("it tracks %d and weighs %d, counted %d and %d", ch.tracked, ch.weight, tracked, weight)
 	}
 	return nil
+}
+
+// movedBody returns the location to which a message refers, or zero if it has its own body.
+func (m *Machine) movedBody(mi uint32) bodyLocation {
+	if msg := m.store.messages.At(mi); msg.size&flagMoved != 0 {
+		return *m.store.moved.At(msg.body)
+	}
+	return bodyLocation{}
+}
+
+// movedBodies returns the locations to which resident messages refer, by message.
+func (m *Machine) movedBodies() map[uint32]bodyLocation {
+	moved := make(map[uint32]bodyLocation)
+	for _, c := range m.store.chunkAt {
+		ch := m.store.chunks.At(c)
+		for seq := range ch.each(ch.present &^ ch.paged) {
+			mi := m.store.residentIn(ch, seq)
+			if from := m.movedBody(mi); from.inc != 0 {
+				moved[mi] = from
+			}
+		}
+	}
+	return moved
 }

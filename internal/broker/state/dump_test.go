@@ -325,7 +325,7 @@ func (m *Machine) dumpMessage(p func(string, ...any), mi uint32) {
 		p("  arrived %d", at.second())
 	}
 	p("  message %d expires %d due %d size %d flags %x overlay %x moved %v", c.seq, m.store.expiresAt(mi),
-		m.store.due(mi), c.size&sizeMask, c.size&^sizeMask, m.store.overlays[mi], m.store.moved[mi])
+		m.store.due(mi), c.size&sizeMask, c.size&^sizeMask, m.store.overlays[mi], m.movedBody(mi))
 	if _, note := m.store.headAndNote(mi); len(note) > 0 {
 		p("    note %x", note)
 	}

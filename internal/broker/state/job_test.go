@@ -26,10 +26,7 @@ func (b *testBroker) wantStored() {
 				continue
 			}
 			want[string(keys.AppendNumbered(nil, testGroup, keys.Message, q.inc, seq))] = true
-			from, ok := b.m.store.moved[mi]
-			if !ok {
-				from = bodyLocation{inc: q.inc, seq: seq}
-			}
+			from := b.m.store.bodyOf(q, mi)
 			want[string(keys.AppendNumbered(nil, testGroup, keys.Body, from.inc, from.seq))] = true
 		}
 	}
@@ -101,7 +98,7 @@ func TestRangeDeletionsSpareLiveKeys(t *testing.T) {
 			if err := b.m.verify(); err != nil {
 				t.Fatal(err)
 			}
-			if n := len(b.m.store.moved); n < 4 {
+			if n := b.m.store.moved.Len(); n < 4 {
 				t.Fatalf("%d dead letters are left, want 4 or more", n)
 			}
 			b.do(1, &command.QueueDelete{Name: "DLQ.q"})

@@ -32,7 +32,7 @@ func (mm *memoryMeter) memoryUsed() uint64 {
 	n += uint64(mm.store.residentTimers())*expiryCost + uint64(mm.totals.groupsKnown)*groupCost
 	n += uint64(len(mm.store.lifetimes))*lifetimeCost + uint64(len(mm.store.backoffs))*backoffCost
 	n += uint64(len(mm.access.accounts.payers)) * payerCost
-	n += uint64(len(mm.store.moved))*movedCost + mm.store.bodyRefs.cost(mm.cluster)
+	n += uint64(mm.store.moved.Len())*movedCost + mm.store.bodyRefs.cost(mm.cluster)
 	n += uint64(len(mm.addresses.subscriptionByID))*subscriptionCost + uint64(len(mm.store.deliveryAt))*topicDeliveryCost
 	n += uint64(len(mm.addresses.byInc)-mm.addresses.histories.count) * mm.cluster.queueCost()
 	n += uint64(len(mm.links.byID)) * linkCost

@@ -87,7 +87,6 @@ func (m *Machine) addTables() {
 		deliveryAt: make(map[deliveryKey]uint32), subOverlays: make(map[uint32][]byte),
 		excluded: make(map[uint32]exclusions), lifetimes: make(map[uint32]lifetime),
 		backoffs: make(map[uint32]uint32), newest: make(map[valueKey]uint32), valueHashes: make(map[uint32]valueHash),
-		moved:    make(map[uint32]bodyLocation),
 		bodyRefs: bodyRefs{referenced: make(map[bodyChunk]uint64), others: make(map[bodyLocation]uint32)},
 	}
 }

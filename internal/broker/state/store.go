@@ -56,7 +56,7 @@ type messageStore struct {
 	valueHashes map[uint32]valueHash  // the inverse of newest
 	pagedValues compact.Map[struct{}] // the others; see valueEntry
 
-	moved    map[uint32]bodyLocation // by message; the body's location for dead letters and wildcard copies
+	moved    slab.Slab[bodyLocation] // for dead letters, copies and the records of histories
 	bodyRefs bodyRefs
 
 	cache frameList
@@ -94,6 +94,7 @@ type message struct {
 	chunk    uint32 // slab index
 	weight   uint32 // its memory cost (see messageStore.weigh); 0 during the entry that creates it
 	holders  uint32 // number of links that hold it
+	body     uint32 // index in messageStore.moved, if it has flagMoved
 }
 
 const (
@@ -164,7 +165,7 @@ func (st *messageStore) dropExtras(a *address, i uint32) {
 		}
 	}
 	if msg.size&flagMoved != 0 {
-		from := st.moved[i]
+		from := st.bodyOf(a, i)
 		if msg.created() == 0 && a.history == nil {
 			st.writer.deleteMessageKey(keys.Moved, a.inc, msg.seq)
 		}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/slab"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -71,11 +72,27 @@ func (h *bodyRefs) cost(cl *clusterState) uint64 {
 	return uint64(h.bodies) * bodyRefCost
 }
 
+// setBody keeps the location of a resident message's body in moved. It does not count the reference.
+func (msg *message) setBody(moved *slab.Slab[bodyLocation], at bodyLocation) {
+	if msg.body == 0 {
+		msg.body = moved.Alloc()
+	}
+	msg.size |= flagMoved
+	*moved.At(msg.body) = at
+}
+
+// forgetBody frees the location that setBody has kept, if any. The message must be about to leave memory.
+func (msg *message) forgetBody(moved *slab.Slab[bodyLocation]) {
+	if msg.body != 0 {
+		moved.Release(msg.body)
+		msg.body = 0
+	}
+}
+
 // setBodyRef records that a message's body is stored at another location.
 func (st *messageStore) setBodyRef(i uint32, from bodyLocation) {
 	msg := st.messages.At(i)
-	msg.size |= flagMoved
-	st.moved[i] = from
+	msg.setBody(&st.moved, from)
 	if st.addresses.isRecord(msg) {
 		st.bodyRefs.recorded.change(from, true)
 	} else {
@@ -87,7 +104,7 @@ func (st *messageStore) setBodyRef(i uint32, from bodyLocation) {
 func (st *messageStore) bodyOf(a *address, i uint32) bodyLocation {
 	msg := st.messages.At(i)
 	if msg.size&flagMoved != 0 {
-		return st.moved[i]
+		return *st.moved.At(msg.body)
 	}
 	return bodyLocation{a.inc, msg.seq, a.topic}
 }
@@ -101,12 +118,14 @@ func (st *messageStore) existsAt(at bodyLocation) bool {
 
 // dropBodyRef undoes setBodyRef.
 func (st *messageStore) dropBodyRef(i uint32) {
-	if st.addresses.isRecord(st.messages.At(i)) {
-		st.bodyRefs.recorded.change(st.moved[i], false)
+	msg := st.messages.At(i)
+	from := *st.moved.At(msg.body)
+	if st.addresses.isRecord(msg) {
+		st.bodyRefs.recorded.change(from, false)
 	} else {
-		st.bodyRefs.remove(st.moved[i])
+		st.bodyRefs.remove(from)
 	}
-	delete(st.moved, i)
+	msg.forgetBody(&st.moved)
 }
 
 // bodyChunk identifies the bodies of one chunk of an address. The address may already have been deleted.

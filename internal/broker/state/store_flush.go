@@ -142,7 +142,7 @@ func (st *messageStore) flushMessage(c *createdMessage) {
 		return
 	}
 	if !st.addresses.isRecord(msg) {
-		st.writer.valueBuf = st.moved[c.index].append(st.writer.valueBuf[:0])
+		st.writer.valueBuf = st.moved.At(msg.body).append(st.writer.valueBuf[:0])
 		st.writer.insert(st.writer.messageKey(keys.Moved, inc, msg.seq), st.writer.valueBuf)
 	}
 	if msg.size&flagOverlay != 0 {
@@ -163,7 +163,7 @@ func (st *messageStore) encodeMessage(mi uint32) int {
 		r.payer = x.name
 	}
 	if st.addresses.isRecord(msg) {
-		r.body = st.moved[mi]
+		r.body = *st.moved.At(msg.body)
 	}
 	head, note := st.headAndNote(mi)
 	r.note = note

@@ -178,9 +178,9 @@ func (st *messageStore) pageOutMessage(ch *chunk, mi uint32) {
 	}
 	st.forgetTimer(msg)
 	st.forgetHead(msg)
-	if msg.size&(flagOverlay|flagMoved) != 0 {
+	msg.forgetBody(&st.moved)
+	if msg.size&flagOverlay != 0 {
 		st.forgetOverlay(st.overlays, mi)
-		delete(st.moved, mi)
 	}
 	st.access.accounts.detach(mi)
 	st.releaseMessage(ch, mi)
@@ -270,8 +270,7 @@ func (st *messageStore) readMessage(a *address, c uint32, seq uint64) uint32 {
 			r.body = readBodyLocation(&v)
 			mustDecode(a, seq, &v)
 		}
-		st.messages.At(mi).size |= flagMoved
-		st.moved[mi] = r.body
+		st.messages.At(mi).setBody(&st.moved, r.body)
 	}
 	return mi
 }
