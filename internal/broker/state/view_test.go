@@ -54,6 +54,7 @@ func (b *testBroker) argument(typ reflect.Type, name string) reflect.Value {
 		name, b.wall, command.MaxBrowsed, command.NodeID(1), WholeList,
 		command.Subject{Role: isRole, Name: name},
 		&Browser{Browse: command.Browse{Queue: name, Limit: command.MaxBrowsed}},
+		&command.Replay{Source: name, To: name}, &ReplaySelection{},
 	} {
 		if reflect.TypeOf(candidate) == typ {
 			return reflect.ValueOf(candidate)
