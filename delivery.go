@@ -33,7 +33,7 @@ type Modification struct {
 	// Failed counts this attempt as a failure, which increases DeliveryCount and counts towards the redelivery limit.
 	Failed bool
 	// UndeliverableHere prevents redelivery to this receiver for as long as the receiver exists. If all of the queue's
-	// receivers have set it for a message, the message is dead-lettered.
+	// receivers have set it for a message, it waits for a new receiver; docs/messaging/redelivery.md has the limits.
 	UndeliverableHere bool
 	// Annotations are merged into the message's annotations, replacing those with the same keys. The limit is 4 KiB.
 	Annotations map[string]any

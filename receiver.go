@@ -28,10 +28,10 @@ type ReceiverOptions struct {
 	// the end of the queue, ReceiveNoWait returns ErrNoMessage and Receive waits for new messages.
 	Browse bool
 	// Temporary makes the broker create and name a queue for this receiver. Pass an empty address to NewReceiver, and
-	// use Receiver.Address as the ReplyTo. Anyone may send to the queue, but only this receiver can read it. The queue
-	// and its messages are deleted when the receiver closes or the connection is lost. After a failover the receiver
-	// continues with a new queue at a new address (see TemporaryQueueRecreated). Requester handles all this for request
-	// and reply.
+	// use Receiver.Address as the ReplyTo. Senders need the permission send on temp-queue, and only this receiver
+	// can read it. The queue and its messages are deleted when the receiver closes or the connection is lost. After a
+	// failover the receiver continues with a new queue at a new address (see TemporaryQueueRecreated). Requester
+	// handles all this for request and reply.
 	Temporary bool
 }
 
