@@ -16,6 +16,8 @@ import pytest
 PRIVATE = re.compile(r"oncemq(\.\w+)*\._[a-z]|\._(core|commits)\b")
 CORRECTED = {
     "test_wrapped_outage_counts_no_failure": "v0.4.0 and the manual of v0.5.0 count a failure for any other exception",
+    "test_inbox_refuses_an_atomic_block_whose_commit_would_come_later": "the worker retried that mistake for ever",
+    "test_skipping_a_first_delivery_is_a_warning": "the warning named a cause of skips that no longer exists",
 }
 """The tests that expect a wrong result, and must now fail. CHANGELOG.md lists each change."""
 
@@ -60,8 +62,8 @@ class OnlyPublic:
         config.hook.pytest_deselected(items=left_out)
         items[:] = [item for item in items if item not in left_out]
         for item in items:
-            if item.name in CORRECTED:
-                item.add_marker(pytest.mark.xfail(reason=CORRECTED[item.name], strict=True))
+            if reason := CORRECTED.get(item.name.partition("[")[0]):
+                item.add_marker(pytest.mark.xfail(reason=reason, strict=True))
 
 
 def main() -> int:
