@@ -30,7 +30,8 @@ func TestNewTimelineForgetsSessions(t *testing.T) {
 	token := b.one(command.EffectTokenOpened).Tx.Session()
 	p.send("q", "a", "b", "c")
 	p.settle(1, command.Accepted, b.refs()[0])
-	wantOutcome(t, p.commit(command.Commit{Tx: command.NewTxID(id, 1), Sends: []command.TxSend{send("q", "d")}}), command.TxCommitted, "")
+	again := command.Commit{Tx: command.NewTxID(id, 1), Sends: []command.TxSend{send("q", "d")}}
+	wantOutcome(t, p.commit(again), command.TxCommitted, "")
 	wantOutcome(t, p.commit(command.Commit{Tx: command.NewTxID(token, 1), Named: true}), command.TxCommitted, "")
 	b.wantDepth("q", 3, 3)
 

@@ -91,8 +91,12 @@ func compareInboxes(t *testing.T, c *cluster.Cluster, url string) {
 	sent := 0
 	for _, address := range []string{"plain", "routed", "events", "moved"} {
 		for _, m := range []oncemq.Message{
-			{DuplicateID: "ü"}, {DuplicateID: strings.Repeat("x", 300)}, {ID: "sha256:1", Priority: 9},
-			{ID: uint64(1 << 63)}, {ID: oncemq.UUID{1}}, {ID: []byte{0, 1}},
+			{DuplicateID: "ü"},
+			{DuplicateID: strings.Repeat("x", 300)},
+			{ID: "sha256:1", Priority: 9},
+			{ID: uint64(1 << 63)},
+			{ID: oncemq.UUID{1}},
+			{ID: []byte{0, 1}},
 		} {
 			m.To, m.Value = address, "x"
 			c.Check(must(session.Sender(ctx, address)).Send(ctx, &m))

@@ -7,7 +7,7 @@ import (
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
-// Twice the size of the disks passes through a queue whose history has no limit.
+// Row 50. Twice the size of the disks passes through a queue whose history has no limit.
 func TestHistoryGivesWayBeforeADiskIsLow(t *testing.T) {
 	testkit.LongOnly(t)
 	Need(t, "mount")

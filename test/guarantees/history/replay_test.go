@@ -139,7 +139,7 @@ func selects(s *site) {
 	s.fails("msg replay some --since 1h --until 2h", "not before")
 	s.fails("msg replay some --since=", "is empty")
 	s.fails("msg replay some --to nowhere --dry-run", "no queue")
-	s.fails("msg replay smoe", "check the name")
+	s.fails("msg replay somex", "check the name")
 	s.fails("msg replay $history.some", "not its history")
 }
 
