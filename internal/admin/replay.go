@@ -101,7 +101,7 @@ type ReplayReport struct {
 
 func replayOperations() []operation {
 	return []operation{
-		op("listReplays", "GET /api/v1/queues/{name}/replays", "List the replays from the history of a queue or topic",
+		op("listReplays", "GET /api/v1/queues/{name}/replays", "List the replays from a history; also needs browse",
 			named(command.PermManage), (*api).listReplays, nil, listOf{"replays", Replay{}}, ""),
 		op("replayMessages", "POST /api/v1/queues/{name}/replays",
 			"Begin or continue a replay from history, with lines of progress; also needs browse, and send on the destination",

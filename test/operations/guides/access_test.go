@@ -67,7 +67,11 @@ func TestAccessTableOfTheAPI(t *testing.T) {
 					lacks[map[bool]string{true: "#", false: "y"}[to == "$cluster"]] = command.AllPerms.Names()
 				}
 				n.put(admin.Access{Grants: lacks}, "users", "without", "access")
-				n.put(admin.Access{Grants: grants{map[bool]string{true: to, false: "x"}[to == "$cluster"]: {permission}}},
+				needed := []string{permission}
+				if strings.HasSuffix(path, "/replays") { // they also read the history, and send
+					needed = append(needed, "browse", "send")
+				}
+				n.put(admin.Access{Grants: grants{map[bool]string{true: to, false: "x"}[to == "$cluster"]: needed}},
 					"users", "with", "access")
 			}
 			url := strings.NewReplacer("{name}", "x", "{id}", "1", "{action}", "commit").Replace(path)
