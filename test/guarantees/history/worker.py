@@ -9,10 +9,9 @@ import sys
 from dataclasses import replace
 from typing import Any
 
-import psycopg
-
 import oncemq
 import oncemq.sql
+import psycopg
 
 job, url, queue, target = sys.argv[1:]
 
