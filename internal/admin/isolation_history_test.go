@@ -19,7 +19,7 @@ func TestRecordsStayWithinTheGrantsOfTheirQueue(t *testing.T) {
 	for seed := *isolationSeed; seed < *isolationSeed+*isolationSeeds; seed++ {
 		x := newIsolation(t, command.Level, seed, done)
 		x.purgeIntoHistories()
-		x.trace()
+		x.trace("")
 		for _, p := range x.planted {
 			if bytes.Contains(x.seen, p.body) && !x.granted(p, command.PermBrowse) {
 				t.Fatalf("-isolation.seed=%d -isolation.seeds=1: a trace shows %s\n%q", seed, p.body, x.steps)
