@@ -40,10 +40,12 @@ var moreArguments = map[string]string{
 }
 
 // notReads are the commands that have --admin, but need more than the admin API or do not ask a node.
-var notReads = regexp.MustCompile(`^(bench|context|serve|config (check|show|diff)|msg (import|recv)|check probe)`)
+var notReads = regexp.MustCompile(
+	`^(bench|context|serve|config (check|show|diff)|msg (import|recv)|check probe|backup verify)`)
 
 // laterFeatures are the commands for features that the first releases lack.
-var laterFeatures = regexp.MustCompile(`^(bridge|route|leftover|check standby|cluster promote)`)
+var laterFeatures = regexp.MustCompile(
+	`^(bridge|route|leftover|check (standby|production)|cluster promote|msg replays|queue histories)`)
 
 // TestTodaysReadCommandsWorkWithReleasedNodes finds the read commands by trying all commands on today's node: they
 // are those that send no request that changes something. During an upgrade, each must work with a released node too.
