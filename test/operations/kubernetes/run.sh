@@ -61,7 +61,7 @@ build() {
     image "oncemq:$released" "$work/$released/oncemq" serve
   done
   build_broker . "$work/oncemq"
-  "$go" test -C test -c -o "$work/scenarios" ./kubernetes
+  "$go" test -C test -c -o "$work/scenarios" ./operations/kubernetes
   image pause:1 "$work/debian/usr/bin/catatonit" -P
   image "oncemq:$(sed -n 's/^appVersion: //p' packaging/helm/Chart.yaml)" "$work/oncemq" serve
   cp -r packaging/helm "$work/chart"
