@@ -77,13 +77,15 @@ func pruneBackups(c *call) error {
 	for _, origin := range slices.Sorted(maps.Keys(byOrigin)) {
 		own := byOrigin[origin]
 		label := cmp.Or(origin, "an unknown cluster")
-		rivals := own
-		if origin == "" {
-			// These are mostly from before an upgrade, so they must give way to the later backups of a known cluster.
-			rivals = kept
+		// Each of these may be another cluster's last backup. A directory with no others is pruned as one series, because
+		// released scripts move encrypted backups there without their checksum files.
+		if origin == "" && len(byOrigin) > 1 {
+			c.PrintErrf("warning: keeping %s of %s, up to %s; delete those that you no longer need\n",
+				counted(len(own), "backup"), label, own[len(own)-1])
+			continue
 		}
-		count := uint64(len(rivals))
-		surplus, err := c.surplusBackups(dir, own, rivals[count-min(keep, count)])
+		count := uint64(len(own))
+		surplus, err := c.surplusBackups(dir, own, own[count-min(keep, count)])
 		if err != nil {
 			return fmt.Errorf("nothing was deleted, because of the backups of %s: %w", label, err)
 		}

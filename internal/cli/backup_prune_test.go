@@ -120,7 +120,7 @@ func TestPruneCountsEachClusterSeparately(t *testing.T) {
 }
 
 // Release 0.5.0 wrote no checksum files.
-func TestPruneDeletesEncryptedBackupsWithoutChecksumFilesExceptTheNewest(t *testing.T) {
+func TestBackupsOfAKnownClusterDisplaceNoneOfAnUnknownOne(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, t.TempDir())
 	d := newBackupDir(t, true)
@@ -131,9 +131,9 @@ func TestPruneDeletesEncryptedBackupsWithoutChecksumFilesExceptTheNewest(t *test
 	d.wantAfterPrune("2", 2, 3)
 	d.create(n, 4)
 	d.create(n, 5)
-	d.wantAfterPrune("2", 3, 4, 5)
+	d.wantAfterPrune("2", 2, 3, 4, 5)
 	testkit.Must(t, os.WriteFile(d.checksumFile(4), []byte("damaged"), 0o600))
-	d.wantAfterPrune("1", 3, 4, 5)
+	d.wantAfterPrune("1", 2, 3, 4, 5)
 }
 
 func TestOnlyAStoredAndVerifiedBackupIsRecorded(t *testing.T) {
