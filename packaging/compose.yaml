@@ -1,4 +1,4 @@
-# Three nodes on one machine: "docker compose up". docs/operations/packages.md describes how to connect.
+# Three nodes on one machine: "docker compose up". docs/start/install.md describes how to connect.
 name: oncemq
 
 x-container: &container

@@ -92,7 +92,7 @@ def on_post_build(config: Any) -> None:
         links = [(html_path(target), anchor) for _, target, anchor in LINK.findall(path.read_text("utf-8"))]
         headings: dict[str, str] = {}
         for target, _ in links:
-            for heading in re.findall(r'<h\d id="([^"]+)"', (site / resolve(name, target)).read_text("utf-8")):
+            for heading in re.findall(r'<(?:h\d|a) id="([^"]+)"', (site / resolve(name, target)).read_text("utf-8")):
                 headings.setdefault(f"#{heading}", f"{target}#{heading}")
         old = site / html_path(name)
         old.parent.mkdir(parents=True, exist_ok=True)
