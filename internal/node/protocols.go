@@ -8,10 +8,10 @@ import (
 
 	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/frontend"
-	core "github.com/oncemq/oncemq/internal/protocol/core/frontend"
-	openmq "github.com/oncemq/oncemq/internal/protocol/openmq/frontend"
-	openwire "github.com/oncemq/oncemq/internal/protocol/openwire/frontend"
-	stomp "github.com/oncemq/oncemq/internal/protocol/stomp/frontend"
+	corefrontend "github.com/oncemq/oncemq/internal/protocol/core/frontend"
+	openmqfrontend "github.com/oncemq/oncemq/internal/protocol/openmq/frontend"
+	openwirefrontend "github.com/oncemq/oncemq/internal/protocol/openwire/frontend"
+	stompfrontend "github.com/oncemq/oncemq/internal/protocol/stomp/frontend"
 	"github.com/oncemq/oncemq/internal/server"
 )
 
@@ -30,9 +30,9 @@ func (n *Node) allProtocols() []protocol.Protocol {
 			ContainerID: fmt.Sprintf("oncemq-%d", cfg.Node), Version: n.opts.Version, Cluster: topology{n},
 			IdleTimeout: cfg.IdleTimeout,
 		}),
-		openmq.New(openmq.Config{Cluster: topology{n}, Login: cfg.OpenMQLogin, IdleTimeout: cfg.IdleTimeout}),
-		core.New(core.Config{Cluster: &backupTopology{node: n}, Now: time.Now, Random: rand.Uint64}),
-		stomp.New(stomp.Config{Version: n.opts.Version}),
-		openwire.New(openwire.Config{Cluster: likelyTopology{n}, Fence: n.fence, Version: n.opts.Version}),
+		openmqfrontend.New(openmqfrontend.Config{Cluster: topology{n}, Login: cfg.OpenMQLogin, IdleTimeout: cfg.IdleTimeout}),
+		corefrontend.New(corefrontend.Config{Cluster: &backupTopology{node: n}, Now: time.Now, Random: rand.Uint64}),
+		stompfrontend.New(stompfrontend.Config{Version: n.opts.Version}),
+		openwirefrontend.New(openwirefrontend.Config{Cluster: likelyTopology{n}, Fence: n.fence, Version: n.opts.Version}),
 	}
 }

@@ -15,7 +15,7 @@ const pollTime = time.Second
 
 // conn is one connection after its login. It implements gateway.Codec.
 type conn struct {
-	*line
+	*transport
 	gw *gateway.Conn
 	identity
 
@@ -24,23 +24,23 @@ type conn struct {
 	stored    []byte // scratch space for a message that is sent
 	outgoing  outgoing
 
-	failover    failover
-	replay      replay
-	horizon     horizon
-	sessions    sessionTable
-	producers   producerTable
-	consumers   consumerTable
-	txs         txTable
-	temporaries temporaries
-	goodbye     *goodbye // nil unless a close waits
+	failover     failover
+	replay       replay
+	horizon      horizon
+	sessions     sessionTable
+	producers    producerTable
+	consumers    consumerTable
+	txs          txTable
+	temporaries  temporaries
+	pendingClose *pendingClose // nil unless a close waits
 
 	spoke time.Time
 }
 
-func newConn(l *line, gw *gateway.Conn) *conn {
-	c := &conn{line: l, gw: gw, spoke: gw.Now()}
+func newConn(t *transport, gw *gateway.Conn) *conn {
+	c := &conn{transport: t, gw: gw, spoke: gw.Now()}
 	c.in = input{maxMessage: gw.MaxMessageSize(), admit: c.producers.admit}
-	c.outgoing.base = int64(l.random() >> 2)
+	c.outgoing.base = int64(t.random() >> 2)
 	c.failover.c = c
 	c.sessions = sessionTable{c: c, byID: make(map[int64]*session), closing: make(map[int64]bool)}
 	c.producers = producerTable{c: c}
@@ -139,7 +139,7 @@ func (c *conn) onRequest(r *request, p openwire.Command) error {
 func (c *conn) onRemove(r *request, p *openwire.RemoveInfo) {
 	switch id := p.Object.(type) {
 	case openwire.ConnectionID:
-		c.onGoodbye(r, p)
+		c.onClientClose(r, p)
 		return
 	case openwire.SessionID:
 		c.sessions.remove(id.Value, p)
@@ -215,11 +215,11 @@ func (c *conn) Tick(now time.Time) time.Time {
 	}
 	c.producers.resume()
 	c.producers.tick()
-	c.failLateGoodbye(now)
+	c.failOverdueClose(now)
 	c.failover.tick(now)
 	c.consumers.tick(now)
 	c.txs.tick(now)
-	c.txs.endStuck()
+	c.txs.endTimedOut()
 	if c.inactivity == 0 {
 		return now.Add(pollTime)
 	}

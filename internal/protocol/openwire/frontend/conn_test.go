@@ -97,11 +97,11 @@ func TestCommitAndCloseWaitForHeldBackSends(t *testing.T) {
 	commit := c.call(c.commit(), noAnswer)
 	c.tx = openwire.TransactionID{}
 	c.post(c.message(queue("q"), "c"))
-	goodbye := c.call(&openwire.RemoveInfo{Object: c.info.ID}, noAnswer)
+	pendingClose := c.call(&openwire.RemoveInfo{Object: c.info.ID}, noAnswer)
 	c.SetCapacity(command.CapacityOK)
 	c.Wait(time.Second)
 	c.answered(commit, success)
-	c.answered(goodbye, success)
+	c.answered(pendingClose, success)
 	c.Depth("q", 3)
 }
 

@@ -372,7 +372,7 @@ func TestClientTriesAnnouncedAddressesBrieflyUnlessItHasReachedOne(t *testing.T)
 func TestReachingALoadBalancerIsNotReachingTheNodes(t *testing.T) {
 	self := protocol.Member{Address: protocol.Address{Host: "192.0.2.1"}, Self: true}
 	for _, host := range []string{self.Host, newRig(t).dial().token()} {
-		l := line{greeting: &openwire.WireFormatInfo{Host: host}}
+		l := transport{greeting: &openwire.WireFormatInfo{Host: host}}
 		equal(t, l.reachesAnnounced([]protocol.Member{self}), true)
 		l.socket.Balanced = true
 		equal(t, l.reachesAnnounced([]protocol.Member{self}), false)

@@ -23,12 +23,12 @@ const (
 
 // handshake handles the greeting and checks the credentials of ConnectionInfo, which it leaves to the connection.
 type handshake struct {
-	*line
+	*transport
 	login   protocol.Login
 	refused bool
 }
 
-func (h *handshake) Codec(gw *gateway.Conn) gateway.Codec { return newConn(h.line, gw) }
+func (h *handshake) Codec(gw *gateway.Conn) gateway.Codec { return newConn(h.transport, gw) }
 
 func (h *handshake) Step(ctx context.Context, input []byte) protocol.Step {
 	if h.refused {
@@ -138,9 +138,9 @@ func (h *handshake) logIn(ctx context.Context, p *openwire.ConnectionInfo) proto
 }
 
 // refuseLogin also tells the exception listener if the login is a replay, whose answer nobody may await.
-func (l *line) refuseLogin(p *openwire.ConnectionInfo, e *openwire.Exception) {
-	l.accept(p).fail(e)
+func (t *transport) refuseLogin(p *openwire.ConnectionInfo, e *openwire.Exception) {
+	t.accept(p).fail(e)
 	if p.FailoverReconnect {
-		l.write(&openwire.ConnectionError{Exception: e})
+		t.write(&openwire.ConnectionError{Exception: e})
 	}
 }

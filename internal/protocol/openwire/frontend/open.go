@@ -19,7 +19,7 @@ type identity struct {
 	clientID string
 	// credentials is a hash of those that the handshake has checked.
 	credentials [sha256.Size]byte
-	// opening is the login that waits for the log. active is set from its success until the client's goodbye.
+	// opening is the login that waits for the log. active is set from its success until the client's close.
 	opening *openwire.ConnectionInfo
 	active  bool
 	// reconnected means that the client has had an earlier connection.

@@ -15,7 +15,7 @@ func TestCloseThrowsIfSendsStayHeldBack(t *testing.T) {
 	c.Wait(time.Second)
 	c.post(c.message(queue("q"), "b"), c.message(queue("q"), "c"))
 	closing := c.call(&openwire.RemoveInfo{Object: c.info.ID}, noAnswer)
-	c.Wait(goodbyeWait + pollTime)
+	c.Wait(closeWait + pollTime)
 	c.answered(closing, "2 messages were not stored")
 	c.SetCapacity(command.CapacityOK)
 	c.Wait(time.Second)

@@ -47,11 +47,11 @@ func (*Protocol) MaxRequest() (handshake, open int) {
 
 // Handshake implements protocol.Protocol.
 func (p *Protocol) Handshake(_ context.Context, login protocol.Login) protocol.Handshake {
-	return &handshake{line: newLine(&p.cfg, login.Socket()), login: login}
+	return &handshake{transport: newTransport(&p.cfg, login.Socket()), login: login}
 }
 
 // Codec is the gateway.Adapter for a host that authenticates clients by itself, such as the simulator. Its input begins
 // with the client's greeting, whose token it ignores.
 func (p *Protocol) Codec(gw *gateway.Conn) gateway.Codec {
-	return newConn(newLine(&p.cfg, protocol.Socket{Secure: gw.Peer().Secure}), gw)
+	return newConn(newTransport(&p.cfg, protocol.Socket{Secure: gw.Peer().Secure}), gw)
 }

@@ -23,27 +23,27 @@ const (
 
 // brokerList returns the addresses for a client's next connection. Each has the token as the option wireFormat.host,
 // which is the only text that a client repeats in its greeting. The list is empty if it must not replace the client's.
-func (l *line) brokerList(token command.LedgerToken) string {
-	topology := l.cfg.Cluster.Topology(l.socket)
+func (t *transport) brokerList(token command.LedgerToken) string {
+	topology := t.cfg.Cluster.Topology(t.socket)
 	if !topology.Complete {
 		return ""
 	}
 	scheme := "tcp"
-	if l.socket.Secure {
+	if t.socket.Secure {
 		scheme = "ssl"
 	}
 	members := topology.FailoverOrder()
 	// Behind NAT, a client must soon get to its own addresses. Any other client should stay with the token for as long
 	// as it can, because an outage of its network may end while it tries an address without one.
 	var options string
-	if !l.reachesAnnounced(members) {
+	if !t.reachesAnnounced(members) {
 		options = briefAttempt
 	}
 	var urls []string
 	for round := range listRounds {
 		for _, m := range members {
 			urls = append(urls, fmt.Sprintf("%s://%s?%swireFormat.maxInactivityDuration=%d&wireFormat.host=%s%x-%d",
-				scheme, m.HostPort(), options, l.inactivity.Milliseconds(), tokenPrefix, token[:], round))
+				scheme, m.HostPort(), options, t.inactivity.Milliseconds(), tokenPrefix, token[:], round))
 		}
 	}
 	return strings.Join(urls, ",")
@@ -51,15 +51,15 @@ func (l *line) brokerList(token command.LedgerToken) string {
 
 // reachesAnnounced reports whether the client has come through an address that the nodes announce. Its greeting names
 // the host that it has dialed, but not the port.
-func (l *line) reachesAnnounced(members []protocol.Member) bool {
-	if l.socket.Balanced { // reaching the balancer says nothing about the nodes behind it
+func (t *transport) reachesAnnounced(members []protocol.Member) bool {
+	if t.socket.Balanced { // reaching the balancer says nothing about the nodes behind it
 		return false
 	}
-	if _, ok := parseToken(l.greeting.Host); ok {
+	if _, ok := parseToken(t.greeting.Host); ok {
 		return true
 	}
-	host := strings.Trim(l.greeting.Host, "[]")
-	return !l.socket.Mapped && slices.ContainsFunc(members, func(m protocol.Member) bool {
+	host := strings.Trim(t.greeting.Host, "[]")
+	return !t.socket.Mapped && slices.ContainsFunc(members, func(m protocol.Member) bool {
 		return m.Self && strings.EqualFold(m.Host, host)
 	})
 }

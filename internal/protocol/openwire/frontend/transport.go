@@ -23,8 +23,8 @@ var (
 	errNetwork    = errors.New("networks of brokers are not supported: use a bridge")
 )
 
-// line is what the handshake passes on to the connection.
-type line struct {
+// transport is what the handshake passes on to the connection.
+type transport struct {
 	output
 	cfg    *Config
 	socket protocol.Socket
@@ -36,37 +36,37 @@ type line struct {
 	answered command.Ledger
 }
 
-func newLine(cfg *Config, socket protocol.Socket) *line {
-	return &line{cfg: cfg, socket: socket, output: output{codec: openwire.Codec{Version: openwire.MaxVersion}}}
+func newTransport(cfg *Config, socket protocol.Socket) *transport {
+	return &transport{cfg: cfg, socket: socket, output: output{codec: openwire.Codec{Version: openwire.MaxVersion}}}
 }
 
 // greet answers the client's greeting.
-func (l *line) greet(p *openwire.WireFormatInfo) error {
+func (t *transport) greet(p *openwire.WireFormatInfo) error {
 	if p.Version < openwire.MinVersion {
 		return fmt.Errorf("OpenWire version %d is not supported: use a client with version %d or later",
 			p.Version, openwire.MinVersion)
 	}
-	l.greeting = p
-	l.codec.Version = min(p.Version, openwire.MaxVersion)
-	l.codec.Jakarta = p.UsesJakarta()
+	t.greeting = p
+	t.codec.Version = min(p.Version, openwire.MaxVersion)
+	t.codec.Jakarta = p.UsesJakarta()
 	if p.MaxInactivity > 0 {
 		asked := time.Duration(min(p.MaxInactivity, maxInactivity.Milliseconds())) * time.Millisecond
-		l.inactivity = max(asked, minInactivity)
+		t.inactivity = max(asked, minInactivity)
 	}
 	// By default the client sends no heartbeat in its first 10 s, however short its limit on silence is.
-	firstBeat := min(p.InitialDelay, l.inactivity.Milliseconds()/3)
+	firstBeat := min(p.InitialDelay, t.inactivity.Milliseconds()/3)
 	// There is no limit on frames, because a client would replay a transaction with a larger one for ever.
-	l.write(&openwire.WireFormatInfo{
-		Version: openwire.MaxVersion, MaxInactivity: l.inactivity.Milliseconds(), InitialDelay: firstBeat,
-		MaxFrameSize: math.MaxInt64, TCPNoDelay: true, ProviderName: "OncemQ", ProviderVersion: l.cfg.Version,
+	t.write(&openwire.WireFormatInfo{
+		Version: openwire.MaxVersion, MaxInactivity: t.inactivity.Milliseconds(), InitialDelay: firstBeat,
+		MaxFrameSize: math.MaxInt64, TCPNoDelay: true, ProviderName: "OncemQ", ProviderVersion: t.cfg.Version,
 	})
 	// With a common ID, transaction managers would join the XA branches of connections to different nodes.
-	l.write(&openwire.BrokerInfo{BrokerID: fmt.Sprintf("ID:oncemq-%016x", l.random()), Name: "oncemq"})
+	t.write(&openwire.BrokerInfo{BrokerID: fmt.Sprintf("ID:oncemq-%016x", t.random()), Name: "oncemq"})
 	return nil
 }
 
-func (l *line) random() uint64 {
+func (t *transport) random() uint64 {
 	var b [8]byte
-	l.cfg.Random(b[:])
+	t.cfg.Random(b[:])
 	return binary.BigEndian.Uint64(b[:])
 }

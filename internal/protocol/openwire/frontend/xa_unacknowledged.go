@@ -8,13 +8,13 @@ import (
 )
 
 // After a failover, the client's XAResource.end can throw before it has acknowledged its messages. If the transaction
-// manager then abandons that branch without a rollback, as Narayana does, the consumer becomes mute: it goes on
+// manager then abandons that branch without a rollback, as Narayana does, the consumer goes on
 // receiving, and never acknowledges again. Its later branches would commit their work without their input.
 
-var muteConsumer = refusal(command.CondIllegalState,
+var stoppedAcknowledging = refusal(command.CondIllegalState,
 	"a consumer has stopped acknowledging, because a branch was not rolled back after a failover: replace the consumer")
 
-// checkAcknowledged refuses a branch that may have received from a mute consumer.
+// checkAcknowledged refuses a branch that may have received from such a consumer.
 func (t *txTable) checkAcknowledged(x *transaction) *gateway.Refusal {
 	if !t.c.reconnected || x.failure != nil || !x.hasSilentConsumer() {
 		return nil
@@ -22,7 +22,7 @@ func (t *txTable) checkAcknowledged(x *transaction) *gateway.Refusal {
 	for _, other := range t.byID {
 		undecided := other.id.XA && other.branch.associations == 0 && other.branch.preparedAt.IsZero()
 		if other != x && undecided && len(other.acked) == 0 {
-			return muteConsumer
+			return stoppedAcknowledging
 		}
 	}
 	return nil

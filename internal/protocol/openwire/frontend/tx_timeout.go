@@ -9,14 +9,14 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/openwire"
 )
 
-var stuck = refusal(command.CondTxTimeout,
+var consumerTimedOut = refusal(command.CondTxTimeout,
 	"the consumer's transaction was rolled back by a time-out or a limit, and the application has not ended it")
 
-// endStuck frees the messages of the sessions that hang in a transaction which the gateway has rolled back.
+// endTimedOut frees the messages of the sessions that hang in a transaction which the gateway has rolled back.
 //
 // It must end their consumers for that. The client names its messages only at the commit, and it would go on
 // delivering its own copies of any that were taken back.
-func (t *txTable) endStuck() {
+func (t *txTable) endTimedOut() {
 	var forgotten []*transaction
 	for _, x := range t.byID {
 		if x.gw != nil && x.gw.Forgotten() && x.session != nil && (!x.id.XA || x.branch.associations > 0) {
@@ -30,18 +30,18 @@ func (t *txTable) endStuck() {
 		}
 		x.acked = nil
 		for _, k := range slices.Clone(x.session.consumers) {
-			k.endStuck()
+			k.endTimedOut()
 		}
 	}
 }
 
-// endStuck ends the consumer if it has messages that others could take.
-func (k *consumer) endStuck() {
+// endTimedOut ends the consumer if it has messages that others could take.
+func (k *consumer) endTimedOut() {
 	if k.from.Kind != jms.Queue || k.Unsettled() == 0 || k.c.gw.Done() {
 		return
 	}
 	if !k.c.failover.enabled { // otherwise the end of the connection returns them
 		k.close(openwire.LastDeliveredUnknown)
 	}
-	k.Ended(stuck)
+	k.Ended(consumerTimedOut)
 }

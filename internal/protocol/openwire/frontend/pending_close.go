@@ -10,33 +10,33 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/openwire"
 )
 
-// goodbyeWait is how long a close waits for messages that are held back. After 15 s, the client's close would return
+// closeWait is how long a close waits for messages that are held back. After 15 s, the client's close would return
 // as if they were stored.
-const goodbyeWait = 10 * time.Second
+const closeWait = 10 * time.Second
 
-// goodbye is a close that waits for messages which are held back.
-type goodbye struct {
+// pendingClose is a close that waits for messages which are held back.
+type pendingClose struct {
 	until   time.Time
 	failure *gateway.Refusal
 }
 
-// onGoodbye answers once the client's work is applied and its client ID is free, so that the application can go on at
-// any node as soon as close returns.
-func (c *conn) onGoodbye(r *request, p *openwire.RemoveInfo) {
-	g := &goodbye{until: c.gw.Now().Add(goodbyeWait)}
-	c.goodbye = g
+// onClientClose answers once the client's work is applied and its client ID is free, so that the application can go on
+// at any node as soon as close returns.
+func (c *conn) onClientClose(r *request, p *openwire.RemoveInfo) {
+	g := &pendingClose{until: c.gw.Now().Add(closeWait)}
+	c.pendingClose = g
 	c.active = false
 	c.sessions.removeAll(p)
 	c.producers.queued.whenDone(func() {
-		c.goodbye = nil
+		c.pendingClose = nil
 		c.temporaries.deleteOwn()
 		c.gw.Catalog().ClaimClientID("", false, func(no *gateway.Refusal) { r.finish(cmp.Or(g.failure, no)) })
 	})
 }
 
-// failLateGoodbye drops the messages that a close has waited for in vain, and makes it throw.
-func (c *conn) failLateGoodbye(now time.Time) {
-	g := c.goodbye
+// failOverdueClose drops the messages that a close has waited for in vain, and makes it throw.
+func (c *conn) failOverdueClose(now time.Time) {
+	g := c.pendingClose
 	if g == nil || now.Before(g.until) {
 		return
 	}
