@@ -101,7 +101,7 @@ func (p *Producer) grant(n uint32) {
 // lacksCapacity reports whether the cluster [8.5] or the producer's address is too full. Questions need no
 // capacity.
 func (p *Producer) lacksCapacity() bool {
-	return !p.reserved() && (p.heldBack() || p.heldByPolicy())
+	return !p.reserved() && (p.heldBack() || p.HeldByPolicy())
 }
 
 // stop takes the credit back until feed finds capacity.

@@ -35,8 +35,8 @@ var anonymousWindow = command.HoldWindow{Messages: 4}
 
 func (x *pacing) active() bool { return x.window != command.HoldWindow{} }
 
-// heldByPolicy reports whether a full address holds the producer's next message.
-func (p *Producer) heldByPolicy() bool {
+// HeldByPolicy reports whether a full address holds the producer's next message.
+func (p *Producer) HeldByPolicy() bool {
 	if p.overfilling() && p.c.now.Before(p.pacing.pauseEnd) {
 		return true
 	}
@@ -80,7 +80,7 @@ func (p *Producer) noteOverfills(e *command.Effect) {
 			p.pacing.overfills = append(p.pacing.overfills, o)
 		}
 		p.pacing.pauseEnd = p.c.now.Add(overfillPause)
-		if p.open && !p.over && p.heldByPolicy() {
+		if p.open && !p.over && p.HeldByPolicy() {
 			p.stop()
 		}
 	}
@@ -122,7 +122,7 @@ func (p *Producer) onApplied(e *command.Effect) {
 // widens only by one for each message, because the next may go to a smaller address again.
 func (p *Producer) adaptWindow(inc command.Incarnation, window command.HoldWindow) {
 	switch x := &p.pacing; {
-	case !p.credit.aimed && p.heldByPolicy(): // it stays held, whatever else was on its way
+	case !p.credit.aimed && p.HeldByPolicy(): // it stays held, whatever else was on its way
 	case window != command.HoldWindow{}:
 		x.holder, x.window = inc, atMost(window, uint32(p.windowSize()+1))
 	case x.active():

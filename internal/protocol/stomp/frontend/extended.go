@@ -98,6 +98,16 @@ func extendNack(d command.Disposition, f *stomp.Frame) command.Disposition {
 	return d
 }
 
+// countSend returns the number of a SEND in its transaction, from 1, or 0 if it has no transaction.
+func (t *transactions) countSend(f *stomp.Frame) int {
+	tx, _ := t.of(f) // onSend refuses an unknown one
+	if tx == nil {
+		return 0
+	}
+	tx.sends++
+	return tx.sends
+}
+
 // limitWait starts the time for which a SEND may wait for credit. The socket is not read meanwhile, so the client could
 // otherwise give up only by breaking the connection, which counts a failure for the message that it holds.
 func (s *sender) limitWait(f *stomp.Frame) *gateway.Refusal {
@@ -120,8 +130,10 @@ func (s *sender) checkWait(now time.Time) (next time.Time) {
 	case !s.starved() || s.waitEnd.IsZero() || s.c.ending():
 	case now.Before(s.waitEnd):
 		return s.waitEnd
+	case s.gw.HeldByPolicy():
+		s.c.Refused(refusal(condHeldBack, "%+.300q is full, and takes no message now", s.c.in.Frame.Get("destination")))
 	default:
-		s.c.Refused(refusal(condHeldBack, "%.300q takes no message now: it or the cluster is full, or busy",
+		s.c.Refused(refusal(condHeldBack, "%.300q takes no message now: the cluster is full or busy",
 			s.c.in.Frame.Get("destination")))
 	}
 	return next

@@ -35,6 +35,8 @@ type request struct {
 	// headers are added to its RECEIPT or ERROR.
 	headers []stomp.Header
 	refusal *gateway.Refusal
+	// send is the number of an extended client's SEND in its transaction, or 0.
+	send int
 	// last marks DISCONNECT. counted means that its failure needs no counting against the messages that the client has.
 	done, last, counted bool
 }
@@ -68,6 +70,9 @@ func (o *output) answer(r *request) {
 	f := &stomp.Frame{Command: "RECEIPT"}
 	if r.refusal != nil {
 		f = errorFrame(r.refusal)
+		if r.send > 0 {
+			f.Add("oncemq-send", strconv.Itoa(r.send))
+		}
 	}
 	f.Add("receipt-id", r.receipt)
 	f.Headers = append(f.Headers, r.headers...)

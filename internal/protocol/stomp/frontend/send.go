@@ -69,6 +69,9 @@ func (s *sender) aim(address string) (no *gateway.Refusal) {
 
 func (s *sender) onSend(r *request, f *stomp.Frame) (no *gateway.Refusal) {
 	c, text := s.c, f.Get("destination")
+	if c.extended {
+		r.send = c.txs.countSend(f)
+	}
 	if text == "" {
 		return refusal(command.CondInvalid, "SEND needs the header destination")
 	}

@@ -51,6 +51,8 @@ type transaction struct {
 	// operations counts its acknowledged messages, which the gateway does not know of while they are in covered.
 	operations int
 	commits    bool
+	// sends counts its SEND frames, in the extended mode.
+	sends int
 }
 
 type coverage struct {
