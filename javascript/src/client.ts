@@ -1,4 +1,5 @@
 // The client.
+import { AsyncLocalStorage } from "node:async_hooks";
 import { Deadline, type WaitOptions } from "./deadline.js";
 import { checkOptions, checkResult, describe, NoReply, OncemQError, OutcomeUnknown, RolledBack, rolledBack }
   from "./errors.js";
@@ -14,6 +15,9 @@ import { type ConnectOptions, readSettings } from "./settings.js";
 import { type Transaction, Work } from "./transaction.js";
 import { Worker } from "./worker.js";
 
+/** The client whose handler or transaction function the current code belongs to, until that function has ended. */
+const caller = new AsyncLocalStorage<{ client?: Client }>();
+
 export type Outcome = "committed" | "rolled back";
 
 export interface SendOptions extends MessageFields, WaitOptions {}
@@ -28,6 +32,8 @@ export interface ConsumeOptions {
   selector?: string;
   /** For a topic, the name of a durable subscription, which its consumers share. */
   subscription?: string;
+  /** With false, a topic needs no subscription, and its waiting messages end with the connection. */
+  durable?: boolean;
   /** Stops this call as Client.stop does. */
   signal?: AbortSignal;
 }
@@ -101,7 +107,7 @@ export class Client {
       if (typeof work !== "function") throw new TypeError("transaction needs a function, which gets the transaction");
       const tx = new Work(this.#pool);
       try {
-        const value = checkResult(await work(tx));
+        const value = checkResult(await this.#callProgram(() => work(tx)));
         tx.checkComplete();
         const result = await tx.finish(options);
         if (result !== "committed" && !tx.declined) throw result;
@@ -128,14 +134,16 @@ export class Client {
   consume<Body = unknown>(address: string, handler: Handler<Body>, options: ConsumeOptions = {}): Promise<void> {
     return this.#run(async () => {
       checkAddress(address);
-      checkOptions(options, ["concurrency", "selector", "subscription", "signal"]);
-      const { concurrency = 1, selector, subscription, signal } = options;
+      checkOptions(options, ["concurrency", "selector", "subscription", "durable", "signal"]);
+      const { concurrency = 1, selector, subscription, durable = true, signal } = options;
+      if (subscription && !durable) throw new TypeError("a subscription with a name is always durable");
       if (typeof handler !== "function" || handler.length > 2) {
         throw new TypeError("the handler must be a function of (tx, message). It gets no callback, but may be async");
       }
       if (!Number.isInteger(concurrency) || concurrency < 1) throw new RangeError("concurrency must be 1 or more");
       const stopping = new Deadline(Infinity, signal, this.#stopping);
-      const task = { source: { address, selector, subscription }, handler: handler as Handler, concurrency, stopping };
+      const handle: Handler = (tx, message) => this.#callProgram(() => handler(tx, message as Message<Body>));
+      const task = { source: { address, selector, subscription }, handler: handle, concurrency, durable, stopping };
       const workers = Array.from({ length: concurrency }, () => new Worker(this.#pool, task).run());
       try {
         await Promise.all(workers);
@@ -193,7 +201,10 @@ export class Client {
     this.#stopping.pass("the client has stopped");
   }
 
-  /** Stops, waits for the running calls for up to the client's time-out, and disconnects. */
+  /**
+   * Stops, waits for the running calls for up to the client's time-out, and disconnects. In a handler or transaction,
+   * which would wait for itself, it only starts that.
+   */
   close(): Promise<void> {
     this.stop();
     this.#closing ??= this.#pool.deadline({}).during(async (deadline) => {
@@ -202,7 +213,16 @@ export class Client {
       }
       await this.#pool.close();
     });
-    return this.#closing;
+    return caller.getStore()?.client === this ? Promise.resolve() : this.#closing;
+  }
+
+  async #callProgram<T>(work: () => T | Promise<T>): Promise<T> {
+    const call: { client?: Client } = { client: this };
+    try {
+      return await caller.run(call, work);
+    } finally {
+      call.client = undefined; // its timers and sockets keep the context
+    }
   }
 
   async #run<T>(call: () => Promise<T>): Promise<T> {

@@ -2,7 +2,6 @@
 import { Client, type StompHeaders, Versions } from "@stomp/stompjs";
 import { Deadline } from "./deadline.js";
 import { brokerError, describe, lost, type OncemQError, Refused } from "./errors.js";
-import type { Message } from "./message.js";
 import type { Node, Settings } from "./settings.js";
 import { Socket } from "./socket.js";
 
@@ -18,8 +17,7 @@ export class Misconfigured extends Refused {}
 export interface Send {
   address: string;
   sections: Buffer;
-  /** The message that it replies to. */
-  request?: Message;
+  isReply?: boolean;
 }
 
 /** It does not reconnect. The node closes it after any refusal. */
@@ -36,6 +34,8 @@ export class Connection {
   /** The ID of the transaction whose rollback has ended the connection. */
   refusedCommit?: string;
   readonly #socket: Socket;
+  /** Where the sends of its latest commit go. */
+  #addresses: string[] = [];
   #transactions = 0;
   #receipts = 0;
 
@@ -53,8 +53,9 @@ export class Connection {
       onStompError: ({ headers }) => {
         if (headers["oncemq-outcome"] === "rolled-back") this.refusedCommit = headers["receipt-id"];
         const code = headers["oncemq-condition"];
+        const destination = this.#addresses[Number(headers["oncemq-send"]) - 1];
         const text = String(headers.message).replaceAll("\\c", ":"); // stompjs reads no escapes before the login
-        this.abandon(code ? brokerError(text, code) : new Misconfigured(`${node.url}: ${text}`));
+        this.abandon(code ? brokerError(text, code, destination) : new Misconfigured(`${node.url}: ${text}`));
       },
     });
     this.ready = this.ended.race(new Promise((resolve) => {
@@ -96,12 +97,13 @@ export class Connection {
    * The frames do not go through stompjs, which cannot ask for the receipt of a COMMIT, and would copy each body.
    */
   commit(id: string, sends: Send[], acks: StompHeaders[], waitMs: number): Promise<unknown> {
+    this.#addresses = sends.map(({ address }) => address);
     return this.request((receipt) => {
       const member = `transaction:${id}\n`;
       let text = `BEGIN\n${member}\n\0`;
-      for (const { address, sections, request } of sends) {
+      for (const { address, sections, isReply } of sends) {
         text += `SEND\n${member}destination:${address.replace(/[\\\r\n:]/g, (special) => ESCAPES[special])}\n`;
-        if (request || acks.length > 0) text += "oncemq-drop-if-gone:true\n"; // or the request would come for ever
+        if (isReply || acks.length > 0) text += "oncemq-drop-if-gone:true\n"; // or the request would come for ever
         this.#socket.send(`${text}oncemq-wait:${Math.ceil(waitMs)}\ncontent-length:${sections.length}\n\n`);
         this.#socket.send(sections);
         text = "\0";

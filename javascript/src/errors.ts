@@ -3,10 +3,10 @@ import { inspect } from "node:util";
 
 export const UNAUTHORIZED = "amqp:unauthorized-access";
 export const NOT_FOUND = "amqp:not-found";
-export const DELETED = "amqp:resource-deleted";
 export const FULL = "amqp:resource-limit-exceeded";
 export const FORCED = "amqp:connection:forced";
 export const HELD_BACK = "oncemq:held-back";
+const DELETED = "amqp:resource-deleted";
 const DETACHED = "amqp:link:detach-forced";
 const INTERNAL = "amqp:internal-error";
 
@@ -32,6 +32,8 @@ export class OncemQError extends Error {
 /** The login or a request was refused. Another node would refuse it too. */
 export class Refused extends OncemQError {
   override name = "Refused";
+  /** @internal The address of the refused send, as the client wrote it. */
+  declare destination?: string;
 }
 
 /** No node with a majority behind it answered in time. */
@@ -79,9 +81,10 @@ export class Reject extends OncemQError {
 }
 
 /** Returns the error for an ERROR frame, whose condition lacks the prefix that other clients see. */
-export function brokerError(text: string, code: string): Refused | Unavailable {
+export function brokerError(text: string, code: string, destination?: string): Refused | Unavailable {
   const condition = OTHER_PREFIXES.find((each) => each.endsWith(`:${code}`)) ?? `amqp:${code}`;
-  return [FORCED, INTERNAL].includes(condition) ? lost(text) : new Refused(text, { condition });
+  if ([FORCED, INTERNAL].includes(condition)) return lost(text);
+  return Object.assign(new Refused(text, { condition }), { destination });
 }
 
 /** Returns the error for a connection that has ended. Another node may do better. */

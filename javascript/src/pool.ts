@@ -1,8 +1,8 @@
 // What the calls of one client share.
 import { Deadline, type WaitOptions } from "./deadline.js";
 import { checkOptions, lost, outcomeUnknown, Refused, Unavailable } from "./errors.js";
-import { GoneCallers } from "./gone-callers.js";
 import { Login } from "./login.js";
+import { RefusedReplies } from "./refused-replies.js";
 import { Session } from "./session.js";
 import type { Settings } from "./settings.js";
 
@@ -12,7 +12,7 @@ const IDLE_MS = 60_000;
 /** A client's sessions. */
 export class Pool {
   readonly login: Login;
-  readonly goneCallers = new GoneCallers();
+  readonly refusedReplies = new RefusedReplies();
   /** Passes when the client closes. It is a parent of every wait. */
   readonly closed = new Deadline();
   /** The index of the node to try first. */

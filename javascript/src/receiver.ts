@@ -4,6 +4,7 @@ import { Deadline } from "./deadline.js";
 import { describe, isBlameless, Reject } from "./errors.js";
 import { nameOf } from "./identity.js";
 import type { Message } from "./message.js";
+import type { Pool } from "./pool.js";
 import { decode } from "./sections.js";
 
 const MAX_ERROR = 1024; // the broker keeps no more
@@ -38,17 +39,19 @@ export class Receiver {
   /** The ms for which the queue lets it hold a message. */
   settleTimeout = Infinity;
   readonly #id = String(++lastId);
-  readonly #onError: (error: Error) => void;
+  readonly #pool: Pool;
   #asked = false;
   #draining = false;
+  /** Whether it has given the latest message back by itself. */
+  #skipped = false;
   #arrived?: Delivery;
   #wake = () => {};
 
-  constructor(readonly connection: Connection, readonly source: Source, onError: (error: Error) => void) {
+  constructor(readonly connection: Connection, readonly source: Source, pool: Pool) {
     const { address, selector = "", subscription } = source;
     const shared = subscription && { "subscription-type": "MULTICAST", "x-queue-name": subscription, durable: "true" };
     const headers = { id: this.#id, ack: "client-individual", selector, ...shared };
-    this.#onError = onError;
+    this.#pool = pool;
     this.ready = connection.subscribe(address, headers, (...frame) => this.#onMessage(...frame)).then((answer) => {
       this.isPrivate = answer.destination.startsWith("/topic/") && !subscription && !address.includes("::");
       this.settleTimeout = Number(answer["oncemq-settle-timeout"]) || Infinity;
@@ -65,12 +68,16 @@ export class Receiver {
     }
     try {
       const message = decode(headers, body, subscription ? `${address}::${subscription}` : address);
-      this.#arrived = { receiver: this, headers, message };
+      const delivery = { receiver: this, headers, message };
+      const failure = this.#pool.refusedReplies.take(delivery);
+      if (failure) this.giveBack(headers, failure);
+      else this.#arrived = delivery;
     } catch (cause) {
       const error = new Reject(`the JavaScript client cannot decode a message of ${address}: ${describe(cause)}`);
-      this.#onError(error);
+      this.#pool.settings.onError(error);
       this.giveBack(headers, error);
     }
+    this.#skipped = !this.#arrived;
   }
 
   /** Asks for the next message, unless it has done so. */
@@ -92,9 +99,13 @@ export class Receiver {
 
   /** Takes back the request of next. It returns a message if one was available, on whichever node it was stored. */
   async drain(): Promise<Delivery | undefined> {
-    this.#draining = true;
-    this.connection.ask(this.#id, true);
-    while (this.#draining) await this.#change();
+    do {
+      if (this.#skipped) this.ask();
+      this.#skipped = false;
+      this.#draining = true;
+      this.connection.ask(this.#id, true);
+      while (this.#draining) await this.#change();
+    } while (this.#skipped);
     return this.#take();
   }
 

@@ -9,6 +9,7 @@ import { Parts } from "./identity.js";
 import { asMessage, type Message, type MessageFields, ORIGIN } from "./message.js";
 import type { Pool } from "./pool.js";
 import { checkAddress, type Delivery, Receiver, type Source } from "./receiver.js";
+import { replyFailure } from "./refused-replies.js";
 import { encode, MAX_SIZE } from "./sections.js";
 import { holdTime, Sender } from "./sender.js";
 import type { Result, Session } from "./session.js";
@@ -18,6 +19,7 @@ const GRACE_MS = 3000;
 /** How long a worker's commit waits for a full address. It is below GRACE_MS, so that a stop counts no failure. */
 const WORKER_HOLD_MS = 2000;
 const INBOX_IS_RUNNING = "await an inbox's handler before you use tx or return; its function must not use tx";
+const RECEIVE_IS_RUNNING = "await each tx.receive before the next or the commit: end its wait with timeout or signal";
 
 export interface ReceiveOptions extends WaitOptions {
   /** Takes only the messages that match it. */
@@ -34,8 +36,13 @@ export interface Transaction {
   send(address: string, message: unknown, fields?: MessageFields): void;
   /** Adds the reply to a request, if that wants one. It is dropped if the caller has gone. */
   reply(request: Message, message: unknown, fields?: MessageFields): void;
-  /** Returns the next message, which the commit consumes, or undefined after the time-out. */
+  /** Returns the next message, or undefined after the time-out. Pass the message to accept before the commit. */
   receive<Body = unknown>(address: string, options?: ReceiveOptions): Promise<Message<Body> | undefined>;
+  /**
+   * Lets the commit consume a message from receive. Without it, the commit throws TypeError: a promise cannot tell
+   * whether anybody still waits for it, so only this call shows that the program has the message.
+   */
+  accept(message: Message): void;
   /** Commits, or throws RolledBack or OutcomeUnknown. A further call gives the same outcome, or asks for it again. */
   commit(options?: WaitOptions): Promise<void>;
   /** Rolls back, which counts a failure for each received message. It throws if the commit has been sent. */
@@ -54,6 +61,8 @@ export class Work implements Transaction {
   id: string | undefined;
   /** Whether the program has called rollback. */
   declined = false;
+  /** Whether a message's own reply address has caused the rollback. */
+  replyRefused = false;
   /** How many of an inbox's handlers are running for it. */
   inboxCalls = 0;
   readonly #pool: Pool;
@@ -63,6 +72,7 @@ export class Work implements Transaction {
   readonly #ending = new Deadline();
   readonly #sends: Send[] = [];
   readonly #received: Delivery[] = [];
+  readonly #unaccepted = new Set<Message[typeof ORIGIN]>();
   readonly #receivers: Receiver[] = [];
   #bytes = 0;
   #session?: Session;
@@ -86,22 +96,30 @@ export class Work implements Transaction {
   }
 
   send(address: string, message: unknown, fields?: MessageFields): void {
+    this.#checkMayAdd();
     this.#add(address, message, fields);
   }
 
   reply(request: Message, message: unknown, fields?: MessageFields): void {
-    if (!request.replyTo || this.#pool.goneCallers.has(request)) return;
+    this.#checkMayAdd();
+    if (!request.replyTo) return;
     const correlationId = request.correlationId ?? request.id;
-    this.#add(request.replyTo, message, { ...fields, correlationId }, request);
+    this.#add(request.replyTo, message, { ...fields, correlationId }, true);
   }
 
-  #add(address: string, message: unknown, fields?: MessageFields, request?: Message): void {
-    this.#checkMayAdd();
+  #add(address: string, message: unknown, fields?: MessageFields, isReply = false): void {
     checkAddress(address);
     const sections = this.#parts.add(address, asMessage(message, fields), fields?.duplicateId);
     if (this.#bytes + sections.length > MAX_SIZE) throw new RangeError("a transaction can send at most 64 MiB");
     this.#bytes += sections.length;
-    this.#sends.push({ address, sections, request });
+    this.#sends.push({ address, sections, isReply });
+  }
+
+  accept(message: Message): void {
+    this.#checkOpen();
+    const origin = message?.[ORIGIN];
+    if (this.#unaccepted.delete(origin) || this.#received.some((each) => each.message[ORIGIN] === origin)) return;
+    throw new TypeError("tx.accept needs a message that this transaction has received");
   }
 
   #hold(delivery: Delivery): void {
@@ -137,7 +155,10 @@ export class Work implements Transaction {
   /** Throws BadHandler if a commit now would consume a message whose work is not done. */
   checkComplete(): void {
     this.checkUse();
-    if (this.inboxCalls > 0 && !this.#ending.passed) this.#refuse(INBOX_IS_RUNNING);
+    if (this.#ending.passed) return;
+    if (this.inboxCalls > 0) this.#refuse(INBOX_IS_RUNNING);
+    if (this.#receiving) this.#refuse(RECEIVE_IS_RUNNING);
+    if (this.#unaccepted.size > 0) this.#refuse("pass each message of tx.receive to tx.accept before the commit");
   }
 
   async receive<Body>(address: string, options: ReceiveOptions = {}): Promise<Message<Body> | undefined> {
@@ -145,8 +166,7 @@ export class Work implements Transaction {
     checkAddress(address);
     checkOptions(options, ["timeout", "signal", "selector", "subscription"]);
     const { selector, subscription, ...wait } = options;
-    // After Promise.race, the commit would consume a message that the program has never seen.
-    if (this.#receiving) this.#refuse("await each tx.receive before the next: to end its wait, use timeout or signal");
+    if (this.#receiving) this.#refuse(RECEIVE_IS_RUNNING);
     const message = this.#pool.deadline(wait, this.#ending).during((deadline) =>
       this.#receive({ address, selector, subscription }, deadline, wait.signal));
     this.#receiving = message.catch(() => {});
@@ -172,8 +192,10 @@ export class Work implements Transaction {
       if (delivery && (this.#ending.passed || signal?.aborted)) receiver.giveBack(delivery.headers);
       signal?.throwIfAborted();
       this.#checkOpen();
-      if (delivery) this.#hold(delivery);
-      return delivery?.message;
+      if (!delivery) return undefined;
+      this.#hold(delivery);
+      this.#unaccepted.add(delivery.message[ORIGIN]);
+      return delivery.message;
     }
   }
 
@@ -182,7 +204,7 @@ export class Work implements Transaction {
     const open = async (connection: Connection) => {
       const known = this.#receivers.find((each) =>
         each.connection === connection && JSON.stringify(each.source) === JSON.stringify(source));
-      const receiver = known ?? new Receiver(connection, source, this.#pool.settings.onError);
+      const receiver = known ?? new Receiver(connection, source, this.#pool);
       if (!known) this.#receivers.push(receiver);
       await receiver.ready;
       return receiver;
@@ -228,7 +250,18 @@ export class Work implements Transaction {
     this.id = connection.nextId();
     const answer = connection.commit(this.id, this.#sends, this.#received.map(({ headers }) => headers), waitMs);
     if (askNext) this.#job?.subject.receiver.ask();
-    return this.#session.outcome(connection, this.id, answer, deadline);
+    const result = await this.#session.outcome(connection, this.id, answer, deadline);
+    for (const delivery of this.#received) {
+      const failure = this.#blame(delivery, result);
+      if (failure) this.#pool.refusedReplies.note(delivery, failure);
+    }
+    return result;
+  }
+
+  #blame(delivery: Delivery, error: unknown): Error | undefined {
+    const failure = replyFailure(delivery, error);
+    if (failure) this.replyRefused = true;
+    return failure;
   }
 
   /** Returns the result of a transaction that has ended. If that is unknown, it asks the broker. */
@@ -266,7 +299,8 @@ export class Work implements Transaction {
     for (const delivery of this.#received) {
       // A Reject does not say which of several messages is bad.
       const spared = failure instanceof Reject && delivery !== this.#job?.subject && this.#received.length > 1;
-      delivery.receiver.giveBack(delivery.headers, spared ? new Error(failure.message) : failure);
+      const own = spared ? new Error(failure.message) : this.#blame(delivery, failure);
+      delivery.receiver.giveBack(delivery.headers, own ?? failure);
     }
     return result;
   }
@@ -280,10 +314,7 @@ export class Work implements Transaction {
   async #decideAndRelease(decide: () => Result | Promise<Result>): Promise<Result> {
     await this.#receiving;
     const result = await decide();
-    if (result instanceof RolledBack) {
-      this.#parts.undo();
-      this.#pool.goneCallers.note(this.#sends, result);
-    }
+    if (result instanceof RolledBack) this.#parts.undo();
     const own = this.#receivers.splice(this.#job ? 1 : 0);
     await Promise.all(own.map((receiver) => receiver.close(this.#pool.settings.silence)));
     if (this.#session && !this.#job) this.#pool.putBack(this.#session);

@@ -7,6 +7,7 @@ import {
 } from "./errors.js";
 import type { Pool } from "./pool.js";
 import { type Delivery, Receiver, type Source } from "./receiver.js";
+import { lacksSpace } from "./refused-replies.js";
 import type { Session } from "./session.js";
 import { Work } from "./transaction.js";
 
@@ -18,6 +19,7 @@ export interface Task {
   source: Source;
   handler: Handler;
   concurrency: number;
+  durable: boolean;
   stopping: Deadline;
 }
 
@@ -69,11 +71,15 @@ export class Worker {
 
   /** Handles the messages of one connection. */
   async #subscribe(): Promise<void> {
-    const { source, concurrency, stopping } = this.task;
+    const { source, concurrency, durable, stopping } = this.task;
     const connection = await this.#session.connect(stopping);
-    const receiver = new Receiver(connection, source, this.#report);
+    const receiver = new Receiver(connection, source, this.pool);
     try {
       await stopping.race(receiver.ready);
+      if (receiver.isPrivate && durable) {
+        throw new TypeError(`a failover would lose messages of the topic ${source.address}: name a subscription, ` +
+          "or allow that with durable: false");
+      }
       if (receiver.isPrivate && concurrency > 1) {
         throw new TypeError(`each handler would get every message of the topic ${source.address}: name a subscription`);
       }
@@ -136,7 +142,7 @@ export class Worker {
     }
     if (result === "committed" || tx.declined) return false;
     if (!failure) this.#report(result);
-    return isBlameless(failure ?? result);
+    return tx.replyRefused ? lacksSpace(failure ?? result) : isBlameless(failure ?? result);
   }
 
   #failureOf(error: unknown): Error {

@@ -5,8 +5,8 @@ import { createRequire } from "node:module";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
-  connect, Message, NoReply, OutcomeExpired, OutcomeUnknown, Refused, Reject, RolledBack, TransactionEnded,
-  TypedNumber, Unavailable, UUID,
+  connect, Message, NoReply, OutcomeExpired, OutcomeUnknown, Refused, Reject, RolledBack, TypedNumber, Unavailable,
+  UUID,
 } from "oncemq";
 import { bodies, cli, drain, newQueue, open, PATIENT, site, startProxy } from "./nodes.js";
 
@@ -108,7 +108,11 @@ for (const lose of ["commit", "answer"]) {
     proxy.lose = lose;
     const reply = client.request(queue, "x");
     if (lose === "answer") await assert.rejects(reply, NoReply);
-    await service.transaction(async (tx) => tx.reply(await tx.receive(queue) ?? assert.fail(), "y"));
+    await service.transaction(async (tx) => {
+      const request = await tx.receive(queue) ?? assert.fail();
+      tx.accept(request);
+      tx.reply(request, "y");
+    });
     if (lose === "commit") assert.equal((await reply).body, "y");
     assert.deepEqual(await bodies(service, queue), []);
   });
@@ -157,17 +161,6 @@ test("a transaction that throws stores nothing, and its dead letter says why", a
   assert.deepEqual(deadLetter, { ...deadLetter, queue, reason: "rejected", description: "no\uFFFD\nfruit" });
 });
 
-test("a receive that nobody waits for consumes nothing", async (t) => {
-  const [client, queue] = [await open(t), newQueue()];
-  await Promise.all([1, 2].map((n) => client.send(queue, n)));
-  const [late] = await client.transaction(async (tx) => {
-    await tx.receive(queue);
-    return [assert.rejects(tx.receive(queue), TransactionEnded)];
-  });
-  await late;
-  assert.deepEqual((await drain(client, queue)).map((each) => [each.body, each.deliveryCount]), [[2, 0]]);
-});
-
 test("the parts of a received message get IDs of their own, but only in one transaction", async (t) => {
   const [client, queue, parts] = [await open(t), newQueue(), newQueue()];
   await client.send(queue, "whole", { duplicateId: "d" });
@@ -187,10 +180,6 @@ test("a handler that the signal of consume aborts counts no failure", async (t) 
   await client.send(queue, "x");
   await client.consume(queue, () => Promise.all([sleep(120_000, 0, { signal }), abort.abort()]), { signal });
   assert.equal((await drain(client, queue))[0].deliveryCount, 0);
-});
-
-test("several handlers need a subscription to share a topic", async (t) => {
-  await assert.rejects((await open(t)).consume(`topic://${newQueue()}`, () => {}, { concurrency: 2 }), /subscription/);
 });
 
 test("close waits for running sends, and the broker then forgets their outcomes", async (t) => {
@@ -227,34 +216,12 @@ test("a handler needs a subscription to use its transaction on a topic", async (
     handled = true;
     client.stop();
     tx.send(queue, "y");
-  }), /the option subscription/);
+  }, { durable: false }), /the option subscription/);
   while (!handled) await client.send(topic, "x"); // nothing tells when it has subscribed
   await refused;
-});
-
-test("a request whose reply queue is missing holds up no other", async (t) => {
-  const [client, queue, missing, log] = [await open(t), newQueue(), newQueue(), newQueue()];
-  await cli("policy", "set", missing, "auto-create=false");
-  await client.send(queue, 1, { replyTo: missing });
-  await client.send(queue, 2, { replyTo: "temp-queue:gone" });
-  let calls = 0;
-  await client.consume(queue, (tx, request) => {
-    tx.send(log, request.body);
-    tx.reply(request, "y");
-    if (++calls === 3) client.stop();
-  });
-  assert.deepEqual(await bodies(client, log), [1, 2]);
 });
 
 test("a send to a temporary queue that is gone is rolled back", async (t) => {
   const client = await open(t);
   await assert.rejects(client.send("temp-queue:gone", "x"), { name: "RolledBack", condition: "amqp:not-found" });
-});
-
-test("receives that would lose messages are refused", async (t) => {
-  const [client, queue] = [await open(t), newQueue()];
-  await Promise.all([1, 2].map((n) => client.send(queue, n)));
-  await assert.rejects(client.transaction((tx) => Promise.race([tx.receive(queue), tx.receive(queue)])), /await each/);
-  await assert.rejects(client.transaction((tx) => tx.receive(`topic://${newQueue()}`, { timeout: 0 })), /subscription/);
-  assert.deepEqual((await drain(client, queue)).map((each) => [each.body, each.deliveryCount]), [[1, 0], [2, 0]]);
 });

@@ -41,6 +41,7 @@ export function drain(client, queue) {
   return client.transaction(async (tx) => {
     const messages = [];
     for (let message; (message = await tx.receive(queue, { timeout: 0 }));) messages.push(message);
+    for (const message of messages) tx.accept(message);
     return messages;
   });
 }

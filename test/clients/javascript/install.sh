@@ -19,7 +19,11 @@ for source in "$work/oncemq-npm-1.2.3.tgz" "git+file://$root#$(git -C "$root" re
 
 		connect(process.argv[2], { timeout: 120_000 }).then(async (client) => {
 		  await client.send("installed", { fruit: "plum" });
-		  console.log((await client.transaction((tx) => tx.receive<{ fruit: string }>("installed")))?.body.fruit);
+		  await client.transaction(async (tx) => {
+		    const message = await tx.receive<{ fruit: string }>("installed");
+		    if (message) tx.accept(message);
+		    console.log(message?.body.fruit);
+		  });
 		  await client.close();
 		});
 	END

@@ -62,7 +62,11 @@ func TestPackage(t *testing.T) {
 		"--tls-cert", cert, "--tls-key", key, "--tls-client-ca", ca.File,
 	}})
 	cluster.CLI(t, c.Nodes[0].Admin, site["password"], "user", "add", "shop", "--role", "client", "--password-file", "-")
-	runTests(t, "client.test.js", c, site)
+	cluster.CLI(t, c.Nodes[0].Admin, site["password"], "user", "add", "service", "--password-file", "-")
+	cluster.CLI(t, c.Nodes[0].Admin, "", "grant", "set", "service", "service.#=send,consume,create")
+	for _, name := range []string{"client", "receive", "reply"} {
+		t.Run(name, func(t *testing.T) { runTests(t, name+".test.js", c, site) })
+	}
 }
 
 func TestInbox(t *testing.T) {

@@ -12,7 +12,11 @@ for (const id of ["a", "a", "b"]) await client.send("payments", { account: id, c
 
 const programs = Promise.all(files.map((file) => import(file)));
 /** @param {string} queue */
-const next = (queue) => client.transaction(async (tx) => (await tx.receive(queue))?.body);
+const next = (queue) => client.transaction(async (tx) => {
+  const message = await tx.receive(queue) ?? assert.fail();
+  tx.accept(message);
+  return message.body;
+});
 assert.equal(await next("receipts"), "paid: a pear");
 assert.equal(await next("parcels"), "packed: two pears");
 assert.deepEqual([await next("booked"), await next("booked")], ["a", "b"]);

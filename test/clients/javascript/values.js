@@ -14,6 +14,7 @@ for (const service of ["go", "python", "jms"]) {
 }
 await client.transaction(async (tx) => {
   const request = await tx.receive("node") ?? assert.fail();
+  tx.accept(request);
   tx.reply(request, { ...request, body: { ...Object(request.body), added: 1 } });
 });
 await client.close();

@@ -1,0 +1,54 @@
+// Requests whose reply address the broker refuses. The caller has chosen that address, so the refusal counts as a
+// failure of its request. Otherwise the request would come again for ever, and hold up all other callers.
+import { describe, FULL, HELD_BACK, isBlameless, Refused, RolledBack } from "./errors.js";
+import { nameOf } from "./identity.js";
+import type { Delivery } from "./receiver.js";
+
+const REMEMBERED = 1000;
+
+/** Returns whether the error is a rollback for lack of space. */
+export function lacksSpace(error: unknown): boolean {
+  return error instanceof RolledBack && [FULL, HELD_BACK].includes(error.condition);
+}
+
+/** Returns the failure to count for a request, if its reply address has caused an error that otherwise counts none. */
+export function replyFailure({ message: { replyTo } }: Delivery, error: unknown): Error | undefined {
+  if (typeof replyTo !== "string" || !(error instanceof RolledBack) || !isBlameless(error)) return;
+  const { cause } = error;
+  if (!(cause instanceof Refused)) return;
+  const blamed = lacksSpace(error) ? isCalledFull(replyTo, cause.message) : cause.destination === replyTo;
+  return blamed ? new Error(`the reply was refused: ${describe(cause)}`) : undefined;
+}
+
+/** Only a refusal's text tells a full address from a full cluster or a quota. It quotes the name in ASCII. */
+function isCalledFull(address: string, text: string): boolean {
+  const name = /"((?:[^"\\]|\\.)+)" is full/.exec(text)?.[1].replace(/\\(u.{4}|U.{8}|.)/g, (_, code: string) =>
+    code.length > 1 ? String.fromCodePoint(parseInt(code.slice(1), 16)) : code);
+  if (name === undefined) return false;
+  if (name === address) return true;
+  return address.split("::").some((part) => nameOf(part) === name || part.startsWith("/") && part.endsWith(`/${name}`));
+}
+
+/** A refused commit ends its connection, so the failure can be counted only when the request comes again. */
+export class RefusedReplies {
+  readonly #failures = new Map<string, Error>();
+
+  note(request: Delivery, failure: Error): void {
+    this.#failures.set(keyOf(request), failure);
+    const [oldest] = this.#failures.keys();
+    if (this.#failures.size > REMEMBERED) this.#failures.delete(oldest);
+  }
+
+  /** Returns the failure that is still to be counted for a message, and forgets it. */
+  take(delivery: Delivery): Error | undefined {
+    const key = keyOf(delivery);
+    const failure = this.#failures.get(key);
+    this.#failures.delete(key);
+    return failure;
+  }
+}
+
+function keyOf({ receiver: { source }, headers, message }: Delivery): string {
+  const replyTo = typeof message.replyTo === "string" && message.replyTo;
+  return `${source.address} ${source.subscription} ${headers["oncemq-position"]} ${replyTo}`;
+}
