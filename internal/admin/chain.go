@@ -19,6 +19,8 @@ type Chain struct {
 	// MoreMatches reports that some of those have the ID.
 	Truncated   bool `json:"truncated"`
 	MoreMatches bool `json:"more_matches"`
+	// Inconclusive reports that the search may have missed messages, because they kept moving between addresses.
+	Inconclusive bool `json:"inconclusive"`
 	// Searched counts the messages that were read.
 	Searched uint64 `json:"searched"`
 	// HistoryOff names the searched addresses that keep no history, apart from temporary ones. Reach describes the
@@ -53,6 +55,8 @@ type ChainStep struct {
 	Match string `json:"match,omitempty"`
 	// Message has the queue, position and arrival time of this stay, also if the message has left.
 	Message MessageSummary `json:"message"`
+	// Replay names the replay that has made this copy, if any.
+	Replay string `json:"replay,omitempty"`
 	// Stored is where to read the whole message now.
 	Stored MessageLocation `json:"stored"`
 	// Subscriptions names the subscription that a topic's message has left, or up to ten in which it waits.

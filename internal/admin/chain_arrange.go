@@ -42,7 +42,7 @@ func arrangeChain(nodes []*chainNode, coverage *Chain) []ChainStep {
 		}
 	}
 	for _, n := range nodes {
-		n.explainTransactions(carriers, coverage.Truncated)
+		n.explainTransactions(carriers, coverage.Truncated || coverage.Inconclusive)
 		n.explainMove(coverage)
 	}
 	steps := []ChainStep{}
@@ -132,25 +132,25 @@ func (n *chainNode) explainTransactions(carriers map[string]*chainNode, truncate
 		n.note("trace this message to see what its transaction sent")
 	case int(n.Sent) > n.countSent():
 		n.Missing = int(n.Sent) - n.countSent()
-		n.note("%d of %d not found: %s", n.Missing, n.Sent, why)
+		n.note("%d of %d not found: no queue took it, %s", n.Missing, n.Sent, why)
 	}
 }
 
-// countSent counts the children that its transaction sent. A topic's message counts once for all subscriptions.
+// countSent counts the children that its transaction sent. All copies of a message count once.
 func (n *chainNode) countSent() int {
-	places := map[[2]string]bool{}
+	parts := map[uint32]bool{}
 	for _, child := range n.children {
 		if child.Via == ViaSent {
-			places[[2]string{child.Message.Queue, child.Message.Position}] = true
+			parts[child.found.Record.Part] = true
 		}
 	}
-	return len(places)
+	return len(parts)
 }
 
 // explainMove notes why the message was not found in the queue that it went to.
 func (n *chainNode) explainMove(coverage *Chain) {
 	switch {
-	case n.To == "" || n.moved || !n.found.Later || coverage.Truncated:
+	case n.To == "" || n.moved || !n.found.Later || coverage.Truncated || coverage.Inconclusive:
 	case slices.Contains(coverage.HistoryOff, n.To):
 		n.note("it is no longer in %s, where history is off", n.To)
 	case slices.ContainsFunc(coverage.Reach, func(r HistoryReach) bool { return r.Queue == n.To }):

@@ -89,7 +89,7 @@ type chainSearch struct {
 
 func (s *chainSearch) run(q trace.Query) (*Chain, error) {
 	s.rested = time.Now()
-	q.Pace = s.pace
+	q.Pace, q.Wait = s.pace, s.wait
 	found, err := trace.Search(s.request.Context(), s.api.Node, q)
 	if err != nil {
 		return nil, err
@@ -145,6 +145,14 @@ func (s *chainSearch) pace(searched, total uint64) error {
 		s.rested = time.Now()
 	}
 	return s.report()
+}
+
+// wait fails on a node that has lost the cluster, where no job goes on.
+func (s *chainSearch) wait() error {
+	time.Sleep(5 * shortestRest)
+	ctx, cancel := context.WithTimeout(s.request.Context(), s.api.RequestTimeout)
+	defer cancel()
+	return cmp.Or(s.api.Node.Read(ctx, func(*state.View) {}), s.report())
 }
 
 // report writes a line of progress if one is due. It fails if the client has gone, or has lost a permission.

@@ -16,7 +16,7 @@ import (
 func (a *api) describeStep(r *http.Request, x *trace.Step) (ChainStep, error) {
 	at, record := &x.Located, &x.Record
 	step := ChainStep{
-		Match: x.Match, Left: timeOf(record.Time), To: record.To,
+		Match: x.Match, Left: timeOf(record.Time), To: record.To, Replay: x.Replay(),
 		User: record.User, Client: record.Client, Transaction: record.Transaction, Attempts: record.Attempts,
 		SentBy: decimal(record.SentBy), Commit: decimal(record.Commit), Sent: record.Sent,
 		Stored: MessageLocation{x.Address, decimal(uint64(at.ListedIn)), decimal(at.ListedAs)},
@@ -72,7 +72,8 @@ func decimal(n uint64) string {
 // describeCoverage returns a chain without steps, which tells where the search could look.
 func describeCoverage(found *trace.Result, who caller) *Chain {
 	chain := &Chain{
-		Truncated: found.Truncated, MoreMatches: found.MoreMatches, Searched: found.Searched,
+		Truncated: found.Truncated, MoreMatches: found.MoreMatches, Inconclusive: found.Inconclusive,
+		Searched:   found.Searched,
 		HistoryOff: []string{}, Reach: []HistoryReach{}, NotSearched: []SkippedQueue{},
 	}
 	for _, h := range found.Histories {

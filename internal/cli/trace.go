@@ -48,6 +48,9 @@ func traceMessage(c *call) error {
 	}
 	if len(result.Steps) == 0 {
 		c.PrintErr(coverageText(&result.Chain))
+		if result.Inconclusive || result.Truncated {
+			return fmt.Errorf("the search could not tell whether there is a message %q", q.ID)
+		}
 		return fmt.Errorf("no queue has a message %q: it was consumed, expired or removed and is in no history, "+
 			"its transaction isn't committed, or it never arrived", q.ID)
 	}

@@ -63,8 +63,8 @@ func (s *story) tell(tree []admin.ChainStep, indent string) {
 	if step.Subscribers > 0 && len(step.Subscriptions) > 0 {
 		s.line("", indent, "for "+firstOf(step.Subscriptions, step.Subscribers))
 	}
-	if replay := step.Message.Properties["oncemq_replay"]; replay != "" {
-		s.line("", indent, "as a copy from the replay "+replay)
+	if step.Replay != "" {
+		s.line("", indent, "as a copy from the replay "+step.Replay)
 	}
 	if step.Commit != "" {
 		s.line("", indent, transactionText(step))
@@ -179,6 +179,9 @@ func coverageText(chain *admin.Chain) (text string) {
 	add("history is off in ", chain.HistoryOff)
 	add("history is empty in ", empty)
 	add("history reaches back to ", reaching)
+	if chain.Inconclusive {
+		text += "warning: messages kept moving between queues, so some may be left out; try again\n"
+	}
 	if chain.Truncated {
 		text += "warning: some messages are left out; raise --max-steps, or narrow the search with --in\n"
 	}

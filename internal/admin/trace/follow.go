@@ -46,7 +46,7 @@ func (s *search) examine(x *state.Searchable, position uint64, head, note []byte
 	s.taken[at] = true
 	s.headBytes += len(head)
 	step := &Step{Address: x.Name, Incarnation: x.Incarnation, Head: bytes.Clone(head), Record: record, Match: match}
-	step.Located.Position = position
+	step.position = position
 	s.result.Steps = append(s.result.Steps, step)
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/message/selector"
 )
 
@@ -80,6 +81,16 @@ func (id *ID) isReplayed(value message.Encoded) bool {
 	text, _ := value.Text()
 	before, _, marked := bytes.Cut(text, replayStart)
 	return marked && bytes.HasPrefix(id.text, before) && bytes.Equal(replayMark.ReplaceAll(text, nil), id.text)
+}
+
+// Replay returns the name of the replay that made the step's message, or "". Any sender can set the property, so it
+// counts only together with the broker's mark.
+func (x *Step) Replay() string {
+	if message.Encoded(x.Located.Overlay).Lookup(forward.ReplayAnnotation) == nil {
+		return ""
+	}
+	h := message.SplitHead(x.Head)
+	return string(h.Property(forward.ReplayProperty).Name())
 }
 
 // MessageID returns the encoded ID of the step's message, or nil if it has none.

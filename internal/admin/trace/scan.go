@@ -101,11 +101,15 @@ func (s *search) scanSpan(ctx context.Context, x *state.Searchable, span state.S
 	}
 	span.From = max(span.From, sc.next)
 	sc.next = span.To
-	return s.read(ctx, x.Incarnation, span, func(position uint64, head, note []byte) {
+	unread := span.To - span.From
+	err := s.read(ctx, x.Incarnation, span, func(position uint64, head, note []byte) {
+		unread--
 		s.result.Searched++
 		sc.add(position, note)
 		examine(position, head, note)
 	})
+	s.mayMiss = s.mayMiss || unread > 0
+	return err
 }
 
 // visitor gets the results of state.HeadReader.Read.

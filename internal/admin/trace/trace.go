@@ -6,7 +6,7 @@
 // includes that commit.
 //
 // The broker goes on meanwhile. A message only ever moves to a new position at the end of an address, so the search
-// reads those ends again, in rounds, until a round finds nothing new.
+// reads those ends again, in rounds, until a round finds nothing new and no message can have escaped it.
 //
 // Package admin calls it. It must not know about HTTP, and it changes nothing.
 package trace
@@ -43,6 +43,8 @@ type Query struct {
 	// Pace is called after about every thousand messages, with the number read so far and the expected total. It may
 	// wait, and its error ends the search.
 	Pace func(searched, total uint64) error
+	// Wait is called while a purge or deletion has yet to record a message of the result. Its error ends the search.
+	Wait func() error
 }
 
 // Step is the stay of one message in one address.
@@ -60,6 +62,8 @@ type Step struct {
 	// Earlier is true if the message led to a match, and Later if it came of one. Both are true for a match. If neither
 	// is, it only shares a transaction with such a message, and its other transaction was not followed.
 	Earlier, Later bool
+
+	position uint64
 }
 
 // Result is what a search has found.
@@ -74,7 +78,12 @@ type Result struct {
 	// Truncated is true if messages were left out because of Query.MaxSteps or their size, and MoreMatches if
 	// some of those have the ID.
 	Truncated, MoreMatches bool
+	// Inconclusive is true if the search gave up on messages that kept moving.
+	Inconclusive bool
 }
+
+// maxFruitless limits the rounds that find nothing new, but that a message may have escaped.
+const maxFruitless = 30
 
 // search is the state of one call of Search.
 type search struct {
@@ -88,6 +97,10 @@ type search struct {
 	scans     map[scanKey]*scan
 	histories map[string]state.HistoryInfo
 	denied    map[string]bool
+	// forwards is state.View.Forwards at the latest look. mayMiss is set if this round may have looked for a message
+	// where it no longer was.
+	forwards uint64
+	mayMiss  bool
 
 	taken        map[location]bool
 	headBytes    int                     // the size of the heads of those that were taken
@@ -95,21 +108,28 @@ type search struct {
 	fresh        []uint64                // the sorted commits that this round follows for the first time
 }
 
-// Search runs a query. Its errors are those of the replica and of Query.Pace.
+// Search runs a query. Its errors are those of the replica, Query.Pace and Query.Wait.
 func Search(ctx context.Context, replica Replica, q Query) (Result, error) {
 	s := &search{
 		Query: q, replica: replica, heads: replica.Heads(), scans: map[scanKey]*scan{},
 		histories: map[string]state.HistoryInfo{}, denied: map[string]bool{},
 		taken: map[location]bool{}, transactions: map[uint64]*transaction{},
 	}
-	// Even a fruitless first round needs a second: the message may have moved to an address that was already read.
-	for round, changed := 0, true; changed || round < 2; round++ {
+	for fruitless := 0; !s.result.Inconclusive; {
 		taken, kept := len(s.taken), len(s.result.Steps)
-		if err := s.round(ctx); err != nil {
+		escaped, err := s.round(ctx)
+		if err != nil {
 			return Result{}, err
 		}
-		changed = len(s.taken) > taken || len(s.result.Steps) < kept
 		s.follow()
+		if len(s.taken) > taken || len(s.result.Steps) < kept {
+			continue
+		}
+		if !escaped {
+			break
+		}
+		fruitless++
+		s.result.Inconclusive = fruitless == maxFruitless
 	}
 	s.result.Denied = slices.Sorted(maps.Keys(s.denied))
 	s.result.Histories = slices.SortedFunc(maps.Values(s.histories),
@@ -118,15 +138,24 @@ func Search(ctx context.Context, replica Replica, q Query) (Result, error) {
 }
 
 // round reads the histories last. A message that leaves its queue before it is read or located there is then
-// found in that queue's history.
-func (s *search) round(ctx context.Context) error {
+// found in that queue's history. escaped is true if one may have gone on to another address unseen.
+func (s *search) round(ctx context.Context) (escaped bool, err error) {
+	s.mayMiss = len(s.fresh) > 0
+	var before uint64
+	if err := s.replica.ReadStale(ctx, func(v *state.View) { before = v.Forwards() }); err != nil {
+		return false, err
+	}
 	if err := s.scanAll(ctx, false); err != nil {
-		return err
+		return false, err
 	}
+	missed := s.mayMiss
 	if err := s.locate(ctx); err != nil {
-		return err
+		return false, err
 	}
-	return s.scanAll(ctx, true)
+	if err := s.scanAll(ctx, true); err != nil {
+		return false, err
+	}
+	return missed && s.forwards != before, nil
 }
 
 // locate describes the new steps and the waiting messages as they are now, and drops those that are gone.
@@ -135,12 +164,7 @@ func (s *search) locate(ctx context.Context) error {
 	due := slices.DeleteFunc(slices.Clone(s.result.Steps),
 		func(x *Step) bool { return x.Record.Reason != 0 && x.Located.Size != 0 })
 	for batch := range slices.Chunk(due, perView) {
-		// After an error nothing reads the steps, so it does not matter if this runs late.
-		if err := s.replica.ReadStale(ctx, func(v *state.View) {
-			for _, x := range batch {
-				x.Located, _ = v.Locate(x.Incarnation, x.Located.Position)
-			}
-		}); err != nil {
+		if err := s.locateSome(ctx, batch); err != nil {
 			return err
 		}
 	}
@@ -148,11 +172,33 @@ func (s *search) locate(ctx context.Context) error {
 	return nil
 }
 
+// locateSome waits for the messages that are between their queue and its history.
+func (s *search) locateSome(ctx context.Context, steps []*Step) error {
+	for {
+		// After an error nothing reads the steps, so it does not matter if this runs late.
+		err := s.replica.ReadStale(ctx, func(v *state.View) {
+			for _, x := range steps {
+				x.Located, _ = v.Locate(x.Incarnation, x.position)
+			}
+		})
+		if err != nil || !slices.ContainsFunc(steps, func(x *Step) bool { return x.Located.Unrecorded }) {
+			return err
+		}
+		if err := s.Wait(); err != nil {
+			return err
+		}
+	}
+}
+
 // searchables lists what the query selects and its caller may read.
 func (s *search) searchables(ctx context.Context) (all []state.Searchable, err error) {
 	for next, more := 0, true; more; more = next != 0 {
 		var page []state.Searchable
-		if err := s.replica.ReadStale(ctx, func(v *state.View) { page, next = v.Searchables(next) }); err != nil {
+		if err := s.replica.ReadStale(ctx, func(v *state.View) {
+			s.mayMiss = s.mayMiss || next != 0 && s.forwards != v.Forwards() // from a later page to an earlier one
+			s.forwards = v.Forwards()
+			page, next = v.Searchables(next)
+		}); err != nil {
 			return nil, err
 		}
 		for _, x := range page {

@@ -18,7 +18,7 @@ import (
 // wildcard target of a topic is an address that collects the messages of all topics that match a pattern.
 
 // admission checks limits and quotas, and adds messages to addresses. That includes dead letters, and expired
-// or evicted messages that are forwarded. It has no data of its own.
+// or evicted messages that are forwarded. It stores no data of its own.
 type admission struct {
 	entry      *entry
 	cluster    *clusterState
@@ -32,6 +32,8 @@ type admission struct {
 	history    *historian
 	backlog    *backlog
 	duplicates *duplicateTable
+
+	forwards uint64 // see View.Forwards
 }
 
 // incoming is a message on its way into an address.
@@ -59,6 +61,7 @@ type incoming struct {
 	only *subscription
 	// sentBy is the commit that sent the message, or 0 if that wrote no record to a history.
 	sentBy uint64
+	part   uint32 // its index among the sends of that commit
 }
 
 // read fills in the fields for a message that a client or an operator has sent. It works in place because it
@@ -84,7 +87,7 @@ func (am *admission) storeSend(a *address, s sent, overlay []byte, from *clientK
 		am.entry.steps++
 		return false
 	}
-	in := incoming{overlay: overlay, from: from, payer: payer, only: s.only, sentBy: s.commit}
+	in := incoming{overlay: overlay, from: from, payer: payer, only: s.only, sentBy: s.commit, part: s.part}
 	in.read(am.stamped(a, s.message, s.user), &am.cluster.wall)
 	if s.only != nil {
 		am.entry.steps += len(a.subs)
@@ -160,7 +163,7 @@ func (am *admission) appendMessage(a *address, in *incoming) uint32 {
 	}
 	var note []byte
 	if in.sentBy != 0 {
-		note = (&forward.Record{SentBy: in.sentBy}).Append(make([]byte, 0, binary.MaxVarintLen64))
+		note = (&forward.Record{SentBy: in.sentBy, Part: in.part}).Append(make([]byte, 0, 2*binary.MaxVarintLen64))
 	}
 	am.store.keepHead(mi, in.rawHead, note, in.group)
 	am.store.addToIndexes(a, mi)

@@ -97,8 +97,10 @@ func (am *admission) reread(a *address, mi uint32) incoming {
 	msg := am.store.messages.At(mi)
 	in := incoming{
 		rawHead: am.store.head(nil, mi), size: msg.size & sizeMask, priority: seqnum.Priority(msg.seq),
-		group: am.store.groupCode(mi), payer: am.access.accounts.payerOf(mi), sentBy: am.history.sentBy(mi),
+		group: am.store.groupCode(mi), payer: am.access.accounts.payerOf(mi),
 	}
+	in.sentBy, in.part = am.history.sentBy(mi)
+	am.forwards++
 	in.head = msgcodec.SplitHead(in.rawHead)
 	if a.history != nil {
 		in.priority = in.head.Priority()

@@ -139,12 +139,13 @@ func (hs *historian) describe(s *subscription, mi uint32) forward.Record {
 	}
 	cause.recorded = true
 	r := forward.Record{
-		SentBy: hs.sentBy(mi), Incarnation: uint64(s.address.inc), Position: msg.seq,
+		Incarnation: uint64(s.address.inc), Position: msg.seq,
 		Time: hs.cluster.wall.now, ClockShift: hs.cluster.wall.shift, Arrived: hs.cluster.arrived(arrival),
 		User: cause.by.principal, Client: truncate(cause.by.container, maxRecordedName),
 		Commit: cause.commit, Transaction: cause.name, Sent: cause.sent,
 		Stamped: hs.policies.rulesOf(s.address).stampSender, Scheduled: s.address.isSchedule,
 	}
+	r.SentBy, r.Part = hs.sentBy(mi)
 	if di := hs.store.deliveryOf(s, mi); di != 0 {
 		r.Attempts = hs.store.deliveries.At(di).attempt
 	}
@@ -180,12 +181,11 @@ func (hs *historian) putRecord(a *address, s *subscription, mi uint32, head, not
 	hs.store.weigh(record) // at once, or it would count against the sends that follow in this entry
 }
 
-// sentBy returns the commit that sent a message, or 0 if that wrote no record.
-func (hs *historian) sentBy(mi uint32) uint64 {
+// sentBy returns the commit that sent a message, or 0 if that wrote no record, and its index among the sends.
+func (hs *historian) sentBy(mi uint32) (commit uint64, part uint32) {
 	if hs.store.messages.At(mi).head&headNoted == 0 {
-		return 0
+		return 0, 0
 	}
 	_, note := hs.store.headAndNote(mi)
-	sentBy, _ := forward.Commits(note)
-	return sentBy
+	return forward.SendOf(note)
 }

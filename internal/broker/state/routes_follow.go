@@ -17,6 +17,7 @@ type sent struct {
 	unrouted bool
 	only     *subscription
 	commit   uint64 // see incoming.sentBy
+	part     uint32
 }
 
 // routeArrival is the end of one path of a message.

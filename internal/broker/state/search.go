@@ -1,6 +1,8 @@
 package state
 
 import (
+	"bytes"
+
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
@@ -38,7 +40,7 @@ func (v *View) Searchables(from int) (list []Searchable, next int) {
 		slots = slots[:next]
 	}
 	for _, a := range slots[min(from, len(slots)):] {
-		if a == nil || a.deleting {
+		if a == nil || a.deleting && !v.history.keeps(a) {
 			continue
 		}
 		x := Searchable{Name: a.name, Incarnation: a.inc, Messages: a.depth}
@@ -55,6 +57,9 @@ func (v *View) Searchables(from int) (list []Searchable, next int) {
 	}
 	return list, next
 }
+
+// Forwards returns a number that changes whenever a stored message goes on to another address. It is not replicated.
+func (v *View) Forwards() uint64 { return v.admission.forwards }
 
 // PositionSet holds the position First+i for each bit i of Bits.
 type PositionSet struct{ First, Bits uint64 }
@@ -87,27 +92,37 @@ type Located struct {
 	// names among them.
 	Subscribers   int
 	Subscriptions []string
+	// Unrecorded is set if it is purged or deleted, and a job has yet to add it to the history.
+	Unrecorded bool
 }
 
 // Locate describes one message. ok is false if it is gone, or is only waiting to be removed.
 func (v *View) Locate(inc command.Incarnation, position uint64) (x Located, ok bool) {
 	const maxNames = 10
 	a := v.addresses.byInc[inc]
-	if a == nil || a.deleting {
+	if a == nil || v.store.pager.failed != nil {
 		return x, false
+	}
+	defer catchPageFault(&v.store.pager.failed)
+	mi := v.store.find(a, position)
+	if mi == 0 {
+		return x, false
+	}
+	if a.deleting || !v.backlog.has(a.queue, mi) {
+		return Located{Unrecorded: v.history.keeps(a)}, false
 	}
 	scan := browseScan{a: a, s: a.queue, limit: 1, delayed: true}
-	v.scanRange(&scan, position, position+1)
-	if len(scan.list) == 0 {
-		return x, false
+	v.collect(&scan, position, mi)
+	if len(scan.list) > 0 {
+		x.Browsed = scan.list[0]
+	} else { // it has expired, but its timer has yet to record it or pass it on
+		x.Browsed = v.browsed(a.queue, position, mi)
+		x.Overlay = bytes.Clone(x.Overlay)
 	}
-	x.Browsed = scan.list[0]
 	x.ListedIn, x.ListedAs = v.addresses.countedIn(a).inc, position
 	if a.isSchedule {
 		x.ListedAs |= scheduledBit
 	}
-	defer catchPageFault(&v.store.pager.failed)
-	mi := v.store.find(a, position)
 	for _, s := range a.subs {
 		if s.deleting || !v.backlog.has(s, mi) {
 			continue
@@ -116,6 +131,9 @@ func (v *View) Locate(inc command.Incarnation, position uint64) (x Located, ok b
 		if s.options.Name != "" && len(x.Subscriptions) < maxNames {
 			x.Subscriptions = append(x.Subscriptions, s.options.Name)
 		}
+	}
+	if a.topic && x.Subscribers == 0 && v.IsEmptying(a.name) {
+		return Located{Unrecorded: v.history.keeps(a)}, false
 	}
 	return x, true
 }

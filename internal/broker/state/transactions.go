@@ -241,7 +241,7 @@ func (tr *transactions) applyOperations(c *command.Commit, p *plan) {
 		s, sender := &c.Sends[i], p.conn.account
 		a := tr.addresses.findOrCreate(s.Target, s.Address, s.Routing, sender)
 		send := p.sent(c, i)
-		send.commit = commit
+		send.commit, send.part = commit, uint32(i)
 		if tr.admission.storeSend(a, send, p.ids[i].inherited.addTo(nil), &p.conn.identity, sender.payer()) {
 			tr.duplicates.rememberID(a, p.ids[i])
 		}

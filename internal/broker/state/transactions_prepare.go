@@ -233,6 +233,7 @@ func (tr *transactions) decideBranch(b *branch, action command.BranchAction, heu
 		b.outcome = command.TxCommitted
 		for i := range b.sends {
 			send := sent{message: b.sends[i].Message, user: b.senders.userOf(i, b.owner.principal), commit: sentBy}
+			send.part = uint32(i)
 			tr.storePrepared(&b.sends[i], send, &b.owner, accepted)
 		}
 	}
@@ -292,7 +293,7 @@ func (tr *transactions) storePrepared(s *command.TxSend, send sent, from *client
 // its stamp, which is empty if the message may have passed another user's route.
 func (tr *transactions) storeStranded(topic *address, s sent, user, description string, payer *account) {
 	to := tr.addresses.queueNamed(topic.defaultDeadLetters())
-	in := incoming{payer: payer, sentBy: s.commit}
+	in := incoming{payer: payer, sentBy: s.commit, part: s.part}
 	in.read(tr.admission.stamped(to, s.message, user), &tr.cluster.wall)
 	in.pass(forward.DeadLetter)
 	var overlay msgcodec.MapBuilder

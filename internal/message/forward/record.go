@@ -38,13 +38,15 @@ func (r Reason) String() string {
 	return reasonNames[r]
 }
 
-// Record is what a history knows of a message besides the message itself. A message that still waits has only SentBy.
-// Its encoding is called the message's note. Only the broker writes notes, and consumers never get them.
+// Record is what a history knows of a message besides the message itself. A message that still waits has only SentBy
+// and Part. Its encoding is called the message's note. Only the broker writes notes, and consumers never get them.
 type Record struct {
 	// SentBy identifies the commit that sent the message, and Commit the one that made it leave, by their positions in
 	// the log. Either may be 0.
 	SentBy, Commit uint64
-	Reason         Reason
+	// Part tells apart the messages that SentBy sent, and is equal in all copies of one. Only traces read it.
+	Part   uint32
+	Reason Reason
 	// Time is when the message left, and Arrived when it had entered the queue, in ms since 1970. Arrived is exact to
 	// the second, or 0 if it is unknown.
 	Time, Arrived int64
@@ -77,6 +79,9 @@ const (
 // Append appends the record's note to dst. docs/format/history.md describes it.
 func (r *Record) Append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, r.SentBy)
+	if r.SentBy != 0 {
+		dst = binary.AppendUvarint(dst, uint64(r.Part))
+	}
 	if r.Reason == 0 {
 		return dst
 	}
@@ -107,8 +112,9 @@ var errNote = errors.New("malformed note")
 
 // DecodeRecord is the inverse of Append. The fields that a note lacks are zero.
 func DecodeRecord(note []byte) Record {
-	f := varint.NewReader(note, errNote)
-	r := Record{SentBy: f.Uint()}
+	sentBy, part, rest := cutSend(note)
+	r := Record{SentBy: sentBy, Part: part}
+	f := varint.NewReader(rest, errNote)
 	if f.Len() == 0 {
 		return r
 	}
@@ -132,15 +138,31 @@ func DecodeRecord(note []byte) Record {
 
 // Commits returns the fields SentBy and Commit of a note, which may be empty. It does not allocate.
 func Commits(note []byte) (sentBy, commit uint64) {
-	sentBy, n := binary.Uvarint(note)
-	commit, _ = binary.Uvarint(note[max(n, 0):])
+	sentBy, _, rest := cutSend(note)
+	commit, _ = binary.Uvarint(rest)
 	return sentBy, commit
+}
+
+// SendOf returns the fields SentBy and Part of a note. It does not allocate.
+func SendOf(note []byte) (sentBy uint64, part uint32) {
+	sentBy, part, _ = cutSend(note)
+	return sentBy, part
+}
+
+func cutSend(note []byte) (sentBy uint64, part uint32, rest []byte) {
+	sentBy, n := binary.Uvarint(note)
+	rest = note[max(n, 0):]
+	if sentBy == 0 {
+		return 0, 0, rest
+	}
+	number, n := binary.Uvarint(rest)
+	return sentBy, uint32(number), rest[max(n, 0):]
 }
 
 // Times returns when a note's message left, as Record.Time and in steady time. It does not allocate.
 func Times(note []byte) (wall, steady int64) {
-	f := varint.NewReader(note, errNote)
-	f.Uint() // SentBy
+	_, _, rest := cutSend(note)
+	f := varint.NewReader(rest, errNote)
 	f.Uint() // Commit
 	f.Byte() // Reason
 	wall = f.Int()

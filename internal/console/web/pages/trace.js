@@ -46,6 +46,7 @@ async function load(progress, wanted) {
   const more = flags["max-steps"] === mostSteps ? "Search fewer queues."
     : h("a", { href: withParams({ "max-steps": mostSteps }) }, "Show more");
   return [
+    chain.inconclusive && notice("warning", "Messages kept moving between queues, so some may be left out."),
     chain.truncated && notice("warning", "Some messages are left out. ", more),
     h("div", { class: "traced" },
       card("What happened",

@@ -70,7 +70,6 @@ function box(step, links) {
   const { message: m, stored } = step;
   const [label, tone, picture] = states[step.state] ?? [sentence(step.state).slice(0, -1), "warning", "warning"];
   const whole = href(["queues", stored.queue, "messages", stored.position], { incarnation: stored.incarnation });
-  const replay = m.properties.oncemq_replay;
   return h("div", { class: `step ${tone} ${step.match ? "match" : ""}` },
     h("span", { class: "sign" }, icon(picture)),
     h("div", {},
@@ -82,7 +81,7 @@ function box(step, links) {
           step.left ? moment(step.left) : m.arrived && `since ${moment(m.arrived)}`)),
       h("div", { class: "spread" }, h("p", {}, h("strong", { class: "state" }, label), circumstances(step)),
         !step.sent && transactionID(step)),
-      replay && h("p", { class: "muted" }, `A copy from the replay ${replay}`),
+      step.replay && h("p", { class: "muted" }, `A copy from the replay ${step.replay}`),
       pastOf(step).map((text) => h("p", { class: "muted" }, text)),
       step.via !== "moved" && m.body && !m.body.includes("\ufffd") && mono(m.body.replace(/\s+…$/, ""))));
 }
@@ -126,6 +125,9 @@ function tree([step, ...rest], links) {
  * @param {{links: boolean}} options links makes names lead to the console's pages
  */
 export function drawChain(chain, { links }) {
+  if (chain.steps.length === 0 && (chain.inconclusive || chain.truncated)) {
+    return empty("The search could not tell", "Try again.", "search");
+  }
   if (chain.steps.length === 0) {
     return empty("No message found", "It has left its queue and is in no history, its transaction is not " +
       "committed, or it never arrived.", "search");
