@@ -21,6 +21,8 @@ type QueueHistory struct {
 	Bytes   uint64 `json:"bytes"`
 	// Oldest is when the oldest of the messages left. It is absent if there is none.
 	Oldest time.Time `json:"oldest,omitzero"`
+	// CompleteSince is the time since which every message that left has a record. It is absent if all have one.
+	CompleteSince time.Time `json:"complete_since,omitzero"`
 	// Retention and MaxBytes are the policy settings history and history-bytes.
 	Retention uint64 `json:"retention_ms"`
 	MaxBytes  uint64 `json:"max_bytes"`
@@ -33,7 +35,7 @@ func showHistory(h *state.HistoryInfo) *QueueHistory {
 	}
 	return &QueueHistory{
 		Name: command.HistoryName(h.Name), Address: h.Name, Records: h.Records, Bytes: h.Bytes,
-		Oldest: timeOf(h.Oldest), Retention: h.Retention, MaxBytes: h.MaxBytes,
+		Oldest: timeOf(h.Oldest), CompleteSince: timeOf(h.CompleteSince), Retention: h.Retention, MaxBytes: h.MaxBytes,
 	}
 }
 

@@ -36,6 +36,50 @@ func TestRecordsStayWithinTheGrantsOfTheirQueue(t *testing.T) {
 	}
 }
 
+func TestNewHolderOfANameGetsNoRecordsOfTheOldAddress(t *testing.T) {
+	t.Parallel()
+	x := newIsolation(t, command.Level, 1, map[string]int{})
+	grant := func(pattern string) {
+		team, _ := x.Machine.Access(command.Subject{Name: "team"})
+		team.Grants = []command.Grant{{Pattern: pattern, Perms: command.AllPerms}}
+		x.must(&command.AccessPut{Subject: team.Subject, Revision: team.Revision, Access: team.Access})
+	}
+	wantAccess := func(name string, want bool) {
+		t.Helper()
+		plants := x.recorded(name)
+		for way, read := range map[string]func(){
+			"browse": func() { x.request(http.MethodGet, Path("queues", command.HistoryName(name), "messages"), nil) },
+			"trace":  func() { x.trace("^" + regexp.QuoteMeta(name) + "$") },
+		} {
+			x.seen = nil
+			read()
+			if got := bytes.Contains(x.seen, plants[0].body); got != want {
+				t.Errorf("%s shows a record of %s: %t", way, name, got)
+			}
+		}
+		replay := ReplayRequest{Reasons: []string{"purged"}, DryRun: true}
+		if slices.Contains(ownedTopics, name) {
+			replay.Subscription, replay.To = "all "+name, sinks[0]
+		}
+		status, answer := x.request(http.MethodPost, Path("queues", name, "replays"), replay)
+		if want && status != http.StatusOK || !want && status != http.StatusForbidden {
+			t.Errorf("a replay of %s: %d %s", name, status, answer)
+		}
+	}
+	queue, topic := ownedQueues[0], ownedTopics[0]
+	grant("#")
+	x.purgeIntoHistories()
+	x.must(&command.QueueDelete{Name: queue}, &command.QueueCreate{Name: queue})
+	x.must(&command.QueueDelete{Name: topic}, &command.QueueCreate{Name: topic, Routing: command.Multicast})
+	wantAccess(queue, true)
+	wantAccess(topic, true)
+	grant("elsewhere")
+	grant("#")
+	wantAccess(queue, false)
+	wantAccess(topic, false)
+	wantAccess(ownedQueues[1], true)
+}
+
 func (x *isolation) purgeIntoHistories() {
 	for _, pattern := range []string{"#", "DLQ.#", "$events.#"} {
 		x.must(&command.PolicyPut{Pattern: pattern, Values: []command.PolicyValue{{Setting: command.History, Number: 1e9}}})

@@ -118,9 +118,6 @@ func readNumber(info *command.SettingInfo, text string) (_ json.Number, err erro
 	default:
 		n, err = input.Number(text)
 	}
-	if info.Setting == command.History && n > 0 && n < 1000 { // days were meant, and all records would be dropped
-		err = errors.New("that is less than a second; add a unit, as in 7d")
-	}
 	if n > info.Max {
 		err = fmt.Errorf("too large; write at most %s", limit)
 	}

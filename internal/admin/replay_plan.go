@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -247,6 +248,7 @@ func (x *replayRun) scan(others []state.ReplaySelection, from, to uint64, fn fun
 		err   error
 	}
 	selection, err := state.NewReplaySelection(x.replay)
+	selection.Reader = &state.Reader{User: callerOf(x.r).name, Permit: callerOf(x.r).permit}
 	for err == nil && from < to {
 		var p part
 		p, err = askInTime(x, x.Node.ReadStale, func(v *state.View) (p part) {
@@ -259,6 +261,9 @@ func (x *replayRun) scan(others []state.ReplaySelection, from, to uint64, fn fun
 		from = p.next
 		fn(p.found)
 		err = x.writeProgress()
+	}
+	if errors.Is(err, state.ErrRecordsDenied) {
+		return failure(http.StatusForbidden, "%v", err)
 	}
 	return err
 }

@@ -77,9 +77,6 @@ func putPolicy(c *call, put func(path string, s admin.Settings) error) error {
 
 func setPolicy(c *call) error {
 	return putPolicy(c, func(path string, s admin.Settings) error {
-		if err := c.checkHistoryIsNamed(path, s); err != nil {
-			return err
-		}
 		if err := c.confirmPolicy(c.args[0], s); err != nil {
 			return err
 		}

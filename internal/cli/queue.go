@@ -17,7 +17,7 @@ const (
 		"delayed bytes unsettled_s full stored delivered redelivered consumed"
 	topicColumns = "name subscriptions depth consumers oldest_s paused | " +
 		"in_flight bytes unsettled_s stored delivered consumed"
-	historyColumns = "name records bytes oldest | retention_ms max_bytes"
+	historyColumns = "name records bytes oldest complete_since | retention_ms max_bytes"
 )
 
 // addressCommand returns the command queue or topic, according to kind.

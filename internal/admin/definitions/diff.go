@@ -46,7 +46,7 @@ func Diff(have, want *File, prune bool) (changes []Change, kept []Kept, err erro
 		wantedBridges[name] = spec.Keeping(have.Bridges[name])
 	}
 	bridges, oldBridges := compare("bridge", have.Bridges, wantedBridges)
-	changes, wanted := append([]Change{}, policies...), map[string]bool{}
+	changes, wanted := historiesFirst(policies), map[string]bool{}
 	for i, name := range slices.Concat(want.Queues, want.Topics) {
 		kind := admin.KindQueue
 		wanted[name] = true
@@ -86,6 +86,20 @@ func Diff(have, want *File, prune bool) (changes []Change, kept []Kept, err erro
 		changes = append(changes, c)
 	}
 	return append(changes, slices.Concat(oldPolicies, administratorsLast(have, oldUsers, oldRoles))...), kept, nil
+}
+
+// historiesFirst puts the policies that set history before the others. If a file moves that setting to another pattern,
+// there is then no moment without it, which the cluster would refuse.
+func historiesFirst(policies []Change) []Change {
+	first, rest := []Change{}, []Change{}
+	for _, c := range policies {
+		if settings, _ := c.To.(admin.Settings); settings["history"] != nil {
+			first = append(first, c)
+		} else {
+			rest = append(rest, c)
+		}
+	}
+	return append(first, rest...)
 }
 
 // Policies returns a cluster's policies as they will be after the changes. It may modify all.

@@ -160,8 +160,8 @@ var queueSeries = []struct {
 		func(q *state.Watched) uint64 { return q.History.Bytes },
 	},
 	{
-		"history_oldest_timestamp_seconds", "The time to which the queue's history reaches back.", "",
-		func(q *state.Watched) uint64 { return uint64(q.History.Oldest / 1000) },
+		"history_oldest_timestamp_seconds", "The time to which the queue's history reaches back without a gap.", "",
+		func(q *state.Watched) uint64 { return uint64(max(q.History.Oldest, q.History.CompleteSince) / 1000) },
 	},
 }
 

@@ -35,7 +35,7 @@ func (s *search) examine(x *state.Searchable, position uint64, head, note []byte
 		return
 	}
 	record := forward.DecodeRecord(note)
-	if x.IsHistory && !s.Reader.MayRead(x.Name, &record) {
+	if x.IsHistory && !x.Records.Allows(&record) {
 		return
 	}
 	if len(s.taken) == s.MaxSteps || s.headBytes >= maxHeadBytes || match == "" && !s.takeShare(sender, consumer) {

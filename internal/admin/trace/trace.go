@@ -197,7 +197,7 @@ func (s *search) searchables(ctx context.Context) (all []state.Searchable, err e
 		if err := s.replica.ReadStale(ctx, func(v *state.View) {
 			s.mayMiss = s.mayMiss || next != 0 && s.forwards != v.Forwards() // from a later page to an earlier one
 			s.forwards = v.Forwards()
-			page, next = v.Searchables(next)
+			page, next = v.Searchables(&s.Reader, next)
 		}); err != nil {
 			return nil, err
 		}

@@ -61,6 +61,8 @@ type AccessInfo struct {
 	Subject command.Subject
 	// Revision changes with every update. It is 0 if the subject has no access record, as for a built-in role.
 	Revision uint64
+
+	dates accessDates
 }
 
 // accessOf returns the table of roles if role is true, and otherwise the table of users.
@@ -231,11 +233,11 @@ func (ac *accessControl) addAccess(a *access) {
 
 // grant stores the access record of a subject that has none. It returns the record's revision, which is the log
 // position of the current command.
-func (ac *accessControl) grant(s command.Subject, granted command.Access) uint64 {
+func (ac *accessControl) grant(s command.Subject, granted command.Access, dates accessDates) uint64 {
 	a := &access{
 		persistence{marked: true}, AccessInfo{
 			granted, s,
-			command.IndexPosition(ac.entry.index, min(ac.entry.position, command.MaxPosition)),
+			command.IndexPosition(ac.entry.index, min(ac.entry.position, command.MaxPosition)), dates,
 		},
 	}
 	ac.addAccess(a)
@@ -265,7 +267,7 @@ func (ac *accessControl) flushAccess() {
 	for _, a := range ac.dirty.access {
 		key := append(putBools(ac.writer.key(keys.Access), a.Subject.Role), a.Subject.Name...)
 		ac.writer.write(&a.persistence, key, func(dst []byte) []byte {
-			return command.AppendAccess(putUint(dst, a.Revision), &a.Access)
+			return command.AppendAccess(a.encodeRevision(dst), &a.Access)
 		})
 	}
 	ac.dirty.access = resetList(ac.dirty.access)
@@ -275,7 +277,8 @@ func (ac *accessControl) flushAccess() {
 func (m *loader) accessRecord(k, v *varint.Reader) (err error) {
 	a := &access{persistence: persistence{stored: true}}
 	a.Subject.Role = k.Byte() != 0
-	a.Subject.Name, a.Revision = string(k.Rest()), v.Uint()
+	a.Subject.Name = string(k.Rest())
+	a.Revision, a.dates = readRevision(v)
 	if a.Access, err = command.DecodeAccess(v.Rest()); err != nil {
 		return stateError(err)
 	}

@@ -109,6 +109,8 @@ type address struct {
 	pause     *pause   // nil unless delivery is paused
 	history   *history // nil unless the address is a history
 	traffic   Traffic
+	gapEnd    int64  // see addresses_gap.go
+	deletedIn uint64 // index of the entry that deleted it, if its history was on then
 	// head and tail cache the chunks that were last read and last appended to. A chunk is a block of
 	// consecutive sequence numbers.
 	head, tail cachedChunk
@@ -190,8 +192,10 @@ func (ad *addressTable) addAddress(inc command.Incarnation, name string, routing
 	a := newAddress(inc, name, routing)
 	ad.registerAddress(a)
 	ad.list(a)
-	ad.policies.rulesOf(a) // fills the cache, which jobs.changeRules compares with the new rules
-	ad.throttleIfFull(a)   // prepared transactions may already have reserved its whole capacity
+	if ad.policies.rulesOf(a).history != 0 { // also fills the cache, which jobs.changeRules compares with the new rules
+		ad.beginRecording(a)
+	}
+	ad.throttleIfFull(a) // prepared transactions may already have reserved its whole capacity
 	ad.markAddress(a)
 	ad.markAddressPosition(a)
 	return a

@@ -29,6 +29,7 @@ type historyIndex struct {
 	order    compact.Sorted[*history]
 	// count includes deleted histories until their records are gone.
 	count int
+	gap   sharedGap
 }
 
 // Compare orders histories by origin.
@@ -42,6 +43,7 @@ func (ad *addressTable) historyOf(origin string) *history {
 		return h
 	}
 	a := newAddress(ad.autoIncarnation(), command.HistoryName(origin), command.Anycast)
+	a.gapEnd = ad.gapEnd(origin)
 	ad.registerAddress(a)
 	ad.markAddress(a)
 	ad.markAddressPosition(a)
@@ -66,6 +68,11 @@ func (ad *addressTable) registerHistory(a *address) {
 func (ad *addressTable) unlistHistory(h *history) {
 	delete(ad.histories.byOrigin, h.origin)
 	ad.histories.order.Remove(h)
+	heir := ad.gapHolder(h.origin)
+	ad.extendGap(heir, h.address.gapEnd)
+	if h.address.depth > 0 {
+		ad.extendGapToNow(heir)
+	}
 	ad.markAddress(h.address)
 }
 

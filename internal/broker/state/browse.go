@@ -109,7 +109,10 @@ func (v *View) BrowseAs(reader *Reader,
 	if a == nil || inc != 0 && a.inc != inc {
 		return dst, 0, after, false, false
 	}
-	scan := browseScan{list: dst, limit: limit, delayed: true, match: match, reader: reader}
+	scan := browseScan{list: dst, limit: limit, delayed: true, match: match}
+	if a.history != nil {
+		scan.records = v.RecordAccess(reader, a.history.origin)
+	}
 	next = after
 	if a.schedule != nil && (after == 0 || isScheduled(after)) {
 		if next, more = v.scanSchedule(&scan, a, after); more {
@@ -155,7 +158,7 @@ type browseScan struct {
 	// delayed is true for the admin API. It includes the messages that are not due yet, and adds arrival times,
 	// itineraries and imported deaths to the results.
 	delayed bool
-	reader  *Reader // nil may read all records
+	records RecordAccess // only for a history
 }
 
 // scanRange examines the sequence numbers in [seq, to), which have the same priority, and returns the first one
@@ -201,7 +204,7 @@ func (v *View) collect(scan *browseScan, seq uint64, mi uint32) {
 	}
 	if scan.a.history != nil {
 		scan.steps += matchSteps
-		if record := v.store.recordOf(mi); scan.reader != nil && !scan.reader.MayRead(scan.a.name, &record) {
+		if record := v.store.recordOf(mi); !scan.records.Allows(&record) {
 			return
 		}
 	}

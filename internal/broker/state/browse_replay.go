@@ -1,6 +1,8 @@
 package state
 
 import (
+	"cmp"
+	"errors"
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -8,10 +10,16 @@ import (
 	"github.com/oncemq/oncemq/internal/message/selector"
 )
 
+// ErrRecordsDenied means that a replay's times and reasons include records that its reader may not see.
+var ErrRecordsDenied = errors.New("some of these records are of a deleted queue or topic, and older than your " +
+	"permissions on its name; choose a later --since, or ask a user who manages the cluster")
+
 // ReplaySelection is a replay with its selector decoded, ready for View.ReplayCandidates.
 type ReplaySelection struct {
 	ReplayInfo
-	match *selector.Selector // nil matches all messages
+	// Reader is the user who runs it. nil may read all records.
+	Reader *Reader
+	match  *selector.Selector // nil matches all messages
 }
 
 // NewReplaySelection decodes a replay's selector. It returns an error if this version cannot read the encoding.
@@ -25,6 +33,12 @@ func NewReplaySelection(r ReplayInfo) (s ReplaySelection, err error) {
 
 func (s *ReplaySelection) spans(record *forward.Record) bool {
 	return record.Time >= s.Since && (s.Until == 0 || record.Time < s.Until)
+}
+
+// mayInclude compares a record's reason, and its subscription if the replay's is known yet.
+func (s *ReplaySelection) mayInclude(record *forward.Record) bool {
+	return s.Reasons&(1<<record.Reason) != 0 &&
+		(s.Subscription == 0 || s.Subscription == record.SubscriptionID || record.Scheduled)
 }
 
 // ReplayCandidate is a record that meets a replay's times and selector. Its reason and subscription may be any.
@@ -45,17 +59,17 @@ type ReplayCandidate struct {
 }
 
 // ReplayCandidates examines the records of a replay's history from the position from, and before to. It stops after a
-// fixed amount of work, and next is where to continue. An error means that the records could not be read from disk.
+// fixed amount of work, and next is where to continue. An error is ErrRecordsDenied, or one of the disk.
 func (v *View) ReplayCandidates(
 	s *ReplaySelection, others []ReplaySelection, from, to uint64,
 ) (found []ReplayCandidate, next uint64, err error) {
-	defer func() { err = v.store.pager.failed }()
+	defer func() { err = cmp.Or(v.store.pager.failed, err) }()
 	h := v.operator.historyOfReplay(&s.Replay)
 	if h == nil || v.store.pager.failed != nil {
 		return nil, to, nil
 	}
 	defer catchPageFault(&v.store.pager.failed)
-	steps := 0
+	steps, access := 0, v.RecordAccess(s.Reader, s.Source)
 	matches := func(s *ReplaySelection, mi uint32) bool {
 		if s.match == nil {
 			return true
@@ -73,6 +87,12 @@ func (v *View) ReplayCandidates(
 		steps += len(head) / recordedPerStep // nothing is paged out before the call ends
 		record := forward.DecodeRecord(note)
 		if !s.spans(&record) {
+			continue
+		}
+		if !access.Allows(&record) { // before the selector, whose result would tell something of the message
+			if s.mayInclude(&record) {
+				return nil, next, ErrRecordsDenied
+			}
 			continue
 		}
 		steps += matchSteps

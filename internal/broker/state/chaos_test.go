@@ -683,6 +683,10 @@ func (c *chaos) finishUp() {
 		}
 		c.do(1, &command.QueueDelete{Name: q.Name})
 	}
+	c.tick(0)
+	for _, h := range c.m.Histories("", 100) {
+		c.do(1, &command.QueuePurge{Name: command.HistoryName(h.Name)})
+	}
 	for _, x := range c.m.Policies() {
 		c.do(1, &command.PolicyDelete{Pattern: x.Pattern})
 	}
@@ -692,7 +696,7 @@ func (c *chaos) finishUp() {
 	c.do(1, &command.AccessPut{Subject: command.Subject{Role: true, Name: "alice"}, Revision: command.AnyRevision, Delete: true})
 	c.tick(0)
 	for k := range c.disk.kv {
-		if k[2] > keys.Seed && k[2] != keys.TimeSet && k[2] != keys.Skip || k[2] == keys.Part {
+		if k[2] > keys.Seed && k[2] != keys.TimeSet && k[2] != keys.Skip && k[2] != keys.HistoryGap || k[2] == keys.Part {
 			c.Fatalf("key %x is left", k)
 		}
 	}

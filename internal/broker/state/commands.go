@@ -59,8 +59,8 @@ func (m *Machine) addHandlers() {
 		answered(m.entry, m.operator.checkReplayBegin, m.operator.changeReplayBegin),
 		answered(m.entry, m.operator.checkReplayStep, m.operator.changeReplayStep),
 		on(m.duplicates.checkDuplicatesClear, m.duplicates.changeDuplicatesClear),
-		on(m.policies.checkPolicyPut, m.operator.changePolicyPut),
-		on(m.policies.checkPolicyDelete, m.operator.changePolicyDelete),
+		on(m.operator.checkPolicyPut, m.operator.changePolicyPut),
+		on(m.operator.checkPolicyDelete, m.operator.changePolicyDelete),
 
 		// Users.
 		on(m.access.checkUserPut, m.access.changeUserPut),

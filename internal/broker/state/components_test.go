@@ -267,13 +267,13 @@ var assigners = map[string]map[string]string{
 		"access":   "charged creator",
 		"addresses": "alert awake candidate deleting inc isDLQ liveSubs name nextSeq noLocal parked pause persistence " +
 			"position queue relieved routed slot subs temporary throttled throttledAt topic traffic wildcard " +
-			"history isSchedule schedule wildcardCache wildcardGen",
+			"deletedIn gapEnd history isSchedule schedule wildcardCache wildcardGen",
 		"links":   "allLinks",
 		"store":   "bytes depth head indexes notDue skipMarkers tail usedChunks",
 		"backlog": "nextSeq published publishedBytes",
 		"jobs":    "sweep",
 		"load": "deleting inc indexes name nextSeq parked pause persistence position queue routed skipMarkers " +
-			"isSchedule temporary topic",
+			"deletedIn gapEnd isSchedule temporary topic",
 	},
 	"subscription": {
 		"addresses": "address awakeAt delayed deleting disposal ending filter groups id key lastLink needsDispatch " +

@@ -106,7 +106,12 @@ func (r *results) encode(dst []byte) []byte {
 }
 
 func (a *address) encode(dst []byte) []byte {
-	dst = putString(putBools(dst, a.deleting, a.topic, a.temporary != nil, a.creator != nil, a.isSchedule), a.name)
+	recorded := a.gapEnd != 0 || a.deletedIn != 0
+	dst = putBools(dst, a.deleting, a.topic, a.temporary != nil, a.creator != nil, a.isSchedule, recorded)
+	dst = putString(dst, a.name)
+	if recorded {
+		dst = putUint(putInt(dst, a.gapEnd), a.deletedIn)
+	}
 	if a.creator != nil {
 		dst = putString(dst, a.creator.name)
 	}

@@ -43,6 +43,7 @@ func (m *Machine) flush() {
 	m.replays.flushReplays()
 	m.routes.flushRoutes()
 	m.history.flushShedding()
+	m.addresses.flushSharedGap()
 	m.flushClock()
 }
 

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -53,9 +54,11 @@ const maxRecordedName = 256
 // recordedPerStep is how many bytes of a head make its record cost one more step.
 const recordedPerStep = 1024
 
-// keeps reports whether the messages that leave a are recorded.
+// keeps reports whether the messages that leave a are recorded. Those of an address that was deleted without history
+// are not, because a later policy is meant for its successor.
 func (hs *historian) keeps(a *address) bool {
-	return hs.policies.keeping > 0 && a.history == nil && hs.policies.rulesOf(a).history != 0
+	return hs.policies.keeping > 0 && a.history == nil && (!a.deleting || a.deletedIn != 0) &&
+		hs.policies.rulesOf(a).history != 0
 }
 
 // beginSettlement attributes the records from now until endSettlement to a consumer or an operator.
@@ -87,6 +90,7 @@ func (hs *historian) record(s *subscription, mi uint32, reason forward.Reason, t
 	if s.ofTopic() && hs.copied > maxCopiedHeads {
 		hs.shedding.forMemory++
 		hs.shedding.marked = true
+		hs.addresses.extendGapToNow(hs.addresses.gapHolder(s.address.name))
 		return
 	}
 	r := hs.describe(s, mi)
@@ -146,6 +150,9 @@ func (hs *historian) describe(s *subscription, mi uint32) forward.Record {
 		Stamped: hs.policies.rulesOf(s.address).stampSender, Scheduled: s.address.isSchedule,
 	}
 	r.SentBy, r.Part = hs.sentBy(mi)
+	if r.Commit == 0 {
+		r.Index = cmp.Or(s.address.deletedIn, hs.entry.index)
+	}
 	if di := hs.store.deliveryOf(s, mi); di != 0 {
 		r.Attempts = hs.store.deliveries.At(di).attempt
 	}

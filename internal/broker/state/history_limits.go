@@ -10,8 +10,8 @@ import (
 )
 
 // This file decides which records must go: those beyond the age or size of their policy, and those whose memory or disk
-// space is needed for work. The latter are shed. A history always loses its oldest record first, so it needs one timer
-// and has no gaps. The largest history is shed first, so that a busy queue cannot push out the records of a quiet one.
+// space is needed for work. The latter are shed. A history always loses its oldest record first, so it needs one timer.
+// The largest history is shed first, so that a busy queue cannot push out the records of a quiet one.
 
 // The heaps of a historian.
 const (
@@ -147,6 +147,13 @@ func (hs *historian) nextToShrink() (h *history, shed bool) {
 		return hs.bySize.Items[0], true
 	}
 	return nil, false
+}
+
+// noteLoss must be called before the record mi of h is dropped or erased.
+func (hs *historian) noteLoss(h *history, mi uint32) {
+	_, note := hs.store.headAndNote(mi)
+	_, left := forward.Times(note)
+	hs.addresses.extendGap(h.address, left+1)
 }
 
 // countDropped accounts for a dropped record whose message has size bytes.

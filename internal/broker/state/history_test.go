@@ -236,6 +236,7 @@ func TestRecordsOfOneEntryCopyLimitedBytes(t *testing.T) {
 	if h, totals := b.m.History("t"), b.m.HistoryTotals(); h.Records != fit || totals.ShedForMemory != 3 {
 		t.Errorf("%+v, %+v", h, totals)
 	}
+	b.wantCompleteSince("t", b.wall+1)
 }
 
 func TestHistoryIsCutStepwiseWhileADiskIsTight(t *testing.T) {

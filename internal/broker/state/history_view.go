@@ -1,22 +1,6 @@
 package state
 
-import (
-	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/message/forward"
-)
-
-// Reader is a user who reads histories.
-type Reader struct {
-	User   string
-	Permit *command.Permit
-}
-
-// MayRead reports whether the reader may see a record of an address, which may also be named by its history. A
-// subscription is private, so its records are only for its own user and for those who manage its topic.
-func (r Reader) MayRead(address string, record *forward.Record) bool {
-	return r.Permit.Allows(command.PermBrowse, address) &&
-		(record.SubscriptionID == 0 || record.Owner == r.User || r.Permit.Allows(command.PermManage, address))
-}
+import "github.com/oncemq/oncemq/internal/broker/command"
 
 // HistoryInfo describes the history of an address.
 type HistoryInfo struct {
@@ -30,6 +14,9 @@ type HistoryInfo struct {
 	Records, Bytes uint64
 	// Oldest is when the message of the oldest record left, in ms since 1970.
 	Oldest int64
+	// CompleteSince is a time in ms since 1970. Every message that left then or later has a record. It is 0 if no
+	// message lacks one, and means nothing while history is off. There may be older records.
+	CompleteSince int64
 	// First is the position of the oldest record, and Next the one that the next record will get.
 	First, Next uint64
 }
@@ -44,7 +31,18 @@ func (v *View) historyWith(name string, r *rules) HistoryInfo {
 	if h := v.addresses.histories.byOrigin[name]; h != nil {
 		return v.describeHistory(h)
 	}
-	return HistoryInfo{Name: name, Retention: r.history, MaxBytes: r.historyBytes}
+	info := HistoryInfo{Name: name, Retention: r.history, MaxBytes: r.historyBytes}
+	if r.history != 0 {
+		info.CompleteSince = v.completeSince(name)
+	}
+	return info
+}
+
+func (v *View) completeSince(name string) int64 {
+	if end := v.addresses.gapEnd(name); end != 0 {
+		return v.cluster.wall.fromSteady(end)
+	}
+	return 0
 }
 
 // Histories describes up to limit histories that have records, sorted by the names of their addresses. It starts after
@@ -65,6 +63,7 @@ func (v *View) describeHistory(h *history) HistoryInfo {
 	return HistoryInfo{
 		Name: h.origin, Incarnation: a.inc, Retention: r.history, MaxBytes: r.historyBytes,
 		Records: a.depth, Bytes: a.bytes, Oldest: h.oldest, First: h.first, Next: a.nextSeq[0],
+		CompleteSince: v.completeSince(h.origin),
 	}
 }
 

@@ -16,6 +16,7 @@ func (jb *jobs) trimHistories(budget int) {
 		}
 		mi := jb.store.find(h.address, h.first)
 		jb.history.countDropped(jb.store.messages.At(mi).size&sizeMask, shed)
+		jb.history.noteLoss(h, mi)
 		jb.backlog.removeWaiting(h.address.queue, mi)
 		jb.reviewHistory(h)
 	}

@@ -39,6 +39,7 @@ func (jb *jobs) removeAddress(a *address, notify func(c *conn, link uint32) bool
 		jb.duplicates.clearDuplicates(a.name)
 	}
 	a.startDeletion()
+	jb.addresses.noteDeletion(a)
 	jb.removeSchedule(a)
 	jb.access.accounts.forgetQueues(a)
 	jb.addresses.setPaused(a, false)

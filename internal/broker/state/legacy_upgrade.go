@@ -24,13 +24,16 @@ func (op *operator) upgradeTo(level uint32) {
 	if command.IndexedSelectors.NewIn(level) {
 		op.links.restartScans()
 	}
+	if command.KeepsHistory.NewIn(level) {
+		op.addresses.extendGapToNow(nil) // lower levels have deleted addresses without a trace
+	}
 }
 
 // grantClientRole runs on the upgrade to feature level 2. It gives every existing user the client role, so that
 // none loses a permission.
 func (ac *accessControl) grantClientRole() {
 	for _, name := range sortedKeys(ac.users) {
-		ac.grant(command.Subject{Name: name}, command.Access{Roles: []string{command.RoleClient}})
+		ac.grant(command.Subject{Name: name}, command.Access{Roles: []string{command.RoleClient}}, nil)
 	}
 }
 

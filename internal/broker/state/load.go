@@ -169,6 +169,9 @@ func (m *loader) addressRecord(kind byte, k, v *varint.Reader) error {
 	case keys.BridgeClaim:
 		m.bridgeClaim(k, v)
 		return nil
+	case keys.HistoryGap:
+		m.sharedGap(v)
+		return nil
 	case keys.Shedding:
 		m.shedding(v)
 		return nil
@@ -356,6 +359,9 @@ func (m *loader) queueRecord(kind byte, k, v *varint.Reader) error {
 		m.addresses.registerAddress(a)
 		if !a.deleting && !a.internal() {
 			m.addresses.list(a)
+		}
+		if flags&32 != 0 {
+			a.gapEnd, a.deletedIn = v.Int(), v.Uint()
 		}
 		if flags&8 != 0 {
 			a.setCreator(m.access.accounts.of(v.Text()))

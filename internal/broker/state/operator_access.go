@@ -13,9 +13,13 @@ func (op *operator) changeAccessPut(c *command.AccessPut, _ *plan) {
 	affected := op.connsAffectedBy(c.Subject)
 	granted := c.Access
 	granted.Tokens = op.access.startLifetimes(c.Subject, granted.Tokens)
+	var dates accessDates
+	if op.policies.keeping > 0 {
+		dates = op.access.datesFor(c.Subject, &granted)
+	}
 	e := command.Effect{Existed: op.access.dropAccess(c.Subject)}
 	if !c.Delete {
-		e.Number = op.access.grant(c.Subject, granted)
+		e.Number = op.access.grant(c.Subject, granted, dates)
 	}
 	if !c.Subject.Role {
 		op.access.reviewQuotas(c.Subject.Name)

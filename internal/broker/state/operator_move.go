@@ -86,6 +86,9 @@ func (op *operator) changeMove(c *command.Move, p *plan) {
 			op.history.beginSettlement(clientKey{principal: c.User})
 			op.history.record(a.queue, mi, reason, c.To)
 			op.history.endSettlement()
+			if a.history != nil {
+				op.history.noteLoss(a.history, mi)
+			}
 			op.backlog.removeWaiting(a.queue, mi)
 		}
 	}

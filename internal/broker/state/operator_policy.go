@@ -2,9 +2,49 @@ package state
 
 import (
 	"math"
+	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
+
+func (op *operator) checkPolicyPut(c *command.PolicyPut, p *plan) checkResult {
+	if result := op.policies.checkPolicyPut(c, p); result != proceed {
+		return result
+	}
+	return op.checkHistoriesStay(c.Pattern, c.Values, p)
+}
+
+func (op *operator) checkPolicyDelete(c *command.PolicyDelete, p *plan) checkResult {
+	if result := op.policies.checkPolicyDelete(c, p); result != proceed {
+		return result
+	}
+	return op.checkHistoriesStay(c.Pattern, nil, p)
+}
+
+// checkHistoriesStay refuses to replace a policy's values if a setting that they leave out would shorten a history that
+// has records. Scripts and files from before that setting would otherwise drop them.
+func (op *operator) checkHistoriesStay(pattern string, values []command.PolicyValue, p *plan) checkResult {
+	omits := func(s command.Setting) bool {
+		return !slices.ContainsFunc(values, func(v command.PolicyValue) bool { return v.Setting == s })
+	}
+	for _, h := range reachedBy(pattern, op.cluster.level.number, &op.addresses.histories.order) {
+		was, next := op.policies.rulesOf(h.address), op.policies.rulesWith(h.origin, pattern, values)
+		var omitted command.Setting
+		switch {
+		case next.history < was.history && omits(command.History):
+			omitted = command.History
+		case next.history != 0 && next.historyBytes != was.historyBytes && omits(command.HistoryBytes) &&
+			next.historyBytes != 0 && next.historyBytes < h.address.bytes:
+			omitted = command.HistoryBytes
+		default:
+			continue
+		}
+		return p.refuse(refusal(command.CondPrecondition, "without the setting %s of the policy %+q, %+q may drop its "+
+			"history; keep that setting, or first set it to what you want (history=0 drops all records)",
+			omitted.Info().Name, pattern, h.origin))
+	}
+	return proceed
+}
 
 func (op *operator) changePolicyPut(c *command.PolicyPut, _ *plan) {
 	held := op.policies.anyHold()
@@ -36,8 +76,11 @@ func (op *operator) applyPolicy(pattern string, held bool) {
 	op.policies.invalidateRules()
 	reached := reachedBy(pattern, op.cluster.level.number, &op.addresses.order.all)
 	for _, a := range reached {
-		timeout := a.rules.settleTimeout
+		timeout, kept := a.rules.settleTimeout, a.rules.history
 		op.jobs.changeRules(a)
+		if kept == 0 && a.rules.history != 0 {
+			op.addresses.beginRecording(a)
+		}
 		if a.rules.settleTimeout != timeout {
 			for _, l := range a.allLinks {
 				op.links.resetSettleTimer(l)

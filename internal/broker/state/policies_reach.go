@@ -58,3 +58,18 @@ func appendWhile[T ruled[T]](dst []T, all *compact.Sorted[T], start string, fits
 	}
 	return dst
 }
+
+// rulesWith merges the policies of an address as if the existing one with the pattern text had other values.
+func (pt *policyTable) rulesWith(name, text string, other []command.PolicyValue) rules {
+	r := defaultRules
+	for _, p := range pt.applying(name) {
+		values := p.values
+		if p.pattern == text {
+			values = other
+		}
+		for i := range values {
+			r.set(&values[i])
+		}
+	}
+	return r
+}

@@ -25,6 +25,8 @@ type Searchable struct {
 	IsHistory   bool
 	// History describes the history of Name.
 	History HistoryInfo
+	// Records is the reader's access, if it is a history.
+	Records RecordAccess
 	// Messages counts the stored messages, and Spans has a span for each priority that may have some.
 	Messages uint64
 	Spans    []Span
@@ -32,7 +34,7 @@ type Searchable struct {
 
 // Searchables lists a limited number of them, in no particular order. from is 0, or the next of the previous call.
 // next is 0 at the end.
-func (v *View) Searchables(from int) (list []Searchable, next int) {
+func (v *View) Searchables(reader *Reader, from int) (list []Searchable, next int) {
 	const perCall = 256
 	slots := v.addresses.bySlot
 	if from+perCall < len(slots) {
@@ -46,6 +48,7 @@ func (v *View) Searchables(from int) (list []Searchable, next int) {
 		x := Searchable{Name: a.name, Incarnation: a.inc, Messages: a.depth}
 		if name, ok := command.CutHistory(a.name); ok {
 			x.Name, x.IsHistory = name, true
+			x.Records = v.RecordAccess(reader, name)
 		}
 		x.History = v.History(x.Name)
 		for _, end := range a.nextSeq {
@@ -112,6 +115,7 @@ func (v *View) Locate(inc command.Incarnation, position uint64) (x Located, ok b
 		return Located{Unrecorded: v.history.keeps(a)}, false
 	}
 	scan := browseScan{a: a, s: a.queue, limit: 1, delayed: true}
+	scan.records = v.RecordAccess(nil, "") // the search has checked its reader
 	v.collect(&scan, position, mi)
 	if len(scan.list) > 0 {
 		x.Browsed = scan.list[0]

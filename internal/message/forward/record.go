@@ -45,7 +45,10 @@ type Record struct {
 	// the log. Either may be 0.
 	SentBy, Commit uint64
 	// Part tells apart the messages that SentBy sent, and is equal in all copies of one. Only traces read it.
-	Part   uint32
+	Part uint32
+	// Index is set if Commit is 0. It is that of the log entry in which the message left, or its address was deleted.
+	// Readers do not see it.
+	Index  uint64
 	Reason Reason
 	// Time is when the message left, and Arrived when it had entered the queue, in ms since 1970. Arrived is exact to
 	// the second, or 0 if it is unknown.
@@ -96,6 +99,9 @@ func (r *Record) Append(dst []byte) []byte {
 	for _, n := range [...]int64{r.Time, r.ClockShift, r.Time - r.Arrived} {
 		dst = binary.AppendVarint(dst, n)
 	}
+	if r.Commit == 0 {
+		dst = binary.AppendUvarint(dst, r.Index)
+	}
 	for _, n := range [...]uint64{r.Incarnation, r.Position, uint64(r.Attempts), uint64(r.Sent), r.SubscriptionID} {
 		dst = binary.AppendUvarint(dst, n)
 	}
@@ -124,6 +130,9 @@ func DecodeRecord(note []byte) Record {
 	r.Scheduled, r.Stamped = reason&noteScheduled != 0, reason&noteStamped != 0
 	r.Time, r.ClockShift = f.Int(), f.Int()
 	r.Arrived = r.Time - f.Int()
+	if r.Commit == 0 {
+		r.Index = f.Uint()
+	}
 	r.Incarnation = f.Uint()
 	r.Position, r.Attempts = f.Uint(), uint32(f.Uint())
 	r.Sent, r.SubscriptionID = uint32(f.Uint()), f.Uint()

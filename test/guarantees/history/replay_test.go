@@ -59,7 +59,7 @@ func survivesSlips(s *site) {
 	s.run("queue create slip", "")
 	s.run("msg replay slip --reason removed,purged", "^4 messages were")
 	s.wantWaiting("slip", 1, 2, 3, 4)
-	s.run("policy set slip max-messages=9 --yes", "was set")
+	s.run("policy set slip max-messages=9 history=0", "was set")
 }
 
 func continuesAsItBegan(s *site) {

@@ -54,6 +54,7 @@ const (
 	Disposal        = 0x29 // subscription(8)
 	Indexes         = 0x2a // incarnation(8)
 	Shedding        = 0x2b
+	HistoryGap      = 0x2c
 	Message         = 0x30 // incarnation(8) message(8)
 	Overlay         = 0x31 // incarnation(8) message(8)
 	Moved           = 0x32 // incarnation(8) message(8)

@@ -343,10 +343,10 @@ func (b *broker) operateOnSubscription(o *op) string {
 
 func (b *broker) setPolicy(o *op) string {
 	if len(o.settings) == 0 {
-		if b.result(&command.PolicyDelete{Pattern: o.name}) == refused {
+		if _, exists := b.Machine.Policy(o.name); !exists {
 			return skipped
 		}
-		return done
+		return b.result(&command.PolicyDelete{Pattern: o.name})
 	}
 	c := &command.PolicyPut{Pattern: o.name}
 	for _, info := range command.Settings {

@@ -46,6 +46,16 @@ func (m *model) leave(q *queue, e *entry, reason, to string) {
 
 func (m *model) consume(q *queue, e *entry) { m.leave(q, e, "consumed", "") }
 
+// wouldForgetRecords reports whether history is off for an address that has records.
+func (m *model) wouldForgetRecords() bool {
+	for address := range m.records {
+		if m.number(address, "history") == 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // forgetRecords drops the records of the addresses whose history is off.
 func (m *model) forgetRecords() {
 	maps.DeleteFunc(m.records, func(address string, _ []string) bool { return m.number(address, "history") == 0 })

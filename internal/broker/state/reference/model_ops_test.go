@@ -344,6 +344,10 @@ func (m *model) setPolicy(o *op) string {
 	if len(o.settings) == 0 {
 		delete(m.policies, o.name)
 	}
+	if _, named := o.settings["history"]; !named && m.wouldForgetRecords() {
+		m.policies[o.name] = before.policies[o.name]
+		return refused
+	}
 	m.forgetRecords()
 	m.detachOutdated(before) // at once, whereas a job applies the policy to stored messages
 	m.forgetDuplicates()

@@ -1,0 +1,88 @@
+package state
+
+import (
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// giveAccess creates a user if necessary, and replaces its access.
+func (b *testBroker) giveAccess(user string, perms command.Permission, roles ...string) {
+	b.Helper()
+	b.do(1, &command.UserPut{Rule: command.UserNew, Name: user})
+	b.putPerms(command.Subject{Name: user}, perms, roles...)
+}
+
+func (b *testBroker) putPerms(s command.Subject, perms command.Permission, roles ...string) {
+	b.Helper()
+	b.do(1, &command.AccessPut{Subject: s, Revision: command.AnyRevision, Access: command.Access{
+		Roles: roles, Grants: []command.Grant{{Pattern: "elsewhere", Perms: command.AllPerms}, {Pattern: "#", Perms: perms}},
+	}})
+	b.accepted(command.EffectUser)
+}
+
+// wantReadable checks how many records of an address each user sees.
+func (b *testBroker) wantReadable(name string, want map[string]int) {
+	b.Helper()
+	for user, n := range want {
+		list, _, _, _, _ := b.m.BrowseAs(&Reader{user, b.m.Permit(user)}, nil, command.HistoryName(name), 0, 0, 99, nil)
+		if len(list) != n {
+			b.Errorf("%s reads %d records, want %d", user, len(list), n)
+		}
+	}
+}
+
+func TestRecordsOfADeletedQueueNeedPermissionsFromTheirTime(t *testing.T) {
+	const browse, view = command.PermBrowse, command.PermView
+	b := newBroker(t)
+	team := command.Subject{Role: true, Name: "team"}
+	b.giveAccess("alice", command.ClientPerms)
+	b.policy("#", number(command.History, hour))
+	b.putPerms(team, view)
+	b.giveAccess("member", view, "team")
+	b.giveAccess("edited", browse)
+	b.giveAccess("recreated", browse)
+	b.giveAccess("client", view, command.RoleClient)
+	b.giveAccess("promoted", view)
+	b.stockHistory("q", 1)
+	b.giveAccess("late", browse)
+	b.wantReadable("q", map[string]int{"late": 1})
+
+	b.stock("q", 40)
+	b.m.LimitSteps(4) // the deletion outlasts the next grants
+	b.do(1, &command.QueueDelete{Name: "q"})
+	b.giveAccess("new", command.AllPerms)
+	b.putPerms(team, browse)
+	b.giveAccess("edited", command.AllPerms, command.RoleMonitor)
+	b.do(1, &command.UserDelete{Name: "recreated"})
+	b.giveAccess("recreated", browse)
+	b.giveAccess("client", view, "team", command.RoleClient)
+	b.giveAccess("promoted", view, command.RoleClient)
+	b.giveAccess("admin", view, command.RoleAdmin)
+	b.stockHistory("q", 2)
+	b.wantReadable("q", map[string]int{
+		"alice": 43, "edited": 43, "client": 43, "admin": 43, "late": 42,
+		"new": 2, "member": 2, "recreated": 2, "promoted": 2,
+	})
+}
+
+func TestRecordsOfASubscriptionDoNotPassOnWithAName(t *testing.T) {
+	b := newBroker(t)
+	b.giveAccess("alice", command.ClientPerms)
+	b.giveAccess("bob", command.ClientPerms)
+	p := withHistory(b, 0)
+	p.attach(&command.LinkOpen{
+		Link: 2, Address: "t", Create: true, Routing: command.Multicast,
+		Subscription: command.Subscription{Name: "s", Durable: true},
+	}, 1)
+	p.send("t", "a")
+	p.commit(command.Commit{Settles: accept(2, b.refs()...)})
+	b.giveAccess("alice", command.ClientPerms|command.PermView)
+	b.wantReadable("t", map[string]int{"alice": 1, "bob": 0})
+	b.do(1, &command.UserDelete{Name: "alice"})
+	b.giveAccess("alice", command.ClientPerms)
+	b.wantReadable("t", map[string]int{"alice": 0})
+	b.do(1, &command.QueueDelete{Name: "t"}, &command.QueueCreate{Name: "t", Routing: command.Multicast})
+	b.giveAccess("bob", command.AllPerms)
+	b.wantReadable("t", map[string]int{"bob": 0})
+}
