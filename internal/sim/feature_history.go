@@ -24,6 +24,7 @@ func (w *simulation) startHistory() {
 	longest := command.PolicyValue{Setting: command.History, Number: command.History.Info().Max}
 	w.workload.order(&command.PolicyPut{Pattern: "#.#", Values: []command.PolicyValue{longest}}, func() {
 		w.recordedSince = w.nextMoment()
+		w.workload.startReplay()
 	})
 }
 
@@ -57,6 +58,7 @@ func (w *simulation) checkRecords() {
 	}
 	at := slices.IndexFunc(w.cluster.nodes, func(n *node) bool { return n.up && n.step.Machine() == machine })
 	records := w.readRecords(w.cluster.nodes[at])
+	w.cluster.checkReplay(w.cluster.nodes[at])
 	totals := machine.HistoryTotals()
 	complete := totals.ShedForDisk+totals.ShedForMemory == 0
 	if !complete {

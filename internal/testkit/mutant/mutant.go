@@ -143,6 +143,8 @@ var (
 	RecordLosesBody = define("record-loses-body", "C24", bySim)
 	// ReturnIsRecorded records a delivery that goes back to its queue as consumed.
 	ReturnIsRecorded = define("return-is-recorded", "C24", bySim)
+	// ReplayStepRepeats sends the copies of a repeated or late step of a replay again.
+	ReplayStepRepeats = define("replay-step-repeats", "C24", bySim)
 	// RouteLeavesMoved keeps a message in its source although a route has moved it.
 	RouteLeavesMoved = define("route-leaves-moved-message", "C13", bySim)
 	// PagedBeforeStored pages messages out before the store has their changes.
