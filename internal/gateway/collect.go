@@ -118,7 +118,7 @@ func (t *Tx) release() {
 // accepted. If it is rejected, the transaction cannot commit.
 func (t *Tx) Send(p *Producer, m Message) {
 	s := pendingSend{t: t, p: p, receipt: m.Receipt, noAnswer: m.NoAnswer, to: p.destination(&m)}
-	r := p.checkMessage(&m)
+	r := blameManagement(p.checkMessage(&m), p.destination(&m))
 	switch {
 	case !s.begin():
 		return

@@ -199,6 +199,8 @@ func (c *Conn) onEffect(e *command.Effect) {
 		c.onProbe(e)
 	case command.EffectLinkEnded:
 		c.onLinkEnded(e)
+	case command.EffectSettleTimeout:
+		c.onSettleTimeout(e)
 	case command.EffectAddressDeleted:
 		c.in.onAddressDeleted(e)
 	case command.EffectPolicies:
@@ -213,6 +215,14 @@ func (c *Conn) onEffect(e *command.Effect) {
 		if r, ok := c.requests.take(e); ok {
 			r.answer(r, e)
 		}
+	}
+}
+
+// onSettleTimeout ends a consumer that works ahead, and counts no failure. The time-out would blame its oldest
+// delivery, which the client may have finished.
+func (c *Conn) onSettleTimeout(e *command.Effect) {
+	if k := c.out.consumers[e.Link]; k != nil && k.mayBeAhead != nil && !k.detached {
+		k.fail(refuse(command.CondDetached, "the queue now has a settle-timeout: attach again"))
 	}
 }
 

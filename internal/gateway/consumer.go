@@ -74,7 +74,8 @@ type ConsumerOptions struct {
 	// SettlesAtCommit lets the client hold a whole transaction's deliveries beyond MaxUnsettled.
 	SettlesAtCommit bool
 	// MayBeAhead, if not nil, reports whether the client may be working on a later delivery than its oldest one. If so,
-	// the loss of its connection counts no failure, because that could go to the wrong message.
+	// the loss of its connection counts no failure, because that could go to the wrong message. Such a consumer ends
+	// when its queue gets a settle-timeout.
 	MayBeAhead func() bool
 	// EarlyCredit uses credit that the port has before Opened, which saves a log entry. It excludes Resume and Bridge.
 	EarlyCredit bool

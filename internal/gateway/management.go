@@ -34,6 +34,15 @@ func explainManagement(r *Refusal) *Refusal {
 	return r
 }
 
+// blameManagement makes a forbidden send to a management address count as its transaction's failure. Only the commit
+// reports it, so a service could not tell that a caller chose the address, and would wait for ever. r may be nil.
+func blameManagement(r *Refusal, to string) *Refusal {
+	if r != nil && r.Condition == command.CondUnauthorized && IsManagement(to) {
+		return refuse(command.CondNotAllowed, r.Description)
+	}
+	return r
+}
+
 // answerManagement replaces a message to a management address with its reply, if it is a request.
 func (c *Conn) answerManagement(m *Message) *Refusal {
 	var request jms.Message

@@ -98,6 +98,8 @@ const (
 	EffectCloseRequested
 	// EffectTemporaries follows a TemporaryWatch. Detail is the []TemporaryChange of one entry.
 	EffectTemporaries
+	// EffectSettleTimeout reports that Link, which had no settle-timeout, now has one.
+	EffectSettleTimeout
 )
 
 // Refusal is the reason why an operation was refused. It is shared, and must not be modified.

@@ -84,6 +84,9 @@ func (op *operator) applyPolicy(pattern string, held bool) {
 		if a.rules.settleTimeout != timeout {
 			for _, l := range a.allLinks {
 				op.links.resetSettleTimer(l)
+				if timeout == 0 && l.conn != nil {
+					op.entry.emit(l.conn, command.EffectSettleTimeout).Link = l.number
+				}
 			}
 		}
 		op.followRules(a)

@@ -35,9 +35,11 @@ func (k *coordinator) onDischarge(d *engine.Delivery, discharge *amqp.Discharge,
 	x.coordinator = k
 	x.onRollback = failureOf(annotations)
 	x.undrained = k.s.undrained(discharge.Fail)
+	k.discharging = x
 	if r := t.Finish(gateway.Decision{
 		Rollback: discharge.Fail, XID: xid, ByCause: x.onRollback.Action == amqp.FailureByCause, Receipt: d,
 	}); r != nil {
+		k.discharging = nil
 		k.reject(d, amqpError(r))
 	}
 }
@@ -55,5 +57,11 @@ func (x *transaction) Finished(receipt any, result gateway.Result) {
 		k.reject(d, alreadyDecided(result.Outcome, result.Cause.Reason))
 	case gateway.Refused:
 		k.reject(d, amqpError(result.Cause.Refusal))
+	}
+	if k.discharging == x {
+		k.discharging = nil
+	}
+	if x.answerNext != nil {
+		x.answerNext()
 	}
 }

@@ -22,6 +22,8 @@ type coordinator struct {
 	// which makes them belong to the session instead of the link.
 	numbered bool
 	ended    bool
+	// discharging is the transaction of the latest discharge, until that is answered.
+	discharging *transaction
 }
 
 // attachCoordinator answers the Attach at once, because a control link has no replicated state. The answer

@@ -60,8 +60,11 @@ func attachReceiver(base link, a *amqp.Attach) *amqp.Error {
 		atCommit, _ := a.Properties.Lookup(string(amqp.PropSettlesAtCommit))
 		o.SettlesAtCommit, _ = atCommit.(bool)
 		ahead, _ := a.Properties.Lookup(string(amqp.PropWorksAhead))
-		k.worksAhead, _ = ahead.(bool)
-		o.MayBeAhead = k.mayBeAhead
+		// At a lower level, the gateway would not hear of a new settle-timeout.
+		if wanted, _ := ahead.(bool); wanted && c.gw.Require(command.SettingsStayLocal, "working ahead") == nil {
+			k.worksAhead = true
+			o.MayBeAhead = k.mayBeAhead
+		}
 		o.Resume = a.Unsettled != nil
 		o.EarlyCredit = o.SettlesAtCommit && !o.Resume && o.Bridge == nil // such a client may attach for each transaction
 		if o.Unsettled, err = base.s.unsettledOf(a); err != nil {
@@ -74,7 +77,7 @@ func attachReceiver(base link, a *amqp.Attach) *amqp.Error {
 // mayBeAhead is gateway.ConsumerOptions.MayBeAhead. A lost connection raises the delivery-count, so a message is
 // excused at most once.
 func (k *receiver) mayBeAhead() bool {
-	if !k.worksAhead || k.eng.Unsettled() < 2 {
+	if k.eng.Unsettled() < 2 {
 		return false
 	}
 	var oldest *gateway.Delivery

@@ -20,6 +20,8 @@ type transaction struct {
 	onRollback            amqp.Failure // read from the discharge's annotations
 	// undrained are the receivers that the rollback leaves with stale messages; see stale.go.
 	undrained []*receiver
+	// answerNext, if not nil, answers the declare that came right behind the discharge.
+	answerNext func()
 }
 
 // setID sets the ID of a new transaction, and the states that contain it.
@@ -65,7 +67,13 @@ func (k *coordinator) onDeclare(d *engine.Delivery, declare *amqp.Declare, annot
 		k.reject(d, amqpError(r))
 		return
 	}
-	x.setID(t.ID()).Begun(d)
+	x.setID(t.ID())
+	// Our clients declare ahead, and wait for the discharge first. One write for both saves each end a wake-up.
+	if before := k.discharging; before != nil && before.answerNext == nil && k.c.resumable {
+		before.answerNext = func() { x.Begun(d) }
+		return
+	}
+	x.Begun(d)
 }
 
 // declareNumbered handles a declare with x-opt-oncemq-number (amqp-extensions.md).

@@ -46,3 +46,37 @@ func TestLossOfAReceiverThatWorksAheadCountsOnceTheCauseIsKnown(t *testing.T) {
 		})
 	}
 }
+
+func TestNewSettleTimeoutReturnsTheMessagesOfAReceiverThatWorksAhead(t *testing.T) {
+	r := newRig(t)
+	r.fill("q", "1", "2", "3")
+	p := r.open("worker")
+	l := p.receiver(p.begin(), "q", 2, func(a *amqp.Attach) {
+		a.Properties = message.Map{{Key: amqp.PropWorksAhead, Value: true}}
+	})
+	r.operate(&command.PolicyPut{Request: 1, Pattern: "q", Values: []command.PolicyValue{
+		{Setting: command.MaxFailures, Number: 1}, {Setting: command.SettleTimeout, Number: 60_000},
+	}})
+	r.pump()
+	p.wantDetached(l, amqp.ErrCondDetachForced)
+	r.wantDepth("q", "3/0")
+}
+
+func TestDeclareBehindOurClientsCommitIsAnsweredWithIt(t *testing.T) {
+	r := newRig(t)
+	p := r.open("ours", resumableClient(1, 1))
+	s := p.begin()
+	k := p.coordinator(s)
+	id := k.declare()
+	p.sendIn(id, p.sender(s, "q"), "x")
+	commit := k.send(controlMessage(nil, &amqp.Discharge{TxnID: id}))
+	next := k.send(controlMessage(nil, &amqp.Declare{}))
+	before := p.wrote
+	p.move()
+	if p.wrote != before {
+		t.Errorf("%d bytes came before the decision", p.wrote-before)
+	}
+	r.pump()
+	wantState[*amqp.Accepted](t, commit, true)
+	k.commit(wantState[*amqp.Declared](t, next, true).TxnID)
+}
