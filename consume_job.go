@@ -34,6 +34,8 @@ func newJob(tx *Tx, d *Delivery) *job {
 	return j
 }
 
+func (j *job) repliesTo(address string) bool { return address != "" && address == j.d.replyTo }
+
 // choose records the handler's outcome for the delivery. Called with mu held.
 func (j *job) choose(state amqp.DeliveryState) error {
 	if j.chosen != nil || j.enlisted {
@@ -51,7 +53,7 @@ func (j *job) choose(state amqp.DeliveryState) error {
 
 // fail is Delivery.Fail inside a handler, which has the same effect as returning cause.
 func (j *job) fail(cause error) (err error) {
-	cause = j.tx.s.excuse(cause)
+	cause = j.tx.s.judge(cause, j.d.replyTo)
 	j.tx.s.d.do(func() {
 		if err = j.choose(failureOf(cause).Outcome()); err == nil {
 			j.cause = cause

@@ -212,7 +212,7 @@ func (x *watch) explain(ctx, handling context.Context, err error) error {
 	if ctx.Err() != nil && errors.Is(err, ctx.Err()) || timedOut && x.w.c.Addr() == "" {
 		return RetryLater(err)
 	}
-	return x.w.session.excuse(err)
+	return x.w.session.judge(err, x.j.d.replyTo)
 }
 
 func withCause(err, cause error) error {

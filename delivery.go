@@ -16,6 +16,7 @@ import (
 type Delivery struct {
 	// Message is the received message. The caller owns it.
 	Message *Message
+	replyTo string // as it was received
 
 	r             *Receiver
 	inner         *client.Delivery
@@ -59,6 +60,7 @@ func newDelivery(r *Receiver, x *client.Delivery) (d *Delivery, expired bool, er
 		return nil, false, err
 	}
 	d = &Delivery{r: r, inner: x, Message: m, count: e.DeliveryCount, firstAcquirer: e.FirstAcquirer}
+	d.replyTo = m.ReplyTo
 	if text, ok := m.Annotations[string(amqp.AnnotationLastError)].(string); ok {
 		d.lastError = text
 		m.dropAnnotation(string(amqp.AnnotationLastError))

@@ -53,7 +53,8 @@ type Error struct {
 	// Description explains what went wrong and what to do about it.
 	Description string
 
-	cause error // the error that contained the refusal, or nil
+	cause  error  // the error that contained the refusal, or nil
+	target string // the address of the sender that was refused, or empty
 }
 
 // Error returns the condition and the description.

@@ -29,7 +29,7 @@ func RetryLater(err error) error { return mark(err, ErrRetryLater) }
 // err and matches ErrRejected. Reject(nil) is nil.
 func Reject(err error) error { return mark(err, ErrRejected) }
 
-// markedError is an error with ErrRetryLater or ErrRejected attached.
+// markedError is an error with ErrRetryLater, ErrRejected or errReplyRefused attached.
 type markedError struct{ err, kind error }
 
 func mark(err, kind error) error {
@@ -84,7 +84,7 @@ func (d *Delivery) Fail(ctx context.Context, cause error) error {
 	if d.job != nil {
 		return d.job.fail(cause)
 	}
-	return d.settle(ctx, failureOf(d.r.s.excuse(cause)).Outcome())
+	return d.settle(ctx, failureOf(d.r.s.judge(cause, d.replyTo)).Outcome())
 }
 
 // Fail rolls the transaction back because of cause, and treats the deliveries settled in it as [Delivery.Fail] would.
@@ -94,7 +94,11 @@ func (tx *Tx) Fail(ctx context.Context, cause error) error {
 	if cause == nil {
 		return errNoCause
 	}
-	cause = tx.s.excuse(cause)
+	var replyTo string
+	if tx.job != nil {
+		replyTo = tx.job.d.replyTo
+	}
+	cause = tx.s.judge(cause, replyTo)
 	tx.s.d.do(func() {
 		if !tx.ended {
 			tx.cause = cause
@@ -150,6 +154,7 @@ func summary(err error) string {
 type blamelessError struct {
 	text    string // the text of the error that the call returned
 	address string // set if the call ran out of time waiting for the broker
+	refused string // see refusedTarget
 }
 
 // note remembers err if no message is to blame for it, and returns it. The call's context must not have ended
@@ -160,7 +165,7 @@ func (s *Session) note(address string, err error) error {
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		s.lastBlameless.Store(&blamelessError{text: err.Error(), address: fmt.Sprintf("%q", address)})
 	case IsRetryLater(err):
-		s.lastBlameless.Store(&blamelessError{text: err.Error()})
+		s.lastBlameless.Store(&blamelessError{text: err.Error(), refused: refusedTarget(err)})
 	}
 	return err
 }
@@ -176,6 +181,30 @@ func (s *Session) excuse(err error) error {
 		err = fmt.Errorf("%w (while waiting to send to %s: it is full, or the cluster is unavailable)", err, o.address)
 	}
 	return RetryLater(err)
+}
+
+var errReplyRefused = errors.New("oncemq: the reply address is refused")
+
+// judge is excuse for the error of a message with that ReplyTo. A refusal of that address counts as a failure, unless
+// the application has marked it. The sender chose the address, so waiting for it would let one caller stop a service.
+func (s *Session) judge(err error, replyTo string) error {
+	refused := refusedTarget(err)
+	if o := s.lastBlameless.Load(); refused == "" && o != nil && strings.Contains(err.Error(), o.text) {
+		refused = o.refused
+	}
+	if refused == "" || refused != replyTo || errors.Is(err, ErrRetryLater) || errors.Is(err, ErrRejected) {
+		return s.excuse(err)
+	}
+	return mark(err, errReplyRefused)
+}
+
+// refusedTarget returns the forbidden or missing address to which err has refused a sender, or an empty string.
+func refusedTarget(err error) string {
+	refusal, ok := errors.AsType[*Error](err)
+	if ok && (refusal.missing() || refusal.Condition == string(amqp.ErrCondUnauthorizedAccess)) {
+		return refusal.target
+	}
+	return ""
 }
 
 // excuseShutdown marks err with RetryLater if it only reports that ctx was cancelled.

@@ -44,6 +44,9 @@ func (s *Session) NewSender(ctx context.Context, address string, opts *SenderOpt
 	})
 	if err != nil && (!s.worker || !waitsInVain(err)) {
 		s.d.do(snd.inner.Close)
+		if refusal, ok := errors.AsType[*Error](err); ok {
+			refusal.target = address
+		}
 		return nil, s.note(address, err)
 	}
 	return snd, nil

@@ -3,9 +3,11 @@ package goclient
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
 // goneAddress returns the address of a temporary queue whose owner has left.
@@ -31,6 +33,38 @@ func TestHandlerGoesOnAfterACallerHasLeft(t *testing.T) {
 			}
 			p.stop()
 			r.wantDepth("DLQ."+r.in, 0)
+		})
+	}
+}
+
+func TestRefusedReplyAddressFailsOnlyItsRequest(t *testing.T) {
+	t.Parallel()
+	node := cluster.Start(t, 1)
+	refused := []string{"forbidden", "temp-topic:forbidden", "a.*", "activemq.management", strings.Repeat("x", 2<<20)}
+	for _, name := range []string{"sender", "relay", "flattened", "Reply"} {
+		t.Run(name, func(t *testing.T) {
+			r := newClientOn(t, node.Cluster)
+			r.cli("user", "add", name, "--password-file", "-")
+			r.cli("grant", "set", name, r.in+"=consume", r.out+"=send,create")
+			r.cli("policy", "set", r.in, "max-failures=1")
+			service := r.dial(oncemq.Credentials{User: name, Password: "a long password"})
+			for _, address := range append(refused, r.out) {
+				check(must(r.session.Sender(r.ctx, r.in)).Send(r.ctx, &oncemq.Message{ReplyTo: address}))
+			}
+			send := func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
+				return senders[name](d.Message.ReplyTo)(ctx, tx, d)
+			}
+			answer := func(context.Context, *oncemq.Tx, *oncemq.Delivery) (*oncemq.Message, error) {
+				return oncemq.NewText("answer"), nil
+			}
+			r.launch(oncemq.ConsumeOptions{}, func(ctx context.Context, opts *oncemq.ConsumeOptions) error {
+				if name == "Reply" {
+					return oncemq.ReplyWith(ctx, service, r.in, opts, answer)
+				}
+				return oncemq.ConsumeWith(ctx, service, r.in, opts, send)
+			})
+			r.take(r.out, 1)
+			r.take("DLQ."+r.in, len(refused))
 		})
 	}
 }
