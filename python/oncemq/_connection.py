@@ -15,7 +15,19 @@ from ._amqp.frames import Condition
 from ._amqp.links import Link, Receiver, Request, Sender
 from ._channel import Channel, refused
 from ._deadline import POLL, Deadline
-from ._errors import FULL, GONE, HELD_BACK, EmptyAddress, Failure, Overdue, Refused, RolledBack, is_temporary_gone
+from ._errors import (
+    FULL,
+    GONE,
+    HELD_BACK,
+    EmptyAddress,
+    Failure,
+    IsTopic,
+    Overdue,
+    Refused,
+    RolledBack,
+    is_lasting,
+    is_temporary_gone,
+)
 from ._heartbeats import heartbeats
 from ._message import Message
 from ._sections import command, decode, question
@@ -27,6 +39,7 @@ _NAMES = "$oncemq.tx"
 _WORKS_AHEAD = "oncemq:works-ahead"
 _SETTLE_TIMEOUT = "oncemq:settle-timeout"
 _CACHED_SENDERS = 64
+_LONGEST_ADDRESS = 4096  # characters; no valid one comes near, and an attach above the frame size ends the connection
 _KEY = 16  # the bytes at the start of a delivery-tag that name the queue and the message
 _REPORT_FULL = 1.0  # seconds after which a wait for a full address is logged
 _SETTLE_MARGIN = 2.0  # seconds before a settle-timeout at which that wait ends
@@ -61,6 +74,10 @@ class Source:
     """Whether several receivers must share the messages. On a bare topic, each would get them all."""
     works_ahead: bool = field(default=False, compare=False)
     """Whether the receiver wants to handle messages before earlier ones are committed."""
+    transient: str = ""
+    """The name of a shared subscription that ends with its last receiver."""
+    queue_only: bool = field(default=False, compare=False)
+    """Whether subscribing to a topic raises IsTopic."""
 
     def __post_init__(self) -> None:
         if not self.address:
@@ -85,6 +102,7 @@ class Received:
     """By time.monotonic."""
     expires_in: float = math.inf
     """The seconds that the message had left on arrival. It is set only for one that was received ahead."""
+    reply_to: str | None = None
 
     def due_back(self) -> bool:
         """Return whether the settle-timeout is near, which would count a failure."""
@@ -122,6 +140,8 @@ class Connection(Channel):
         self._flush()
 
     def _sender(self, address: str) -> Sender:
+        if len(address) > _LONGEST_ADDRESS:
+            raise refused(Condition("amqp:invalid-field", "an address must have 1 to 255 bytes"))
         return self._engine.attach_sender(str(uuid.uuid4()), terms.target(address))
 
     def _temporary_queue(self, purpose: str) -> Receiver:
@@ -131,28 +151,37 @@ class Connection(Channel):
         await self._wait(lambda: all(link.attached or link.ended for link in links), deadline)
         if refusal := next((link.ended for link in links if link.ended), None):
             for link in links:
-                self._detach(link)
+                self.detach(link)
             raise refused(refusal)
 
     async def ping(self, deadline: Deadline) -> None:
         """Wait for an answer from the node. Raises Refused."""
         link = self._sender(_NAMES)
         await self._await_attach(deadline, link)
-        self._detach(link)
+        self.detach(link)
 
-    def _detach(self, link: Link) -> None:
+    def detach(self, link: Link) -> None:
+        """Close a link."""
         self._engine.detach(link)
         self._flush()
 
     async def subscribe(self, source: Source, deadline: Deadline, request: int) -> Self:
         """Attach a receiver, unless there is one. A new one asks for request messages at once. Raises Refused."""
-        if source in self._receivers:
-            return self
+        if source not in self._receivers:
+            link = await self.attach_receiver(source, deadline, request)
+            self._links.append(link)
+            self._receivers[source] = link
+        return self
+
+    async def attach_receiver(self, source: Source, deadline: Deadline, request: int) -> Receiver:
+        """Return a new receiver, which the caller must detach. Raises Refused."""
         if self._settings.heartbeat_thread and not source.browse:
             heartbeats.add(self.wire)
-        capabilities = ["topic", "shared", "global"] if source.subscription else ["queue"] * source.shared
-        terminus = terms.source(source.address, source.selector, bool(source.subscription), source.browse, capabilities)
-        name = f"{source.subscription or ''}|{uuid.uuid4()}"
+        subscription = source.subscription or source.transient
+        capabilities = ["topic", "shared", "global"] if subscription else ["queue"] * source.shared
+        mode = "copy" if source.browse else "move" * source.queue_only
+        terminus = terms.source(source.address, source.selector, bool(source.subscription), mode, capabilities)
+        name = f"{subscription}|{uuid.uuid4()}"
         properties = {"oncemq:settles-at-commit": True, _WORKS_AHEAD: source.works_ahead}
         link = self._engine.attach_receiver(name, terminus, properties)
         self._engine.ask_for(link, request)
@@ -162,9 +191,10 @@ class Connection(Channel):
             if source.shared and not source.subscription and "topic" in str(error):
                 raise Refused(f"{error}; several workers of a topic need subscription=", error.condition) from None
             raise
-        self._links.append(link)
-        self._receivers[source] = link
-        return self
+        if source.queue_only and link.copies:
+            self.detach(link)
+            raise IsTopic
+        return link
 
     def may_work_ahead(self, source: Source) -> bool:
         """Return whether the broker would not blame the oldest message if a later one's handler crashed or hung."""
@@ -176,7 +206,7 @@ class Connection(Channel):
         self.give_back(list(self._held), None)
         for link in self._receivers.values():
             self._links.remove(link)
-            self._detach(link)
+            self.detach(link)
         self._receivers.clear()
 
     def ask_for(self, source: Source, count: int) -> None:
@@ -314,16 +344,17 @@ class Connection(Channel):
         links = {}
         for address in addresses:
             if address in self._senders and self._senders[address].ended:
-                self._detach(self._senders.pop(address))
+                self.detach(self._senders.pop(address))
             if address not in self._senders:
-                link = self._sender(address)
                 try:
+                    link = self._sender(address)
                     await self._await_attach(deadline, link)
                 except Refused as error:
                     if consumes and is_temporary_gone(error):
                         continue
                     if error.condition in GONE and all(send.reply for send in sends if send.address == address):
                         continue
+                    error._address = address if is_lasting(error) else ""
                     raise
                 self._senders[address] = link
             links[address] = self._senders[address]
@@ -332,7 +363,7 @@ class Connection(Channel):
     def _evict_senders(self, needed: set[str]) -> None:
         for address in list(self._senders):
             if len(self._senders) > _CACHED_SENDERS and address not in needed:
-                self._detach(self._senders.pop(address))
+                self.detach(self._senders.pop(address))
 
     async def _await_credit(
         self, link: Sender, messages: Collection[Received], hurried: bool, deadline: Deadline

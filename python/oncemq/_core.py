@@ -11,6 +11,7 @@ from ._pool import BorrowedSession, Job, Pool, nothing
 from ._prefetch import PrefetchingWorker
 from ._session import Outcome
 from ._settings import Settings
+from ._topics import Topics
 from ._transaction import TransactionCore
 from ._transaction_state import TransactionState
 from ._waiting import Waiter
@@ -27,6 +28,7 @@ class ClientCore:
         self.timeout = check_timeout(timeout)
         self.stopping = False
         self.pool = Pool(settings, self, waiter)
+        self.topics = Topics(self.pool, self.timeout)
 
     async def connect(self) -> None:
         """Open the first connection."""
@@ -50,7 +52,7 @@ class ClientCore:
     def begin(self) -> TransactionCore:
         """Return a new transaction."""
         state = TransactionState(self.timeout)
-        return TransactionCore(BorrowedSession(self.pool, finished=state.decided), state)
+        return TransactionCore(BorrowedSession(self.pool, finished=state.decided), state, self.topics)
 
     async def resolve(self, id: str, timeout: float | None) -> Outcome:
         """Return the final outcome of a transaction."""

@@ -27,6 +27,8 @@ _E = TypeVar("_E", bound=BaseException)
 class Error(Exception):
     """The base of this package's exceptions. condition is the AMQP error condition of the cause, or empty."""
 
+    _address = ""  # the target of a send, if the broker refuses it for another reason than lack of space
+
     def __init__(self, description: str = "", condition: str = "") -> None:
         super().__init__(description)
         self.condition = condition
@@ -76,6 +78,10 @@ class Reject(Error):
     """Raised by a handler to make the message a dead letter at once."""
 
 
+class IsTopic(Error):
+    """A source that had to be a queue is a topic. Applications never see it."""
+
+
 class ConnectionLost(Exception):
     """The connection is unusable, and another node may do better. Applications never see it."""
 
@@ -93,12 +99,17 @@ class Failure(NamedTuple):
 
     text: str
     final: bool = False
+    refused: str = ""
+    """An address that was refused. If messages have asked for a reply there, the failure counts only for them."""
+    only_requests: bool = False
+    """Whether it counts for no other message in any case."""
 
     @staticmethod
     def of(error: BaseException) -> "Failure | None":
         """Return the failure that error stands for, or None if no message is to blame."""
+        refused = refused_address(error)
         if is_blameless(error):
-            return None
+            return Failure(repr(error), refused=refused, only_requests=True) if refused else None
         while isinstance(error, ExceptionGroup) and len(error.exceptions) == 1:
             error = error.exceptions[0]
         final = isinstance(error, Reject)
@@ -106,7 +117,14 @@ class Failure(NamedTuple):
             text = str(error) if final else repr(error)
         except (AttributeError, LookupError, TypeError, ValueError):  # the application's __repr__ is faulty
             text = type(error).__name__
-        return Failure(text, final)
+        return Failure(text, final, refused)
+
+
+def refused_address(error: BaseException) -> str:
+    """Return the forbidden, missing or invalid address that has made a send fail, or an empty string."""
+    if isinstance(error, ExceptionGroup):
+        return refused_address(error.exceptions[0])
+    return error._address if isinstance(error, Error) else ""
 
 
 def is_blameless(error: BaseException) -> bool:
@@ -129,6 +147,11 @@ def is_temporary_gone(error: Error) -> bool:
     """Return whether the broker has refused a temporary address that no longer exists. It never comes back."""
     address = str(error).partition('"')[2]  # the broker quotes it
     return error.condition == NOT_FOUND and address.startswith(("temp-queue:", "temp-topic:"))
+
+
+def is_lasting(error: Refused) -> bool:
+    """Return whether an address would be refused again until an operator acts."""
+    return error.condition in (UNAUTHORIZED, NOT_FOUND) or error.condition not in ENVIRONMENTAL
 
 
 def without_frames(error: _E) -> _E:

@@ -144,7 +144,7 @@ class PrefetchingWorker(Worker):
             await sleep(_GATHER, self._borrowed.has_later_job)
             self._commit_queued = False
             while self._finished:
-                joint.absorb(self._finished.popleft())
+                joint.absorb(job.session, self._finished.popleft())
             if self._refilling and not self._restart and job.session.connection:
                 job.session.connection.ask_for(self._source, self._next_window())
             await self._commit(job, joint)

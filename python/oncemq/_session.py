@@ -45,6 +45,8 @@ class Session:
         self.node: Node | None = None
         """The node of the connection, for other threads, which must not hold the connection itself."""
         self.settings = settings
+        self.when_idle: Callable[[Session], None] | None = None
+        """Called between jobs, at least once a second."""
         self._identity, self._attempts = uuid.uuid4(), 0
         self._token: TransactionToken | None = None
 
@@ -138,6 +140,8 @@ class Session:
 
     def keep_alive(self) -> float:
         """Send a heartbeat if one is due, and return the seconds until the next."""
+        if self.when_idle:
+            self.when_idle(self)
         return self.connection.keep_alive() if self.connection else math.inf
 
     async def token(self, connection: Connection, deadline: Deadline) -> TransactionToken:

@@ -7,12 +7,13 @@ from dataclasses import replace
 
 from ._connection import Connection, Send, Source
 from ._deadline import Deadline
-from ._errors import Error, Failure, RolledBack, TransactionEnded
+from ._errors import Error, Failure, IsTopic, RolledBack, TransactionEnded
 from ._identity import Parts, TransactionSends, Uses, field_to, with_same_id
 from ._message import Message, as_message
 from ._pool import BorrowedSession, Job, too_late
 from ._sections import check_target, encode
 from ._session import Outcome
+from ._topics import Topics
 from ._transaction_state import TransactionState, rolled_back
 
 _MAX_OPERATIONS = 100_000  # the broker's limit
@@ -21,9 +22,12 @@ _MAX_OPERATIONS = 100_000  # the broker's limit
 class TransactionCore:
     """Queues the jobs of a TransactionState. A signal's exception or a cancellation may interrupt any method."""
 
-    def __init__(self, borrowed: BorrowedSession, state: TransactionState) -> None:
+    def __init__(self, borrowed: BorrowedSession, state: TransactionState, topics: Topics | None = None) -> None:
+        """A worker needs no topics, because it keeps its receivers."""
         self.borrowed = borrowed
         self.state = state
+        self._topics = topics
+        self._sources: dict[Source, Source] = {}  # what it reads in place of each topic
         self._reported = False  # whether commit or rollback has given the application a result
         self._parts = Parts(encode)
         self._sends = TransactionSends()
@@ -73,14 +77,29 @@ class TransactionCore:
         if not isinstance(limit, int) or not 1 <= limit <= _MAX_OPERATIONS:
             raise ValueError(f"max_messages is {limit!r}: want 1 to {_MAX_OPERATIONS:,}")
         state = self.state
-        source = Source(address, selector)
         deadline = Deadline(timeout)
-        messages = await self.borrowed.run(
-            lambda job: state.receive(job, ticket, source, limit, deadline), state.ended
-        )
+
+        def read(source: Source) -> Awaitable[list[Message]]:
+            return self.borrowed.run(lambda job: state.receive(job, ticket, source, limit, deadline), state.ended)
+
+        source = Source(address, selector, queue_only=bool(self._topics))
+        if source in self._sources or self._topics and self._topics.has(source):
+            source = await self._subscription(source)
+        try:
+            messages = await read(source)
+        except IsTopic:
+            messages = await read(await self._subscription(source))
+        if not state.claim(ticket):
+            return []
         for message in messages:
             self.consumes(message)
         return messages
+
+    async def _subscription(self, topic: Source) -> Source:
+        assert self._topics
+        if topic not in self._sources:
+            self._sources.setdefault(topic, await self._topics.source_for(replace(topic, queue_only=False), self.state))
+        return self._sources[topic]
 
     async def undo_receive(self, ticket: object) -> None:
         """Return the messages of a receive, however far it got."""

@@ -31,9 +31,9 @@ _DELIVERIES_LOST = "the connection was lost, and the received messages went back
 class TransactionState:
     """The operations and the result of one transaction.
 
-    Other threads may read id and result, set ending, and call add, withdraw and reported. The caller names each
-    operation with a ticket, which is any unique object. With it, an interrupted caller can undo the operation without
-    knowing how far it got.
+    Other threads may read id and result, set ending, and call add, withdraw, claim and reported. The caller names
+    each operation with a ticket, which is any unique object. With it, an interrupted caller can undo the operation
+    without knowing how far it got.
     """
 
     def __init__(self, timeout: float, stopping: Callable[[], bool] = bool) -> None:
@@ -53,6 +53,7 @@ class TransactionState:
         self._sends: dict[object, Send] = {}
         self._taken = False  # whether a commit has begun to take the sends
         self._received: dict[Received, object] = {}  # with their tickets
+        self._unclaimed: dict[object, bool] = {}  # the tickets of receives whose callers do not have the messages yet
         self._token: TransactionToken | None = None  # that of id
         self._ticket = object()  # stands for this transaction in its token
 
@@ -82,6 +83,10 @@ class TransactionState:
         """Remove and return a message that was added, unless a commit has taken it."""
         return self._sends.pop(ticket, None)
 
+    def claim(self, ticket: object) -> bool:
+        """Return whether the caller may have the messages of its receive. If not, a commit has returned them."""
+        return self._unclaimed.pop(ticket, False)
+
     def add_subject(self, received: Received) -> None:
         """Add the message for a worker's handler, before any job has seen the transaction."""
         self.subject = received
@@ -91,29 +96,35 @@ class TransactionState:
         """Return whether it is open, and its only operation is to consume its subject."""
         return self.result is None and not self._sends and len(self._received) == 1
 
-    def absorb(self, other: "TransactionState") -> None:
+    def absorb(self, session: Session, other: "TransactionState") -> None:
         """Take over a transaction that only consumes, unless it has ended."""
         if not other.ended():
             other._taken = True
+            other._return_unclaimed(session)
             self._members.append(other)
             self._received.update(other._received)
 
     async def receive_ahead(self, job: Job, source: Source, limit: int) -> list[tuple[Received, Message]]:
         """Return up to limit messages for add_subject of other transactions, or none if the worker is stopping."""
-        messages = await self.receive(job, object(), source, limit, Deadline(None, self._stopping), ahead=True)
+        messages = await self.receive(job, None, source, limit, Deadline(None, self._stopping), ahead=True)
         return list(zip(self._received, messages, strict=True))
 
     async def receive_subject(self, job: Job, source: Source) -> Message | None:
         """Return the message for a worker's handler, or None if the worker is stopping."""
-        messages = await self.receive(job, object(), source, 1, Deadline(None, self._stopping))
+        messages = await self.receive(job, None, source, 1, Deadline(None, self._stopping))
         self.subject = next(iter(self._received), None)
         return messages[0] if messages else None
 
     async def receive(
         self, job: Job, ticket: object, source: Source, limit: int, deadline: Deadline, ahead: bool = False
     ) -> list[Message]:
-        """Add and return up to limit messages, or none at the deadline. Raises Refused, Unavailable and RolledBack."""
+        """Add and return up to limit messages, or none at the deadline. Raises Refused, Unavailable and RolledBack.
+
+        Unless the ticket is None, a commit consumes them only after claim.
+        """
         session = job.session
+        if ticket:
+            self._unclaimed[ticket] = True
         if self.before_receive:
             await self.before_receive(job)
         patience = Deadline(None, lambda: deadline.passed() or job.interrupted() or self.ending)
@@ -138,6 +149,7 @@ class TransactionState:
             for arrival in arrivals:
                 if message := _decode(session, connection, source, arrival):
                     self._received[arrival[0]] = ticket
+                    arrival[0].reply_to = message.reply_to or None
                     messages.append(message)
                     if ahead:
                         arrival[0].expires_in = expires_in(arrival[1])
@@ -146,10 +158,18 @@ class TransactionState:
 
     async def undo_receive(self, job: Job, ticket: object) -> None:
         """Take back a receive, if it happened."""
+        self._return(job.session, ticket)
+
+    def _return(self, session: Session, ticket: object) -> None:
         for received in [each for each, owner in self._received.items() if owner is ticket]:
             del self._received[received]
-            if job.session.connection:
-                job.session.connection.give_back([received], None)
+            if session.connection:
+                session.connection.give_back([received], None)
+
+    def _return_unclaimed(self, session: Session) -> None:
+        for ticket in self._unclaimed.copy():
+            if self.claim(ticket):
+                self._return(session, ticket)
 
     async def commit(self, job: Job, timeout: float | None, then: FollowUp | None = None) -> None:
         """Commit, or ask for the outcome of an earlier commit, and set the result."""
@@ -169,6 +189,7 @@ class TransactionState:
         if self._taken:  # an exception ended an earlier attempt, which had the sends
             return rolled_back("its commit was interrupted")
         self._taken = True
+        self._return_unclaimed(session)
         sends = [send for ticket in self._sends.copy() if (send := self.withdraw(ticket))]
 
         async def stage(connection: Connection) -> tuple[Connection, str, bytes]:
@@ -189,7 +210,9 @@ class TransactionState:
             except RolledBack as error:
                 return error
             except (Refused, Unavailable) as error:
-                return rolled_back(error, error.condition)
+                refusal = rolled_back(error, error.condition)
+                refusal._address = error._address
+                return refusal
             unknown = OutcomeUnknown(f"the commit of transaction {id} was interrupted", id)
             self._publish(id, unknown)
             try:
@@ -231,15 +254,23 @@ class TransactionState:
         if isinstance(result, OutcomeUnknown):
             session.retire_token()
             await session.close()  # the application may never come back to this transaction
-        if session.connection:
-            # A Reject does not say which of several messages is bad.
-            if failure and failure.final and len(self._received) > 1:
-                session.connection.give_back([self.subject] if self.subject else [], failure)
-                failure = Failure(failure.text)
-            session.connection.give_back(self._received, failure)
+        if session.connection and result is not Outcome.COMMITTED:
+            self._return_unclaimed(session)
+            self._give_back(session.connection, failure)
         self._publish(self.id, without_frames(result) if isinstance(result, Error) else result)
         self._sends.clear()
         self._received.clear()
+
+    def _give_back(self, connection: Connection, failure: Failure | None) -> None:
+        if failure and failure.refused:
+            requests = [each for each in self._received if each.reply_to == failure.refused]
+            connection.give_back(requests, failure)
+            if requests or failure.only_requests:
+                failure = None
+        if failure and failure.final and len(self._received) > 1:  # a Reject does not say which message is bad
+            connection.give_back([self.subject] if self.subject else [], failure)
+            failure = Failure(failure.text)
+        connection.give_back(self._received, failure)
 
     def _publish(self, id: str | None, result: Outcome | Error) -> None:
         for each in (self, *self._members):

@@ -19,6 +19,7 @@ from ._errors import (
     Reject,
     Unavailable,
     is_blameless,
+    refused_address,
 )
 from ._handler import Fatal, check_result
 from ._message import Message
@@ -109,7 +110,7 @@ class Worker:
         attempts = self._retries.pop(key, _Retry()).attempts
         if error is not None:
             self._report(error)
-        if error is not None and is_blameless(error):
+        if error is not None and is_blameless(error) and refused_address(error) != state.subject.reply_to:
             await self._retry_later(key, attempts + 1)
         else:
             self._setbacks = 0

@@ -32,6 +32,7 @@ from ._settings import Settings, read_settings
 from ._sigterm_tasks import stop_on_sigterm
 from ._transaction import TransactionCore
 from ._transaction_state import TransactionState, rolled_back
+from ._unread import TaskResult
 
 __all__ = ["Client", "Transaction", "connect"]
 
@@ -156,7 +157,7 @@ async def _call(handler: Handler, tx: TransactionCore, message: Message) -> obje
     try:
         running = handler(transaction, message)
         result = await running if isinstance(running, Awaitable) else NOT_ASYNC
-        await transaction._finish_rollback()
+        await transaction._roll_back_if_due()
         return result
     except asyncio.CancelledError as error:
         task = asyncio.current_task()
@@ -189,7 +190,7 @@ class _TakingTurns(TransactionCore):
 
     def __init__(self, client: ClientCore, turns: Turns) -> None:
         state = TransactionState(client.timeout)
-        super().__init__(BorrowedSession(client.pool, finished=state.decided), state)
+        super().__init__(BorrowedSession(client.pool, finished=state.decided), state, client.topics)
         self._timeout = client.timeout
         self._turns = turns
 
@@ -211,6 +212,7 @@ class Transaction:
         """Use Client.transaction instead."""
         self._core = core
         self._rollback_wanted = False
+        self._task_results: list[TaskResult] = []
 
     @property
     def id(self) -> str | None:
@@ -221,7 +223,8 @@ class Transaction:
         return self
 
     async def __aexit__(self, kind: object, error: BaseException | None, traceback: TracebackType | None) -> None:
-        await self._finish_rollback()
+        if error is None or self._rollback_wanted:
+            await self._roll_back_if_due()
         await self._core.leave(error)
 
     def send(
@@ -248,7 +251,11 @@ class Transaction:
         """Wait for one message as receive does, and return it with those that are there too, up to max_messages."""
         ticket = object()
         try:
-            return await self._core.receive(ticket, address, max_messages, timeout, selector)
+            messages = await self._core.receive(ticket, address, max_messages, timeout, selector)
+            task = asyncio.current_task()
+            if messages and task and getattr(task.get_coro(), "cr_code", None) in _RECEIVES:
+                self._task_results.append(TaskResult(task, messages))
+            return messages
         except BaseException:
             await self._core.undo_receive(ticket)
             raise
@@ -258,7 +265,7 @@ class Transaction:
 
         A cancelled commit takes effect completely or not at all. Call it again, or resolve id, to learn which.
         """
-        await self._finish_rollback()
+        await self._roll_back_if_due()
         await self._core.commit(timeout)
 
     def rollback(self) -> Coroutine[Any, Any, None]:
@@ -269,9 +276,15 @@ class Transaction:
         self._rollback_wanted = True
         return self._core.rollback()
 
-    async def _finish_rollback(self) -> None:
+    async def _roll_back_if_due(self) -> None:
         if self._rollback_wanted and not self._core.state.ending:
             await self._core.rollback()
+        if self._task_results and not self._core.state.ending and any(map(TaskResult.abandoned, self._task_results)):
+            why = "a task has received a message that the program has not read: use the timeout of receive instead"
+            await self._core.abort(None, rolled_back(why))
+
+
+_RECEIVES = (Transaction.receive.__code__, Transaction.receive_batch.__code__)
 
 
 async def _sent() -> None:

@@ -114,6 +114,59 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
             self.assertEqual(cluster.depth(self.queue), 1)
             self.assertEqual(await self.take_all(), ["x"])
 
+    async def test_commit_that_overtakes_a_receive_consumes_nothing(self):
+        await self.client.send(self.queue, "x")
+        for cancel in (True, False):
+            async with self.client.transaction() as tx:
+                task = asyncio.create_task(tx.receive(self.queue))
+                while not tx._core.state._received:
+                    await asyncio.sleep(0)
+                if cancel:
+                    task.cancel()
+            await asyncio.wait([task])
+            self.assertTrue(task.cancelled() or task.result() is None)
+        self.assertEqual(await self.take_all(), ["x"])
+
+    async def receive_late(self, tx):
+        """Return a task that has received a message after the wait for it timed out."""
+        task = asyncio.create_task(tx.receive(self.queue))
+        await asyncio.wait([task], timeout=0)
+        await self.client.send(self.queue, "x")
+        while not task.done():
+            await asyncio.sleep(0)
+        return task
+
+    async def test_late_message_of_a_task_is_consumed_only_if_it_is_read(self):
+        with self.assertRaisesRegex(oncemq.RolledBack, "has not read"):
+            async with self.client.transaction() as tx:
+                await self.receive_late(tx)
+        self.assertEqual(await self.take_all(), ["x"])
+        async with self.client.transaction() as tx:
+            task = await self.receive_late(tx)
+            self.assertEqual(await task, oncemq.Message("x"))
+            self.assertIs(type(task.result()), oncemq.Message)
+        self.assertEqual(cluster.depth(self.queue), 0)
+
+    async def test_message_that_a_timed_out_gather_discards_is_not_consumed(self):
+        await self.client.send(self.queue, "x")
+        tx = self.client.transaction()
+        first = asyncio.create_task(tx.receive(self.queue))
+        both = asyncio.gather(first, tx.receive(self.queue))
+        await asyncio.wait([first])
+        with self.assertRaises(TimeoutError):
+            await asyncio.wait_for(both, 0)
+        with self.assertRaisesRegex(oncemq.RolledBack, "has not read"):
+            await tx.commit()
+        self.assertEqual(await self.take_all(), ["x"])
+
+    async def test_message_from_wait_for_is_consumed_unread(self):
+        await self.client.send(self.queue, "x")
+        async with self.client.transaction() as tx:
+            await asyncio.wait_for(tx.receive(self.queue), WAIT)
+            with self.assertRaises(TimeoutError):
+                await asyncio.wait_for(tx.receive(self.queue), 0.01)
+        self.assertEqual(cluster.depth(self.queue), 0)
+
     async def test_cancelled_consume_cancels_its_handlers_and_counts_no_failure(self):
         async def handle(tx, message):
             await tx.send(self.queue, "never")

@@ -75,7 +75,7 @@ def sender(engine):
 
 
 def receiver(engine):
-    return engine.attach_receiver("in", terms.source("prices", "n > 1", True, True, ["topic"]), {"p": True})
+    return engine.attach_receiver("in", terms.source("prices", "n > 1", True, "copy", ["topic"]), {"p": True})
 
 
 def first_value(data):

@@ -247,6 +247,19 @@ class ApplicationThreadTest(Sweep):
 
         self.sweep(scenario, [KeyboardInterrupt], depth=1)
 
+    def test_receive_that_a_commit_overtakes_takes_nothing(self):
+        def commit_first(state, ticket):
+            if not state.ending:
+                tx.commit()
+            return claim(state, ticket)
+
+        claim = TransactionState.claim
+        self.client.send(self.queue, "original")
+        tx = self.client.transaction()
+        with mock.patch.object(TransactionState, "claim", commit_first):
+            self.assertIsNone(tx.receive(self.queue))
+        self.expect(["original"])
+
     @nodes.long_only
     def test_rollback(self):
         def scenario():

@@ -87,6 +87,20 @@ class BlockingTest(unittest.TestCase):
         self.consume(9)
         self.assertEqual(len({tx.id for tx, _ in self.calls}), 10)
 
+    def test_settle_timeout_that_is_set_later_blames_no_finished_message(self):
+        def hang(tx):
+            cluster.run("policy", "set", self.queue, "settle-timeout=1m", "max-failures=1")
+            with self.observer.transaction() as other:
+                returned.append(other.receive(self.queue, timeout=WAIT).body)
+            cluster.run("policy", "rm", self.queue)
+            self.client.stop()
+
+        returned = []
+        self.enterContext(mock.patch("oncemq._prefetch._GATHER", WAIT))
+        self.fill(10)
+        committed = self.consume(9, {5: hang})
+        self.assertEqual(committed + returned + self.left(), list(range(10)))
+
     def test_error_concerns_only_its_message_and_keeps_the_order(self):
         self.fill(60)
         errors = {5: KeyError, 15: oncemq.RetryLater, 25: oncemq.Reject}

@@ -210,9 +210,10 @@ class Engine:
         terminus = source if isinstance(link, Receiver) else target
         if terminus is None:  # a detach with the reason follows
             return
+        code, details = unpack(terminus)
         if isinstance(link, Receiver):
             link.delivery_count = expect(delivery_count, int, 0)
-        code, details = unpack(terminus)
+            link.copies = details[6] == "copy"
         link.address = "" if code == frames.COORDINATOR else expect(details[0], str, "")
         link.max_message_size = expect(max_size, int, 0)
         link.properties = expect(properties, dict, {})

@@ -58,6 +58,8 @@ class Receiver(Link):
 
     def __init__(self, handle: int) -> None:
         super().__init__(handle)
+        self.copies = False
+        """Whether the node has granted the distribution-mode copy."""
         self.arrived: list[Delivery] = []
         self._partial: Delivery | None = None
         self._parts = bytearray()

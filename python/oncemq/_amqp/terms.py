@@ -20,14 +20,14 @@ def target(address: str) -> bytes:
     return composite(frames.TARGET, string(address))
 
 
-def source(address: str, selector: str | None, durable: bool, browse: bool, capabilities: Sequence[str]) -> bytes:
-    """Return the source for an address."""
+def source(address: str, selector: str | None, durable: bool, mode: str, capabilities: Sequence[str]) -> bytes:
+    """Return the source for an address. mode is its distribution-mode, or empty."""
     lifetime = (uint(2), name("never")) if durable else (NULL, NULL)
-    mode = name("copy") if browse else NULL
+    copies = name(mode) if mode else NULL
     filters = {"selector": Described(symbol("apache.org:selector-filter:string"), selector)} if selector else {}
     wanted = Writer().value(Array(UNDESCRIBED, Data.SYMBOL, *capabilities)) if capabilities else NULL
     return composite(
-        frames.SOURCE, string(address), *lifetime, NULL, NULL, NULL, mode, symbol_map(filters), NULL, NULL, wanted
+        frames.SOURCE, string(address), *lifetime, NULL, NULL, NULL, copies, symbol_map(filters), NULL, NULL, wanted
     )
 
 

@@ -1,0 +1,100 @@
+"""The subscriptions of transactions that receive from a topic without naming one.
+
+A plain subscription would end with each transaction, and miss what is published before the next. So transactions read
+a shared one, which a receiver without credit keeps in existence.
+"""
+
+import logging
+import os
+import time
+import uuid
+import weakref
+from dataclasses import dataclass, replace
+
+from ._amqp.links import Receiver
+from ._connection import Connection, Source
+from ._deadline import Deadline
+from ._pool import BorrowedSession, Job, Pool
+from ._session import Session
+from ._transaction_state import TransactionState
+
+_UNUSED = 60.0  # seconds after which a subscription ends, because its backlog would fill the topic
+_MOST = 200  # a node allows 256 links
+
+
+@dataclass
+class _Subscription:
+    source: Source
+    connection: Connection
+    link: Receiver
+    reader: weakref.ref[TransactionState]
+    used: float  # by time.monotonic
+
+    def open_reader(self) -> TransactionState | None:
+        reader = self.reader()
+        return reader if reader and not reader.ended() else None
+
+
+class Topics:
+    """The subscriptions of one client."""
+
+    def __init__(self, pool: Pool, timeout: float) -> None:
+        self._pool = pool
+        self._timeout = timeout
+        self._keepers: dict[int, _Keeper] = {}  # by process ID
+
+    def has(self, topic: Source) -> bool:
+        """Return whether the source is known to be a topic."""
+        keeper = self._keepers.get(os.getpid())
+        return keeper is not None and topic in keeper.subscriptions
+
+    async def source_for(self, topic: Source, reader: TransactionState) -> Source:
+        """Return what the transaction must read in place of the topic. Raises Refused and Unavailable."""
+        if self._pool.closed():
+            return topic
+        keeper = self._keepers.get(os.getpid()) or self._keepers.setdefault(os.getpid(), _Keeper(self._pool))
+        timeout = self._timeout
+        return await keeper.borrowed.run(lambda job: keeper.lend(job, topic, reader, job.deadline(timeout)))
+
+
+class _Keeper:
+    """The session with the receivers that have no credit. Only its routine may call the methods."""
+
+    def __init__(self, pool: Pool) -> None:
+        self.borrowed = BorrowedSession(pool, finished=pool.closed)
+        self.subscriptions: dict[Source, _Subscription] = {}
+
+    async def lend(self, job: Job, topic: Source, reader: TransactionState, deadline: Deadline) -> Source:
+        session = job.session
+        session.when_idle = self._end_unused
+
+        async def find_or_add(connection: Connection) -> _Subscription:
+            connection.check()
+            self._end_unused(session)
+            if topic not in self.subscriptions:
+                source = replace(topic, transient=f"oncemq-python-{uuid.uuid4()}")
+                link = await connection.attach_receiver(source, deadline, request=0)
+                self.subscriptions[topic] = _Subscription(source, connection, link, weakref.ref(reader), 0)
+            return self.subscriptions[topic]
+
+        subscription = await session.run(find_or_add, deadline)
+        if subscription.open_reader() not in (None, reader):  # transactions that overlap each get every message
+            return topic
+        subscription.reader = weakref.ref(reader)
+        subscription.used = time.monotonic()
+        return subscription.source
+
+    def _end_unused(self, session: Session) -> None:
+        for topic, each in sorted(self.subscriptions.items(), key=lambda item: item[1].used):
+            if each.link.ended or each.connection is not session.connection:
+                self._end(session, topic, "its link was lost")
+            elif each.open_reader():
+                each.used = time.monotonic()
+            elif time.monotonic() > each.used + _UNUSED or len(self.subscriptions) > _MOST:
+                self._end(session, topic, "no transaction has read it lately")
+
+    def _end(self, session: Session, topic: Source, why: str) -> None:
+        ended = self.subscriptions.pop(topic)
+        ended.connection.detach(ended.link)
+        advice = "to miss no message, read a durable one as TOPIC::NAME"
+        session.log(logging.WARNING, f"the subscription to {topic.address!r} has ended, because {why}: {advice}")
