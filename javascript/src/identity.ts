@@ -68,6 +68,12 @@ export class Origin {
     };
   }
 
+  /** Returns whether the message, which has that inbox ID, may have been in its queue before with another identity. */
+  mayBeBack(id: string): boolean {
+    if (this.expired) return true;
+    return id.includes(ONWARD) && this.trail.notes.some((note) => note.startsWith(suffixNote(id, this.here)));
+  }
+
   /** Returns whether the message was sent to the address, or has been in it. */
   includes(address: string): boolean {
     return [this.sentTo, this.first, this.here].map(nameOf).includes(nameOf(address));

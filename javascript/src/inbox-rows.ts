@@ -36,6 +36,8 @@ function rowNote(...row: string[]): string {
 export class Entry {
   readonly origin: Origin;
   readonly #id: string;
+  /** The name of the replay that it comes from, or empty. */
+  readonly #replay: string;
   /** The hashes of its address, its first queue and its last one, and its position. */
   readonly #place: string[];
   readonly #idRow: [string, string];
@@ -51,6 +53,8 @@ export class Entry {
       throw new Reject("the message shares its ID with other parts of a received message: " +
         "its sender must send all parts in one transaction, or give each an ID of its own");
     }
+    const replay = message.properties.oncemq_replay;
+    this.#replay = typeof replay === "string" ? replay : "";
     const { sentTo, first, here, position } = this.origin;
     const [ids, places] = consumerKeys(consumer);
     this.#place = [...[sentTo, first, here].map((name) => name && hashName(name)), position.toString(16)];
@@ -73,6 +77,7 @@ export class Entry {
       }
       await this.#touch(this.#idRow);
     }
+    await this.#checkOrder();
     if (!await this.#insert(this.#placeRow)) { // clean has deleted only the ID row
       await this.#wasHandled();
       await this.#touch(this.#placeRow);
@@ -141,6 +146,18 @@ export class Entry {
     await this.#checkReturn(earlier);
   }
 
+  /** Rejects a replayed message whose ID has already come back through a retry queue. */
+  async #checkOrder(): Promise<void> {
+    const row = [this.#placeRow[0], `back.${digest(`${this.#id.split(ONWARD, 1)[0]} ${this.origin.here}`)}`];
+    if (this.#replay) {
+      // Unlike a query, an insert waits for a transaction that is adding the row.
+      await this.db.query("SAVEPOINT oncemq_probe");
+      if (!await this.#insert(row)) throw this.#inDoubt();
+      await this.db.query("ROLLBACK TO SAVEPOINT oncemq_probe");
+    }
+    if (this.origin.mayBeBack(this.#id)) await this.#insert(row);
+  }
+
   /** Rejects a message that was sent back after that row was added. The row may stand for no work. */
   #checkSentBack(...row: string[]): void {
     if (!this.origin.trail.notes.includes(rowNote(...row))) return;
@@ -156,7 +173,8 @@ export class Entry {
 
   /** Rejects a message whose work, in Go or Python, has sent in a transaction of the broker that then failed. */
   async #checkSends(): Promise<void> {
-    const flag = `sent.${digest(`${this.#id} ${this.origin.first} ${this.origin.position}`)}`;
+    const copy = this.#replay && ` ${this.#replay}`; // a replayed copy does not show that its original was rolled back
+    const flag = `sent.${digest(`${this.#id} ${this.origin.first} ${this.origin.position}${copy}`)}`;
     if ((await this.#select(ROW, [this.#placeRow[0], flag])).length === 0) return;
     throw this.#reject("has work that is committed, but whose sends were rolled back: send them by hand");
   }

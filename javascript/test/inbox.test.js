@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Inbox, RetryLater } from "oncemq";
 import pg from "pg";
-import { drain, newQueue, open, site } from "./nodes.js";
+import { cli, drain, newQueue, open, site } from "./nodes.js";
 
 /** @import { Database, Transaction } from "oncemq" */
 
@@ -87,4 +87,20 @@ test("a handler that does not await the inbox consumes nothing", async (t) => {
     client.stop();
   }), /await an inbox's handler/);
   assert.equal((await drain(client, name))[0].deliveryCount, 0);
+});
+
+test("a replayed message is rejected if its ID has come back through a retry queue", async (t) => {
+  const { client, name, inbox, pool, book, booked } = await setUp(t);
+  const retry = newQueue();
+  const handleNext = () => client.transaction(async (tx) => {
+    const message = await tx.receive(name) ?? assert.fail();
+    tx.accept(message);
+    await inbox.handler(pool, (db) => db.query(book))(tx, message);
+  });
+  await cli("policy", "set", retry, `expiry-address=${name}`);
+  await client.send(retry, "x", { id: "a", ttl: 1 });
+  await handleNext();
+  await client.send(name, "x", { id: "a", properties: { oncemq_replay: "r" } });
+  await assert.rejects(handleNext(), /Reject.*was handled/);
+  assert.equal(await booked(), 1);
 });
