@@ -196,6 +196,10 @@ class Connection(Channel):
             raise IsTopic
         return link
 
+    def reads(self, source: Source) -> bool:
+        """Return whether the source is subscribed."""
+        return source in self._receivers
+
     def may_work_ahead(self, source: Source) -> bool:
         """Return whether the broker would not blame the oldest message if a later one's handler crashed or hung."""
         link = self._receivers.get(source)
@@ -203,6 +207,8 @@ class Connection(Channel):
 
     def unsubscribe(self) -> None:
         """Release all messages and close all receivers. Unlike close, this would delete a durable subscription."""
+        if not self._receivers:
+            return
         self.give_back(list(self._held), None)
         for link in self._receivers.values():
             self._links.remove(link)

@@ -3,7 +3,6 @@
 import contextlib
 import hashlib
 import re
-from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from functools import lru_cache
@@ -48,9 +47,8 @@ class Row:
 class TransactionSends:
     """The sends of a transaction, as the messages that it consumes see them."""
 
-    def __init__(self) -> None:
-        self.count = 0
-        self.on_send: Callable[[], None] | None = None
+    count = 0
+    on_send: Callable[[], None] | None = None
 
     def add(self) -> None:
         """Note one more."""
@@ -62,13 +60,14 @@ class TransactionSends:
 class Uses(str):
     """The ID that a message came with, and what the program has done with it. JSON takes it for a string."""
 
+    expired = False  # it has expired in another queue, as in a retry queue
+    inbox_calls = 0
+    work_has_sent = False  # an inbox's function has sent in the transaction that consumes it
+    working = ""  # while an inbox's function runs, the note of its inbox's row
+
     def __init__(self, id: str) -> None:
         self.message_id = id  # it counts if the program removes the duplicate ID
-        self.expired = False  # it has expired in another queue, as in a retry queue
         self.tx_sends = TransactionSends()  # shared with the transaction that consumes it
-        self.inbox_calls = 0
-        self.work_has_sent = False  # an inbox's function has made one of them
-        self.working = ""  # while an inbox's function runs, the note of its inbox's row
         self.recorded: list[str] = []  # the notes of the rows that record has added; a rollback may have removed them
         self.rows: dict[str, list[Row]] = {}  # by address
         self.sent: dict[str, list[str]] = {}  # by address, the hash of each part
@@ -99,22 +98,23 @@ def _queue_of(source: str) -> str:
 
 def locate(message: Message, annotations: Mapping[str, Any], key: bytes) -> None:
     """Note where a received message comes from. Its address must still be the sender's. key ends with its position."""
-    here = _queue_of(message._source)
-    first = annotations.get("x-opt-ORIG-QUEUE")
-    position = annotations.get("x-opt-ORIG-MESSAGE-ID")
-    expired = False
-    if isinstance(first, str) and isinstance(position, int):
-        address = _route_source(annotations)  # leaving a queue has overwritten it
-        expired = _queue_of(first) != here and "x-opt-ACTUAL-EXPIRY" in annotations
-        first, position = _original(_queue_of(first), position, annotations)
-    else:
-        first, position = _original(here, int.from_bytes(key[8:]), annotations)
-        address = annotations.get("x-opt-ORIG-ADDRESS") or first  # that of a route
-    address = message.address or str(address)
+    id = _text(message.id)
+    uses = message._uses = Uses(_duplicate_id(message) or id)
+    uses.message_id = id
+    here = address = first = _queue_of(message._source)
+    position = int.from_bytes(key[8:])
+    if annotations:
+        left = annotations.get("x-opt-ORIG-QUEUE")
+        left_at = annotations.get("x-opt-ORIG-MESSAGE-ID")
+        if isinstance(left, str) and isinstance(left_at, int):
+            address = _route_source(annotations)  # leaving a queue has overwritten it
+            uses.expired = _queue_of(left) != here and "x-opt-ACTUAL-EXPIRY" in annotations
+            first, position = _original(_queue_of(left), left_at, annotations)
+        else:
+            first, position = _original(here, position, annotations)
+            address = str(annotations.get("x-opt-ORIG-ADDRESS") or first)  # that of a route
+    address = message.address or address
     message._place = ("" if is_wildcard(address) else name_of(address), first, here, position)
-    message._uses = Uses(_duplicate_id(message) or id_of(message))
-    message._uses.message_id = _text(message.id)
-    message._uses.expired = expired
 
 
 def _original(first: str, position: int, annotations: Mapping[str, Any]) -> tuple[str, int]:
@@ -153,9 +153,9 @@ def id_of(message: Message) -> str:
 
 
 def _text(id: object) -> str:
+    if isinstance(id, str):
+        return id
     match id:
-        case str(text):
-            return text
         case int(number):
             return f"ulong:{number:d}"
         case UUID() as uuid:
@@ -257,7 +257,7 @@ class Parts:
 
     def __init__(self, encode: Encode) -> None:
         self._encode = encode
-        self._counts: Counter[object] = Counter()
+        self._counts: dict[object, int] = {}
         self._added: list[tuple[list[str], int]] = []
 
     def add(self, address: str, message: Message) -> Message:
@@ -282,7 +282,7 @@ class Parts:
         content = content_of(address, message, self._encode)
         sent = uses.sent.setdefault(name_of(address), [])
         key = (uses, message._place, name_of(address))
-        number = self._counts[key]
+        number = self._counts.get(key, 0)
         if number == 0 and any(row.content != content for row in uses.rows.get(name_of(address), ())):
             return None
         if number >= len(sent):
@@ -290,7 +290,7 @@ class Parts:
             self._added.append((sent, number))
         elif sent[number] != content:
             return None
-        self._counts[key] += 1
+        self._counts[key] = number + 1
         return number
 
     def undo(self) -> None:

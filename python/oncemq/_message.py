@@ -29,7 +29,7 @@ def _rebuildable(cls: _Class) -> _Class:
 
     @functools.wraps(init)
     def rebuild(self: object, *arguments: object, **options: object) -> None:
-        if names.isdisjoint(options):
+        if not options or names.isdisjoint(options):
             init(self, *arguments, **options)
             return
         later = {name: options.pop(name) for name in names.intersection(options)}

@@ -1,9 +1,11 @@
 """The conversion of messages to and from AMQP sections (AMQP 1.0, section 3.2). Any thread may call it."""
 
 import math
+import re
 import time
 from datetime import datetime
 from decimal import Decimal
+from functools import lru_cache
 from typing import Any
 from uuid import UUID
 
@@ -42,6 +44,16 @@ _BY_NAME = {
 _SECTION = b"\0\x53%c%b"
 _USUAL_HEADER = _SECTION % (_HEADER, b"\xc0\x02\x01\x41")  # durable
 _ABSENT = [None] * 11
+# The start of a first delivery whose only fields are a default ID, the address and the time. A pattern is much faster
+# than a Reader.
+_USUAL_START = re.compile(
+    rb"\0\x53\x70\xc0\x05\x04\x41\x40\x40\x41"
+    rb"\0\x53\x73\xd0\0\0\0(.)\0\0\0\x0a\xa1\x26(.{38})\x40\xa1(.)([^\x40]+)\x40{6}\x83(.{8})",
+    re.DOTALL,
+)
+_USUAL_FIELDS = 62  # the bytes of that list without the address
+# Where the content begins in a section with short or long bytes or text.
+_BODY_STARTS = {b"\0\x53\x75\xa0": 5, b"\0\x53\x75\xb0": 8, b"\0\x53\x77\xa1": 5, b"\0\x53\x77\xb1": 8}
 
 
 def encode(address: str, message: Message, duplicate_id: str | None = None) -> bytes:
@@ -51,7 +63,27 @@ def encode(address: str, message: Message, duplicate_id: str | None = None) -> b
     properties = _properties(address, message, writer)
     application = _application_properties(message, duplicate_id, writer)
     body = _body(message.body, writer)
-    sections = b"".join((_header(message), _annotations(message, writer), properties, application, body))
+    return _joined(_header(message), _annotations(message, writer), properties, application, body)
+
+
+def encode_body(address: str, body: str | bytes) -> bytes:
+    """Do what encode does for a message that has only a body, in a fraction of the time. Call check_target first."""
+    before_id, before_time = _envelope(address)
+    created = (time.time_ns() // 1_000_000).to_bytes(8)
+    content = _SECTION % ((_VALUE, string(body)) if isinstance(body, str) else (_DATA, binary(body)))
+    return _joined(before_id, new_id().encode(), before_time, created, content)
+
+
+@lru_cache
+def _envelope(address: str) -> tuple[bytes, bytes]:
+    """Return the bytes of such a message before its ID, and those between its ID and its time."""
+    id = new_id()
+    before, _, after = encode(address, Message(id=id)).partition(id.encode())
+    return before, after[:-8]
+
+
+def _joined(*parts: bytes) -> bytes:
+    sections = b"".join(parts)
     if len(sections) > _MAX_SIZE:
         raise ValueError(f"the message is too large: it has {len(sections):,} bytes, and the limit is 64 MiB")
     return sections
@@ -183,7 +215,17 @@ def decode(sections: bytes, source: str = "", datetimes: bool = False, key: byte
     """
     message = Message()
     message._source = source
-    message.redelivered = True  # unless its header says otherwise
+    rest = _read_usual_start(message, sections)
+    annotations = {} if _read_lone_body(message, rest) else _read_sections(message, rest, datetimes)
+    if key:
+        locate(message, annotations, key)
+    if message.address is None and not is_wildcard(source):
+        message.address = name_of(source) or None
+    return message
+
+
+def _read_sections(message: Message, sections: bytes, datetimes: bool) -> dict[str, Any]:
+    """Fill the message in, and return its annotations."""
     reader = Reader(sections)
     parts: list[Any] = []
     annotations: dict[str, Any] = {}
@@ -210,11 +252,32 @@ def decode(sections: bytes, source: str = "", datetimes: bool = False, key: byte
         message.body = b"".join(parts) if isinstance(parts[0], bytes) else [item for part in parts for item in part]
     if isinstance(message.properties.get(DUPLICATE_ID), str):
         message.duplicate_id = message.properties.pop(DUPLICATE_ID)
-    if key:
-        locate(message, annotations, key)
-    if message.address is None and not is_wildcard(source):
-        message.address = name_of(source) or None
-    return message
+    return annotations
+
+
+def _read_usual_start(message: Message, sections: bytes) -> bytes:
+    """Return the sections that are left to read."""
+    if usual := _USUAL_START.match(sections):
+        size, id, length, to, created = usual.groups()
+        if len(to) == length[0] == size[0] - _USUAL_FIELDS:
+            message.redelivered = False  # vars shows these three only if they are assigned
+            message.delivery_count = 0
+            message.user_id = None
+            message.id = id.decode()
+            message.address = name_of(to.decode())
+            message._created = int.from_bytes(created, signed=True)
+            return sections[usual.end() :]
+    message.redelivered = True  # unless its header says otherwise
+    return sections
+
+
+def _read_lone_body(message: Message, sections: bytes) -> bool:
+    """Read the sections if they are only a body of bytes or text, and return whether they are."""
+    start = _BODY_STARTS.get(sections[:4])
+    if not start or start + int.from_bytes(sections[4:start]) != len(sections):
+        return False
+    message.body = sections[start:] if sections[2] == _DATA else sections[start:].decode()
+    return True
 
 
 def _read_header(message: Message, header: list[Any]) -> None:

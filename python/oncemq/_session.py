@@ -55,7 +55,8 @@ class Session:
 
         Raises Unavailable at the deadline.
         """
-        nodes, problems = self.settings.nodes, dict[Node, Exception]()
+        nodes = self.settings.nodes
+        problems: dict[Node, Exception] = {}
         for failures in itertools.count(1):
             try:
                 return await work(self.connection or await self._connect(deadline))

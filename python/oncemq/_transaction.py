@@ -11,7 +11,7 @@ from ._errors import Error, Failure, IsTopic, RolledBack, TransactionEnded
 from ._identity import Parts, TransactionSends, Uses, field_to, with_same_id
 from ._message import Message, as_message
 from ._pool import BorrowedSession, Job, too_late
-from ._sections import check_target, encode
+from ._sections import check_target, encode, encode_body
 from ._session import Outcome
 from ._topics import Topics
 from ._transaction_state import TransactionState, rolled_back
@@ -43,6 +43,8 @@ class TransactionCore:
     def send(self, address: str, message: Message | str | bytes, duplicate_id: str | None) -> None:
         """Encode and add a message."""
         check_target(address)
+        if duplicate_id is None and (type(message) is bytes or type(message) is str):
+            return self.add(Send(address, encode_body(address, message)))
         message = as_message(message)
         id = duplicate_id or message.duplicate_id
         if message._uses is None and isinstance(id, str) and id in self._consumed:  # the program has rebuilt it

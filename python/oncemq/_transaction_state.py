@@ -129,8 +129,10 @@ class TransactionState:
             await self.before_receive(job)
         patience = Deadline(None, lambda: deadline.passed() or job.interrupted() or self.ending)
         while True:
-            request = 0 if self._received else limit
-            connection = await session.subscribe(source, job.deadline(self._timeout, self._stopping), request)
+            connection = session.connection
+            if not connection or not connection.reads(source):
+                request = 0 if self._received else limit
+                connection = await session.subscribe(source, job.deadline(self._timeout, self._stopping), request)
             if not connection.holds(self._received):
                 await self._end(session, rolled_back(_DELIVERIES_LOST))
                 raise rolled_back(_DELIVERIES_LOST)

@@ -24,6 +24,7 @@ _MILLISECOND = timedelta(milliseconds=1)
 _MAX_DEPTH = 32  # the broker's limit
 _MAX_EMPTY_ELEMENTS = 1 << 20  # in arrays, whose elements may take no bytes
 _SHORT = 255
+_LIST_HEAD = struct.Struct(">BII")
 
 _TIMESTAMP = 0x83
 _BINARY = 0xB0
@@ -122,7 +123,8 @@ def string(text: str | None) -> bytes:
 
 def fields(*encoded: bytes) -> bytes:
     """Return a list of values that are already encoded."""
-    return b"\xd0" + _counted(encoded)
+    content = b"".join(encoded)
+    return _LIST_HEAD.pack(_LIST, len(content) + 4, len(encoded)) + content
 
 
 def _counted(items: Collection[bytes], prefix: bytes = b"") -> bytes:
@@ -253,7 +255,7 @@ class Reader:
             count = data[at + 2]
             at += 3
         elif data[at] == _LIST:
-            size, count = struct.unpack_from(">II", data, at + 1)
+            _, size, count = _LIST_HEAD.unpack_from(data, at)
             end = at + 5 + size
             at += 9
         elif self.value() == []:

@@ -41,6 +41,9 @@ class _Retry(NamedTuple):
     due: float = 0  # by time.monotonic
 
 
+_FIRST_TRY = _Retry()
+
+
 class Worker:
     """Handles one message after the other.
 
@@ -95,7 +98,7 @@ class Worker:
         if not message or not state.subject or self._stopping():
             return
         key = state.subject.key
-        wait = self._retries.get(key, _Retry()).due - time.monotonic()
+        wait = self._retries.get(key, _FIRST_TRY).due - time.monotonic()
         if wait > 0:
             await self._sleep(min(wait, state.subject.settle_timeout / 4))
             await tx.abort(None)  # the broker checks whether it has expired meanwhile
@@ -107,7 +110,7 @@ class Worker:
             await tx.abort(None)
             raise
         error = await self._await_own_outcome(state) or error
-        attempts = self._retries.pop(key, _Retry()).attempts
+        attempts = self._retries.pop(key, _FIRST_TRY).attempts
         if error is not None:
             self._report(error)
         if error is not None and is_blameless(error) and refused_address(error) != state.subject.reply_to:
@@ -121,6 +124,9 @@ class Worker:
 
     async def _receive(self, job: Job) -> tuple[TransactionState, Message | None]:
         await self._subscribe(job)
+        return await self._receive_next(job)
+
+    async def _receive_next(self, job: Job) -> tuple[TransactionState, Message | None]:
         state = TransactionState(self._timeout, self._stopping)
         return state, await state.receive_subject(job, self._source)
 
@@ -162,7 +168,7 @@ class Worker:
         if state.result is Outcome.COMMITTED and not self._stopping():
             # An exception here would stop the worker. The next receive meets the cause again, if it lasts.
             with contextlib.suppress(Unavailable, Refused):
-                self._ahead = await self._receive(job)
+                self._ahead = await self._receive_next(job)
 
     async def _await_own_outcome(self, state: TransactionState) -> Error | None:
         """Return the error of a handler's transaction, if the next handler has to wait for that."""

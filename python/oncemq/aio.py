@@ -15,7 +15,7 @@ import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Generator, Sequence
 from dataclasses import replace
 from functools import partial
-from types import TracebackType
+from types import CoroutineType, TracebackType
 from typing import Any, Self
 
 from ._browser import Browser
@@ -156,7 +156,7 @@ async def _call(handler: Handler, tx: TransactionCore, message: Message) -> obje
     transaction = Transaction(tx)
     try:
         running = handler(transaction, message)
-        result = await running if isinstance(running, Awaitable) else NOT_ASYNC
+        result = await running if isinstance(running, (CoroutineType, Awaitable)) else NOT_ASYNC
         await transaction._roll_back_if_due()
         return result
     except asyncio.CancelledError as error:

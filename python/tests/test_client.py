@@ -78,14 +78,14 @@ class ClientTest(unittest.TestCase):
     def test_worker_that_stops_while_it_waits_gives_the_token_back(self):
         self.client.send(self.queue, "m")
         handled = []
-        receive = Worker._receive
+        receive = Worker._receive_next
 
         def stop_and_receive(worker, call):
             if handled:
                 self.client.stop()
             return receive(worker, call)
 
-        with mock.patch.object(Worker, "_receive", stop_and_receive):
+        with mock.patch.object(Worker, "_receive_next", stop_and_receive):
             self.client.consume(self.queue, lambda tx, message: handled.append(tx))
         self.assertEqual(self.outcome_after_close(handled[0].id), "expired")
 

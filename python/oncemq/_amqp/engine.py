@@ -124,16 +124,16 @@ class Engine:
             self._transfer(link, sections, FALSE, NULL)
 
     def _transfer(self, link: Sender, sections: bytes, settled: bytes, state: bytes) -> None:
-        id = uint(self._next_delivery)
-        self._next_delivery += 1
+        id = self._next_delivery
+        self._next_delivery = (id + 1) & 0xFFFFFFFF
         link.credit -= 1
         link.delivery_count += 1
-        head = (uint(link.handle), id, b"\xa0\x04" + id[1:], b"\x43", settled)  # the tag is the ID, and the format 0
         size = self._max_frame - _TRANSFER_OVERHEAD - len(state)
-        for at in range(0, len(sections), size):
-            more = TRUE if at + size < len(sections) else FALSE
-            self._next_outgoing += 1
-            self._queue(frame(frames.TRANSFER, *head, more, NULL, state, payload=sections[at : at + size]), True)
+        at = 0
+        while len(sections) - at > size:
+            self._queue(frames.transfer(link.handle, id, settled + TRUE, state, sections[at : at + size]), True)
+            at += size
+        self._queue(frames.transfer(link.handle, id, settled + FALSE, state, sections[at:]), True)
 
     def settle(self, ids: Iterable[int], state: bytes) -> None:
         """Settle deliveries with an encoded state. Consecutive ones share a frame."""
@@ -157,8 +157,13 @@ class Engine:
         self._closed = True
 
     def _queue(self, encoded: bytes, transfer: bool = False) -> None:
-        self._blocked.append((encoded, transfer))
-        self._unblock()
+        self._next_outgoing += transfer
+        if self._blocked or self._closed or transfer and self._window <= 0:
+            self._blocked.append((encoded, transfer))
+            return
+        self._output.append(encoded)
+        self._window -= transfer
+        self._written += transfer
 
     def _unblock(self) -> None:
         blocked = self._blocked
@@ -236,11 +241,16 @@ class Engine:
         from_receiver, first, last, settled, state = values[:5]
         if not from_receiver or state is None and not settled:
             return
-        span = distance(expect(last, int, first), expect(first, int))
-        for id in [id for id in self._requests if 0 <= distance(id, first) <= span]:
+        for id in self._requests_between(expect(first, int), last):
             self._requests.pop(id).outcome = _outcome(state)
             if not settled:
                 self._queue(frame(frames.DISPOSITION, FALSE, uint(id), NULL, TRUE))
+
+    def _requests_between(self, first: int, last: object) -> list[int]:
+        if last is None:
+            return [first] if first in self._requests else []
+        span = distance(expect(last, int), first)
+        return [id for id in self._requests if 0 <= distance(id, first) <= span]
 
     def _on_detach(self, values: list[Any]) -> None:
         link = self._links.pop(values[0])

@@ -1,11 +1,12 @@
 """Frames as bytes (AMQP 1.0, sections 2.3 and 2.7)."""
 
+import re
 import struct
 from collections.abc import Iterator
 from typing import Any, NamedTuple, TypeVar
 
 from .._errors import ConnectionLost
-from .._values import MALFORMED, Reader, binary, fields
+from .._values import MALFORMED, NULL, Reader, binary, fields
 from ..types import Described
 
 _T = TypeVar("_T")
@@ -29,6 +30,16 @@ _ABSENT = [None] * 14  # an attach has the most fields
 _HEAD = struct.Struct(">IBBH")
 _HEAD_AND_LIST = struct.Struct(">IBBHHBBII")
 _UINT = struct.Struct(">BI")
+_TRANSFER = struct.Struct(">I8sIIBIBIHI")
+_TRANSFER_LIST = b"\2\0\0\0\0\x53\x14\xd0"  # what lies between the sizes of the frame and of its list
+
+# Nearly all frames of a node have one of two forms, which a pattern reads much faster than a Reader.
+_NUMBER = rb"(\x43|\x52.|\x70....)"
+_WHOLE_MESSAGE = re.compile(rb"\0\x53\x14\xc0.\x05%b%b\xa0\x14(.{20})\x43\x42" % (_NUMBER, _NUMBER), re.DOTALL)
+_SUCCESS = re.compile(
+    rb"\0\x53\x15\xc0.\x05\x41%b\x40\x41\0\x53(?:\x24\x45|\x33\xc0\x1b\x01\xa0\x18(.{24}))" % _NUMBER, re.DOTALL
+)
+_ACCEPTED = Described(ACCEPTED, [])
 
 Frame = tuple[int, list[Any], bytes]
 """A performative's code, its fields with None for the absent ones, and the payload."""
@@ -66,12 +77,19 @@ def composite(code: int, *encoded: bytes) -> bytes:
     return b"\0\x53%c%b" % (code, fields(*encoded))
 
 
-def frame(code: int, *encoded: bytes, payload: bytes = b"") -> bytes:
+def frame(code: int, *encoded: bytes) -> bytes:
     """Return a frame for channel 0."""
     content = b"".join(encoded)
-    size = _HEAD_AND_LIST.size + len(content) + len(payload)
+    size = _HEAD_AND_LIST.size + len(content)
     head = _HEAD_AND_LIST.pack(size, 2, code >= SASL_MECHANISMS, 0, 0x53, code, 0xD0, len(content) + 4, len(encoded))
-    return head + content + payload
+    return head + content
+
+
+def transfer(handle: int, id: int, flags: bytes, state: bytes, payload: bytes) -> bytes:
+    """Return a transfer whose tag is its ID. flags are the encoded fields settled and more."""
+    size = 24 + len(state)  # of the list
+    head = _TRANSFER.pack(16 + size + len(payload), _TRANSFER_LIST, size, 8, 0x70, handle, 0x70, id, 0xA004, id)
+    return b"".join((head, b"\x43", flags, NULL, state, payload))
 
 
 def expect(value: object, kind: type[_T], default: _T | None = None) -> _T:
@@ -85,8 +103,9 @@ def expect(value: object, kind: type[_T], default: _T | None = None) -> _T:
 
 def unpack(value: object) -> tuple[int, list[Any]]:
     """Return the code and the fields of a decoded composite. Raises ProtocolError."""
-    described = expect(value, Described)
-    return expect(described.descriptor, int), expect(described.value, list) + _ABSENT
+    if isinstance(value, Described) and isinstance(value.descriptor, int) and isinstance(value.value, list):
+        return value.descriptor, value.value + _ABSENT
+    raise ProtocolError(f"a frame has {type(value).__name__} in place of a composite")
 
 
 def condition(error: object, default: Condition) -> Condition:
@@ -110,7 +129,8 @@ class FrameReader:
         """Yield the frames that these bytes complete, except heartbeats. Raises ProtocolError."""
         data = self._rest + received
         at = 0
-        while len(data) - at >= _HEAD.size:
+        end = len(data)
+        while end - at >= _HEAD.size:
             if self.header:
                 if not data.startswith(self.header, at):
                     raise ProtocolError(f"it does not speak AMQP 1.0 with SASL: it sent {data[at : at + 8]!r}")
@@ -120,7 +140,7 @@ class FrameReader:
             size, words, kind, _ = _HEAD.unpack_from(data, at)
             if not _HEAD.size <= 4 * words <= size <= MAX_FRAME:
                 raise ProtocolError(f"a frame has {size:,} bytes, and its header {4 * words}")
-            if at + size > len(data):
+            if at + size > end:
                 break
             if size > 4 * words:
                 yield _decode(kind, data[at + 4 * words : at + size])
@@ -129,6 +149,17 @@ class FrameReader:
 
 
 def _decode(kind: int, body: bytes) -> Frame:
+    usual = _WHOLE_MESSAGE.match(body) or _SUCCESS.match(body)
+    if not usual or kind or (end := usual.end()) != 5 + body[4]:
+        return _decode_any(kind, body)
+    number = int.from_bytes(usual[1][1:])
+    if body[2] == TRANSFER:
+        return TRANSFER, [number, int.from_bytes(usual[2][1:]), usual[3], 0, False, *_ABSENT], body[end:]
+    state = Described(DECLARED, [usual[2]]) if usual[2] else _ACCEPTED
+    return DISPOSITION, [True, number, None, True, state, *_ABSENT], body[end:]
+
+
+def _decode_any(kind: int, body: bytes) -> Frame:
     reader = Reader(body, empty_elements=0)
     try:
         code = reader.section()
