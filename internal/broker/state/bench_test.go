@@ -116,9 +116,19 @@ func benchmarkMessage(b *testing.B, message func(i int) []byte) {
 }
 
 // BenchmarkTransfer measures a transaction that receives one message and sends one, in entries of 16.
-func BenchmarkTransfer(b *testing.B) {
-	const batch = 16
+func BenchmarkTransfer(b *testing.B) { benchmarkTransfer(b, newBenchMachine(b, discard{})) }
+
+// BenchmarkRecordedTransfer is BenchmarkTransfer with a full history, which drops a record for each new one.
+func BenchmarkRecordedTransfer(b *testing.B) {
 	m := newBenchMachine(b, discard{})
+	m.apply(command.Append(nil, &command.PolicyPut{Pattern: "q", Values: []command.PolicyValue{
+		number(command.History, hour), number(command.HistoryBytes, 16<<20),
+	}}))
+	benchmarkTransfer(b, m)
+}
+
+func benchmarkTransfer(b *testing.B, m *benchMachine) {
+	const batch = 16
 	body := make([]byte, 1024)
 	var record []byte
 	for range batch {

@@ -105,13 +105,17 @@ func (r *Record) Append(dst []byte) []byte {
 	for _, n := range [...]uint64{r.Incarnation, r.Position, uint64(r.Attempts), uint64(r.Sent), r.SubscriptionID} {
 		dst = binary.AppendUvarint(dst, n)
 	}
+	end := len(dst) // empty fields at the end are left out
 	for _, text := range [...]string{r.User, r.Client, r.Transaction, r.To, r.Subscription, r.Owner} {
 		dst = append(binary.AppendUvarint(dst, uint64(len(text))), text...)
+		if text != "" {
+			end = len(dst)
+		}
 	}
 	if r.Delay != 0 {
-		dst = binary.AppendUvarint(dst, r.Delay)
+		return binary.AppendUvarint(dst, r.Delay)
 	}
-	return dst
+	return dst[:end]
 }
 
 var errNote = errors.New("malformed note")
@@ -136,9 +140,11 @@ func DecodeRecord(note []byte) Record {
 	r.Incarnation = f.Uint()
 	r.Position, r.Attempts = f.Uint(), uint32(f.Uint())
 	r.Sent, r.SubscriptionID = uint32(f.Uint()), f.Uint()
-	r.User, r.Client = f.Text(), f.Text()
-	r.Transaction, r.To = f.Text(), f.Text()
-	r.Subscription, r.Owner = f.Text(), f.Text()
+	for _, text := range [...]*string{&r.User, &r.Client, &r.Transaction, &r.To, &r.Subscription, &r.Owner} {
+		if f.Len() > 0 {
+			*text = f.Text()
+		}
+	}
 	if f.Len() > 0 {
 		r.Delay = f.Uint()
 	}
