@@ -10,7 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
-// The letters of replayLetters are sent to replaySource in their order, and leave it in a random one. Two operators then
+// The replayLetters are sent to replaySource in their order, and leave it in a random one. Two operators then
 // run the same replay to replayTarget, which nobody reads. They act on what any node shows, however stale, and repeat
 // unanswered commands. The target must always have the first letters, once and in order, and at the end all (K17).
 const (
@@ -26,7 +26,8 @@ func (w *workload) startReplay() {
 	setup := []command.Command{&command.QueueCreate{Name: replayTarget}, &command.QueueCreate{Name: replaySource}}
 	for _, letter := range replayLetters {
 		head := msgcodec.AppendApplicationProperties(nil, msgcodec.Map{{Key: "_AMQ_DUPL_ID", Value: string(letter)}})
-		setup = append(setup, &command.Publish{Address: replaySource, Message: msgcodec.AppendAMQPValue(head, string(letter))})
+		m := msgcodec.AppendAMQPValue(head, string(letter))
+		setup = append(setup, &command.Publish{Address: replaySource, Message: m})
 	}
 	(&replayOperator{operator{w: w.cluster}}).prepare(setup)
 }
