@@ -103,7 +103,12 @@ func (p place) purge(ctx context.Context) { p.call(ctx, "POST", nil, "queues", p
 // setPolicy gives the queue a policy until the result is called.
 func (p place) setPolicy(ctx context.Context, settings admin.Settings) (remove func()) {
 	p.call(ctx, "PUT", settings, "policies", p.queue)
-	return func() { p.call(ctx, "DELETE", nil, "policies", p.queue) }
+	return func() {
+		if settings["history"] != nil { // records are dropped only on request
+			p.call(ctx, "PUT", admin.Settings{"history": 0}, "policies", p.queue)
+		}
+		p.call(ctx, "DELETE", nil, "policies", p.queue)
+	}
 }
 
 // consume passes the next message to settle, with the Go client.
