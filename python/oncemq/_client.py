@@ -232,7 +232,8 @@ class Transaction:
     def reply(self, request: Message, message: Message | str | bytes) -> None:
         """Send a message to the request's reply_to, with the correlation ID that its sender expects.
 
-        The reply is dropped if the request has no reply_to, or if that address is gone.
+        The reply is dropped if the request has no reply_to, or if that address is gone. If it is forbidden or invalid,
+        the commit raises RolledBack, and counts a failure for the request.
         """
         self._core.reply(request, message)
 
