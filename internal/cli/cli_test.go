@@ -63,6 +63,8 @@ func TestWrongUsage(t *testing.T) {
 		{"msg export q --admin 10.0.0.1:8161", `--admin "10.0.0.1:8161"`},
 		{"msg import", "a QUEUE"},
 		{"msg import q f --after -1", "--after"},
+		{"msg import q f --resume 7", "--resume"},
+		{"msg import q f --resume 7 --after 7", "either"},
 		{"msg import q f --password-file /nowhere/p", "/nowhere/p"},
 		{"msg import q f --password secret", "--password"},
 		{"msg move q", "QUEUE TO"},

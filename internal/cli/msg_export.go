@@ -40,8 +40,9 @@ the time at which it ends, so it keeps running while the message is in the file.
 	in := &cobra.Command{
 		Use: "import QUEUE [FILE|-]", Short: "Send messages from JSON lines to a queue",
 		Long: `Send messages from JSON lines, in FILE or on standard input, to a queue. They are sent in order,
-in transactions of about 1,000, and each commit is reported. If the import is interrupted,
-resume it with --after and the last committed line; no message is then skipped or duplicated.
+in transactions of about 1,000, each reported before and after its commit. If the import is
+interrupted or killed, continue from its last report: with --resume if it names that, and otherwise
+with --after and the committed line. No message is then skipped or duplicated.
 
 A message is stored even if the queue remembers its duplicate ID, unless --skip-duplicates is given
 or the cluster is below feature level 3. The queue's TTL, last-value key and limits apply. If the
@@ -55,6 +56,7 @@ The import connects over AMQP, so it needs a user rather than an API token.`,
 		RunE: func(c *cobra.Command, args []string) error { return importQueue(c, f, args) },
 	}
 	in.Flags().Uint64Var(&f.after, "after", 0, "skip up to and including this `LINE`, counted from 1")
+	in.Flags().String("resume", "", "continue at the `POINT` that a killed import printed last, within 24 hours")
 	in.Flags().BoolVar(&f.skipDuplicates, "skip-duplicates", false,
 		"apply duplicate detection; skipped messages still count as committed")
 	in.Flags().BoolVar(&f.skipRoutes, "skip-routes", false,
@@ -116,6 +118,10 @@ func importQueue(c *cobra.Command, f msgFlags, args []string) error {
 		return fmt.Errorf("%w: standard input cannot supply both the password and the messages; put one in a file",
 			config.ErrUsage)
 	}
+	point, err := resumePointOf(c)
+	if err != nil {
+		return err
+	}
 	b, err := brokerOf(c, "url")
 	if err != nil {
 		return err
@@ -128,8 +134,14 @@ func importQueue(c *cobra.Command, f msgFlags, args []string) error {
 			return nil
 		}
 		defer disconnect(client)
+		if point != nil {
+			if f.after, failure = point.LastLine(c.Context(), client); failure != nil {
+				return nil
+			}
+		}
 		opts := export.ImportOptions{After: f.after, SkipDuplicates: f.skipDuplicates, SkipRoutes: f.skipRoutes}
 		opts.Waiting = func(what func() string) func() { return waiting(c.ErrOrStderr(), what) }
+		opts.Committing = func(p export.ResumePoint) { c.PrintErrf("committing; if killed now, use --resume %s\n", p) }
 		done, err := export.Import(c.Context(), client, args[0], r, opts, func(r export.Result) {
 			fmt.Fprintf(c.ErrOrStderr(), "committed: %d messages, up to line %d\n", r.Messages, r.Position)
 		})
@@ -143,4 +155,19 @@ func importQueue(c *cobra.Command, f msgFlags, args []string) error {
 		return err
 	})
 	return errors.Join(failure, err)
+}
+
+// resumePointOf returns the value of --resume, or nil if it is not given.
+func resumePointOf(c *cobra.Command) (*export.ResumePoint, error) {
+	if !c.Flags().Changed("resume") {
+		return nil, nil
+	}
+	if c.Flags().Changed("after") {
+		return nil, fmt.Errorf("%w: give either --after or --resume", config.ErrUsage)
+	}
+	point, err := export.ParseResumePoint(flagOf(c, "resume"))
+	if err != nil {
+		return nil, fmt.Errorf("%w: --resume: %w", config.ErrUsage, err)
+	}
+	return &point, nil
 }

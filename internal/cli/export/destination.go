@@ -37,7 +37,7 @@ func (i *importer) store(ctx context.Context, messages []numbered) error {
 	for size := len(messages); len(messages) > 0; {
 		part := messages[:min(size, len(messages))]
 		first, last := part[0].line, part[len(part)-1].line
-		err := i.dest.commit(ctx, part)
+		err := i.commit(ctx, part)
 		refusal := limitRefusal(err)
 		switch {
 		case err == nil:
@@ -45,14 +45,14 @@ func (i *importer) store(ctx context.Context, messages []numbered) error {
 			i.done.Expired += countExpired(part, now)
 			i.done.Position = last
 			messages = messages[len(part):]
+			if len(messages) > 0 {
+				i.report()
+			}
 		case refusal != "" && len(part) > 1:
 			size = len(part) / 2
 		case refusal != "":
 			return fmt.Errorf("no capacity for line %d: %s; this run imported %d messages",
 				first, refusal, i.done.Messages)
-		case errors.Is(err, ErrUnknown):
-			return fmt.Errorf(`lines %d to %d: %w; look the transaction up with "oncemq tx show", then resume with `+
-				"--after %[2]d if it is committed, and otherwise with --after %[4]d", first, last, err, i.done.Position)
 		default:
 			return fmt.Errorf("lines %d to %d: %w", first, last, err)
 		}
@@ -111,11 +111,11 @@ func (d *destination) waitFor(what string) (end func()) {
 }
 
 // commit sends messages in one transaction, and again if that is rolled back for a reason that may pass.
-func (d *destination) commit(ctx context.Context, messages []numbered) error {
+func (i *importer) commit(ctx context.Context, messages []numbered) error {
 	for try := 1; ; try++ {
-		tx, err := d.fill(ctx, messages)
+		tx, err := i.dest.fill(ctx, messages)
 		if err == nil {
-			err = d.decide(ctx, tx)
+			err = i.decide(ctx, tx, messages[len(messages)-1].line)
 		}
 		if !errors.Is(err, oncemq.ErrRolledBack) || limitRefusal(err) != "" || try == batchTries {
 			return err
@@ -124,6 +124,22 @@ func (d *destination) commit(ctx context.Context, messages []numbered) error {
 			return err
 		}
 	}
+}
+
+// decide announces and commits tx, which ends with the line last.
+func (i *importer) decide(ctx context.Context, tx *oncemq.Tx, last uint64) error {
+	point := ResumePoint{Before: i.done.Position, After: last, Tx: tx.ID()}
+	if i.opts.Committing != nil {
+		i.opts.Committing(point)
+	}
+	err := i.dest.decide(ctx, tx)
+	if errors.Is(err, ErrUnknown) {
+		return fmt.Errorf("%w; continue with --resume %s", err, point)
+	}
+	if err != nil {
+		i.report()
+	}
+	return err
 }
 
 // fill returns an open transaction with the messages.

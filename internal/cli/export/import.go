@@ -29,13 +29,15 @@ type ImportOptions struct {
 	SkipDuplicates bool
 	// SkipRoutes stores the messages in the queue itself, whatever its routes. The user must manage the cluster.
 	SkipRoutes bool
+	// Committing, if not nil, is called before each commit is sent. The point is valid until progress is reported.
+	Committing func(ResumePoint)
 	// Waiting, if not nil, is called whenever the import begins to wait for the cluster, and the function that it
 	// returns when that wait is over. what describes the wait, and may be called from another goroutine.
 	Waiting func(what func() string) (end func())
 }
 
 // Import sends the messages in the lines of r to a queue, in order, in transactions of about a thousand. It
-// calls progress after each commit. At that point all lines up to Position are imported exactly once, and no
+// calls progress after each outcome. At that point all lines up to Position are imported exactly once, and no
 // later line is.
 //
 // The same holds for the result that is returned with an error, except for ErrUnknown. In that case the lines
@@ -51,7 +53,7 @@ func Import(ctx context.Context, client *oncemq.Client, queue string, r io.Reade
 		return done, err
 	}
 	in := input.NewLines(input.Interruptible(ctx, r), input.MaxImportLine)
-	i := importer{dest: &dest, in: in, done: done, opts: opts}
+	i := importer{dest: &dest, in: in, done: done, opts: opts, progress: progress}
 	for range opts.After {
 		switch _, err := i.next(); {
 		case errors.Is(err, io.EOF):
@@ -64,9 +66,7 @@ func Import(ctx context.Context, client *oncemq.Client, queue string, r io.Reade
 		if more, err = i.batch(ctx); err != nil {
 			return i.done, err
 		}
-		if progress != nil {
-			progress(i.done)
-		}
+		i.report()
 	}
 	return i.done, nil
 }
@@ -77,6 +77,15 @@ type importer struct {
 	at   uint64 // the last line that was read
 	done Result
 	opts ImportOptions
+
+	progress func(Result) // may be nil
+}
+
+// report must follow each outcome before the next transaction begins, which lets the broker forget that outcome.
+func (i *importer) report() {
+	if i.progress != nil {
+		i.progress(i.done)
+	}
 }
 
 // next returns the next line, or io.EOF after the last.
