@@ -192,6 +192,10 @@ func (rt *router) repeatDiverts(q *boundQueue, diverts []divert) (all []divert) 
 // reportFed reports how a queue that a route feeds differs for its clients.
 func (rt *router) reportFed(q *boundQueue, hasSiblings, diverted bool) {
 	selective := diverted || q.selector != ""
+	if selective || hasSiblings {
+		rt.r.note(Changed, q.e, "a role that may send to %q may now send straight to %q, past the diverts, filters and "+
+			"other queues of the address", q.address, q.name)
+	}
 	switch {
 	case q.old.kind == admin.KindTopic:
 		rt.r.note(Changed, q.e, "a durable subscriber that reads it cannot unsubscribe or change its selector; if it "+

@@ -64,6 +64,10 @@ func TestRoutingIsTranslatedOrReported(t *testing.T) {
 			core(job + diverting("job", "b", "") + settings("#", "<dead-letter-address>job</dead-letter-address>")),
 			`'dead-letter-address':'jobs'`, "only sent messages",
 		},
+		"a send past a divert": {core(job + diverting("job", "b", "")), `'to':'jobs'`, `send straight to "jobs"`},
+		"a send past a filter": {
+			core(topicWith("t", `<queue name="q"><filter string="n = 1"/></queue>`)), `'to':'q'`, `send straight to "q"`,
+		},
 		"a direct send": {
 			core(topicWith("t", `<queue name="q"/>`) + diverting("t", "b", "")), `'to':'q'`, `"t::q" is refused`,
 		},
