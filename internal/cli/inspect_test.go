@@ -201,3 +201,13 @@ func TestUserRemovalWarnsOfItsRoutes(t *testing.T) {
 		"route add own --from a --to b --owner shop", "route add other --from a --to b")
 	wantText(t, "the warning", o.run(exitOK, "user rm --dry-run shop"), "owns routes", ": own. ")
 }
+
+func TestAddingAUserWarnsOfWhatItInherits(t *testing.T) {
+	t.Parallel()
+	o := operator{t, startNode(t, filepath.Join(t.TempDir(), "n1")).admin}
+	o.all("user add shop --no-password --role client", "topic create t", "sub create t till --user shop", "user rm shop")
+	if said := o.run(exitOK, "user add other --no-password"); strings.Contains(said, "inherits") {
+		t.Errorf("a new name: %s", said)
+	}
+	wantText(t, "the old name", o.run(exitOK, "user add shop --no-password"), "1 subscription ", "inherits")
+}

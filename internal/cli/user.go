@@ -98,6 +98,7 @@ func addUser(c *call, roles []string) error {
 	if err != nil {
 		return err
 	}
+	warnOfInheritance(c)
 	result := object{"name": c.args[0], "roles": roles}
 	if len(roles) == 0 {
 		return c.printResult(result,
@@ -108,6 +109,17 @@ func addUser(c *call, roles []string) error {
 		return fmt.Errorf("user %s was created, but setting its roles failed: %w", c.args[0], err)
 	}
 	return c.printResult(result, "user %s was created with roles: %s", c.args[0], strings.Join(roles, ", "))
+}
+
+// warnOfInheritance says what a new user gets from a deleted one with its name, if the caller may view that.
+func warnOfInheritance(c *call) {
+	subscriptions, _ := list[admin.Subscription](c, "subscriptions", exactly("user", c.args[0]))
+	transactions, _ := list[admin.Transaction](c, "transactions", exactly("user", c.args[0]))
+	if len(subscriptions)+len(transactions) > 0 {
+		c.PrintErrf("warning: this name already owns %s and %s, which the new user inherits; "+
+			"see oncemq sub ls and oncemq tx ls\n",
+			counted(len(subscriptions), "subscription"), counted(len(transactions), "two-phase transaction"))
+	}
 }
 
 func passwordBody(c *call) (object, error) {
