@@ -57,6 +57,14 @@ type TemporaryQueueRecreated struct {
 	Former, Address string
 }
 
+// SubscriptionRecreated reports that a receiver continues on a new subscription, and may have missed messages. The old
+// one ended while the client was disconnected, usually because it was not durable. The client also logs a warning.
+// Brokers up to v0.5.0 do not reveal this.
+type SubscriptionRecreated struct {
+	// Address is the receiver's topic.
+	Address string
+}
+
 // Blocked reports that a node is withholding credit from a sender with pending sends. This version never emits it.
 type Blocked struct {
 	// Reason names the blocked address.
@@ -78,6 +86,7 @@ func (Reconnecting) event()            {}
 func (ReconnectFailed) event()         {}
 func (AddressesChanged) event()        {}
 func (TemporaryQueueRecreated) event() {}
+func (SubscriptionRecreated) event()   {}
 func (Blocked) event()                 {}
 func (Unblocked) event()               {}
 func (Closed) event()                  {}
@@ -103,6 +112,8 @@ func (d *driver) queueEvent(ev client.Event) {
 			return
 		}
 		e = TemporaryQueueRecreated{Former: ev.Former, Address: ev.Addr}
+	case client.SubscriptionRecreated:
+		e = SubscriptionRecreated{Address: ev.Addr}
 	case client.Closed:
 		e = Closed{Err: publicError(ev.Err)}
 		d.markUp()
@@ -159,6 +170,8 @@ func (d *driver) log(e Event) {
 		log.Debug("addresses changed", "addrs", e.Addrs)
 	case TemporaryQueueRecreated:
 		log.Debug("temporary queue recreated", "former", e.Former, "address", e.Address)
+	case SubscriptionRecreated:
+		log.Warn("subscription recreated after an outage; messages may have been missed", "address", e.Address)
 	case Closed:
 		log.Debug("closed", "err", e.Err)
 	}

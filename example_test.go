@@ -87,7 +87,7 @@ func ExampleEvent() {
 				lamp <- "yellow"
 			case oncemq.ReconnectFailed, oncemq.Closed:
 				lamp <- "red"
-			case oncemq.Reconnecting, oncemq.AddressesChanged, oncemq.TemporaryQueueRecreated:
+			case oncemq.Reconnecting, oncemq.AddressesChanged, oncemq.TemporaryQueueRecreated, oncemq.SubscriptionRecreated:
 				log.Info("broker", "event", e)
 			}
 		},

@@ -31,6 +31,8 @@ const (
 	AddressesChanged
 	// Closed reports that the client has shut down. Err is nil after Close.
 	Closed
+	// SubscriptionRecreated reports that Receiver has a new subscription to the topic Addr, because the old one ended.
+	SubscriptionRecreated
 )
 
 // Event is a notification for the driver, the code that runs the Client and does its I/O.

@@ -274,6 +274,7 @@ func (r *Receiver) onAttach(ev *engine.Event) {
 		}
 	}
 	r.withdrawCredit()
+	r.reportNewSubscription(ev.Attach.Properties)
 	r.granted = ev.Attach.Properties
 	r.session.client.finish(&r.Attaching, nil)
 }

@@ -95,6 +95,21 @@ func (r *Receiver) ignoredOption(source *amqp.Source) string {
 	return ""
 }
 
+// reportNewSubscription emits SubscriptionRecreated if the properties of the broker's Attach name another subscription
+// than those of its previous one. An older broker names none.
+func (r *Receiver) reportNewSubscription(properties message.Map) {
+	was, is := subscriptionID(r.granted), subscriptionID(properties)
+	if was != 0 && is != 0 && was != is && !r.closing {
+		r.session.client.emit(Event{Kind: SubscriptionRecreated, Receiver: r, Addr: r.address})
+	}
+}
+
+func subscriptionID(properties message.Map) uint64 {
+	v, _ := properties.Lookup(string(amqp.PropSubscriptionID))
+	id, _ := v.(uint64)
+	return id
+}
+
 // Unsubscribe closes the receiver and deletes its durable subscription, unless another receiver is reading it.
 // If the connection is lost first, the client deletes the subscription on the next connection, so that it does
 // not keep collecting messages.

@@ -409,3 +409,33 @@ func TestVolatileSubscriptionsOfTheGoClient(t *testing.T) {
 		t.Errorf("after a failover: %q", got)
 	}
 }
+
+func TestGoClientReportsOnlyTheSubscriptionsThatAFailoverHasEnded(t *testing.T) {
+	c, resuming, w := singleNode(t)("app")
+	ending := must[*oncemq.Session](t)(c.OpenSession(t.Context(), &oncemq.SessionOptions{OnFailover: oncemq.Rollback}))
+	durable := &oncemq.ReceiverOptions{Subscription: &oncemq.Subscription{Name: "s", Durable: true}}
+	receivers := []*oncemq.Receiver{
+		must[*oncemq.Receiver](t)(resuming.NewReceiver(t.Context(), "topic://resumed", nil)),
+		must[*oncemq.Receiver](t)(ending.NewReceiver(t.Context(), "topic://ended", nil)),
+		must[*oncemq.Receiver](t)(ending.NewReceiver(t.Context(), "topic://durable", durable)),
+		must[*oncemq.Receiver](t)(ending.NewReceiver(t.Context(), "queue", nil)),
+	}
+	w.cut(t)
+	for _, r := range receivers {
+		receiveAll(t, r, true)
+	}
+	if err := c.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	var recreated []string
+	w.await(t, func(e oncemq.Event) bool {
+		if x, ok := e.(oncemq.SubscriptionRecreated); ok {
+			recreated = append(recreated, x.Address)
+		}
+		_, last := e.(oncemq.Closed)
+		return last
+	})
+	if !slices.Equal(recreated, []string{"topic://ended"}) {
+		t.Errorf("recreated: %q", recreated)
+	}
+}

@@ -194,6 +194,8 @@ type LinkOpened struct {
 	// For a topic, Subscription is the actual subscription, and Filter is its encoded selector.
 	Subscription Subscription
 	Filter       []byte
+	// SubscriptionID tells a topic's subscription from an earlier one with the same name. It is 0 for a queue.
+	SubscriptionID uint64
 	// SettleTimeout is the address's settle-timeout in ms, or 0 if it has none.
 	SettleTimeout uint64
 	// Exclusive means that a policy lets only one of its consumers at a time get messages.

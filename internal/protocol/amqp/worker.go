@@ -9,6 +9,8 @@ const (
 	PropTxTimeout     message.Symbol = "oncemq:tx-timeout"
 	// PropSettleTimeout, in Attach.Properties, is the queue's settle-timeout in ms, or 0 if it has none.
 	PropSettleTimeout message.Symbol = "oncemq:settle-timeout"
+	// PropSubscriptionID, in Attach.Properties, identifies the subscription that a topic's receiver reads.
+	PropSubscriptionID message.Symbol = "oncemq:subscription-id"
 	// PropSettlesAtCommit, in a receiver's Attach.Properties, says that it gives outcomes only when it commits.
 	PropSettlesAtCommit message.Symbol = "oncemq:settles-at-commit"
 	// PropWorksAhead, in a receiver's Attach.Properties, says that it may process later messages before it settles

@@ -169,6 +169,9 @@ func (k *receiver) Opened(detail *command.LinkOpened) {
 	}
 	if k.c.resumable {
 		reply.Properties = message.Map{{Key: amqp.PropSettleTimeout, Value: detail.SettleTimeout}}
+		if id := detail.SubscriptionID; id != 0 {
+			reply.Properties = append(reply.Properties, message.Pair{Key: amqp.PropSubscriptionID, Value: id})
+		}
 	}
 	if k.worksAhead {
 		reply.Properties = append(reply.Properties, message.Pair{Key: amqp.PropWorksAhead, Value: true})
