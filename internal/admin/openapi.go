@@ -10,6 +10,7 @@ import (
 type object = map[string]any
 
 var parameterDocs = map[string]string{
+	"replaces": "another route, which is removed in the same step if it exists; needs feature level 6",
 	"kind":     "queue or topic; the request is refused if the address exists and is of the other kind",
 	"id":       "a duplicate ID to look up",
 	"consumed": "true makes the queue's history record removed messages as consumed",

@@ -86,7 +86,7 @@ func routeOperations() []operation {
 		op("getRoute", "GET /api/v1/routes/{route}", "Read a route",
 			viewEach, (*api).readRoute, nil, Route{}, ""),
 		op("putRoute", "PUT /api/v1/routes/{route}", "Create or replace a route; with If-None-Match: *, only create it",
-			managesAny, (*api).putRoute, RouteSpec{}, Done{}, ""),
+			managesAny, (*api).putRoute, RouteSpec{}, Done{}, "replaces"),
 		op("deleteRoute", "DELETE /api/v1/routes/{route}", "Remove a route",
 			managesAny, (*api).deleteRoute, nil, Done{}, ""),
 	}
@@ -151,6 +151,7 @@ func (a *api) putRoute(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	put.OnlyNew = conditional(r)
+	put.Replaces = r.URL.Query().Get("replaces")
 	put.By = callerOf(r).unlessManager()
 	if put.By != "" {
 		if !a.require(w, r, command.RouteSourcePerms, want.From) || !a.require(w, r, command.PermSend, want.To) {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/admin"
@@ -29,6 +30,8 @@ type Change struct {
 	To   any    `json:"to,omitempty"`
 	// InUse describes what would be lost by removing an address, or is empty.
 	InUse string `json:"in_use,omitempty"`
+	// Replaces is the old name of a renamed route. The next change removes it, unless the cluster has done so with this.
+	Replaces string `json:"-"`
 }
 
 // Diff returns the changes that make have, which Export returned, agree with want, in an order in which they can be
@@ -151,6 +154,12 @@ func (c *Change) Apply(ctx context.Context, api admin.Client) error {
 	}
 	if c.Action == Remove {
 		return unless(http.StatusNotFound, api.Call(ctx, http.MethodDelete, path, nil, nil))
+	}
+	if c.Replaces != "" {
+		err := api.Call(ctx, http.MethodPut, path+"?replaces="+url.QueryEscape(c.Replaces), c.To, nil)
+		if admin.StatusOf(err) != http.StatusNotImplemented { // below feature level 6, a rename takes two steps
+			return err
+		}
 	}
 	if c.Kind != "user" {
 		return api.Call(ctx, http.MethodPut, path, c.To, nil)

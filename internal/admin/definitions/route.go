@@ -55,7 +55,7 @@ func diffRoutes(have, want *File, prune bool) (changes []Change, err error) {
 	}
 	pending, removals := compare("route", have.Routes, want.Routes)
 	if prune {
-		pending = append(pending, removals...)
+		pending = withRemovals(pending, removals, have, want)
 	}
 	var current []command.Route
 	for _, name := range slices.Sorted(maps.Keys(have.Routes)) {
@@ -79,6 +79,33 @@ func diffRoutes(have, want *File, prune bool) (changes []Change, err error) {
 		}
 	}
 	return changes, nil
+}
+
+// withRemovals appends removals to puts, except that the old name of a renamed route directly follows the new one. A
+// route counts as renamed if a new one is equal to it, or has its ends and is the only put at either of them.
+func withRemovals(puts, removals []Change, have, want *File) (all []Change) {
+	for _, put := range puts {
+		to := want.Routes[put.Name]
+		alone := !slices.ContainsFunc(puts, func(c Change) bool {
+			other := want.Routes[c.Name]
+			return c.Name != put.Name && (other.From == to.From || other.To == to.To)
+		})
+		at := slices.IndexFunc(removals, func(c Change) bool { return have.Routes[c.Name] == to })
+		if at < 0 && alone {
+			at = slices.IndexFunc(removals, func(c Change) bool {
+				was := have.Routes[c.Name]
+				return was.From == to.From && was.To == to.To
+			})
+		}
+		if at < 0 || put.Action != Add {
+			all = append(all, put)
+			continue
+		}
+		put.Replaces = removals[at].Name
+		all = append(all, put, removals[at])
+		removals = slices.Delete(removals, at, at+1)
+	}
+	return append(all, removals...)
 }
 
 func checkRouteEnds(have, want *File) error {

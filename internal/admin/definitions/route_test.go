@@ -20,7 +20,10 @@ func TestRoutesChangeWithoutACycleOrAGap(t *testing.T) {
 		want  string
 	}{
 		{"routes: {old: {from: a, to: b}}", true, ""},
-		{"routes: {new: {from: a, to: b}}", true, "add new, remove old"},
+		{"routes: {new: {from: a, to: b}}", true, "add new old, remove old"},
+		{"routes: {new: {from: a, to: b}}", false, "add new"},
+		{"routes: {new: {from: a, to: b, copy: true}}", true, "add new old, remove old"},
+		{"routes: {p: {from: a, to: b, selector: k}, q: {from: a, to: b, selector: j}}", true, "add p, add q, remove old"},
 		{"routes: {new: {from: b, to: a}}", true, "remove old, add new"},
 		{"queues: [c]\nroutes: {old: {from: a, to: c}}", true, "add c, update old, remove b"},
 		{"queues: [c]\nroutes: {new: {from: b, to: a}, old: {from: a, to: c}}", false, "add c, update old, add new"},
@@ -37,7 +40,7 @@ func TestRoutesChangeWithoutACycleOrAGap(t *testing.T) {
 		changes, _, err := Diff(have, want, c.prune)
 		var steps []string
 		for _, change := range changes {
-			steps = append(steps, change.Action+" "+change.Name)
+			steps = append(steps, strings.TrimSpace(change.Action+" "+change.Name+" "+change.Replaces))
 		}
 		if err != nil {
 			steps = append(steps, err.Error())

@@ -120,6 +120,7 @@ func samples() []Command {
 		&RoutePut{Request: 8, Filter: []byte{1}, OnlyNew: true, By: "anna", Route: Route{
 			Name: "r", From: "a", To: "b", Selector: "k = 1", Copy: true, Owner: "anna",
 		}},
+		&RoutePut{Request: 8, Filter: []byte{1}, Route: Route{Name: "r", From: "a", To: "b"}, Replaces: "old"},
 		&RouteDelete{Request: 8, Name: "r", By: "anna"},
 		&Fence{Request: 8, Session: SessionID{1, 15: 2}, Step: FenceClose},
 		&SendSkip{Conn: conn, Link: 3, Through: 1 << 40},

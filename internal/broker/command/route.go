@@ -56,6 +56,8 @@ type RoutePut struct {
 	OnlyNew bool
 	// By is the user that asks. It is empty if that user may manage the cluster.
 	By string
+	// Replaces names another route, which is removed in the same step if it exists. It needs feature level 6.
+	Replaces string
 }
 
 // KindRoutePut is the kind of RoutePut.
@@ -68,12 +70,23 @@ func (c *RoutePut) Header() Header {
 	return Header{Kind: KindRoutePut, Level: Level5, From: FromNode, Request: &c.Request, Answer: EffectQueue}
 }
 
+func (c *RoutePut) level() uint32 {
+	if c.Replaces != "" {
+		return Level6
+	}
+	return Level5
+}
+
 func (c *RoutePut) append(dst []byte) []byte {
 	dst = appendUint(dst, c.Request)
 	dst = AppendRoute(dst, &c.Route)
 	dst = appendBytes(dst, c.Filter)
 	dst = appendBool(dst, c.OnlyNew)
-	return appendString(dst, c.By)
+	dst = appendString(dst, c.By)
+	if c.Replaces != "" {
+		dst = appendString(dst, c.Replaces)
+	}
+	return dst
 }
 
 func (c *RoutePut) decode(r *reader) {
@@ -82,6 +95,11 @@ func (c *RoutePut) decode(r *reader) {
 	c.Filter = r.Bytes()
 	c.OnlyNew = r.bool()
 	c.By = r.Text()
+	c.Replaces = ""
+	if r.more() {
+		c.Replaces = r.Text()
+		r.needed(c.Replaces != "")
+	}
 }
 
 // RouteDelete removes a route. EffectQueue answers it.

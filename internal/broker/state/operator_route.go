@@ -17,6 +17,11 @@ func (op *operator) checkRoutePut(c *command.RoutePut, p *plan) *command.Refusal
 	if refused := op.checkRouteSparesCluster(c); refused != nil {
 		return refused
 	}
+	if old := op.replacedBy(c); old != nil {
+		if refused := op.routes.checkChange(old, c.By); refused != nil {
+			return refused
+		}
+	}
 	var err error
 	if p.filter, err = newFilter(c.Filter); err != nil {
 		return refusal(command.CondInvalid, "this version cannot read the route's selector")
@@ -29,6 +34,14 @@ func (op *operator) checkRoutePut(c *command.RoutePut, p *plan) *command.Refusal
 			"one message could pass more than %d routes, which is the limit: use a topic with subscriptions", maxFanOut)
 	}
 	return nil
+}
+
+// replacedBy returns the route of another name that c removes, or nil.
+func (op *operator) replacedBy(c *command.RoutePut) *route {
+	if c.Replaces == c.Route.Name {
+		return nil
+	}
+	return op.routes.find(c.Replaces)
 }
 
 func (op *operator) checkRouteOwner(c *command.RoutePut) *command.Refusal {
@@ -153,7 +166,16 @@ func (op *operator) changeRoutePut(c *command.RoutePut, p *plan) command.Effect 
 	for _, name := range []string{c.Route.From, c.Route.To} {
 		op.addresses.dropDisposal(op.addresses.byName[name].queue) // the route relies on it from now on
 	}
-	op.changeRoutes(changed, func() { op.routes.markRoute(op.routes.define(c.Route, p.filter)) })
+	replaced := op.replacedBy(c)
+	if replaced != nil {
+		changed = append(changed, replaced.Route)
+	}
+	op.changeRoutes(changed, func() {
+		if replaced != nil {
+			op.routes.remove(replaced.Name)
+		}
+		op.routes.markRoute(op.routes.define(c.Route, p.filter))
+	})
 	return command.Effect{Existed: old != nil}
 }
 

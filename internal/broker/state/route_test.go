@@ -404,3 +404,19 @@ func routedResendScenario(b *testBroker) {
 	b.wantBodies(2)
 	b.wantResent(2)
 }
+
+func TestRouteReplacesOnlyOneThatItsAuthorMayRemove(t *testing.T) {
+	b := newBroker(t)
+	b.queues("a", "b", "c", "d")
+	b.route(copying("a", "b"))
+	b.giveAccess("alice", command.AllPerms)
+	renamed := command.Route{Name: "new", From: "a", To: "b", Copy: true, Owner: "alice"}
+	b.do(1, &command.RoutePut{Route: renamed, Replaces: "a-b", By: "alice"})
+	b.wantRefusal("belongs to the cluster")
+	for _, old := range []string{"a-b", "a-b", "new"} {
+		b.do(1, &command.RoutePut{Route: renamed, Replaces: old})
+		b.wantRefusal("")
+	}
+	b.connect(1, "p").send("a", "m")
+	b.wantDepths("1100")
+}
