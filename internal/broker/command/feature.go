@@ -246,6 +246,8 @@ const (
 	UnroutedSends Feature = Level6
 	// DeathNamesRoute records the source of a route in each death, because the first overwrites the route's annotation.
 	DeathNamesRoute Feature = Level6
+	// DeathNamesIncarnation orders last values that come back even if their queue was deleted between their sends.
+	DeathNamesIncarnation Feature = Level6
 	// ReturnsShareTransactions lets one transaction send several messages with the same duplicate ID back.
 	ReturnsShareTransactions Feature = Level6
 	// ClosedTokens lets a client give a transaction token back.

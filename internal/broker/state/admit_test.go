@@ -278,6 +278,18 @@ func TestRetriedDeadLetterDoesNotOvertakeANewerValue(t *testing.T) {
 	p.wantContents("DLQ.q", "")
 }
 
+func TestRetryKeepsTheNewerValueOfARecreatedQueue(t *testing.T) {
+	p := lastValueQueue(t)
+	p.send("q", note("1"), note("2"))
+	p.queues("away")
+	p.do(1, p.move("q", "away", false, nil))
+	p.do(1, &command.QueueDelete{Name: "q"}, &command.QueueCreate{Name: "q"})
+	p.send("q", note("3"))
+	p.do(1, p.move("q", "away", false, nil))
+	p.do(1, p.move("away", "q", false, nil))
+	p.wantContents("q", "3")
+}
+
 func TestMessageThatExpiresWhileDelayedReplacesNothing(t *testing.T) {
 	p := lastValueQueue(t)
 	p.send("q", note("a"), string(withTTL([]byte(delayed(hour, note("b"))), 4, 100)))

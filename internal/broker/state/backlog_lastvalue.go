@@ -1,6 +1,8 @@
 package state
 
 import (
+	"cmp"
+
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
@@ -80,8 +82,10 @@ func (bl *backlog) contestValue(a *address, mi uint32, hash valueHash, later boo
 		oldSeq, oldCameBack := formerPosition(bl.store.overlays[old], a.name)
 		if cameBack != oldCameBack {
 			later = oldCameBack
-		} else if seq != 0 && oldSeq != 0 && seq != oldSeq && seqnum.ComparePriority(seq, oldSeq) == 0 {
-			later = seq > oldSeq
+		} else if seq != 0 && oldSeq != 0 && seqnum.ComparePriority(seq, oldSeq) == 0 {
+			if order := cmp.Or(bl.compareFirstQueues(mi, old), cmp.Compare(seq, oldSeq)); order != 0 {
+				later = order > 0
+			}
 		}
 		if !later {
 			bl.outdate(a, mi)
@@ -89,6 +93,16 @@ func (bl *backlog) contestValue(a *address, mi uint32, hash valueHash, later boo
 		}
 	}
 	bl.takeValue(a, mi, hash)
+}
+
+// compareFirstQueues orders two messages by the incarnations of their first queue, in each of which sequence numbers
+// start again. It returns 0 unless both are known.
+func (bl *backlog) compareFirstQueues(mi, other uint32) int {
+	inc, otherInc := firstIncarnation(bl.store.overlays[mi]), firstIncarnation(bl.store.overlays[other])
+	if inc == 0 || otherInc == 0 || !bl.cluster.has(command.DeathNamesIncarnation) {
+		return 0
+	}
+	return cmp.Compare(inc, otherInc)
 }
 
 // takeValue registers mi as the newest message with its last value, and outdates the previous one.

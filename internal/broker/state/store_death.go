@@ -43,6 +43,13 @@ func (st *messageStore) withDeath(s *subscription, mi uint32, head *msgcodec.Hea
 	var m msgcodec.MapBuilder
 	if step.Rule(forward.Deaths) == forward.Extended {
 		death := st.death(s, &d, reason, description, hops)
+		inc := firstIncarnation(before)
+		if n == 0 && !s.ofTopic() && st.policies.rulesOf(s.address).lastValue != "" {
+			inc = uint64(s.address.inc)
+		}
+		if inc != 0 && st.cluster.has(command.DeathNamesIncarnation) {
+			death.Ulong("first-queue-id", inc)
+		}
 		if source := routedFrom(before); source != "" && st.cluster.has(command.DeathNamesRoute) {
 			death.Text("routed-from", truncate(source, maxDeathName))
 		}
@@ -85,6 +92,15 @@ func routedFrom(overlay msgcodec.Encoded) string {
 		return string(deaths.NextEncoded().Lookup("routed-from").Name())
 	}
 	return string(overlay.Lookup(forward.OriginalAddress).Name())
+}
+
+// firstIncarnation returns the incarnation of the first queue that a message has left, or 0 unless that queue had a
+// last-value key.
+func firstIncarnation(overlay msgcodec.Encoded) (inc uint64) {
+	if deaths, n := overlay.Lookup(forward.DeathAnnotation).List32(); n > 0 {
+		inc, _ = deaths.NextEncoded().Lookup("first-queue-id").Bits64()
+	}
+	return inc
 }
 
 // death returns the fields of one death. hops is the number of automatic moves in a row, including this

@@ -34,8 +34,10 @@ func outranks(q *queue, e, x *entry, later bool) bool {
 	switch {
 	case cameBack(q, e) != cameBack(q, x):
 		return cameBack(q, x)
-	case cameBack(q, e) && e.left[0] == q.name && x.left[0] == q.name && e.priority == x.priority &&
-		e.firstPlace != x.firstPlace:
+	case !cameBack(q, e) || e.left[0] != q.name || x.left[0] != q.name || e.priority != x.priority:
+	case e.firstBorn != 0 && x.firstBorn != 0 && e.firstBorn != x.firstBorn:
+		return e.firstBorn > x.firstBorn
+	case e.firstPlace != x.firstPlace:
 		return e.firstPlace > x.firstPlace
 	}
 	return later
@@ -363,11 +365,14 @@ func (m *model) storeUnrouted(s send) (subscribed bool) {
 }
 
 // moved returns what a message becomes when it leaves q for another queue.
-func moved(q *queue, e *entry, reason string) *entry {
+func (m *model) moved(q *queue, e *entry, reason string) *entry {
 	to := &entry{message: e.message, due: e.due, via: e.via, reason: reason, left: append(slices.Clip(e.left), q.name)}
-	to.firstPlace = e.firstPlace
+	to.firstPlace, to.firstBorn = e.firstPlace, e.firstBorn
 	if len(e.left) == 0 {
 		to.firstPlace = e.position
+		if m.text(q.address, "last-value-key") != "" {
+			to.firstBorn = q.born
+		}
 	}
 	if reason == "expired" {
 		to.due = 0
@@ -398,7 +403,7 @@ func (m *model) keepsDead(q *queue) bool {
 // divert models the manual's section "Where dead and expired messages go". to is the configured address, or "".
 func (m *model) divert(q *queue, old *entry, reason, to string) {
 	q.remove(old)
-	e := moved(q, old, reason)
+	e := m.moved(q, old, reason)
 	m.note("left: " + reason)
 	switch {
 	case to == "":

@@ -273,7 +273,7 @@ func (m *model) move(o *op) string {
 			continue
 		}
 		if o.kind != opRemove {
-			arriving := moved(q, e, "moved")
+			arriving := m.moved(q, e, "moved")
 			if m.full(o.to, arriving) {
 				m.note("a move has stopped")
 				break

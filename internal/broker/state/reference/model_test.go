@@ -47,6 +47,7 @@ type entry struct {
 	left       []string // the queues that it has left, the latest last
 	via        []string // the queues from which transactions have passed it on
 	firstPlace int      // its position in the first queue that it left
+	firstBorn  int      // born of that queue, if it had a last-value key
 	run        int      // how many of the latest moves were automatic
 }
 
