@@ -34,7 +34,7 @@ type Chain struct {
 // HistoryReach tells how far back the history of a queue or topic reaches.
 type HistoryReach struct {
 	Queue string `json:"queue"`
-	// Since is when its oldest message left the queue. It is absent if the history is empty.
+	// Since is the time of its oldest record, or the end of its last gap. It is absent if no message has left.
 	Since time.Time `json:"since,omitzero"`
 }
 

@@ -78,7 +78,7 @@ func describeCoverage(found *trace.Result, who caller) *Chain {
 	}
 	for _, h := range found.Histories {
 		if h.Retention != 0 {
-			chain.Reach = append(chain.Reach, HistoryReach{h.Name, timeOf(h.Oldest)})
+			chain.Reach = append(chain.Reach, HistoryReach{h.Name, timeOf(max(h.Oldest, h.CompleteSince))})
 		} else if !command.IsTemporary(h.Name) {
 			chain.HistoryOff = append(chain.HistoryOff, h.Name)
 		}

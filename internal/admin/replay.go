@@ -41,6 +41,8 @@ type ReplayRequest struct {
 	// NewWork changes the IDs of the copies, so that inboxes handle them again.
 	NewWork bool `json:"new_work,omitempty"`
 	DryRun  bool `json:"dry_run,omitempty"`
+	// Partial allows a new replay although the history is not complete from Since on.
+	Partial bool `json:"partial,omitempty"`
 	// WaitMillis is how long to wait whenever the destination is full.
 	WaitMillis uint32 `json:"wait_ms,omitempty"`
 	// AsOf is that of an earlier response to this request, such as its dry run. The same messages are then selected.
@@ -86,7 +88,7 @@ type ReplayReport struct {
 	// Existed reports that an earlier request began the replay. SentBefore is what it had sent before this request.
 	Existed    bool   `json:"existed"`
 	SentBefore uint64 `json:"sent_before"`
-	// HistorySince is set for a new replay whose history has no record as old as Since. It is the time of the oldest.
+	// HistorySince is set for a new replay whose history is complete only from that time on, which is after Since.
 	HistorySince time.Time `json:"history_since,omitzero"`
 	// OtherReasons counts, by reason, the messages that a new replay leaves out only because of why they left.
 	OtherReasons map[string]uint64 `json:"other_reasons,omitempty"`

@@ -105,10 +105,28 @@ func (x *replayRun) checkNew() error {
 		return failure(http.StatusBadRequest, "%.300q is a topic: name the subscription whose messages to replay, as "+
 			"TOPIC::NAME", r.Source)
 	}
-	if oldest := cmp.Or(history.Oldest, r.AsOf); r.Since != 0 && r.Since < oldest {
-		x.report.HistorySince = timeOf(oldest)
-	}
 	return nil
+}
+
+// checkComplete comes after the count, during which the history may lose records.
+func (x *replayRun) checkComplete() error {
+	source := x.replay.Source
+	history, err := askInTime(x, x.Node.ReadStale, func(v *state.View) state.HistoryInfo { return v.History(source) })
+	switch {
+	case err != nil:
+		return err
+	case history.Retention == 0:
+		return failure(http.StatusConflict, "the history of %.300q was turned off during the count", source)
+	case history.CompleteSince <= x.replay.Since:
+		return nil
+	}
+	x.report.HistorySince = timeOf(history.CompleteSince)
+	if x.request.Partial {
+		return nil
+	}
+	return failure(http.StatusConflict, "nothing was sent, because the history of %.300q is complete only since %s; "+
+		"choose a later --since, or add --partial to replay what it has", source,
+		x.report.HistorySince.Format(time.RFC3339Nano))
 }
 
 // plan completes a new replay.
@@ -130,6 +148,9 @@ func (x *replayRun) plan() error {
 		}
 	}
 	earlier, err := x.count(others)
+	if err == nil {
+		err = x.checkComplete()
+	}
 	if err != nil || earlier == nil || x.request.Name != "" {
 		return err
 	}

@@ -41,6 +41,7 @@ func replayCommands() []*cobra.Command {
 	f.String("to", "", "send to this `QUEUE` or TOPIC::NAME (default: where they were)")
 	f.String("to-id", "", "the `ID` of a subscription of the topic in --to, from \"sub ls -o wide\"")
 	f.Bool("new-work", false, "change the copies' IDs, so that an inbox also handles those that it has handled before")
+	f.Bool("partial", false, "replay what the history has, even if it lacks messages of that time")
 	f.String("name", "", "the replay's `NAME`; needed to send messages a second time (default: from the other flags)")
 	f.String("resume", "", "continue the replay with this `NAME`, from \"msg replays\"")
 	f.Duration("wait", 30*time.Second, "give up after this `TIME` without progress, at a full queue or a failed node")
@@ -107,7 +108,7 @@ func newReplayer(c *call) (*replayer, error) {
 	x := &replayer{call: c, request: admin.ReplayRequest{
 		Name: cmp.Or(c.text("resume"), c.text("name")), Resume: c.text("resume") != "", SubscriptionID: c.text("id"),
 		Typed: c.text("since") + "/" + c.text("until"), Selector: c.text("selector"), To: c.text("to"),
-		ToID: c.text("to-id"), NewWork: c.is("new-work"),
+		ToID: c.text("to-id"), NewWork: c.is("new-work"), Partial: c.is("partial"),
 	}}
 	q := &x.request
 	for _, flag := range strings.Fields("since until selector reason id to to-id new-work name resume") {
@@ -216,7 +217,7 @@ func (x *replayer) explain(r *admin.ReplayReport) {
 		x.PrintErrf("left out: %d %s; see --reason\n", r.OtherReasons[reason], reason)
 	}
 	if !r.HistorySince.IsZero() {
-		x.PrintErrf("warning: the history only reaches back to %s\n", withZone(r.HistorySince))
+		x.PrintErrf("warning: the history is complete only since %s\n", withZone(r.HistorySince))
 	}
 	x.warnIfUnread(r.To)
 	if r.Repeats > 0 {

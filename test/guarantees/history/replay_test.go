@@ -22,6 +22,8 @@ func TestReplay(t *testing.T) {
 	s.scenario("sends a second time only with a new name", needsANameToRepeat)
 	s.scenario("begins once for requests at the same moment", beginsOnce)
 	s.scenario("reports what the history has lost", reportsLosses)
+	s.scenario("needs a complete history, or consent", needsACompleteHistory)
+	s.scenario("takes no sender's word for a copy", ignoresClaimedCopies)
 	s.scenario("selects by time, selector and reason", selects)
 	s.scenario("reaches only its own subscription", keepsToItsSubscription)
 	s.scenario("takes no route and displaces nothing", displacesNothing)
@@ -124,6 +126,36 @@ func reportsLosses(s *site) {
 	s.wantWaiting("lost")
 }
 
+func needsACompleteHistory(s *site) {
+	s.run("policy set late history=0", "")
+	s.pass("late", 1, 1)
+	s.run("policy set late history=1d", "")
+	s.fails("msg replay late --since 1h", "nothing was sent.*--partial")
+	cluster.Hold(5 * time.Millisecond)
+	s.pass("late", 2, 4)
+	s.fails("msg replay late --dry-run", "--partial")
+	since := s.fails("msg replay late --since 1h", `complete only since (\S+);`)[1]
+	s.run("msg replay late --dry-run --since "+since, "^3 messages would be")
+	s.run("msg rm $history.late -s n=3", "")
+	s.fails("msg replay late --since "+since, "--partial")
+	s.wantWaiting("late")
+	s.run("msg replay late --since 1h --partial", "warning: the history is complete only.*^2 messages were")
+	s.wantWaiting("late", 2, 4)
+}
+
+func ignoresClaimedCopies(s *site) {
+	s.pass("claims", 1, 1)
+	s.run("msg replay claims", "^1 messages were")
+	replayed := s.consume("claims", 1)[0]
+	s.send("claims", 2, 2, func(n int) *oncemq.Message {
+		replayed.Value = int64(n)
+		return replayed
+	})
+	s.consume("claims", 1)
+	s.run("msg replay claims --name both", "^2 messages were")
+	s.wantWaiting("claims", 1, 2)
+}
+
 func selects(s *site) {
 	s.pass("some", 1, 2)
 	cluster.Hold(5 * time.Millisecond)
@@ -132,7 +164,7 @@ func selects(s *site) {
 	s.run("msg rm some --limit 1", "")
 	third := time.UnixMilli(s.records("some", 6)[3].Time).In(time.FixedZone("", -5*3600)).Format(time.RFC3339Nano)
 	s.run("msg replay some -s n<>4 --since "+third, "left out: 1 removed.*^2 messages were")
-	s.run("msg replay some --since 2d --until "+third, "only reaches back to.*^2 messages were")
+	s.run("msg replay some --since 2d --until "+third, "^2 messages were")
 	s.run("msg replay some --reason removed,purged", "^1 messages were")
 	s.wantWaiting("some", 3, 5, 1, 2, 6)
 	s.fails("msg replay some --since 2200-01-01", "in the future")
