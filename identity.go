@@ -30,7 +30,10 @@ func (d *Delivery) newUses() *received.Uses {
 	if d.r.subscription != "" {
 		source += "::" + d.r.subscription
 	}
-	return received.NewUses(received.Locate(source, d.Message.To, d.Message.Annotations, d.inner.Tag()))
+	place := received.Locate(source, d.Message.To, d.Message.Annotations, d.inner.Tag())
+	place.Replay, _ = d.Message.Properties["oncemq_replay"].(string)
+	place.Redelivered = d.Redelivered()
+	return received.NewUses(place)
 }
 
 // identify notes what identifies a new delivery, before the program can change its message.
@@ -54,15 +57,31 @@ func (d *Delivery) identify() {
 	}
 }
 
-// noteTxSend is called for each send in the transaction that consumes d. If the program itself has given m the
-// duplicate ID of d, it returns a copy with what inboxes need in case that comes back.
+// noteTxSend is called for each send in the transaction that consumes d. If the program itself has given m its ID,
+// it may return a copy with what inboxes need in case that comes back.
 func (d *Delivery) noteTxSend(m *Message) *Message {
 	d.uses.NoteTxSend()
+	if work, _ := d.uses.Work(); work != nil {
+		m = m.sentBy(work)
+	}
 	if m.DuplicateID == "" || m.DuplicateID != d.duplicateID || received.OriginOf(m.DuplicateID).Uses != nil {
 		return m
 	}
 	noted := *m
 	noted.setAnnotation(received.NotesAnnotation, string(d.uses.NotesFor(m.DuplicateID)))
+	return &noted
+}
+
+// sentBy returns m with its lineage. A message with a received ID gets that in encodeFor, with its next ID.
+func (m *Message) sentBy(work *received.Work) *Message {
+	id, uses, _ := m.receivedID()
+	if id == "" || uses != nil {
+		return m
+	}
+	noted := *m
+	if notes := work.Sends(id, true, received.NotesOf(m.Annotations)); notes != "" {
+		noted.setAnnotation(received.NotesAnnotation, string(notes))
+	}
 	return &noted
 }
 

@@ -177,11 +177,23 @@ func (b *Inbox) record(ctx context.Context, tx *sql.Tx, e *entry, uses *received
 		return false, err
 	}
 	now := time.Now().UnixMilli()
-	if fresh, err = e.claim(ctx, tx, now); fresh {
-		uses.NoteRecorded(e.note(now))
+	if uses == nil {
+		return e.claim(ctx, tx, now)
 	}
 	uses.OnTxSend(b.warnOfLateSend)
-	return fresh, err
+	work := uses.NewWork(e.consumer, e.id, uses.CountInboxCall()).Unwatched()
+	obsolete, err := e.followLineage(ctx, tx, work.Lineage)
+	if err != nil {
+		return false, err
+	}
+	if fresh, err = e.claim(ctx, tx, now); !fresh {
+		return false, err
+	}
+	if err := e.closeWork(ctx, tx, work); err != nil || obsolete {
+		return false, err
+	}
+	uses.NoteRecorded(e.note(now), work)
+	return true, nil
 }
 
 // warnOfLateSend warns once. The send is right if the handler also makes it for a repeat. That cannot be seen from

@@ -18,6 +18,7 @@ type attempt struct {
 	call    int  // tells apart the calls of Handle for one delivery, as for two databases
 	flagged bool // flagRoutine is set
 	tx      *transaction
+	job     *received.Work
 	scope   scope         // as it was before the work
 	scopes  *scopeHistory // the Inbox's
 }
@@ -34,13 +35,21 @@ func (a attempt) run(ctx context.Context, fn func(context.Context, *sql.Tx) erro
 	if a.rights != allRights {
 		a.marker = time.Now().UnixMilli()
 	}
-	switch fresh, err := a.claim(ctx, a.tx, a.marker); {
+	a.job = a.uses.NewWork(a.consumer, a.id, a.call)
+	obsolete, err := a.followLineage(ctx, a.tx, a.job.Lineage)
+	fresh := false
+	if err == nil {
+		fresh, err = a.claim(ctx, a.tx, a.marker)
+	}
+	switch {
 	case errors.Is(err, oncemq.ErrRejected):
 		return err
 	case err != nil:
 		return oncemq.RetryLater(err)
 	case !fresh:
 		return a.checkSends(ctx)
+	case obsolete:
+		fn = func(context.Context, *sql.Tx) error { return nil }
 	}
 	before, err := a.scopeOf(ctx, a.tx)
 	if err != nil {
@@ -53,8 +62,8 @@ func (a attempt) run(ctx context.Context, fn func(context.Context, *sql.Tx) erro
 	}
 	a.tx.guard.scopes = a.scopes
 	a.table = a.pinnedTo(before)
-	a.uses.NoteWorking(a.note(a.marker))
-	defer a.uses.NoteWorking("")
+	a.uses.NoteWorking(a.note(a.marker), a.job)
+	defer a.uses.NoteWorking("", nil)
 	inboxWork.Store(a.tx.Tx, a.newWorkIDs())
 	defer inboxWork.Delete(a.tx.Tx)
 	if a.rights != allRights {
@@ -70,14 +79,16 @@ func (a attempt) workUnmarked(ctx context.Context, fn func(context.Context, *sql
 		return err
 	}
 	if a.tx.guard.finished || rowsOpen(a.tx.Tx) {
-		if err := a.tx.commit(ctx); err != nil || !a.uses.WorkHasSent() {
+		if err := a.tx.commit(ctx); err != nil || !a.hasSendsToRecord() {
 			return err
 		}
-		_ = a.afterwards(ctx, a.flagSends) // an error would roll back the sends
+		_ = a.afterwards(ctx, a.recordSends) // an error would roll back the sends
 		return nil
 	}
-	if err := a.flagSends(ctx, a.tx); err != nil {
-		return err
+	if a.hasSendsToRecord() {
+		if err := a.inScope(ctx, a.tx, a.recordSends); err != nil {
+			return err
+		}
 	}
 	return a.tx.commit(ctx)
 }
@@ -101,6 +112,8 @@ func (a attempt) work(ctx context.Context, fn func(context.Context, *sql.Tx) err
 		return a.finishLater(ctx)
 	case errors.Is(err, errNoMarker):
 		return a.tx.guard.ended()
+	case errors.Is(err, errOvertaken):
+		return err
 	default:
 		return a.checkError(ctx, err)
 	}
@@ -117,6 +130,15 @@ func (a attempt) giveUp(ctx context.Context, cause error) error {
 // complete adds to the work's transaction, or to a later one, all that the inbox records at the end.
 func (a attempt) complete(ctx context.Context, q querier) error {
 	if err := a.finish(ctx, q); err != nil {
+		return err
+	}
+	return a.recordSends(ctx, q)
+}
+
+func (a attempt) hasSendsToRecord() bool { return a.job.MayRepeat || a.uses.WorkHasSent() }
+
+func (a attempt) recordSends(ctx context.Context, q querier) error {
+	if err := a.closeWork(ctx, q, a.job); err != nil {
 		return err
 	}
 	return a.flagSends(ctx, q)

@@ -61,6 +61,9 @@ func (e *entry) claim(ctx context.Context, q querier, handledAt int64) (fresh bo
 	if fresh, err := e.claimID(ctx, q, handledAt); !fresh || !e.hasPlace() {
 		return fresh, err
 	}
+	if err := e.checkOrder(ctx, q); err != nil {
+		return false, err
+	}
 	n, err := e.exec(ctx, q, insertRow, placesOf(e.consumer), e.placeID(), handledAt)
 	if err == nil && n == 0 && e.rights == allRights { // Clean has deleted only the ID row
 		if _, err = e.wasHandled(ctx, q, ""); err == nil {

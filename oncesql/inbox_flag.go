@@ -24,7 +24,11 @@ const (
 )
 
 func (e *entry) flagID(f entryFlag) string {
-	return string(f) + "." + received.Hash(fmt.Sprintf("%s %s %d", e.id, e.place.First, e.place.Position), 32)
+	message := fmt.Sprintf("%s %s %d", e.id, e.place.First, e.place.Position)
+	if f == flagSent && e.place.Replay != "" { // a replayed copy does not show that its original was rolled back
+		message += " " + e.place.Replay
+	}
+	return string(f) + "." + received.Hash(message, 32)
 }
 
 // setFlag reports whether the flag was set already.

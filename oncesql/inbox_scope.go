@@ -78,20 +78,24 @@ func (t *table) pinnedTo(s scope) *table {
 
 // completeInScope is complete, in the scope from before the work.
 func (a attempt) completeInScope(ctx context.Context, q querier) error {
+	return a.inScope(ctx, q, a.complete)
+}
+
+func (a attempt) inScope(ctx context.Context, q querier, step func(context.Context, querier) error) error {
 	if a.dialect != postgres {
-		return a.complete(ctx, q)
+		return step(ctx, q)
 	}
 	after, err := a.dialect.scopeOf(ctx, q)
 	if err != nil {
 		return err
 	}
 	if after == a.scope {
-		return a.complete(ctx, q)
+		return step(ctx, q)
 	}
 	if err := a.scope.enter(ctx, q); err != nil {
 		return err
 	}
-	if err := a.complete(ctx, q); err != nil {
+	if err := step(ctx, q); err != nil {
 		return err
 	}
 	return after.enter(ctx, q) // for deferred triggers

@@ -108,18 +108,16 @@ func (o *Outbox) Add(ctx context.Context, tx *sql.Tx, m *oncemq.Message) error {
 	if err != nil {
 		return err
 	}
-	if err = o.add(ctx, tx, own, row); err != nil {
+	if err = identify(tx, &own, workOf(tx, m)); err == nil {
+		err = o.add(ctx, tx, own, row)
+	}
+	if err != nil {
 		row.Forget()
 	}
 	return err
 }
 
-func (o *Outbox) add(ctx context.Context, tx *sql.Tx, own oncemq.Message, row *received.Row) (err error) {
-	if own.DuplicateID == "" {
-		if own.DuplicateID, err = defaultID(tx, own); err != nil {
-			return err
-		}
-	}
+func (o *Outbox) add(ctx context.Context, tx *sql.Tx, own oncemq.Message, row *received.Row) error {
 	encoded, err := own.MarshalBinary()
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package oncesql
 
 import (
+	"cmp"
 	"crypto/rand"
 	"database/sql"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 // is never skipped.
 type workIDs struct {
 	work string // identifies the inbox and its message
+	job  *received.Work
 
 	mu    sync.Mutex
 	added map[string]int // by the hash of their content
@@ -28,7 +30,28 @@ var inboxWork sync.Map
 
 func (a attempt) newWorkIDs() *workIDs {
 	work := fmt.Sprintf("%s %q %q %q %d %d", a.name, a.consumer, a.id, a.place.First, a.place.Position, a.call)
-	return &workIDs{work: work, added: map[string]int{}}
+	return &workIDs{work: work, job: a.job, added: map[string]int{}}
+}
+
+// workOf returns the work of an inbox that adds m in tx, or nil.
+func workOf(tx *sql.Tx, m *oncemq.Message) *received.Work {
+	if found, ok := inboxWork.Load(tx); ok {
+		return found.(*workIDs).job
+	}
+	_, recorded := cmp.Or(received.OriginOf(m.DuplicateID).Uses, received.OriginOfValue(m.ID).Uses).Work()
+	return recorded
+}
+
+// identify gives m its lineage, and a duplicate ID if it has none. work may be nil.
+func identify(tx *sql.Tx, m *oncemq.Message, work *received.Work) (err error) {
+	hasID := m.DuplicateID != ""
+	if !hasID {
+		if m.DuplicateID, err = defaultID(tx, *m); err != nil {
+			return err
+		}
+	}
+	setNotes(m, work.Sends(m.DuplicateID, hasID, received.NotesOf(m.Annotations)))
+	return nil
 }
 
 // defaultID returns a duplicate ID for a message that is added in tx without one.

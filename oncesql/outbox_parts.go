@@ -31,12 +31,18 @@ func forOutbox(m *oncemq.Message) (oncemq.Message, *received.Row, error) {
 		err = oncemq.Reject(err)
 	}
 	own.DuplicateID = onward.ID
-	if onward.Notes != "" {
-		own.Annotations = map[string]any{}
-		maps.Copy(own.Annotations, m.Annotations)
-		own.Annotations[received.NotesAnnotation] = string(onward.Notes)
-	}
+	setNotes(&own, onward.Notes)
 	return own, row, err
+}
+
+// setNotes changes a copy of a message, without changing the original. It ignores empty notes.
+func setNotes(m *oncemq.Message, notes received.Notes) {
+	if notes != "" {
+		annotations := map[string]any{}
+		maps.Copy(annotations, m.Annotations)
+		annotations[received.NotesAnnotation] = string(notes)
+		m.Annotations = annotations
+	}
 }
 
 // replaceRivals returns an error unless all rivals of row were rolled back. Call it before the insert. row may be nil.

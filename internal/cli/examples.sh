@@ -71,8 +71,8 @@ oncemq msg rm orders.old --selector 'amount < 5' --dry-run
 oncemq msg rm orders.old --position 1 --dry-run
 oncemq msg recv orders.old
 oncemq policy set orders.old history=7d
-oncemq msg replay orders.old --since 1h --selector "region = 'EU'" --dry-run
-oncemq msg replay orders.old --since '2026-03-01 09:00 UTC' --to orders --new-work --name fix-1
+oncemq msg replay orders.old --since 1h --selector "region = 'EU'" --partial --dry-run
+oncemq msg replay orders.old --since '2026-03-01 09:00 UTC' --partial --to orders --new-work --name fix-1
 oncemq msg replays orders.old
 	says 'orders +3 .*orders.old +1 ' oncemq queue ls
 oncemq queue dedup show orders --id order-18

@@ -49,6 +49,7 @@ class TransactionSends:
 
     count = 0
     on_send: Callable[[], None] | None = None
+    work: object = None  # the _lineage.Work of an inbox's function that runs for one of those
 
     def add(self) -> None:
         """Note one more."""
@@ -64,6 +65,9 @@ class Uses(str):
     inbox_calls = 0
     work_has_sent = False  # an inbox's function has sent in the transaction that consumes it
     working = ""  # while an inbox's function runs, the note of its inbox's row
+    taken = False  # an inbox has handled or recorded it
+    early_work: object = None  # the _lineage.Work for its sends before that
+    recorded_work: object = None  # that of the last of recorded
 
     def __init__(self, id: str) -> None:
         self.message_id = id  # it counts if the program removes the duplicate ID
@@ -142,9 +146,13 @@ def is_direct(message: Message) -> bool:
     """Return whether a received message was sent to the queue that it was received from."""
     assert message._place
     address, first, here, _ = message._place
-    source = message._source  # unlike here, it also shows a subscription that is named like its topic
-    subscribed = "::" in source or "topic" in source.removesuffix(name_of(source)) or is_wildcard(source)
-    return not subscribed and first == here and address in (here, "")
+    return not is_subscribed(message) and first == here and address in (here, "")
+
+
+def is_subscribed(message: Message) -> bool:
+    """Return whether a message was received from a subscription."""
+    source = message._source  # unlike its place, it also shows a subscription that is named like its topic
+    return "::" in source or "topic" in source.removesuffix(name_of(source)) or is_wildcard(source)
 
 
 def id_of(message: Message) -> str:
@@ -193,15 +201,17 @@ def row_note(*row: object) -> str:
 
 
 @contextlib.contextmanager
-def working(message: Message, note: str) -> Iterator[None]:
+def working(message: Message, note: str, work: object) -> Iterator[None]:
     """Note that an inbox's function runs in the block, for the row with that note."""
     uses = message._uses if isinstance(message._uses, Uses) else Uses("")
     sends = uses.tx_sends.count
     uses.working = note
+    uses.tx_sends.work = work
     try:
         yield
     finally:
         uses.working = ""
+        uses.tx_sends.work = None
         uses.work_has_sent |= uses.tx_sends.count > sends
 
 
@@ -210,10 +220,11 @@ def work_has_sent(message: Message) -> bool:
     return isinstance(message._uses, Uses) and message._uses.work_has_sent
 
 
-def note_recorded(message: Message, note: str) -> None:
+def note_recorded(message: Message, note: str, work: object) -> None:
     """Note that the row with that note is in a transaction of the program."""
     if isinstance(message._uses, Uses):
         message._uses.recorded.append(note)
+        message._uses.recorded_work = work
 
 
 def _uses_of(message: Message) -> Uses | None:
@@ -356,6 +367,13 @@ def _suffix(id: str, message: Message, uses: Uses) -> str:
     if here in (first, "DLQ." + first, sent_to):
         return suffix
     return suffix + (_expiry_mark(here) if uses.expired else ONWARD) + hash_name(first)
+
+
+def may_be_back(message: Message, id: str) -> bool:
+    """Return whether a received message may have been in its queue before, with another identity."""
+    assert message._place
+    expired = isinstance(message._uses, Uses) and message._uses.expired
+    return expired or ONWARD in id and _suffix_prefix(id, message._place[2]) in message._inbox_notes
 
 
 def _expiry_mark(here: str) -> str:

@@ -9,6 +9,7 @@ from ._connection import Connection, Send, Source
 from ._deadline import Deadline
 from ._errors import Error, Failure, IsTopic, RolledBack, TransactionEnded
 from ._identity import Parts, TransactionSends, Uses, field_to, with_same_id
+from ._lineage import Work, in_transaction
 from ._message import Message, as_message
 from ._pool import BorrowedSession, Job, too_late
 from ._sections import check_target, encode, encode_body
@@ -50,8 +51,10 @@ class TransactionCore:
         if message._uses is None and isinstance(id, str) and id in self._consumed:  # the program has rebuilt it
             message = replace(message, _inbox_notes=with_same_id(self._consumed[id], id)._inbox_notes)
         to = field_to(address, message) if duplicate_id in (None, message.duplicate_id) else address
-        message = self._parts.add(address, message) if duplicate_id is None else with_same_id(message, duplicate_id)
-        self.add(Send(address, encode(to, message, duplicate_id)))
+        part = self._parts.add(address, message) if duplicate_id is None else with_same_id(message, duplicate_id)
+        if Work.has_inboxes:
+            part = in_transaction(self._sends, address, part, duplicate_id, bool(duplicate_id) or part is message)
+        self.add(Send(address, encode(to, part, duplicate_id)))
 
     def reply(self, request: Message, message: Message | str | bytes) -> None:
         """Encode and add the reply to a request, if that wants one."""

@@ -58,6 +58,18 @@ func CutOnward(id string) (earlier, source string, found bool) {
 	return id[:i], id[strings.LastIndex(id, "-")+1:], true
 }
 
+// WithoutSuffixes returns an ID as it was before programs passed the message on.
+func WithoutSuffixes(id string) string {
+	id, _, _ = strings.Cut(id, onwardMark)
+	return id
+}
+
+// MayBeBack reports whether a message with that ID may have been in this queue before, with another identity.
+func (p Place) MayBeBack(id string) bool {
+	_, wasHere := p.Notes.cut(suffixPrefix(id, p.Here))
+	return p.Expired || wasHere && strings.Contains(id, onwardMark)
+}
+
 // HashName returns the short form of an address or a queue.
 func HashName(name string) string { return Hash(name, 12) }
 

@@ -16,6 +16,12 @@ const (
 	rowPrefix = "row:"
 )
 
+// NotesOf returns the notes among a message's annotations.
+func NotesOf(annotations map[string]any) Notes {
+	notes, _ := annotations[NotesAnnotation].(string)
+	return Notes(notes)
+}
+
 // RowNote returns the note that names a row of an inbox by some of its columns.
 func RowNote(columns ...string) string { return rowPrefix + Hash(strings.Join(columns, " "), 16) }
 

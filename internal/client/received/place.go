@@ -21,6 +21,10 @@ type Place struct {
 	Expired bool
 	// Notes are those that it came with.
 	Notes Notes
+	// Replay is the replay that it claims to come from, and Redelivered is set if a consumer may have seen it. They are
+	// no part of its identity.
+	Replay      string
+	Redelivered bool
 }
 
 // IsDirect reports whether the message was sent to the queue that it was received from.
@@ -41,8 +45,7 @@ var (
 // Locate returns the place of a message with that To field, annotations and delivery-tag. source is the receiver's
 // address, with "::" and the name of its subscription if it has one.
 func Locate(source, to string, annotations map[string]any, tag []byte) Place {
-	notes, _ := annotations[NotesAnnotation].(string)
-	p := Place{Here: queueOf(source), Subscribed: isSubscription(source), Notes: Notes(notes)}
+	p := Place{Here: queueOf(source), Subscribed: isSubscription(source), Notes: NotesOf(annotations)}
 	first, left := annotations["x-opt-ORIG-QUEUE"].(string)
 	position, numbered := annotations["x-opt-ORIG-MESSAGE-ID"].(int64)
 	if left && numbered { // leaving a queue has overwritten the address of a route

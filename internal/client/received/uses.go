@@ -1,6 +1,7 @@
 package received
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -20,15 +21,16 @@ var ErrLoosePart = errors.New("oncemq: another message with this received ID has
 type Uses struct {
 	place Place
 
-	mu       sync.Mutex
-	txSend   bool                // an inbox's function has sent in the transaction that consumes the message
-	onTxSend func()              // see OnTxSend
-	working  string              // while an inbox's function runs, the note of its inbox's row
-	recorded []string            // the notes of rows in the program's transactions, which it may have rolled back
-	sent     map[string][]digest // by address, the content of each part
-	counts   map[batch]int       // how many parts a transaction has
-	rows     []*Row
-	calls    int // of inboxes
+	mu                    sync.Mutex
+	txSend                bool                // an inbox's function has sent in the transaction that consumes the message
+	onTxSend              func()              // see OnTxSend
+	working               string              // while an inbox's function runs, the note of its inbox's row
+	recorded              []string            // the notes of rows in the program's transactions, which it may have rolled back
+	sent                  map[string][]digest // by address, the content of each part
+	counts                map[batch]int       // how many parts a transaction has
+	rows                  []*Row
+	calls                 int   // of inboxes
+	running, lastRecorded *Work // that of working, and of the last of recorded
 }
 
 type digest = [sha256.Size]byte
@@ -61,10 +63,10 @@ func (u *Uses) CountInboxCall() int {
 }
 
 // NoteWorking notes that an inbox's function runs for the row with that RowNote, or with "" that it has ended.
-func (u *Uses) NoteWorking(note string) {
+func (u *Uses) NoteWorking(note string, w *Work) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.working = note
+	u.working, u.running = note, w
 }
 
 // NoteTxSend notes a send in the transaction that consumes the message. u may be nil.
@@ -98,13 +100,24 @@ func (u *Uses) WorkHasSent() bool {
 }
 
 // NoteRecorded notes that the row with that RowNote is in a transaction of the program. u may be nil.
-func (u *Uses) NoteRecorded(note string) {
+func (u *Uses) NoteRecorded(note string, w *Work) {
 	if u == nil {
 		return
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.recorded = append(u.recorded, note)
+	u.lastRecorded = w
+}
+
+// Work returns the work of the inbox's function that runs, and the latest that was recorded. u may be nil.
+func (u *Uses) Work() (running, recorded *Work) {
+	if u == nil {
+		return nil, nil
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.running, u.lastRecorded
 }
 
 // ComesFrom reports whether the message was sent to the address, or has been in it.
@@ -153,7 +166,11 @@ func (u *Uses) Send(id, address string, content []byte, tx any) (onward Onward, 
 	if tx != nil {
 		u.counts[b]++
 	}
-	return u.part(id, address, n), func() { u.undo(b, n, isNew) }, nil
+	onward = u.part(id, address, n)
+	if tx != nil && u.txSend && onward.ID != id {
+		onward.Notes = u.running.Sends(onward.ID, false, cmp.Or(onward.Notes, u.place.Notes))
+	}
+	return onward, func() { u.undo(b, n, isNew) }, nil
 }
 
 func (u *Uses) undo(b batch, n int, wasNew bool) {

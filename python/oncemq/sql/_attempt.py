@@ -94,7 +94,8 @@ class Attempt:
             self._claimed = True
             driver = await database.driver()
             try:
-                await self._call(database)
+                if not self._entry.obsolete:
+                    await self._call(database)
                 if self.watch.refused:  # the work has ignored it
                     raise _rolled_back()
                 await database.flush()
@@ -109,7 +110,7 @@ class Attempt:
                 self._changes.lasting |= self.watch.changed_session
             if not self._finished:
                 raise _rolled_back()
-        return True
+        return not self._entry.obsolete
 
     async def _check_sends(self, database: Database) -> None:
         if not work_has_sent(self._message) and await self._entry.has_flag(database, Flag.SENT):
@@ -126,6 +127,8 @@ class Attempt:
             self._changes.note(self._scope, scope)
             await enter(database, self._scope)
         finished = await self._entry.finish(database)
+        if finished:
+            await self._entry.close_work(database)
         if finished and work_has_sent(self._message):
             await self._entry.set_flag(database, Flag.SENT)
         if scope != self._scope:
@@ -133,7 +136,8 @@ class Attempt:
         return finished
 
     async def _call(self, database: Database) -> None:
-        with working(self._message, self._entry.note()), ids_for(self._entry.work_name):
+        entry = self._entry
+        with working(self._message, entry.note(), entry.work), ids_for(entry.work_name, entry.work):
             async with self.watch.over(database):
                 result = self._work(database.db, self._message)
                 if self._awaited:

@@ -10,6 +10,7 @@ from typing import Any, TypeVar, overload
 from .._errors import RetryLater
 from .._handler import check_handler
 from .._identity import note_recorded, work_has_sent
+from .._lineage import Work
 from .._message import Message
 from .._pool import log
 from .._values import unix_millis
@@ -39,6 +40,7 @@ class _Core:
         """consumer is a namespace for IDs. The workers of one queue or subscription need the same."""
         if not isinstance(consumer, str):
             raise TypeError(f"the consumer must be a name, not a {type(consumer).__name__}")
+        Work.has_inboxes = True
         self._consumer = consumer
         self._table = Table(table)
         self._scope_changes = ScopeChanges(self._table)
@@ -86,6 +88,7 @@ class _Core:
         finally:
             if attempt.watch.wants_close and callers_db is not None:
                 await close_connection(callers_db)
+        entry.note_taken()
         if not new:
             self._report_skip(entry, message)
         return new
@@ -96,7 +99,11 @@ class _Core:
         entry = Entry(self._table, self._consumer, message)
         new = await entry.claim(database, finished=True)
         if new:
-            note_recorded(message, entry.note())
+            await entry.close_work(database)
+            new = not entry.obsolete
+        entry.note_taken()
+        if new:
+            note_recorded(message, entry.note(), entry.work)
         else:
             self._report_skip(entry, message)
         self._late_sends.watch(message)
@@ -105,6 +112,8 @@ class _Core:
     def _report_skip(self, entry: Entry, message: Message) -> None:
         level = logging.INFO if message.redelivered else logging.WARNING
         why = "it was handled before" if message.redelivered else "its ID was sent twice"
+        if entry.obsolete:
+            why = "the work that sent it was done again without it"
         log.log(level, "the inbox %r skips the message %r: %s", self._consumer, entry.id, why)
 
     async def _clean(self, db: Any, before: datetime) -> int:

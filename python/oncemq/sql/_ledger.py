@@ -12,12 +12,14 @@ import time
 
 from .._errors import Reject
 from .._handler import Fatal
-from .._identity import ONWARD, digest, hash_name, id_of, inbox_id, is_direct, row_note
+from .._identity import ONWARD, Uses, digest, hash_name, id_of, inbox_id, is_direct, may_be_back, row_note
+from .._lineage import Work, replay_of
 from .._message import Message
 from ._classify import is_forbidden
 from ._database import Database, Dialect
 from ._outbox_id import name_work
 from ._table import Table
+from ._work_rows import WorkRows
 
 _UNFINISHED = 1 << 62  # the lowest marker
 _ROW = " WHERE consumer = ? AND id = ?"
@@ -48,6 +50,13 @@ class Entry:
     def __init__(self, table: Table, consumer: str, message: Message) -> None:
         self.id = _id_of(message)
         self.work_name = name_work(table.name, consumer, self.id, message)
+        self.work: Work | None = None
+        """That of the latest claim, if the message was received."""
+        self.obsolete = False
+        """Whether the work that sent the message was done again without sending it. It must then only be recorded."""
+        self._inbox = consumer
+        self._call = message._uses.inbox_calls if isinstance(message._uses, Uses) else 0
+        self._replay = replay_of(message)
         self._table = table
         self._message = message
         self._consumer, self._places = consumer_keys(consumer)
@@ -58,6 +67,7 @@ class Entry:
 
     async def claim(self, database: Database, finished: bool = False) -> bool:
         """Lock the ID and return True, unless the message was handled before. Raises Reject if that is unknown."""
+        await self._begin_work(database, watched=not finished)
         await self._check_return(database, self.id)
         value = _now() if finished else self._marker
         changed = (await self._table.run(database, _INSERT, *self._row, value)).changed
@@ -67,10 +77,43 @@ class Entry:
         shared = _SHARED[database.dialect]
         if not changed and (await self._was_handled(database, shared) or not await self._take(database)):
             return False
+        await self._check_order(database)
         if self._own != self._row and not (await self._table.run(database, _INSERT, *self._own, value)).changed:
             await self._was_handled(database, "")  # clean has deleted only the ID row
             await self._table.run(database, _UPDATE, value, *self._own)
         return True
+
+    def _rows(self, database: Database) -> WorkRows:
+        return WorkRows(database, self._table, self._places)
+
+    async def _begin_work(self, database: Database, watched: bool) -> None:
+        uses = self._message._uses
+        if not isinstance(uses, Uses) or not self._message._place:
+            return
+        self.work = Work(self._message, self._inbox, self._call, watched)
+        if isinstance(uses.early_work, Work):
+            self.work.steps[:0] = uses.early_work.steps
+        self.obsolete = await self._rows(database).follow_lineage(self.work, self.id)
+
+    async def close_work(self, database: Database) -> None:
+        """Record which messages of the work count. Raises Reject if the inbox has handled another."""
+        if self.work and self.work.may_repeat:
+            await self._rows(database).close(self.work)
+
+    def note_taken(self) -> None:
+        """Note that the program can no longer put the message off instead of handling it."""
+        if isinstance(self._message._uses, Uses):
+            self._message._uses.taken = True
+
+    async def _check_order(self, database: Database) -> None:
+        """Reject a replayed message whose ID has already come back through a retry queue."""
+        if not self._message._place:
+            return
+        row = "back." + digest(f"{self.id.partition(ONWARD)[0]} {self._message._place[2]}")
+        if self._replay and await self._rows(database).has(row):
+            raise self._in_doubt()
+        if may_be_back(self._message, self.id):
+            await self._rows(database).add(row)
 
     async def _take(self, database: Database) -> bool:
         """Claim the ID row of another message. Only this needs the right to update in a caller's transaction."""
@@ -203,7 +246,9 @@ class Entry:
 
     def _flag(self, flag: Flag) -> tuple[str, str]:
         _, first, _, position = self._message._place or ("", "", "", 0)
-        return self._places, f"{flag}." + digest(f"{self.id} {first} {position}")
+        # A replayed copy does not show that its original was rolled back.
+        copy = f" {self._replay}" if flag is Flag.SENT and self._replay else ""
+        return self._places, f"{flag}." + digest(f"{self.id} {first} {position}{copy}")
 
     def in_part(self, marker: int | None = None) -> Reject:
         """Return the error for a message whose marker was committed, by default that of this attempt."""

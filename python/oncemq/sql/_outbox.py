@@ -12,7 +12,7 @@ from .._waiting import block
 from ._connections import Connections
 from ._database import Database, Dialect, adapt
 from ._locks import check_locks, lock_group, order_key
-from ._outbox_id import default_id
+from ._outbox_id import default_id, with_lineage
 from ._outbox_parts import replace_rivals
 from ._outbox_schema import OutboxTable
 from ._outbox_status import OutboxStatus, read_status
@@ -40,7 +40,9 @@ class OutboxCore:
         self, db: Any, address: str, message: Message | str | bytes, duplicate_id: str | None, awaited: bool = False
     ) -> None:
         check_target(address)
-        message, row = for_outbox(address, as_message(message), duplicate_id, encode, default_id)
+        given = as_message(message)
+        message, row = for_outbox(address, given, duplicate_id, encode, default_id)
+        message = with_lineage(message, bool(row) or message.duplicate_id in (duplicate_id, given.duplicate_id))
         try:
             await self._insert(adapt(db, awaited), address, message, row)
         except Exception:

@@ -12,11 +12,12 @@ from contextvars import ContextVar
 from dataclasses import replace
 
 from .._identity import Uses, content_of, digest
+from .._lineage import Work
 from .._message import Message, is_default_id
 from .._sections import encode
 
-# The name of the work that is running, and how often it has added each content.
-_running: ContextVar[tuple[str, Counter[str]] | None] = ContextVar("oncemq_inbox_work", default=None)
+# The name of the work that is running, how often it has added each content, and its lineage.
+_running: ContextVar[tuple[str, Counter[str], Work | None] | None] = ContextVar("oncemq_inbox_work", default=None)
 
 
 def name_work(table: str, consumer: str, id: str, message: Message) -> str:
@@ -29,13 +30,21 @@ def name_work(table: str, consumer: str, id: str, message: Message) -> str:
 
 
 @contextlib.contextmanager
-def ids_for(work: str) -> Iterator[None]:
+def ids_for(name: str, work: Work | None) -> Iterator[None]:
     """Derive the IDs in the block from a result of name_work."""
-    token = _running.set((work, Counter()) if work else None)
+    token = _running.set((name, Counter(), work) if name else None)
     try:
         yield
     finally:
         _running.reset(token)
+
+
+def with_lineage(message: Message, own_id: bool) -> Message:
+    """Return a message that has its duplicate ID, with the lineage of the inbox's work that adds it, if any."""
+    work = message._uses.recorded_work if isinstance(message._uses, Uses) else None
+    if running := _running.get():
+        work = running[2]
+    return work.sends(message, message.duplicate_id or "", own_id) if isinstance(work, Work) else message
 
 
 def default_id(address: str, message: Message) -> str:
@@ -43,10 +52,10 @@ def default_id(address: str, message: Message) -> str:
     running = _running.get()
     if running is None:
         return secrets.token_hex(16)
-    work, added = running
+    work, added, _ = running
     # These differ if the message is a changed copy of a replayed one.
     properties = {key: each for key, each in message.properties.items() if key != "oncemq_replay"}
-    bare = replace(message, properties=properties, ttl=None, _via=None)
+    bare = replace(message, properties=properties, ttl=None, _via=None, _inbox_notes="")
     own_id = None if is_default_id(message.id) else message.id
     content = f"{content_of(address, bare, encode)} {own_id!r}"
     added[content] += 1

@@ -60,6 +60,8 @@ func TestReplayThroughAnInbox(t *testing.T) {
 	play("forward_python", forwardAgain, func(b *books, queue string) func() {
 		return b.spawn(cluster.Python(b.t, "worker.py", "split", b.URLs(), queue, b.name))
 	})
+	play("put_off_go", restoreWhatWasPutOff, putOffInGo)
+	play("put_off_python", restoreWhatWasPutOff, putOffInPython)
 	if !testkit.Long() {
 		return
 	}
@@ -118,11 +120,7 @@ func restoreAnOutbox(b *books, passOn worker) {
 	source := b.name + ".first"
 	outbox := &oncesql.Outbox{DB: b.db}
 	check(outbox.CreateTable(b.ctx))
-	ctx, cancel := context.WithCancel(b.ctx)
-	var relay sync.WaitGroup
-	relay.Go(func() { _ = outbox.Relay(ctx, b.client) }) // it ends with ctx
-	defer relay.Wait()
-	defer cancel()
+	defer b.relay(outbox)()
 	wantBooked := func(times int) {
 		b.t.Helper()
 		b.drain(source, passOn)
@@ -164,6 +162,16 @@ func forwardAgain(b *books, split worker) {
 	b.wantBooked(2*payments, 4) // the parts of both works
 }
 
+func (b *books) relay(outbox *oncesql.Outbox) (stop func()) {
+	ctx, cancel := context.WithCancel(b.ctx)
+	var running sync.WaitGroup
+	running.Go(func() { _ = outbox.Relay(ctx, b.client) }) // it ends with ctx
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
 func (b *books) drain(queue string, w worker) {
 	stop := w(b, queue)
 	defer stop()
@@ -202,11 +210,11 @@ func (b *books) spawn(cmd *exec.Cmd) (stop func()) {
 	}
 }
 
-func (b *books) handle(queue string, fn oncemq.Handler) (stop func()) {
+func (b *books) handle(queue string, workers int, fn oncemq.Handler) (stop func()) {
 	ctx, cancel := context.WithCancel(b.ctx)
 	var running sync.WaitGroup
 	running.Go(func() {
-		if err := oncemq.Consume(ctx, b.client, queue, 4, fn); ctx.Err() == nil {
+		if err := oncemq.Consume(ctx, b.client, queue, workers, fn); ctx.Err() == nil {
 			b.t.Error(err)
 		}
 	})
@@ -219,7 +227,7 @@ func (b *books) handle(queue string, fn oncemq.Handler) (stop func()) {
 func bookInGo(b *books, queue string) func() {
 	inbox := &oncesql.Inbox{DB: b.db, Consumer: "books"}
 	check(inbox.CreateTable(b.ctx))
-	return b.handle(queue, func(ctx context.Context, _ *oncemq.Tx, d *oncemq.Delivery) error {
+	return b.handle(queue, 4, func(ctx context.Context, _ *oncemq.Tx, d *oncemq.Delivery) error {
 		return inbox.Handle(ctx, d, func(ctx context.Context, tx *sql.Tx) error {
 			_, err := tx.ExecContext(ctx, "INSERT INTO booked VALUES ($1)", d.Message.Value)
 			return err
@@ -230,7 +238,7 @@ func bookInGo(b *books, queue string) func() {
 func passOnInGo(b *books, queue string) func() {
 	inbox, outbox := &oncesql.Inbox{DB: b.db, Consumer: "pass-on"}, &oncesql.Outbox{DB: b.db}
 	check(inbox.CreateTable(b.ctx))
-	return b.handle(queue, func(ctx context.Context, _ *oncemq.Tx, d *oncemq.Delivery) error {
+	return b.handle(queue, 4, func(ctx context.Context, _ *oncemq.Tx, d *oncemq.Delivery) error {
 		return inbox.Handle(ctx, d, func(ctx context.Context, tx *sql.Tx) error {
 			same := *d.Message
 			same.To = b.name
@@ -241,7 +249,7 @@ func passOnInGo(b *books, queue string) func() {
 }
 
 func splitInGo(b *books, queue string) func() {
-	return b.handle(queue, func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
+	return b.handle(queue, 4, func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
 		to := must(tx.Session().Sender(ctx, b.name))
 		part := *d.Message
 		part.Value = -numberOf(d.Message)

@@ -3,6 +3,7 @@
 worker.py book URL QUEUE DATABASE books the payments of a queue through an inbox.
 worker.py pass-on URL QUEUE.first DATABASE adds each to an outbox for QUEUE, three times.
 worker.py split URL QUEUE TO sends each message on as two parts.
+worker.py put-off URL QUEUE DATABASE is putOffInGo in Python.
 """
 
 import sys
@@ -34,10 +35,48 @@ def split(tx: oncemq.Transaction, message: oncemq.Message) -> None:
     tx.send(target, replace(message, body=-message.body))
 
 
+def next_round(message: oncemq.Message, way: str) -> tuple[str, oncemq.Message]:
+    number = message.properties["round"] + 1
+    later = oncemq.Message(message.body) if "rebuilt" in way else replace(message)
+    later.properties = {"n": message.body, "way": way, "round": number}
+    if "own" in way:
+        later.duplicate_id = f"payment-{message.body}-{number}"
+    if "retry" in way:
+        return queue + ".retry", later
+    return queue, replace(later, delay=0.001 if number == 1 else None)
+
+
+def put_off(tx: oncemq.Transaction, message: oncemq.Message) -> None:
+    with kept.transaction():
+        (rounds,) = kept.execute("SELECT rounds FROM plan").fetchone()
+    way, due = message.properties["way"], message.properties["round"] >= rounds
+
+    def work(db: Any, message: oncemq.Message) -> None:
+        if due:
+            book(db, message)
+        elif "inside" in way:
+            tx.send(*next_round(message, way))
+        else:
+            oncemq.sql.Outbox().add(db, *next_round(message, way))
+
+    if rounds < 0:
+        raise oncemq.Reject("closed")
+    if "before" in way and not due:
+        tx.send(*next_round(message, way))
+    elif "record" in way:
+        with kept.transaction():
+            if inbox.record(kept, message):
+                work(kept, message)
+    else:
+        inbox.handle(kept, message, work)
+
+
 with oncemq.connect(url) as client:
     if job == "split":
         client.consume(queue, split)
     else:
         inbox = oncemq.sql.Inbox(job)
-        inbox.create_table(connect())
-        client.consume(queue, inbox.handler(connect, book if job == "book" else pass_on))
+        kept = connect()
+        inbox.create_table(kept)
+        handlers = {"book": inbox.handler(connect, book), "pass-on": inbox.handler(connect, pass_on)}
+        client.consume(queue, handlers.get(job, put_off))

@@ -1,0 +1,130 @@
+package received
+
+import (
+	"crypto/rand"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+// A database restore undoes work, but not the messages that it has sent. If such a message comes back to the inbox, as
+// when it was put off, it must count only if the work sends it again. So it carries its lineage in a note, which
+// docs/reference/amqp-extensions.md describes. Python's oncemq._lineage must find the same values.
+
+const (
+	lineagePrefix = "work:"
+	maxSteps      = 32
+	nameDigits    = 16
+)
+
+var newWorkMark = regexp.MustCompile("#replay-[0-9a-f]{12}")
+
+// Lineage is the chain of work that has led to a message.
+type Lineage struct {
+	// Steps has the oldest first. Each is the name of a Work, a dot, and the key of a message that it sent.
+	Steps []string
+	// Time is that of the last step, in ms since 1970.
+	Time int64
+	// OwnID is set if the program chose the message's ID, so that other work could send it too.
+	OwnID bool
+	// IsCut is set if earlier steps are missing, and this inbox must have had rows for the others.
+	IsCut bool
+}
+
+// Work is one attempt of an inbox to handle a message. It is safe for concurrent use.
+type Work struct {
+	// Name is equal in all attempts, also for a replayed copy.
+	Name string
+	// Lineage is that of the message. It is zero unless the message comes from this inbox or queue.
+	Lineage Lineage
+	// MayRepeat is set if a restore may have undone an earlier attempt.
+	MayRepeat bool
+
+	id, inbox, queue string
+	unwatched        bool
+
+	mu    sync.Mutex
+	steps []string
+}
+
+// NewWork returns the work of an inbox for the delivery, which has that ID. call is from CountInboxCall.
+func (u *Uses) NewWork(inbox, id string, call int) *Work {
+	p := u.place
+	if p.Expired { // a retry queue does not count
+		p.Address, p.First = p.Here, p.Here
+	}
+	mark := newWorkMark.FindString(id)
+	name := fmt.Sprintf("%s %s %s %d", newWorkMark.ReplaceAllString(id, ""), p.Address, p.First, call)
+	w := &Work{Name: Hash(name, nameDigits) + mark, id: id, inbox: HashName(inbox), queue: HashName(p.Here)}
+	w.Lineage = w.readLineage(p.Notes, mark)
+	w.MayRepeat = p.Replay != "" || p.Redelivered || p.Expired || len(w.Lineage.Steps) > 0
+	return w
+}
+
+var lineageForm = regexp.MustCompile(`^(\w*):(\w+):(own|new):(\d{1,18}):((?:\w{16}[#\w-]{0,20}\.\w{16},){1,32})$`)
+
+func (w *Work) readLineage(notes Notes, mark string) (l Lineage) {
+	note, _ := notes.cut(lineageStart(w.id))
+	f := lineageForm.FindStringSubmatch(note + ",")
+	if f == nil || f[1] != w.inbox && f[2] != w.queue {
+		return l
+	}
+	for step := range strings.SplitSeq(strings.TrimSuffix(f[5], ","), ",") {
+		if mark != "" { // the same replay has made new work of the earlier messages
+			step = step[:nameDigits] + mark + step[strings.Index(step, "."):]
+		}
+		l.Steps = append(l.Steps, step)
+	}
+	l.Time, _ = strconv.ParseInt(f[4], 10, 64) // its form is checked
+	l.OwnID = f[3] == "own"
+	l.IsCut = len(l.Steps) == maxSteps && f[1] == w.inbox && f[2] == w.queue
+	return l
+}
+
+// lineageStart ties a note to an ID, so that a copy with a new ID is free of it.
+func lineageStart(id string) string {
+	return lineagePrefix + HashName(newWorkMark.ReplaceAllString(WithoutSuffixes(id), "")) + ":"
+}
+
+// Unwatched prepares a new w for a transaction whose end the inbox does not see. All its messages share a random key.
+func (w *Work) Unwatched() *Work {
+	w.unwatched = true
+	w.steps = []string{w.Name + "." + Hash(rand.Text(), nameDigits)}
+	return w
+}
+
+// Steps returns a step for each message that the work has sent.
+func (w *Work) Steps() []string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Clone(w.steps)
+}
+
+// Sends notes that the work sends a message with that ID, and returns the message's new notes. w may be nil.
+func (w *Work) Sends(id string, ownID bool, notes Notes) Notes {
+	if w == nil || id == "" || id == w.id {
+		return notes
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	limit := maxSteps
+	if w.unwatched {
+		limit-- // its rows may be rolled back, so their absence must prove nothing
+	} else {
+		w.steps = append(w.steps, w.Name+"."+Hash(id, nameDigits))
+	}
+	steps := append(slices.Clone(w.Lineage.Steps), w.steps[len(w.steps)-1])
+	steps = slices.Delete(steps, 1, 1+max(0, len(steps)-limit))
+	kind := "new"
+	if ownID {
+		kind = "own"
+	}
+	note := fmt.Sprintf("%s%s:%s:%s:%d:%s",
+		lineageStart(id), w.inbox, w.queue, kind, time.Now().UnixMilli(), strings.Join(steps, ","))
+	isOld := func(note string) bool { return strings.HasPrefix(note, lineagePrefix) }
+	return Notes("").with(append(slices.DeleteFunc(strings.Fields(string(notes)), isOld), note))
+}

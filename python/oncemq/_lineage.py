@@ -1,0 +1,115 @@
+"""The chain of work that has led to a message. Go's package received finds the same values.
+
+A database restore undoes work, but not the messages that it has sent. If such a message comes back to the inbox, as
+when it was put off, it must count only if the work sends it again. So it carries its lineage in a note, which
+docs/reference/amqp-extensions.md describes.
+"""
+
+import re
+import secrets
+import time
+from dataclasses import replace
+
+from ._identity import ONWARD, TransactionSends, Uses, _with_notes, digest, hash_name, inbox_id, is_subscribed, name_of
+from ._message import _DEFAULT_ID, Message, new_id
+from ._sections import _needs_id
+
+_PREFIX = "work:"
+_MAX_STEPS = 32
+_DIGITS = 16
+_NEW_WORK = re.compile("#replay-[0-9a-f]{12}")
+_FORM = re.compile(r"(\w*):(\w+):(own|new):(\d{1,18}):((?:\w{16}[#\w-]{0,20}\.\w{16},){1,32})", re.ASCII)
+
+
+class Work:
+    """One attempt to handle a received message. inbox is None before any inbox has taken it."""
+
+    has_inboxes = False
+    """Whether this process has made an inbox. Otherwise its sends need no lineage."""
+
+    def __init__(self, message: Message, inbox: str | None, call: int, watched: bool = True) -> None:
+        """Unless the inbox watches the transaction until its end, all messages of the work share a random key."""
+        assert message._place and isinstance(message._uses, Uses)
+        address, first, here, _ = message._place
+        if message._uses.expired:  # a retry queue does not count
+            address = first = here
+        self._id = inbox_id(message)
+        mark = "".join(_NEW_WORK.findall(self._id)[:1])
+        self._inbox = "" if inbox is None else hash_name(inbox)
+        self._queue = hash_name(here)
+        self._watched = watched
+        self.name = digest(f"{_NEW_WORK.sub('', self._id)} {address} {first} {call}", _DIGITS) + mark
+        """Is equal in all attempts, also for a replayed copy."""
+        self.steps = [] if watched else [f"{self.name}.{secrets.token_hex(_DIGITS // 2)}"]
+        """Has the name, a dot and a key for each message that the work has sent."""
+        self.lineage: list[str] = []
+        """The steps that led to the message, oldest first. It is empty unless they were in this inbox or queue."""
+        self.sent = 0  # the time of the last, in ms since 1970
+        self.own_id = False  # the program chose the message's ID, so other work could send it too
+        self.is_cut = False  # earlier steps are missing, and this inbox must have had rows for the others
+        self._read_lineage(message._inbox_notes, mark)
+        self.may_repeat = bool(replay_of(message) or message.redelivered or message._uses.expired or self.lineage)
+        """Whether a restore may have undone an earlier attempt."""
+
+    def _read_lineage(self, notes: str, mark: str) -> None:
+        start = _start(self._id)
+        note = next((each for each in notes.split() if each.startswith(start)), "")
+        if not (found := _FORM.fullmatch(note.removeprefix(start) + ",")):
+            return
+        inbox, queue, kind, sent, steps = found.groups()
+        if queue != self._queue and not (inbox and inbox == self._inbox):
+            return
+        self.lineage = steps.split(",")[:-1]
+        if mark:  # the same replay has made new work of the earlier messages
+            self.lineage = [step[:_DIGITS] + mark + step[step.index(".") :] for step in self.lineage]
+        self.sent = int(sent)
+        self.own_id = kind == "own"
+        self.is_cut = len(self.lineage) == _MAX_STEPS and (inbox, queue) == (self._inbox, self._queue)
+
+    def sends(self, message: Message, id: str, own_id: bool) -> Message:
+        """Note that the work sends the message with that ID, and return it with its lineage."""
+        if id in ("", self._id):
+            return message
+        if self._watched:
+            self.steps.append(f"{self.name}.{digest(id, _DIGITS)}")
+        # Other work may leave no rows, so their absence must prove nothing.
+        limit = _MAX_STEPS if self._watched and self._inbox else _MAX_STEPS - 1
+        steps = [*self.lineage, self.steps[-1]]
+        del steps[1 : 1 + max(0, len(steps) - limit)]
+        kind = "own" if own_id else "new"
+        note = f"{_start(id)}{self._inbox}:{self._queue}:{kind}:{time.time_ns() // 1_000_000}:{','.join(steps)}"
+        others = [each for each in message._inbox_notes.split() if not each.startswith(_PREFIX)]
+        return _with_notes(replace(message, _inbox_notes=""), [*others, note])
+
+
+def replay_of(message: Message) -> str:
+    """Return the name of the replay that the message claims to come from, or an empty string."""
+    name = message.properties.get("oncemq_replay")
+    return name if isinstance(name, str) else ""
+
+
+def _start(id: str) -> str:
+    """Tie a note to an ID, so that a copy with a new ID is free of it."""
+    return f"{_PREFIX}{hash_name(_NEW_WORK.sub('', id.partition(ONWARD)[0]))}:"
+
+
+def in_transaction(
+    tx: TransactionSends, address: str, message: Message, duplicate_id: str | None, own_id: bool
+) -> Message:
+    """Return a message as a transaction sends it. own_id is false if its ID is derived from a received one."""
+    needs_id = not (duplicate_id or message.duplicate_id) and _needs_id(address, message)
+    if isinstance(tx.work, Work):
+        if needs_id:
+            message = replace(message, id=new_id(), _source="")
+        return tx.work.sends(message, duplicate_id or inbox_id(message), own_id and not needs_id)
+    uses = message._uses
+    if not needs_id or not isinstance(uses, Uses) or uses.tx_sends is not tx or uses.taken or message.id != uses:
+        return message
+    if is_subscribed(message):  # other subscribers would derive the same IDs
+        return message
+    # It may be put off instead of being handled. Unlike any other ID, a default one does not stay to show that.
+    if not isinstance(uses.early_work, Work):
+        uses.early_work = Work(message, None, 1)
+    early = uses.early_work
+    id = _DEFAULT_ID + digest(f"{early.name} {name_of(message._source)} {name_of(address)} {len(early.steps)}")
+    return early.sends(replace(message, id=id, _source=""), id, False)

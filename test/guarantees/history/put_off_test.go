@@ -1,0 +1,224 @@
+package history
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/oncesql"
+	"github.com/oncemq/oncemq/test/harness/cluster"
+)
+
+// putOff is one payment, which its worker puts off until it has gone as many rounds as the table plan says. Its way
+// is a property, whose words mean:
+//
+//	outbox, record  through an outbox: from the inbox's function, or after record
+//	inside, before  in the broker's transaction: from the function, or instead of calling the inbox
+//	retry           through a retry queue, and not straight back
+//	rebuilt, own    as a new message; with a duplicate ID of the worker's
+//	default         the payment has a default ID of Python's
+type putOff struct {
+	*books
+	outbox *oncesql.Outbox
+	n      int
+	runs   int
+}
+
+func restoreWhatWasPutOff(b *books, w worker) {
+	p := &putOff{books: b, outbox: &oncesql.Outbox{DB: b.db}}
+	check(p.outbox.CreateTable(b.ctx))
+	must(b.db.Exec("CREATE TABLE plan AS SELECT 0 AS rounds"))
+	b.run("queue create "+b.name, "")
+	b.run("policy set "+b.name+".retry default-ttl=1ms expiry-address="+b.name, "")
+	defer b.relay(p.outbox)()
+	defer w(b, b.name)()
+	ways := []string{"outbox", "before retry"}
+	if testkit.Long() {
+		ways = append(ways, "outbox retry", "outbox rebuilt", "outbox own", "record", "before", "before retry default",
+			"inside retry default", "record retry", "inside retry", "before default")
+		p.afterALongChain()
+	}
+	for _, way := range ways {
+		p.throughRestores(way)
+	}
+	p.begin("outbox", 2)
+	p.replay("TRUE", true)
+	p.want("new work", 2, 0)
+	p.afterADeadLetter()
+}
+
+func (p *putOff) throughRestores(way string) {
+	doubts := 0 // an inbox cannot tell that these copies are repeats
+	if strings.HasPrefix(way, "before retry") || way == "outbox own" {
+		doubts = 2
+	}
+	last := 2
+	if strings.HasPrefix(way, "inside") { // it may not go back to a queue that it has been in
+		last = 1
+	}
+	p.begin(way, last)
+	p.replay("TRUE", false)
+	p.want(way+", without a restore", 1, doubts)
+	for _, rounds := range testkit.ByForm([]int{0, last}, []int{0, 1, last, 2*last - 1}) {
+		p.begin(way, last)
+		p.restore(rounds)
+		p.replay("TRUE", false)
+		p.want(fmt.Sprint(way, ", now in round ", rounds), 1, doubts)
+	}
+	p.begin(way, last)
+	p.restore(0)
+	p.replay(fmt.Sprint("round = ", last), false) // as if it had been waiting during the restore
+	p.replay(fmt.Sprint("round < ", last), false)
+	p.want(way+", the last copy first", 1, 2)
+}
+
+func (p *putOff) afterALongChain() {
+	p.begin("outbox", 33)
+	p.restore(0)
+	p.replay("round = 33", false)
+	p.replay("round < 33", false)
+	p.run("dlq retry DLQ."+p.name, "^1 ")
+	p.want("a long chain", 1, 0)
+}
+
+func (p *putOff) afterADeadLetter() {
+	p.n++
+	p.restore(-1)
+	p.pay("outbox")
+	p.restore(1)
+	p.run("dlq retry DLQ."+p.name, "^1 ")
+	p.want("a dead letter", 1, 0)
+	p.restore(0)
+	p.replay("TRUE", false)
+	p.want("a dead letter, replayed", 1, 0)
+}
+
+func (p *putOff) begin(way string, rounds int) {
+	p.n++
+	must(p.db.Exec("UPDATE plan SET rounds = $1", rounds))
+	p.pay(way)
+	p.want(way, 1, 0)
+}
+
+func (p *putOff) pay(way string) {
+	p.send(p.name, p.n, p.n, func(n int) *oncemq.Message {
+		m := payment(n)
+		m.To, m.Properties["way"], m.Properties["round"] = p.name, way, int64(0)
+		if strings.Contains(way, "default") {
+			m.ID, m.DuplicateID = fmt.Sprintf("ID:py-%032x", n), ""
+		}
+		return m
+	})
+	p.settle()
+}
+
+// restore goes back to an empty database. With rounds below 0, the worker rejects every message.
+func (p *putOff) restore(rounds int) {
+	must(p.db.Exec(fmt.Sprint("DELETE FROM oncemq_inbox; DELETE FROM booked; UPDATE plan SET rounds = ", rounds)))
+}
+
+func (p *putOff) replay(selector string, newWork bool) {
+	p.runs++
+	must(p.api().Replay(p.ctx, p.name, admin.ReplayRequest{
+		Name: fmt.Sprint("run-", p.runs), Selector: fmt.Sprintf("n = %d AND %s", p.n, selector), NewWork: newWork,
+	}, func(admin.ReplayReport) {}))
+	p.settle()
+}
+
+func (p *putOff) depth(queue string) int {
+	q, _, err := p.Nodes[0].Queue(p.ctx, queue)
+	check(err)
+	return int(q.Depth)
+}
+
+// settle looks along a message's way. It cannot miss one unless the worker has taken a message meanwhile.
+func (p *putOff) settle() {
+	taken := func() (records uint64) {
+		for _, history := range must(admin.HistoryQueues(p.ctx, admin.Client{Addr: p.Nodes[0].Admin})) {
+			records += history.Depth
+		}
+		return records
+	}
+	testkit.AwaitWithin(p.t, testkit.Patience, "the payment has come to rest", func() bool {
+		before := taken()
+		return must(p.outbox.Status(p.ctx)).Rows == 0 && p.depth(p.name+".retry") == 0 && p.depth(p.name) == 0 &&
+			taken() == before
+	})
+}
+
+func (p *putOff) want(story string, times, mostDead int) {
+	p.settle()
+	var got int
+	check(p.db.QueryRow("SELECT count(*) FROM booked WHERE n = $1", p.n).Scan(&got))
+	dead := p.depth("DLQ." + p.name)
+	if got != times || dead > mostDead {
+		p.t.Errorf("%s: booked %d times, with %d dead letters; want %d, and at most %d", story, got, dead, times, mostDead)
+	}
+	if dead > 0 {
+		p.run("queue purge DLQ."+p.name, "")
+	}
+}
+
+func putOffInPython(b *books, queue string) func() {
+	return b.spawn(cluster.Python(b.t, "worker.py", "put-off", b.URLs(), queue, b.url))
+}
+
+func putOffInGo(b *books, queue string) func() {
+	inbox, outbox := &oncesql.Inbox{DB: b.db, Consumer: "put-off"}, &oncesql.Outbox{DB: b.db}
+	check(inbox.CreateTable(b.ctx))
+	return b.handle(queue, 1, func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
+		var rounds int64
+		check(b.db.QueryRow("SELECT rounds FROM plan").Scan(&rounds))
+		way, due := d.Message.Properties["way"].(string), d.Message.Properties["round"].(int64) >= rounds
+		next := nextRound(*d.Message, queue, way)
+		send := func() error { return tx.Send(ctx, must(tx.Session().Sender(ctx, next.To)), next) }
+		work := func(ctx context.Context, db *sql.Tx) error {
+			switch {
+			case due:
+				_, err := db.ExecContext(ctx, "INSERT INTO booked VALUES ($1)", d.Message.Value)
+				return err
+			case strings.Contains(way, "inside"):
+				return send()
+			}
+			return outbox.Add(ctx, db, next)
+		}
+		switch {
+		case rounds < 0:
+			return oncemq.Reject(errors.New("closed"))
+		case strings.Contains(way, "before") && !due:
+			return send()
+		case !strings.Contains(way, "record"):
+			return inbox.Handle(ctx, d, work)
+		}
+		return oncesql.InTx(ctx, b.db, func(ctx context.Context, db *sql.Tx) error {
+			if fresh, err := inbox.RecordDelivery(ctx, db, d); !fresh {
+				return err
+			}
+			return work(ctx, db)
+		})
+	})
+}
+
+func nextRound(m oncemq.Message, queue, way string) *oncemq.Message {
+	round := m.Properties["round"].(int64) + 1
+	if strings.Contains(way, "rebuilt") {
+		m = oncemq.Message{Value: m.Value}
+	}
+	m.Properties = map[string]any{"n": m.Value, "way": way, "round": round}
+	m.To, m.DeliveryDelay = queue, 0
+	if strings.Contains(way, "retry") {
+		m.To += ".retry"
+	} else if round == 1 {
+		m.DeliveryDelay = time.Millisecond
+	}
+	if strings.Contains(way, "own") {
+		m.DuplicateID = fmt.Sprint("payment-", m.Value, "-", round)
+	}
+	return &m
+}
