@@ -123,9 +123,10 @@ func compareInboxes(t *testing.T, c *cluster.Cluster, url string) {
 		c.Check(db.QueryRow("SELECT string_agg(consumer || ' ' || id, ', ' ORDER BY id) FROM " + table).Scan(&text))
 		return text
 	}
+	wantEqual(t, "Go's rows, beside Python's", rows("go"), rows("python"))
+	const withoutLineage = " WHERE id NOT LIKE 'work.%'" // Node.js keeps none
 	wantEqual(t, "the number of places", strings.Count(rows("node"), "#places"), sent)
-	wantEqual(t, "the rows, beside Go's", rows("node"), rows("go"))
-	wantEqual(t, "the rows, beside Python's", rows("node"), rows("python"))
+	wantEqual(t, "the rows, beside Go's", rows("node"), rows("go"+withoutLineage))
 	ids := func(queue string) (all []string) {
 		for _, d := range receiveAll(t, session, queue, true) {
 			a := d.Message.Annotations

@@ -1,5 +1,6 @@
 """The Python half of TestPythonSharesItsTablesWithGo: shared_tables.py BROKER DRIVER DATABASE. Each line is a step."""
 
+import contextlib
 import importlib
 import sys
 import threading
@@ -29,6 +30,10 @@ for line in sys.stdin:
         case ["handle"]:
             for message in client.browse("in"):
                 inbox.handle(db, message, lambda db, message: db.cursor().execute("INSERT INTO done VALUES (1)"))
+        case ["book"]:
+            for message in client.browse("off"):
+                with contextlib.suppress(oncemq.Reject):
+                    inbox.handle(db, message, lambda db, message: db.cursor().execute("INSERT INTO done VALUES (1)"))
         case ["add"]:
             outbox.add(db, "out", oncemq.Message("from Python", group_id="ü"))
         case ["commit"]:
