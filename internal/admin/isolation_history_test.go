@@ -57,7 +57,7 @@ func TestNewHolderOfANameGetsNoRecordsOfTheOldAddress(t *testing.T) {
 				t.Errorf("%s shows a record of %s: %t", way, name, got)
 			}
 		}
-		replay := ReplayRequest{Reasons: []string{"purged"}, DryRun: true}
+		replay := ReplayRequest{Partial: true, Reasons: []string{"purged"}, DryRun: true}
 		if slices.Contains(ownedTopics, name) {
 			replay.Subscription, replay.To = "all "+name, sinks[0]
 		}
