@@ -12,8 +12,10 @@ const maxLeft = 1000
 
 // sourceDropsRejected reports whether rejecting a message may lose it. ActiveMQ Classic drops one that is not
 // persistent or has been a dead letter before, and RabbitMQ drops any unless the queue has a dead-letter exchange.
-func (r *run) sourceDropsRejected() bool {
-	return r.peers[Source].isClassic() || r.management != nil && r.management.latest.dropsRejected
+// Artemis needs a dead-letter address.
+func (p *pump) sourceDropsRejected() bool {
+	m := p.r.management
+	return p.r.peers[Source].isClassic() || p.attempt.dropsRejected || m != nil && m.latest.dropsRejected
 }
 
 // leftBehind describes the messages that cannot cross, and that a run keeps unsettled at a source that drops rejected

@@ -100,12 +100,14 @@ func readArtemisSettings(s *message.Sections) (queueInfo, error) {
 		MaxDeliveryAttempts    int64
 	}{MaxDeliveryAttempts: artemisDeliveries}
 	switch err := json.Unmarshal([]byte(answer[0]), &settings); {
-	case err != nil, settings.DeadLetterAddress != "", settings.DLA != "", settings.MaxDeliveryAttempts <= 0:
+	case err != nil, settings.DeadLetterAddress != "", settings.DLA != "":
 		return queueInfo{}, err
+	case settings.MaxDeliveryAttempts <= 0:
+		return queueInfo{dropsRejected: true}, nil
 	case settings.MaxDeliveryAttempts == 1:
 		return queueInfo{}, errNoRedelivery
 	}
-	return queueInfo{dropsAfter: uint64(settings.MaxDeliveryAttempts - 1)}, nil
+	return queueInfo{dropsRejected: true, dropsAfter: uint64(settings.MaxDeliveryAttempts - 1)}, nil
 }
 
 func readArtemisCount(s *message.Sections) (queueInfo, error) {

@@ -211,7 +211,7 @@ func (p *pump) settleFirst(now time.Time) bool {
 		return false
 	case x.dead != nil && x.echo:
 		x.delivery.SettleUnconfirmed(accepted)
-	case x.dead != nil && p.r.sourceDropsRejected():
+	case x.dead != nil && p.sourceDropsRejected():
 		p.noteRefused(x, x.dead)
 		if !p.left.add(x) {
 			return false
