@@ -21,15 +21,16 @@ var ErrLoosePart = errors.New("oncemq: another message with this received ID has
 type Uses struct {
 	place Place
 
-	mu                    sync.Mutex
-	txSend                bool                // an inbox's function has sent in the transaction that consumes the message
-	onTxSend              func()              // see OnTxSend
-	working               string              // while an inbox's function runs, the note of its inbox's row
-	recorded              []string            // the notes of rows in the program's transactions, which it may have rolled back
-	sent                  map[string][]digest // by address, the content of each part
-	counts                map[batch]int       // how many parts a transaction has
-	rows                  []*Row
-	calls                 int   // of inboxes
+	mu       sync.Mutex
+	txSend   bool                // an inbox's function has sent in the transaction that consumes the message
+	onTxSend func()              // see OnTxSend
+	working  string              // while an inbox's function runs, the note of its inbox's row
+	recorded []string            // the notes of rows in the program's transactions, which it may have rolled back
+	sent     map[string][]digest // by address, the content of each part
+	counts   map[batch]int       // how many parts a transaction has
+	rows     []*Row
+	calls    int // of inboxes
+
 	running, lastRecorded *Work // that of working, and of the last of recorded
 }
 
