@@ -108,7 +108,7 @@ func newReplayer(c *call) (*replayer, error) {
 	x := &replayer{call: c, request: admin.ReplayRequest{
 		Name: cmp.Or(c.text("resume"), c.text("name")), Resume: c.text("resume") != "", SubscriptionID: c.text("id"),
 		Typed: c.text("since") + "/" + c.text("until"), Selector: c.text("selector"), To: c.text("to"),
-		ToID: c.text("to-id"), NewWork: c.is("new-work"), Partial: c.is("partial"),
+		ToID: c.text("to-id"), NewWork: c.is("new-work"), Partial: c.is("partial") || c.is("dry-run"),
 	}}
 	q := &x.request
 	for _, flag := range strings.Fields("since until selector reason id to to-id new-work name resume") {
@@ -217,7 +217,11 @@ func (x *replayer) explain(r *admin.ReplayReport) {
 		x.PrintErrf("left out: %d %s; see --reason\n", r.OtherReasons[reason], reason)
 	}
 	if !r.HistorySince.IsZero() {
-		x.PrintErrf("warning: the history is complete only since %s\n", withZone(r.HistorySince))
+		roundedUp := r.HistorySince.Add(time.Second - time.Millisecond)
+		x.PrintErrf("warning: the history is complete only since %s\n", withZone(roundedUp))
+		if !x.is("partial") {
+			x.PrintErrln("warning: without --dry-run, this needs a later --since, or --partial")
+		}
 	}
 	x.warnIfUnread(r.To)
 	if r.Repeats > 0 {

@@ -133,7 +133,7 @@ func needsACompleteHistory(s *site) {
 	s.fails("msg replay late --since 1h", "nothing was sent.*--partial")
 	cluster.Hold(5 * time.Millisecond)
 	s.pass("late", 2, 4)
-	s.fails("msg replay late --dry-run", "--partial")
+	s.run("msg replay late --dry-run", "needs a later --since, or --partial.*^3 messages would be")
 	since := s.fails("msg replay late --since 1h", `complete only since (\S+);`)[1]
 	s.run("msg replay late --dry-run --since "+since, "^3 messages would be")
 	s.run("msg rm $history.late -s n=3", "")
