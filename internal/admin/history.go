@@ -61,9 +61,35 @@ func HistoryQueues(ctx context.Context, api Client) ([]Queue, error) {
 
 // recordsAtRisk is AtRisk for a history, given the settings of its address.
 func recordsAtRisk(q *Queue, was, now Settings) uint64 {
-	limit := now.number("history-bytes")
-	if now.number("history") < was.number("history") || limit != 0 && limit < q.Bytes {
+	if len(shortenedBy(q, was, now)) > 0 {
 		return q.Depth
 	}
 	return 0
+}
+
+// shortenedBy returns the settings whose change may drop records of a history.
+func shortenedBy(q *Queue, was, now Settings) (names []string) {
+	if now.number("history") < was.number("history") {
+		names = append(names, "history")
+	}
+	limit := now.number("history-bytes")
+	if now.number("history") != 0 && limit != 0 && limit < q.Bytes && limit != was.number("history-bytes") {
+		names = append(names, "history-bytes")
+	}
+	return names
+}
+
+// OmittedSetting returns the setting whose absence from a changed policy would shorten the history q, or "". The
+// cluster refuses such a change.
+func OmittedSetting(q *Queue, before, after []Policy, changed Settings) string {
+	address, isHistory := command.CutHistory(q.Name)
+	if !isHistory {
+		return ""
+	}
+	for _, name := range shortenedBy(q, settingsFor(address, before), settingsFor(address, after)) {
+		if changed[name] == nil {
+			return name
+		}
+	}
+	return ""
 }

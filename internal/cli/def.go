@@ -82,7 +82,7 @@ func applyDefinitions(c *call, really bool) error {
 	}
 	changes, kept, err := definitions.Diff(have, want, c.is("prune"))
 	if err == nil && c.Name() == "apply" {
-		err = definitions.CheckLevel(c.Context(), c.api, changes)
+		err = definitions.Check(c.Context(), c.api, changes)
 	}
 	if err != nil {
 		return err

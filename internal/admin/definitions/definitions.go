@@ -28,6 +28,7 @@ type File struct {
 
 	// Export fills these in.
 	found     map[string]admin.Queue // all addresses
+	histories []admin.Queue          // those that have records
 	hasSecret map[string]bool        // the users that have a password or a valid API token
 }
 
@@ -40,7 +41,7 @@ func (f *File) Empty() bool {
 // addresses, wildcard addresses, event topics and default dead-letter queues.
 func Export(ctx context.Context, api admin.Client) (*File, error) {
 	queues, _, err := admin.List[admin.Queue](ctx, api, admin.Path("queues"), "queues",
-		url.Values{"fields": {"name,kind,temporary,depth,consumers,subscriptions"}})
+		url.Values{"fields": {"name,kind,temporary,depth,bytes,consumers,subscriptions"}})
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +80,17 @@ func Export(ctx context.Context, api admin.Client) (*File, error) {
 			return t.Expires.IsZero() || t.Expires.After(time.Now())
 		})
 	}
-	return f, cmp.Or(err, err2, err3, f.exportRoutes(ctx, api), f.exportBridges(ctx, api))
+	return f, cmp.Or(err, err2, err3, f.exportRoutes(ctx, api), f.exportBridges(ctx, api), f.findHistories(ctx, api))
+}
+
+func (f *File) findHistories(ctx context.Context, api admin.Client) (err error) {
+	for _, settings := range f.Policies {
+		if settings["history"] != nil {
+			f.histories, err = admin.HistoryQueues(ctx, api)
+			break
+		}
+	}
+	return err
 }
 
 func (f *File) exportBridges(ctx context.Context, api admin.Client) error {

@@ -32,6 +32,8 @@ type Change struct {
 	InUse string `json:"in_use,omitempty"`
 	// Replaces is the old name of a renamed route. The next change removes it, unless the cluster has done so with this.
 	Replaces string `json:"-"`
+
+	loss string // why Check refuses it, or empty
 }
 
 // Diff returns the changes that make have, which Export returned, agree with want, in an order in which they can be
@@ -49,7 +51,11 @@ func Diff(have, want *File, prune bool) (changes []Change, kept []Kept, err erro
 		wantedBridges[name] = spec.Keeping(have.Bridges[name])
 	}
 	bridges, oldBridges := compare("bridge", have.Bridges, wantedBridges)
-	changes, wanted := historiesFirst(policies), map[string]bool{}
+	if !prune {
+		oldPolicies = nil
+	}
+	order := newPolicyOrder(have, slices.Concat(policies, oldPolicies))
+	changes, wanted := order.arrange(policies), map[string]bool{}
 	for i, name := range slices.Concat(want.Queues, want.Topics) {
 		kind := admin.KindQueue
 		wanted[name] = true
@@ -87,22 +93,10 @@ func Diff(have, want *File, prune bool) (changes []Change, kept []Kept, err erro
 			c.InUse = fmt.Sprintf("%d messages, %d consumers, %d subscriptions", q.Depth, q.Consumers, q.Subscriptions)
 		}
 		changes = append(changes, c)
+		order.noteRemoval(q)
 	}
+	oldPolicies = order.arrange(oldPolicies)
 	return append(changes, slices.Concat(oldPolicies, administratorsLast(have, oldUsers, oldRoles))...), kept, nil
-}
-
-// historiesFirst puts the policies that set history before the others. If a file moves that setting to another pattern,
-// there is then no moment without it, which the cluster would refuse.
-func historiesFirst(policies []Change) []Change {
-	first, rest := []Change{}, []Change{}
-	for _, c := range policies {
-		if settings, _ := c.To.(admin.Settings); settings["history"] != nil {
-			first = append(first, c)
-		} else {
-			rest = append(rest, c)
-		}
-	}
-	return append(first, rest...)
 }
 
 // Policies returns a cluster's policies as they will be after the changes. It may modify all.

@@ -11,12 +11,15 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// CheckLevel returns an *admin.StatusError if the cluster's feature level is too low for one of the changes. Call it
-// before the first is applied, so that a file is not applied in part.
-func CheckLevel(ctx context.Context, api admin.Source, changes []Change) error {
+// Check returns an *admin.StatusError if one of the changes needs a higher feature level, or would drop messages that
+// the file does not ask to drop. Call it before the first is applied, so that a file is not applied in part.
+func Check(ctx context.Context, api admin.Source, changes []Change) error {
 	var newest Change
 	needed := uint32(command.Level1)
 	for _, c := range changes {
+		if c.loss != "" {
+			return &admin.StatusError{Code: http.StatusConflict, Text: "nothing was changed, because " + c.loss}
+		}
 		level, err := c.level()
 		if err != nil {
 			return fmt.Errorf("%s %s: %w", c.Kind, c.Name, err)

@@ -43,10 +43,10 @@ func TestFileIsRefusedBelowTheLevelThatItNeeds(t *testing.T) {
 		"routes: {r: {from: a, to: b}}":                                     5,
 	} {
 		changes := changesFor(t, &File{}, "queues: [a, b]\n"+text, false)
-		if err := CheckLevel(t.Context(), clusterAt{level: level}, changes); err != nil {
+		if err := Check(t.Context(), clusterAt{level: level}, changes); err != nil {
 			t.Errorf("%s: %v", text, err)
 		}
-		err := CheckLevel(t.Context(), clusterAt{level: level - 1}, changes)
+		err := Check(t.Context(), clusterAt{level: level - 1}, changes)
 		if !strings.Contains(fmt.Sprint(err), fmt.Sprint("needs feature level ", level)) {
 			t.Errorf("%s, one level lower: %v", text, err)
 		}

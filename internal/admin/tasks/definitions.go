@@ -64,7 +64,7 @@ func (Service) Apply(
 			Text: "the cluster has changed since the comparison, and nothing more was applied: compare again",
 		}
 	}
-	if err := definitions.CheckLevel(ctx, api, changes); err != nil {
+	if err := definitions.Check(ctx, api, changes); err != nil {
 		return plan, err
 	}
 	for _, c := range changes {
