@@ -18,11 +18,13 @@ import (
 //	work.NAME       is the lock of a received.Work
 //	work.NAME.KEY   says that a message of that work counts, because the work has sent it or the inbox has handled it
 //	work.NAME.done  says that the work is committed, and that none of its earlier messages counts without such a row
+//	work.NAME.cut   says that a message has counted although the steps between that work and it are unknown
 //
 // A message is never skipped only because rows are missing: Clean may have deleted them.
 const (
 	workRow = "work."
 	doneRow = ".done"
+	cutRow  = ".cut"
 )
 
 // addRow reports whether the row is new.
@@ -36,17 +38,19 @@ func (e *entry) addRow(ctx context.Context, q querier, id string, at int64) (boo
 func (e *entry) followLineage(ctx context.Context, q querier, l received.Lineage) (obsolete bool, err error) {
 	var missing []string
 	for i, step := range slices.Backward(l.Steps) {
-		if i == 0 && l.IsCut {
-			return false, oncemq.Reject(fmt.Errorf("oncesql: the inbox lacks the work that led to the ID %q: after a "+
-				"restore, retry once the replay is handled; otherwise send it again with a new ID", e.id))
-		}
 		counts, undone, err := e.lookUpStep(ctx, q, step, l.Time)
+		if err == nil && i == 0 {
+			step, err = e.firstStep(ctx, q, l, counts || undone)
+		}
+		if err != nil {
+			return false, err
+		}
 		if undone && l.OwnID {
 			return false, oncemq.Reject(fmt.Errorf("oncesql: the work that sent the ID %q was done again after a "+
 				"restore: if this message is still needed, send it again with a new ID", e.id))
 		}
-		if err != nil || undone {
-			return undone, err
+		if undone {
+			return true, nil
 		}
 		if counts {
 			break
@@ -54,6 +58,33 @@ func (e *entry) followLineage(ctx context.Context, q querier, l received.Lineage
 		missing = append(missing, step)
 	}
 	return false, e.addSteps(ctx, q, missing, time.Now().UnixMilli())
+}
+
+// firstStep returns what to record as the first step of a lineage whose other steps have no rows. known is set if the
+// first has some. If steps are cut out, a restore may have undone them, so the error matches oncemq.ErrRejected. The
+// exception is an inbox that Clean has emptied up to that time, as between the runs of a monthly job.
+func (e *entry) firstStep(ctx context.Context, q querier, l received.Lineage, known bool) (step string, err error) {
+	step = l.Steps[0]
+	name, _, _ := strings.Cut(step, ".")
+	replayed, doubt := e.place.Replay != "", false
+	switch {
+	case l.IsCut && (known || replayed):
+		doubt = true
+	case l.IsCut && !e.rights.read:
+		err = e.needsRights()
+	case l.IsCut:
+		step = name + cutRow
+		const older = "SELECT 1 FROM {table} WHERE consumer = ? AND handled_at < ? LIMIT 1"
+		doubt, err = hasRow(ctx, q, e.sql(older), placesOf(e.consumer), l.Time)
+		err = classifyOwn(ctx, e.wrap(err))
+	case replayed:
+		doubt, err = e.probe(ctx, q, workRow+name+cutRow)
+	}
+	if doubt {
+		err = oncemq.Reject(fmt.Errorf("oncesql: the inbox lacks the work that led to the ID %q: after a "+
+			"restore, retry once the replay is handled; otherwise send it again with a new ID", e.id))
+	}
+	return step, err
 }
 
 func (e *entry) addSteps(ctx context.Context, q querier, steps []string, at int64) error {

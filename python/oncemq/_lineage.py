@@ -45,13 +45,14 @@ class Work:
         self.lineage: list[str] = []
         """The steps that led to the message, oldest first. It is empty unless they were in this inbox or queue."""
         self.sent = 0  # the time of the last, in ms since 1970
-        self.own_id = False  # the program chose the message's ID, so other work could send it too
+        self.own_id = False  # the program chose the message's ID or an earlier one, so other work could send it too
         self.is_cut = False  # earlier steps are missing, and this inbox must have had rows for the others
-        self._read_lineage(message._inbox_notes, mark)
-        self.may_repeat = bool(replay_of(message) or message.redelivered or message._uses.expired or self.lineage)
+        self._read_lineage(message._inbox_notes)
+        self.is_replayed = bool(replay_of(message))
+        self.may_repeat = bool(self.is_replayed or message.redelivered or message._uses.expired or self.lineage)
         """Whether a restore may have undone an earlier attempt."""
 
-    def _read_lineage(self, notes: str, mark: str) -> None:
+    def _read_lineage(self, notes: str) -> None:
         start = _start(self._id)
         note = next((each for each in notes.split() if each.startswith(start)), "")
         if not (found := _FORM.fullmatch(note.removeprefix(start) + ",")):
@@ -59,9 +60,7 @@ class Work:
         inbox, queue, kind, sent, steps = found.groups()
         if queue != self._queue and not (inbox and inbox == self._inbox):
             return
-        self.lineage = steps.split(",")[:-1]
-        if mark:  # the same replay has made new work of the earlier messages
-            self.lineage = [step[:_DIGITS] + mark + step[step.index(".") :] for step in self.lineage]
+        self.lineage = [_shift_mark(step, _mark_of(self._id)) for step in steps.split(",")[:-1]]
         self.sent = int(sent)
         self.own_id = kind == "own"
         self.is_cut = len(self.lineage) == _MAX_STEPS and (inbox, queue) == (self._inbox, self._queue)
@@ -76,7 +75,8 @@ class Work:
         limit = _MAX_STEPS if self._watched and self._inbox else _MAX_STEPS - 1
         steps = [*self.lineage, self.steps[-1]]
         del steps[1 : 1 + max(0, len(steps) - limit)]
-        kind = "own" if own_id else "new"
+        steps = [_shift_mark(step, -_mark_of(id)) for step in steps]
+        kind = "own" if own_id or self.own_id else "new"
         note = f"{_start(id)}{self._inbox}:{self._queue}:{kind}:{time.time_ns() // 1_000_000}:{','.join(steps)}"
         others = [each for each in message._inbox_notes.split() if not each.startswith(_PREFIX)]
         return _with_notes(replace(message, _inbox_notes=""), [*others, note])
@@ -86,6 +86,18 @@ def replay_of(message: Message) -> str:
     """Return the name of the replay that the message claims to come from, or an empty string."""
     name = message.properties.get("oncemq_replay")
     return name if isinstance(name, str) else ""
+
+
+def _mark_of(text: str) -> int:
+    """Return the sum of what replays as new work have added to an ID or a step."""
+    found = _NEW_WORK.search(text)
+    return int(found[0][-12:], 16) if found else 0
+
+
+def _shift_mark(step: str, by: int) -> str:
+    """Add to a step's mark. In a note it is relative to the message's, because a replay adds the same to both."""
+    mark = (_mark_of(step) + by) % (1 << 48)
+    return step[:_DIGITS] + (f"#replay-{mark:012x}" if mark else "") + step[step.index(".") :]
 
 
 def _start(id: str) -> str:

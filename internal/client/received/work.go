@@ -29,7 +29,7 @@ type Lineage struct {
 	Steps []string
 	// Time is that of the last step, in ms since 1970.
 	Time int64
-	// OwnID is set if the program chose the message's ID, so that other work could send it too.
+	// OwnID is set if the program chose the message's ID or an earlier one, so that other work could send it too.
 	OwnID bool
 	// IsCut is set if earlier steps are missing, and this inbox must have had rows for the others.
 	IsCut bool
@@ -60,29 +60,44 @@ func (u *Uses) NewWork(inbox, id string, call int) *Work {
 	mark := newWorkMark.FindString(id)
 	name := fmt.Sprintf("%s %s %s %d", newWorkMark.ReplaceAllString(id, ""), p.Address, p.First, call)
 	w := &Work{Name: Hash(name, nameDigits) + mark, id: id, inbox: HashName(inbox), queue: HashName(p.Here)}
-	w.Lineage = w.readLineage(p.Notes, mark)
+	w.Lineage = w.readLineage(p.Notes)
 	w.MayRepeat = p.Replay != "" || p.Redelivered || p.Expired || len(w.Lineage.Steps) > 0
 	return w
 }
 
 var lineageForm = regexp.MustCompile(`^(\w*):(\w+):(own|new):(\d{1,18}):((?:\w{16}[#\w-]{0,20}\.\w{16},){1,32})$`)
 
-func (w *Work) readLineage(notes Notes, mark string) (l Lineage) {
+func (w *Work) readLineage(notes Notes) (l Lineage) {
 	note, _ := notes.cut(lineageStart(w.id))
 	f := lineageForm.FindStringSubmatch(note + ",")
 	if f == nil || f[1] != w.inbox && f[2] != w.queue {
 		return l
 	}
-	for step := range strings.SplitSeq(strings.TrimSuffix(f[5], ","), ",") {
-		if mark != "" { // the same replay has made new work of the earlier messages
-			step = step[:nameDigits] + mark + step[strings.Index(step, "."):]
-		}
-		l.Steps = append(l.Steps, step)
-	}
+	l.Steps = shiftMarks(strings.Split(strings.TrimSuffix(f[5], ","), ","), markOf(w.id))
 	l.Time, _ = strconv.ParseInt(f[4], 10, 64) // its form is checked
 	l.OwnID = f[3] == "own"
 	l.IsCut = len(l.Steps) == maxSteps && f[1] == w.inbox && f[2] == w.queue
 	return l
+}
+
+// markOf returns the sum of what replays as new work have added to an ID or a step.
+func markOf(text string) uint64 {
+	mark, _ := strconv.ParseUint(strings.TrimPrefix(newWorkMark.FindString(text), "#replay-"), 16, 64) // 0 if absent
+	return mark
+}
+
+// shiftMarks adds to the mark of each step. A note has them relative to that of its message, because the replays that
+// make new work of the message do the same to the earlier ones.
+func shiftMarks(steps []string, by uint64) (shifted []string) {
+	for _, step := range steps {
+		name := step[:nameDigits]
+		if mark := (markOf(step) + by) % (1 << 48); mark != 0 {
+			name += fmt.Sprintf("#replay-%012x", mark)
+		}
+		_, key, _ := strings.Cut(step, ".")
+		shifted = append(shifted, name+"."+key)
+	}
+	return shifted
 }
 
 // lineageStart ties a note to an ID, so that a copy with a new ID is free of it.
@@ -119,8 +134,9 @@ func (w *Work) Sends(id string, ownID bool, notes Notes) Notes {
 	}
 	steps := append(slices.Clone(w.Lineage.Steps), w.steps[len(w.steps)-1])
 	steps = slices.Delete(steps, 1, 1+max(0, len(steps)-limit))
+	steps = shiftMarks(steps, -markOf(id))
 	kind := "new"
-	if ownID {
+	if ownID || w.Lineage.OwnID {
 		kind = "own"
 	}
 	note := fmt.Sprintf("%s%s:%s:%s:%d:%s",

@@ -1,9 +1,9 @@
 package forward
 
 import (
-	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -106,8 +106,10 @@ func (c Copy) newID(id string) string {
 	original, work := withoutWork(id), c.Work
 	if original != id { // IDs must not grow with each replay, and different ones must stay so
 		_, earlier, _ := strings.Cut(id, workMark)
-		sum := sha256.Sum256([]byte(earlier[:WorkDigits] + work))
-		work = hex.EncodeToString(sum[:WorkDigits/2])
+		// With a sum, an inbox can tell from one message's mark how the same replays have changed another's.
+		old, _ := strconv.ParseUint(earlier[:WorkDigits], 16, 64) // both are checked
+		added, _ := strconv.ParseUint(work, 16, 64)
+		work = fmt.Sprintf("%0*x", WorkDigits, (old+added)%(1<<(4*WorkDigits)))
 	}
 	own, _, _ := strings.Cut(original, onwardMark)
 	return own + workMark + work + original[len(own):]

@@ -43,12 +43,9 @@ class WorkRows:
         """
         missing: list[str] = []
         for step in reversed(work.lineage):
-            if work.is_cut and len(missing) == len(work.lineage) - 1:
-                raise Reject(
-                    f"the inbox lacks the work that led to the ID {id!r}: after a restore, retry once the replay is "
-                    "handled; otherwise send it again with a new ID"
-                )
             counts = await self._counts(step, work.sent)
+            is_first = len(missing) == len(work.lineage) - 1
+            recorded = await self._first_step(work, id, known=counts is not None) if is_first else step
             if counts is False and work.own_id:
                 raise Reject(
                     f"the work that sent the ID {id!r} was done again after a restore: "
@@ -58,10 +55,31 @@ class WorkRows:
                 return True
             if counts:
                 break
-            missing.append(step)
+            missing.append(recorded)
         for step in missing:
             await self.add("work." + step)
         return False
+
+    async def _first_step(self, work: Work, id: str, known: bool) -> str:
+        """Return what to record as the first step of a lineage whose other steps have no rows.
+
+        Raises Reject if a restore may have undone steps that are cut out, unless clean explains the missing rows.
+        """
+        cut = work.lineage[0].partition(".")[0] + ".cut"
+        if work.is_cut:
+            doubt = known or work.is_replayed or await self._has_older(work.sent)
+        else:
+            doubt = work.is_replayed and await self.has("work." + cut)
+        if doubt:
+            raise Reject(
+                f"the inbox lacks the work that led to the ID {id!r}: after a restore, retry once the replay is "
+                "handled; otherwise send it again with a new ID"
+            )
+        return cut if work.is_cut else work.lineage[0]
+
+    async def _has_older(self, millis: int) -> bool:
+        query = "SELECT 1 FROM {table} WHERE consumer = ? AND handled_at < ? LIMIT 1"
+        return bool((await self._table.run(self._database, query, self._places, millis)).rows)
 
     async def _counts(self, step: str, sent: int) -> bool | None:
         """Lock the work of a step, and return whether the step counts, or None if that is still open."""

@@ -43,13 +43,16 @@ func restoreWhatWasPutOff(b *books, w worker) {
 		ways = append(ways, "outbox retry", "outbox rebuilt", "outbox own", "record", "before", "before retry default",
 			"inside retry default", "record retry", "inside retry", "before default")
 		p.afterALongChain()
+		p.afterCleaning()
 	}
 	for _, way := range ways {
 		p.throughRestores(way)
 	}
 	p.begin("outbox", 2)
-	p.replay("TRUE", true)
-	p.want("new work", 2, 0)
+	for times := 2; times <= 4; times++ {
+		p.replay("TRUE", true)
+		p.want("new work", times, 0)
+	}
 	p.afterADeadLetter()
 }
 
@@ -85,6 +88,26 @@ func (p *putOff) afterALongChain() {
 	p.replay("round < 33", false)
 	p.run("dlq retry DLQ."+p.name, "^1 ")
 	p.want("a long chain", 1, 0)
+}
+
+// afterCleaning lets the inbox forget a long chain while its last message waits.
+func (p *putOff) afterCleaning() {
+	p.run("queue create "+p.name+".held", "")
+	p.run(fmt.Sprintf("route add hold --from %s --to %[1]s.held --selector round=33", p.name), "")
+	p.n++
+	p.restore(33)
+	p.pay("outbox")
+	p.run("route rm hold", "")
+	p.restore(0)
+	must(p.db.Exec("INSERT INTO oncemq_inbox VALUES ('put-off#places', 'from a backup', 1)"))
+	p.run(fmt.Sprintf("msg move %s.held %[1]s", p.name), "^1 ")
+	p.settle()
+	inbox := &oncesql.Inbox{DB: p.db, Consumer: "put-off"}
+	must(inbox.Clean(p.ctx, time.Now()))
+	p.run("dlq retry DLQ."+p.name, "^1 ")
+	p.want("a long chain, cleaned", 1, 0)
+	p.replay("round < 2", false)
+	p.want("a long chain, cleaned and replayed", 1, 2)
 }
 
 func (p *putOff) afterADeadLetter() {
