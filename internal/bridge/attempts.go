@@ -40,8 +40,8 @@ type attempt struct {
 	granted bool        // the run may take messages
 	// alone is set if no earlier run could hold messages when this one began. In RabbitMQ, any consumer may be one.
 	alone bool
-	// dropsRejected is set if Artemis has said that the source has no dead-letter address.
-	dropsRejected bool
+	// keepsRejected is set if Artemis has said that the source has a dead-letter address.
+	keepsRejected bool
 }
 
 // Observe tells the bridge what its cluster has stored. Call it regularly.
@@ -137,7 +137,7 @@ func (p *pump) askArtemisForLimit() (known bool, _ error) {
 		a.empty = a.asking.latest.messages == 0
 	default:
 		a.limit = a.asking.latest.dropsAfter
-		a.dropsRejected = a.asking.latest.dropsRejected
+		a.keepsRejected = !a.asking.latest.dropsRejected
 		if a.limit != 0 && !from.Topic {
 			a.asking.close()
 			a.asking = artemisCount(p.r.sessions[Source], "backlog", from.Address)

@@ -14,8 +14,11 @@ const maxLeft = 1000
 // persistent or has been a dead letter before, and RabbitMQ drops any unless the queue has a dead-letter exchange.
 // Artemis needs a dead-letter address.
 func (p *pump) sourceDropsRejected() bool {
-	m := p.r.management
-	return p.r.peers[Source].isClassic() || p.attempt.dropsRejected || m != nil && m.latest.dropsRejected
+	source, m := &p.r.peers[Source], p.r.management
+	if source.isArtemis() {
+		return !p.attempt.keepsRejected
+	}
+	return source.isClassic() || m != nil && m.latest.dropsRejected
 }
 
 // leftBehind describes the messages that cannot cross, and that a run keeps unsettled at a source that drops rejected

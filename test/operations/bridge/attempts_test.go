@@ -158,7 +158,7 @@ func TestActiveMQKeepsAMessageOnWhichTheLineAlwaysBreaks(t *testing.T) {
 
 // The strict queues allow 4 deliveries, and have no dead-letter address.
 func TestBridgeStaysWithinTheDeliveryLimitOfArtemis(t *testing.T) {
-	other := startArtemis(t, "out,strict.link,strict.reader,strict.once,strict.kept")
+	other := startArtemis(t, "out,strict.link,strict.reader,strict.once,strict.kept.link,strict.kept.reader")
 	for user, attempts := range map[string]int64{"link": 3, "reader": 2} {
 		t.Run("it halts as "+user, func(t *testing.T) {
 			t.Parallel()
@@ -183,19 +183,23 @@ func TestBridgeStaysWithinTheDeliveryLimitOfArtemis(t *testing.T) {
 		t.Parallel()
 		outlastBreaks(t, other, 4)
 	})
-	t.Run("it leaves a message that cannot cross", func(t *testing.T) {
-		t.Parallel()
-		must(other.fill("strict.kept", 0, 1, func(_ int, m *amqp.Message) {
-			m.Annotations = amqp.Annotations{"x-opt-oncemq-route": strings.Repeat("hop,", 40)}
-		}))
-		must(other.fill("strict.kept", 1, 5))
-		here := startSite(t, 1, "in")
-		here.cli("bridge add b --until-empty --to in --from amqp://"+other.addr+"/strict.kept", other.login()...)
-		here.takeInOrder("in", 1, 5)
-		here.await("b", "blocked", "1 of its messages cannot cross")
-		here.cli("bridge pause b")
-		other.take("strict.kept", func(m *amqp.Message) bool { return m.Annotations["x-opt-oncemq-route"] != nil })
-	})
+	for _, user := range []string{"link", "reader"} {
+		t.Run("it leaves a message that cannot cross as "+user, func(t *testing.T) {
+			t.Parallel()
+			name := "strict.kept." + user
+			must(other.fill(name, 0, 1, func(_ int, m *amqp.Message) {
+				m.Annotations = amqp.Annotations{"x-opt-oncemq-route": strings.Repeat("hop,", 40)}
+			}))
+			must(other.fill(name, 1, 5))
+			here := startSite(t, 1, "in")
+			here.cli("bridge add b --until-empty --to in --from amqp://"+other.addr+"/"+name,
+				append(other.login(), "--user", user)...)
+			here.takeInOrder("in", 1, 5)
+			here.await("b", "blocked", "1 of its messages cannot cross")
+			here.cli("bridge pause b")
+			other.take(name, func(m *amqp.Message) bool { return m.Annotations["x-opt-oncemq-route"] != nil })
+		})
+	}
 	t.Run("it refuses a queue without redelivery", func(t *testing.T) {
 		t.Parallel()
 		here, _ := pullTripwire(t, other, "strict.once")
