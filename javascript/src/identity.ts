@@ -2,6 +2,7 @@
 import { createHash, randomUUID } from "node:crypto";
 import { inspect } from "node:util";
 import { Reject } from "./errors.js";
+import type { Lineage } from "./lineage.js";
 import { type Message, type MessageId, ORIGIN } from "./message.js";
 import { UUID } from "./values.js";
 
@@ -40,8 +41,11 @@ export class Origin {
   readonly trail: Trail;
   /** By address, the hash of each part that was sent on. */
   readonly sent = new Map<string, string[]>();
-  /** While an inbox's function runs, the note of its inbox's row. */
+  /** While an inbox's function runs, the note of its inbox's row, and its lineage. */
   working = "";
+  lineage?: Lineage;
+  /** How often inboxes have been given it, as for two databases. */
+  inboxCalls = 0;
 
   /** The message's address must still be its sender's. sections has its encoded values, by section code. */
   constructor(
@@ -198,7 +202,7 @@ export class Parts {
     if (origin.includes(address) && !["", first, here, address].map(nameOf).includes(sentTo)) out.to = sentTo;
     if (ownId) return this.encode({ ...out, trail: withSameId(ownId, origin) });
     const number = this.#number(nameOf(address), message, origin);
-    if (number !== undefined) return this.encode({ ...out, ...part(address, message, origin, number) });
+    if (number !== undefined) return this.encode({ ...out, ...part(address, message, origin, number, this.#undo) });
     if (checkedId(message) && !origin.includes(address)) {
       throw new Reject("another message with this received ID has gone to that address: " +
         "give each part a duplicateId of its own, or send all in one transaction");
@@ -238,16 +242,21 @@ function keepsId(message: Message, origin: Origin): boolean {
   return checked ? checked === origin.id : inboxId(message) !== "" && idOf(message) === origin.messageId;
 }
 
-/** Returns what differs in the part with that number. */
-function part(address: string, message: Message, origin: Origin, number: number): Partial<Outgoing> {
-  const { first, here, position, working } = origin;
+/** Returns what differs in the part with that number. It adds to undo what to call if the send fails. */
+function part(
+  address: string, message: Message, origin: Origin, number: number, undo: (() => void)[],
+): Partial<Outgoing> {
+  const { first, here, position, lineage } = origin;
   const id = checkedId(message) || inboxId(message);
   let { trail } = origin;
   let onward = id + suffixOf(id, origin);
-  if (working && (number > 0 || !origin.includes(address))) {
+  if (lineage && (number > 0 || !origin.includes(address))) {
     // This is new work. It must get the same ID after any client has put the message off, so neither the position nor a
     // retry queue counts.
     onward = digest(`${onward.split(expiryMark(here), 1)[0]} ${here} ${number}`);
+    const [note, forget] = lineage.sends(onward);
+    undo.push(forget);
+    trail = withNotes({ ...trail, notes: trail.notes.filter((each) => !each.startsWith("work:")) }, note);
   } else if (number > 0) { // the position keeps apart the parts of a message that came back
     onward = digest(`${id} ${first} ${position} ${number}`);
   } else if (origin.includes(address)) {

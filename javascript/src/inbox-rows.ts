@@ -2,9 +2,11 @@
 //
 // A message has two rows. Its ID row has the consumer's name and the ID, and is the lock of that ID. Its place row,
 // under another consumer, says where the message came from, and so tells apart the messages that share an ID.
+// oncesql/inbox_lineage.go describes the rows that start with "work.".
 import { Reject } from "./errors.js";
 import { digest, hashName, idOf, inboxId, ONWARD, type Origin } from "./identity.js";
 import type { Database } from "./inbox.js";
+import { Lineage } from "./lineage.js";
 import { type Message, ORIGIN } from "./message.js";
 
 /** From here on, handled_at marks work of Go or Python that was committed in part. */
@@ -35,6 +37,9 @@ function rowNote(...row: string[]): string {
 /** The rows of one message, in an open SQL transaction. */
 export class Entry {
   readonly origin: Origin;
+  readonly lineage: Lineage;
+  /** Whether a restore may have undone an earlier attempt. */
+  readonly #mayRepeat: boolean;
   readonly #id: string;
   /** The name of the replay that it comes from, or empty. */
   readonly #replay: string;
@@ -60,6 +65,9 @@ export class Entry {
     this.#place = [...[sentTo, first, here].map((name) => name && hashName(name)), position.toString(16)];
     this.#idRow = [ids, key(this.#id)];
     this.#placeRow = [places, [digest(this.#id), ...this.#place].join(".")];
+    this.origin.inboxCalls++;
+    this.lineage = new Lineage(consumer, this.#id, this.origin);
+    this.#mayRepeat = Boolean(this.#replay || message.redelivered || this.origin.expired || this.lineage.time);
   }
 
   /** Returns the note that names the message's own row. */
@@ -78,6 +86,7 @@ export class Entry {
       await this.#touch(this.#idRow);
     }
     await this.#checkOrder();
+    await this.#followLineage();
     if (!await this.#insert(this.#placeRow)) { // clean has deleted only the ID row
       await this.#wasHandled();
       await this.#touch(this.#placeRow);
@@ -85,9 +94,53 @@ export class Entry {
     return true;
   }
 
-  async #insert(row: string[]): Promise<boolean> {
+  /** Commits the work that has led to the message to it. It throws Reject if that was done again without sending it. */
+  async #followLineage(): Promise<void> {
+    const { earlier, time, isCut } = this.lineage;
+    for (const step of [...earlier].reverse()) {
+      if (isCut && step === earlier[0]) throw this.#reject(`comes from work that the inbox lacks: ${ADVICE}`);
+      const [name] = step.split(".");
+      const rows = await this.#lockWork(name);
+      if (rows.has(step)) return;
+      // An older row is left over from another message with the same ID.
+      if (Number(rows.get(`${name}.done`)) > time) {
+        throw this.#reject(`was sent by work that has since been done again without it: ${ADVICE}`);
+      }
+      await this.#insert(this.#workRow(step));
+    }
+  }
+
+  /** Records which messages of the work count. It throws Reject if the inbox has handled another. */
+  async closeWork(): Promise<void> {
+    if (!this.#mayRepeat) return;
+    const { name, sent } = this.lineage;
+    const done = `${name}.done`;
+    const known = [...(await this.#lockWork(name)).keys()];
+    if (known.includes(done)) { // they are left over from another message with the same ID
+      for (const each of [done, ...known]) await this.#touch(this.#workRow(each));
+    } else if (known.some((step) => !sent.has(step))) {
+      throw this.#reject("has sent a message in an earlier attempt, and that has been handled: " +
+        "if the attempt had only put this message off, remove the dead letter");
+    }
+    await this.#insert(this.#workRow(done));
+    for (const step of sent) await this.#insert(this.#workRow(step), Date.now() + 1); // so that clean deletes them last
+  }
+
+  /** Returns the times of the work's other rows, by step. */
+  async #lockWork(name: string): Promise<Map<string, string>> {
+    const row = this.#workRow(name);
+    if (await this.#insert(row)) return new Map();
+    await this.#touch(row);
+    return new Map((await this.#rowsBelow(row[1])).map(({ id, at }) => [id.replace("work.", ""), at]));
+  }
+
+  #workRow(name: string): string[] {
+    return [this.#placeRow[0], `work.${name}`];
+  }
+
+  async #insert(row: string[], at = Date.now()): Promise<boolean> {
     const insert = `INSERT INTO ${this.table} (consumer, id, handled_at) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`;
-    return (await this.db.query(insert, [...row, Date.now()])).rowCount === 1;
+    return (await this.db.query(insert, [...row, at])).rowCount === 1;
   }
 
   async #touch(row: string[]): Promise<void> {
@@ -99,14 +152,13 @@ export class Entry {
     return (await this.db.query(`SELECT id, handled_at::text AS at FROM ${this.table} ${condition}`, values)).rows;
   }
 
-  #placesWith(id: string): Promise<Row[]> {
-    const prefix = digest(id);
+  #rowsBelow(prefix: string): Promise<Row[]> {
     return this.#select("WHERE consumer = $1 AND id > $2 AND id < $3", [this.#placeRow[0], `${prefix}.`, `${prefix}/`]);
   }
 
   async #wasHandled(): Promise<boolean> {
     const [row] = await this.#select(`${ROW} FOR UPDATE`, this.#idRow);
-    const places = await this.#placesWith(this.#id);
+    const places = await this.#rowsBelow(digest(this.#id));
     if (places.length > 0) return this.#isAmong(places);
     if (row) {
       this.#checkFinished(row);
@@ -139,7 +191,7 @@ export class Entry {
     const earlier = id.slice(0, id.lastIndexOf(ONWARD));
     const source = id.slice(id.lastIndexOf("-") + 1);
     const [, first, here] = this.#place;
-    for (const place of await this.#placesWith(earlier)) {
+    for (const place of await this.#rowsBelow(digest(earlier))) {
       const [, address, otherFirst, otherHere] = place.id.split(".");
       if (otherHere === here && (otherFirst === source || address === source && first !== here)) throw this.#inDoubt();
     }

@@ -85,11 +85,14 @@ export class Inbox {
     const entry = new Entry(db, this.#table, this.#consumer, message);
     if (!await entry.claim().catch(retryLater)) return;
     entry.origin.working = entry.note();
+    entry.origin.lineage = entry.lineage;
     try {
       await guarded(db, work);
     } finally {
       entry.origin.working = "";
+      entry.origin.lineage = undefined;
     }
+    await entry.closeWork();
   }
 
   /** Forgets the messages that were handled before a time, and returns the number of their IDs. */

@@ -4,7 +4,7 @@ import { Inbox, RetryLater } from "oncemq";
 import pg from "pg";
 import { cli, drain, newQueue, open, site } from "./nodes.js";
 
-/** @import { Database, Transaction } from "oncemq" */
+/** @import { Database, Message, Transaction } from "oncemq" */
 
 /**
  * Receives a message, for which attempt books a row and then calls more.
@@ -104,3 +104,24 @@ test("a replayed message is rejected if its ID has come back through a retry que
   await assert.rejects(handleNext(), /Reject.*was handled/);
   assert.equal(await booked(), 1);
 });
+
+for (const order of ["copy, replay", "replay, copy", "copy, put off", "put off, copy"]) {
+  test(`what was put off before a restore is booked once: ${order}`, async (t) => {
+    const { client, name, inbox, pool, book, booked } = await setUp(t);
+    const retry = newQueue();
+    /** @type {(message: Message, putOff?: boolean) => Promise<void>} */
+    const handle = (message, putOff) => client.transaction((tx) =>
+      inbox.handler(pool, (db) => putOff ? client.send(retry, message) : db.query(book))(tx, message));
+    await client.send(name, "x", { id: "a" });
+    await client.send(name, "x", { id: "a", properties: { oncemq_replay: "r" } });
+    const [original, replay] = await drain(client, name);
+    await handle(original, true);
+    await inbox.clean(pool, new Date(8e15)); // the restore
+    const [copy] = await drain(client, retry);
+    const [first, second] = order.split(", ").map((step) => () =>
+      handle(step === "copy" ? copy : replay, step === "put off"));
+    await first();
+    await (order.includes("put off") ? second() : assert.rejects(second(), /Reject.*(done again|earlier attempt)/));
+    assert.equal(await booked(), 1);
+  });
+}

@@ -107,6 +107,11 @@ func compareInboxes(t *testing.T, c *cluster.Cluster, url string) {
 	cli("msg move moved parked --yes")
 	sources := []string{"plain", "events::audit", "parked"}
 	args := append([]string{c.URLs(), url}, sources...)
+	for _, source := range sources { // only a redelivery gets rows of lineage
+		earlier := must(c.Dial(c.URLs(), nil).OpenSession(ctx, nil))
+		receiveAll(t, earlier, source, false)
+		c.Check(earlier.Close(ctx))
+	}
 	run(t, stomp.Node(t, "identity.js", args...))
 	run(t, cluster.Python(t, append([]string{"-B", "identity.py"}, args...)...))
 
@@ -124,13 +129,15 @@ func compareInboxes(t *testing.T, c *cluster.Cluster, url string) {
 		return text
 	}
 	wantEqual(t, "Go's rows, beside Python's", rows("go"), rows("python"))
-	const withoutLineage = " WHERE id NOT LIKE 'work.%'" // Node.js keeps none
-	wantEqual(t, "the number of places", strings.Count(rows("node"), "#places"), sent)
-	wantEqual(t, "the rows, beside Go's", rows("node"), rows("go"+withoutLineage))
+	const withoutSends = ` WHERE id !~ '^work\.\w+\.\w{16}$'` // only Node.js records those of another transaction
+	wantEqual(t, "the number of finished works", strings.Count(rows("node"), ".done"), sent)
+	wantEqual(t, "the rows, beside Go's", rows("node"+withoutSends), rows("go"))
 	ids := func(queue string) (all []string) {
 		for _, d := range receiveAll(t, session, queue, true) {
 			a := d.Message.Annotations
-			all = append(all, fmt.Sprint(d.Message.DuplicateID, a["x-opt-oncemq-inbox-id"], a["x-opt-oncemq-inbox-notes"]))
+			notes, _ := a["x-opt-oncemq-inbox-notes"].(string)
+			notes, _, _ = strings.Cut(notes, "work:")
+			all = append(all, fmt.Sprint(d.Message.DuplicateID, a["x-opt-oncemq-inbox-id"], notes))
 		}
 		return all
 	}

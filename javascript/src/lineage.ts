@@ -1,0 +1,55 @@
+// A database restore undoes work, but not the messages that it has sent. So such a message names that work in a note,
+// which docs/reference/amqp-extensions.md describes. Go and Python find the same values.
+import { digest, hashName, ONWARD, type Origin } from "./identity.js";
+
+const MAX_STEPS = 32;
+const DIGITS = 16;
+const NEW_WORK = /#replay-[0-9a-f]{12}/g;
+const FORM = /^work:\w+:(\w*):(\w+):(?:own|new):(\d{1,18}):((?:\w{16}[#\w-]{0,20}\.\w{16},){1,32})$/;
+
+/** One attempt of an inbox to handle a message. A step is the name of such work, a dot, and the key of a message. */
+export class Lineage {
+  /** It is equal in all attempts, also for a replayed copy. */
+  readonly name: string;
+  /** The steps that have led to the message, oldest first, and the time of the last in ms since 1970. */
+  readonly earlier: string[] = [];
+  readonly time: number = 0;
+  /** Whether steps after the first are missing, and this inbox must have had rows for the others. */
+  readonly isCut: boolean = false;
+  /** The steps of the messages that the work has sent. */
+  readonly sent = new Set<string>();
+  readonly #inbox: string;
+  readonly #queue: string;
+
+  constructor(consumer: string, id: string, origin: Origin) {
+    const { sentTo, first, here, expired, trail, inboxCalls } = origin;
+    const mark = id.match(NEW_WORK)?.[0] ?? "";
+    const place = expired ? `${here} ${here}` : `${sentTo} ${first}`; // a retry queue does not count
+    this.name = digest(`${id.replace(NEW_WORK, "")} ${place} ${inboxCalls}`, DIGITS) + mark;
+    this.#inbox = hashName(consumer);
+    this.#queue = hashName(here);
+    const note = trail.notes.find((each) => each.startsWith(startOf(id)));
+    const [, inbox, queue, time, steps] = FORM.exec(`${note},`) ?? [];
+    if (!steps || inbox !== this.#inbox && queue !== this.#queue) return;
+    // The same replay has made new work of the earlier messages.
+    this.earlier = steps.split(",").slice(0, -1).map((step) => mark ? step.replace(/(#.*)?\./, `${mark}.`) : step);
+    this.time = Number(time);
+    this.isCut = this.earlier.length === MAX_STEPS && inbox === this.#inbox && queue === this.#queue;
+  }
+
+  /** Notes that the work sends a message with that ID. Returns its note, and what to call if the send fails. */
+  sends(id: string): [note: string, undo: () => void] {
+    const step = `${this.name}.${digest(id, DIGITS)}`;
+    const isNew = !this.sent.has(step);
+    this.sent.add(step);
+    const steps = [...this.earlier, step];
+    steps.splice(1, steps.length - MAX_STEPS);
+    const note = `${startOf(id)}${this.#inbox}:${this.#queue}:new:${Date.now()}:${steps.join()}`;
+    return [note, () => isNew && this.sent.delete(step)];
+  }
+}
+
+/** Ties a note to an ID, so that a copy with a new ID is free of it. */
+function startOf(id: string): string {
+  return `work:${hashName(id.split(ONWARD, 1)[0].replace(NEW_WORK, ""))}:`;
+}
