@@ -96,12 +96,12 @@ export class Work implements Transaction {
   }
 
   send(address: string, message: unknown, fields?: MessageFields): void {
-    this.#checkMayAdd();
+    this.#checkMaySend(address);
     this.#add(address, message, fields);
   }
 
   reply(request: Message, message: unknown, fields?: MessageFields): void {
-    this.#checkMayAdd();
+    this.#checkMaySend(request.replyTo);
     if (!request.replyTo) return;
     const correlationId = request.correlationId ?? request.id;
     this.#add(request.replyTo, message, { ...fields, correlationId }, true);
@@ -130,6 +130,14 @@ export class Work implements Transaction {
 
   #checkOpen(): void {
     if (this.#ending.passed) throw new TransactionEnded("the transaction has ended: await all of its work");
+  }
+
+  /** Work that nobody awaits can swallow an error, as the loser of Promise.race does. So onError gets it too. */
+  #checkMaySend(address = "the caller"): void {
+    if (!this.#ending.passed) return this.#checkMayAdd();
+    const error = new TransactionEnded(`nothing is sent to ${address}: the transaction has ended; await all its work`);
+    this.#pool.settings.onError(error);
+    throw error;
   }
 
   #checkMayAdd(): void {

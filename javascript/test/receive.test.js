@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TransactionEnded } from "oncemq";
-import { bodies, cli, drain, newQueue, open } from "./nodes.js";
+import { bodies, cli, drain, newQueue, open, site } from "./nodes.js";
 
 /** @import { Transaction } from "oncemq" */
 
@@ -79,4 +79,19 @@ test("a handler that awaits close is committed", async (t) => {
   await client.consume(queue, () => client.transaction(() => client.close()).then(() => client.close()));
   await client.close();
   assert.deepEqual(await bodies(other, queue), [2]);
+});
+
+test("a late send is reported even if the program swallows its error", async (t) => {
+  /** @type {Error[]} */
+  const reported = [];
+  const [client, queue] = [await open(t, site.tcp, { onError: (error) => reported.push(error) }), newQueue()];
+  await client.send(queue, 1);
+  /** @type {Promise<void>} */
+  const consuming = client.consume(queue, (tx) => {
+    client.stop();
+    return Promise.race([consuming.then(() => tx.send(queue, "late")), "the timer"]);
+  });
+  await consuming;
+  assert.deepEqual(await bodies(client, queue), []);
+  assert.match(reported.join(), new RegExp(`^TransactionEnded: nothing is sent to ${queue}`));
 });
