@@ -136,6 +136,7 @@ type pool struct {
 
 	started   atomic.Bool // a worker has attached its receiver
 	retries   retries
+	callers   stalledCallers
 	reporting sync.Mutex
 }
 

@@ -149,6 +149,10 @@ func (x *watch) keepAlive(handling context.Context) {
 	if !starved {
 		x.starved = 0
 	}
+	if x.starved >= replyWait && x.w.isReplyHeld(x.j.d) {
+		x.cancel(RetryLater(errFull(x.j.d.replyTo)))
+		return
+	}
 	giveUp := x.settleTimeout - min(x.settleTimeout/2, settleMargin)
 	if x.starved > x.interval && x.settleTimeout > 0 && time.Since(x.began) >= giveUp {
 		x.cancel(RetryLater(fmt.Errorf(

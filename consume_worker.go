@@ -115,7 +115,9 @@ func (w *worker) next(ctx context.Context) error {
 	}
 	j := newJob(tx, d)
 	began := time.Now()
-	err = w.supervise(ctx, j)
+	if err = w.callers.check(d.replyTo); err == nil {
+		err = w.supervise(ctx, j)
+	}
 	quick := time.Since(began) < slowHandler
 	if err = w.finish(ctx, j, err); err == nil {
 		w.retries.forget(d)
@@ -141,6 +143,7 @@ func (w *worker) finish(ctx context.Context, j *job, result error) error {
 	defer cancel()
 	began := time.Now()
 	err := j.commit(graceCtx, result, ctx.Err() == nil)
+	w.noteReply(j.d, err)
 	if err != nil {
 		w.c.d.do(w.receiver.inner.Shed) // so that buffered messages do not overtake this one
 		if j.retriesLater(err) {

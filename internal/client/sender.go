@@ -35,6 +35,7 @@ type Sender struct {
 	// dormant is set while the sender has no link because its address was deleted. Only the next send attaches
 	// the link again, because an attach may recreate the address.
 	dormant bool
+	heldOn  *engine.Link // the link whose latest Flow had amqp.PropHeld, or nil
 
 	// lastNumber is the highest number assigned to a send. Numbers rise per link, and may have gaps
 	// (docs/reference/amqp-extensions.md).
@@ -185,6 +186,10 @@ func (snd *Sender) onEvent(ev *engine.Event) {
 			}
 		}
 	case engine.Credit:
+		snd.heldOn = nil
+		if held, _ := ev.Properties.Lookup(string(amqp.PropHeld)); held == true {
+			snd.heldOn = ev.Link
+		}
 		if ev.Drain {
 			ev.Link.Drained()
 		}

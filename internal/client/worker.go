@@ -179,6 +179,16 @@ func (s *Session) Starved() (address string, ok bool) {
 	return "", false
 }
 
+// IsHeld reports whether address is temporary, and so full that it holds one of the session's senders.
+func (s *Session) IsHeld(address string) bool {
+	for _, snd := range s.senders {
+		if snd.address == address && snd.link != nil && snd.link == snd.heldOn {
+			return true
+		}
+	}
+	return false
+}
+
 // Shed lowers the prefetch to 1, so that other consumers can have the messages that wait for a slow handler. It
 // releases the deliveries that Take has not returned, and those that are still on their way.
 func (r *Receiver) Shed() {

@@ -95,6 +95,7 @@ func (p *Producer) topUp(limit uint32) {
 func (p *Producer) grant(n uint32) {
 	p.credit.waiting, p.credit.given = false, n
 	delete(p.c.in.waiting, p.link)
+	p.pacing.announced = false
 	p.port.SetCredit(n)
 }
 
@@ -122,6 +123,7 @@ func (p *Producer) starve() {
 	p.credit.starved, p.credit.waiting = true, true
 	if !p.over {
 		c.in.waiting[p.link] = p
+		p.announceHold()
 	}
 	c.wakeBy(c.now.Add(c.in.starvedTick()))
 	c.in.starved = append(c.in.starved, p)

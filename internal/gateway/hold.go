@@ -21,6 +21,7 @@ type pacing struct {
 	// unapplied counts its sends in the log. lastSize is the size in bytes of its latest message, 0 before the first.
 	unapplied, lastSize int
 	queued              bool // it is in inflow.paced
+	announced           bool // what its HoldPort was last told
 	// overfills has the full addresses to which routes have taken its messages. They hold it until pauseEnd.
 	overfills []command.Overfill
 	pauseEnd  time.Time
@@ -44,6 +45,21 @@ func (p *Producer) HeldByPolicy() bool {
 		return p.c.log.HoldsAt(p.credit.aim)
 	}
 	return p.pacing.holder != 0 && p.c.log.Holds(p.pacing.holder)
+}
+
+// HoldPort is a ProducerPort that can tell a full temporary address from other reasons to wait. A service needs that to
+// give up on a caller that reads no replies.
+type HoldPort interface {
+	// SetHeld reports whether such an address holds the producer. New credit ends a hold without this call.
+	SetHeld(held bool)
+}
+
+func (p *Producer) announceHold() {
+	port, ok := p.port.(HoldPort)
+	if held := command.IsTemporary(p.address) && p.HeldByPolicy(); ok && held != p.pacing.announced {
+		p.pacing.announced = held
+		port.SetHeld(held)
+	}
 }
 
 // overfilling reports whether an earlier message to the same address has gone to a target that is still full. A

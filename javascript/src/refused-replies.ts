@@ -1,32 +1,16 @@
 // Requests whose reply address the broker refuses. The caller has chosen that address, so the refusal counts as a
 // failure of its request. Otherwise the request would come again for ever, and hold up all other callers.
-import { describe, FULL, HELD_BACK, isBlameless, Refused, RolledBack } from "./errors.js";
-import { nameOf } from "./identity.js";
+import { FULL, HELD_BACK, isBlameless, Refused, RolledBack } from "./errors.js";
 import type { Delivery } from "./receiver.js";
 
 const REMEMBERED = 1000;
-
-/** Returns whether the error is a rollback for lack of space. */
-export function lacksSpace(error: unknown): boolean {
-  return error instanceof RolledBack && [FULL, HELD_BACK].includes(error.condition);
-}
 
 /** Returns the failure to count for a request, if its reply address has caused an error that otherwise counts none. */
 export function replyFailure({ message: { replyTo } }: Delivery, error: unknown): Error | undefined {
   if (typeof replyTo !== "string" || !(error instanceof RolledBack) || !isBlameless(error)) return;
   const { cause } = error;
-  if (!(cause instanceof Refused)) return;
-  const blamed = lacksSpace(error) ? isCalledFull(replyTo, cause.message) : cause.destination === replyTo;
-  return blamed ? new Error(`the reply was refused: ${describe(cause)}`) : undefined;
-}
-
-/** Only a refusal's text tells a full address from a full cluster or a quota. It quotes the name in ASCII. */
-function isCalledFull(address: string, text: string): boolean {
-  const name = /"((?:[^"\\]|\\.)+)" is full/.exec(text)?.[1].replace(/\\(u.{4}|U.{8}|.)/g, (_, code: string) =>
-    code.length > 1 ? String.fromCodePoint(parseInt(code.slice(1), 16)) : code);
-  if (name === undefined) return false;
-  if (name === address) return true;
-  return address.split("::").some((part) => nameOf(part) === name || part.startsWith("/") && part.endsWith(`/${name}`));
+  if (!(cause instanceof Refused) || cause.destination !== replyTo) return;
+  return [FULL, HELD_BACK].includes(error.condition) ? undefined : new Error(`the reply was refused: ${cause.message}`);
 }
 
 /** A refused commit ends its connection, so the failure can be counted only when the request comes again. */

@@ -7,8 +7,8 @@ import {
 } from "./errors.js";
 import type { Pool } from "./pool.js";
 import { type Delivery, Receiver, type Source } from "./receiver.js";
-import { lacksSpace } from "./refused-replies.js";
 import type { Session } from "./session.js";
+import { StalledCallers } from "./stalled.js";
 import { Work } from "./transaction.js";
 
 const LONGEST_PAUSE_MS = 5000;
@@ -35,6 +35,7 @@ export class Worker {
   readonly #report: (error: Error) => void;
   /** By the position of a message. */
   readonly #retries = new Map<string, { attempts: number; due: number }>();
+  readonly #callers = new StalledCallers();
   /** Refusals, and different messages to retry, in a row. */
   #setbacks = 0;
   #hasSubscribed = false;
@@ -124,8 +125,10 @@ export class Worker {
   async #handle(subject: Delivery): Promise<boolean> {
     const { handler, stopping } = this.task;
     const tx = new Work(this.pool, { session: this.#session, subject, stopping });
+    const replyTo = typeof subject.message.replyTo === "string" ? subject.message.replyTo : "";
     let failure: Error | undefined;
     try {
+      this.#callers.check(replyTo);
       checkResult(await handler(tx, subject.message));
       tx.checkComplete();
     } catch (error) {
@@ -140,9 +143,10 @@ export class Worker {
       await stopping.sleep(1000);
       result = await tx.askAgain({}, stopping);
     }
+    this.#callers.note(replyTo, result);
     if (result === "committed" || tx.declined) return false;
     if (!failure) this.#report(result);
-    return tx.replyRefused ? lacksSpace(failure ?? result) : isBlameless(failure ?? result);
+    return !tx.replyRefused && isBlameless(failure ?? result);
   }
 
   #failureOf(error: unknown): Error {

@@ -17,14 +17,12 @@ const ways = {
 };
 
 test("a request whose reply address is refused becomes a dead letter, and holds up no other", async (t) => {
-  const [client, missing, full, held] = [await open(t), own(), `${own()}ü🍐`, own()];
+  const [client, missing, existing] = [await open(t), own(), own()];
   await cli("policy", "set", "service.requests.#", "max-failures=1");
   await cli("policy", "set", missing, "auto-create=false");
-  await cli("policy", "set", full, "max-messages=1", "when-full=refuse");
-  await cli("policy", "set", held, "max-messages=1", "when-full=hold");
-  await Promise.all([client.send(full, 0), client.send(held, 0)]);
+  await client.send(existing, 0);
   const refused = [
-    "forbidden", "temp-queue:forbidden", missing, `/amq/queue/${missing}`, `queue://${full}`, `topic://${full}`,
+    "forbidden", "temp-queue:forbidden", missing, `/amq/queue/${missing}`, `topic://${existing}`,
     "service.a::service.b", "$none", "/no/prefix", "a\nb", "activemq.management", "/exchange//$oncemq.outcome",
     "x".repeat(100_000), "service.#", "/exchange//$oncemq.tx", " spaces ",
   ];
@@ -32,7 +30,7 @@ test("a request whose reply address is refused becomes a dead letter, and holds 
     await t.test(name, async (t) => {
       const [service, log, good] = [await open(t, site.tcp, SERVICE), own(), own()];
       const queue = `service.requests.${newQueue()}`;
-      const bad = name === "tx.reply" ? [...refused, "$oncemq.outcome", "/temp-queue/a", held] : refused.slice(0, 5);
+      const bad = name === "tx.reply" ? [...refused, "$oncemq.outcome", "/temp-queue/a"] : refused.slice(0, 4);
       await Promise.all([...bad, good].map((replyTo) => client.send(queue, replyTo, { replyTo })));
       /** @type {unknown[]} */
       const calls = [];

@@ -42,6 +42,7 @@ _CACHED_SENDERS = 64
 _LONGEST_ADDRESS = 4096  # characters; no valid one comes near, and an attach above the frame size ends the connection
 _KEY = 16  # the bytes at the start of a delivery-tag that name the queue and the message
 _REPORT_FULL = 1.0  # seconds after which a wait for a full address is logged
+_REPLY_WAIT = 2.0  # seconds for which a worker waits for a full temporary reply address
 _SETTLE_MARGIN = 2.0  # seconds before a settle-timeout at which that wait ends
 
 _ON_ROLLBACK = symbol("x-opt-oncemq-on-rollback")
@@ -103,6 +104,8 @@ class Received:
     expires_in: float = math.inf
     """The seconds that the message had left on arrival. It is set only for one that was received ahead."""
     reply_to: str | None = None
+    is_served: bool = False
+    """Whether it is a request that a worker handles, so that other callers wait behind it."""
 
     def due_back(self) -> bool:
         """Return whether the settle-timeout is near, which would count a failure."""
@@ -375,7 +378,13 @@ class Connection(Channel):
         self, link: Sender, messages: Collection[Received], hurried: bool, deadline: Deadline
     ) -> Condition | None:
         """Return why the link can take no message, or None once it can."""
-        patience = Deadline(None, lambda: deadline.passed() or any(each.due_back() for each in messages))
+        is_reply = any(each.is_served and each.reply_to == link.address for each in messages)
+        reply_by = Deadline(_REPLY_WAIT if is_reply else None)
+
+        def must_end() -> bool:
+            return deadline.passed() or link.held and reply_by.passed() or any(each.due_back() for each in messages)
+
+        patience = Deadline(None, must_end)
         full = f"{link.address!r} or the broker is full"
 
         async def granted(limit: Deadline) -> bool:
@@ -393,7 +402,9 @@ class Connection(Channel):
             return link.ended
         if not patience.passed():
             self._log(logging.WARNING, f"a commit has to wait: {full}")
-        return link.ended if await granted(patience) else Condition(FULL, full)
+        if await granted(patience):
+            return link.ended
+        return Condition(FULL, f'"{link.address}" is full' if link.held else full)
 
     async def roll_back(self, handle: bytes) -> None:
         """Discard a staged transaction, and count no failure for its messages."""

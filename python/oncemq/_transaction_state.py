@@ -151,7 +151,8 @@ class TransactionState:
             for arrival in arrivals:
                 if message := _decode(session, connection, source, arrival):
                     self._received[arrival[0]] = ticket
-                    arrival[0].reply_to = message.reply_to or None
+                    if message.reply_to:
+                        arrival[0].reply_to = str(message.reply_to)  # a sender can give it any type
                     messages.append(message)
                     if ahead:
                         arrival[0].expires_in = expires_in(arrival[1])

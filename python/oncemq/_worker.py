@@ -25,6 +25,7 @@ from ._handler import Fatal, check_result
 from ._message import Message
 from ._pool import BorrowedSession, Job, log
 from ._session import Outcome
+from ._stalled import StalledCallers
 from ._transaction import TransactionCore
 from ._transaction_state import TransactionState
 
@@ -63,6 +64,7 @@ class Worker:
         self._told_to_stop = stopping
         self._passing = {FULL}  # the refusals to wait out
         self._retries: dict[bytes, _Retry] = {}
+        self._callers = StalledCallers()
         self._setbacks = 0  # refusals, and different messages to retry, in a row
         self._ahead: tuple[TransactionState, Message | None] | None = None  # what the last commit's job has received
 
@@ -110,6 +112,8 @@ class Worker:
             await tx.abort(None)
             raise
         error = await self._await_own_outcome(state) or error
+        if state.subject.reply_to:
+            self._callers.note(state.subject.reply_to, state.result is Outcome.COMMITTED, error)
         attempts = self._retries.pop(key, _FIRST_TRY).attempts
         if error is not None:
             self._report(error)
@@ -136,6 +140,9 @@ class Worker:
         tx.consumes(message)
         handler = self._bind(tx, message)
         try:
+            if (request := tx.state.subject) and request.reply_to:
+                request.is_served = True
+                self._callers.check(request.reply_to)
             result = await handler() if awaited else handler()
         except Exception as error:
             if isinstance(error, Fatal) or self._borrowed.inherited():

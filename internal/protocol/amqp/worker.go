@@ -9,6 +9,8 @@ const (
 	PropTxTimeout     message.Symbol = "oncemq:tx-timeout"
 	// PropSettleTimeout, in Attach.Properties, is the queue's settle-timeout in ms, or 0 if it has none.
 	PropSettleTimeout message.Symbol = "oncemq:settle-timeout"
+	// PropHeld, in Flow.Properties, says that a sender has no credit because its temporary address is full.
+	PropHeld message.Symbol = "oncemq:held"
 	// PropSubscriptionID, in Attach.Properties, identifies the subscription that a topic's receiver reads.
 	PropSubscriptionID message.Symbol = "oncemq:subscription-id"
 	// PropSettlesAtCommit, in a receiver's Attach.Properties, says that it gives outcomes only when it commits.

@@ -233,6 +233,7 @@ class Engine:
         link = self._links[handle]
         if isinstance(link, Sender):
             link.credit = expect(credit, int, 0) - distance(link.delivery_count, expect(delivery_count, int, 0))
+            link.held = expect(values[10], dict, {}).get("oncemq:held") is True
             self._send_waiting(link)
         else:
             expect(link, Receiver).skip_to(expect(delivery_count, int))

@@ -51,6 +51,8 @@ class Sender(Link):
         super().__init__(handle)
         self.waiting: deque[tuple[bytes, Request]] = deque()
         """The requests that have no credit yet."""
+        self.held = False
+        """Whether it lacks credit because its temporary address is full."""
 
 
 class Receiver(Link):

@@ -34,6 +34,13 @@ func (l *Link) SetCredit(n uint32, drain bool) error {
 	return nil
 }
 
+// Announce sends a Flow with the given properties, and changes no credit. It does nothing unless the link is attached.
+func (l *Link) Announce(properties ...message.Pair) {
+	if l.attachOut && !l.detachStarted() && !l.session.endStarted() {
+		l.sendFlow(false, properties...)
+	}
+}
+
 // Draining reports whether the receiver has requested a drain that has not been answered yet.
 func (l *Link) Draining() bool { return l.role == amqp.RoleSender && l.drain }
 
@@ -60,7 +67,7 @@ func (l *Link) finishDrain() {
 }
 
 // sendFlow sends a Flow with the state of the link and its session.
-func (l *Link) sendFlow(drain bool) {
+func (l *Link) sendFlow(drain bool, properties ...message.Pair) {
 	f := l.session.flow()
 	f.Handle = message.Some(l.handle)
 	if l.role == amqp.RoleSender || l.attachIn != nil {
@@ -68,6 +75,7 @@ func (l *Link) sendFlow(drain bool) {
 	}
 	f.LinkCredit = message.Some(l.credit)
 	f.Drain = drain
+	f.Properties = properties
 	if drain {
 		f.Properties = l.drainProperties
 	}

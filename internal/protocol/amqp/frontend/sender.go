@@ -120,6 +120,11 @@ func sendNumber(tag []byte) (uint64, bool) {
 
 func (p *sender) SetCredit(n uint32) { _ = p.eng.SetCredit(n, false) }
 
+// SetHeld implements gateway.HoldPort.
+func (p *sender) SetHeld(held bool) {
+	p.eng.Announce(message.Pair{Key: amqp.PropHeld, Value: held})
+}
+
 func (p *sender) Partial() (id command.TxID, ok bool) {
 	state, ok := p.eng.Partial()
 	if x, inTx := state.(*amqp.TransactionalState); ok && inTx && len(x.TxnID) == len(id) {

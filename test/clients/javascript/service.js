@@ -1,0 +1,5 @@
+// Answers requests. The arguments are the broker's URL and the queue.
+import { connect } from "oncemq";
+
+const client = await connect(process.argv[2], { timeout: 120_000, silence: 120_000 });
+await client.consume(process.argv[3], (tx, request) => tx.reply(request, "answer"));
