@@ -1,5 +1,5 @@
 // The client.
-import { AsyncLocalStorage } from "node:async_hooks";
+import { callFor, isCalledBy } from "./caller.js";
 import { Deadline, type WaitOptions } from "./deadline.js";
 import { checkOptions, checkResult, describe, NoReply, OncemQError, OutcomeUnknown, RolledBack, rolledBack }
   from "./errors.js";
@@ -14,9 +14,6 @@ import type { Result } from "./session.js";
 import { type ConnectOptions, readSettings } from "./settings.js";
 import { type Transaction, Work } from "./transaction.js";
 import { Worker } from "./worker.js";
-
-/** The client whose handler or transaction function the current code belongs to, until that function has ended. */
-const caller = new AsyncLocalStorage<{ client?: Client }>();
 
 export type Outcome = "committed" | "rolled back";
 
@@ -107,7 +104,7 @@ export class Client {
       if (typeof work !== "function") throw new TypeError("transaction needs a function, which gets the transaction");
       const tx = new Work(this.#pool);
       try {
-        const value = checkResult(await this.#callProgram(() => work(tx)));
+        const value = checkResult(await callFor(this, () => work(tx)));
         tx.checkComplete();
         const result = await tx.finish(options);
         if (result !== "committed" && !tx.declined) throw result;
@@ -142,7 +139,7 @@ export class Client {
       }
       if (!Number.isInteger(concurrency) || concurrency < 1) throw new RangeError("concurrency must be 1 or more");
       const stopping = new Deadline(Infinity, signal, this.#stopping);
-      const handle: Handler = (tx, message) => this.#callProgram(() => handler(tx, message as Message<Body>));
+      const handle: Handler = (tx, message) => callFor(this, () => handler(tx, message as Message<Body>));
       const task = { source: { address, selector, subscription }, handler: handle, concurrency, durable, stopping };
       const workers = Array.from({ length: concurrency }, () => new Worker(this.#pool, task).run());
       try {
@@ -213,16 +210,7 @@ export class Client {
       }
       await this.#pool.close();
     });
-    return caller.getStore()?.client === this ? Promise.resolve() : this.#closing;
-  }
-
-  async #callProgram<T>(work: () => T | Promise<T>): Promise<T> {
-    const call: { client?: Client } = { client: this };
-    try {
-      return await caller.run(call, work);
-    } finally {
-      call.client = undefined; // its timers and sockets keep the context
-    }
+    return isCalledBy(this) ? Promise.resolve() : this.#closing;
   }
 
   async #run<T>(call: () => Promise<T>): Promise<T> {

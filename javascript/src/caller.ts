@@ -1,0 +1,30 @@
+// Whose handler or transaction function the current code belongs to.
+import { AsyncLocalStorage } from "node:async_hooks";
+
+const IDLE_MS = 100;
+const context = new AsyncLocalStorage<{ owner?: object }>();
+let running = 0;
+let timer: NodeJS.Timeout | undefined;
+
+/** Calls a function of the program. Until it has ended, isCalledBy(owner) is true in all code that it starts. */
+export async function callFor<T>(owner: object, work: () => T | Promise<T>): Promise<T> {
+  const call: { owner?: object } = { owner };
+  running++;
+  try {
+    return await context.run(call, work);
+  } finally {
+    call.owner = undefined; // its timers and sockets keep the context
+    running--;
+    timer ??= setTimeout(disableIfIdle, IDLE_MS).unref();
+  }
+}
+
+export function isCalledBy(owner: object): boolean {
+  return context.getStore()?.owner === owner;
+}
+
+/** An enabled context slows down every promise of the process. Switching it for each message would cost more. */
+function disableIfIdle(): void {
+  timer = undefined;
+  if (running === 0) context.disable();
+}
