@@ -98,9 +98,11 @@ export class Entry {
   async #followLineage(): Promise<void> {
     const { earlier, time, isCut } = this.lineage;
     for (const step of [...earlier].reverse()) {
-      if (isCut && step === earlier[0]) throw this.#reject(`comes from work that the inbox lacks: ${ADVICE}`);
       const [name] = step.split(".");
       const rows = await this.#lockWork(name);
+      if (step === earlier[0] && (isCut || this.#replay && rows.has(`${name}.cut`))) {
+        throw this.#reject(`comes from work that the inbox lacks: ${ADVICE}`);
+      }
       if (rows.has(step)) return;
       // An older row is left over from another message with the same ID.
       if (Number(rows.get(`${name}.done`)) > time) {

@@ -31,22 +31,33 @@ export class Lineage {
     const note = trail.notes.find((each) => each.startsWith(startOf(id)));
     const [, inbox, queue, time, steps] = FORM.exec(`${note},`) ?? [];
     if (!steps || inbox !== this.#inbox && queue !== this.#queue) return;
-    // The same replay has made new work of the earlier messages.
-    this.earlier = steps.split(",").slice(0, -1).map((step) => mark ? step.replace(/(#.*)?\./, `${mark}.`) : step);
+    this.earlier = steps.split(",").slice(0, -1).map((step) => shiftMark(step, markOf(id)));
     this.time = Number(time);
     this.isCut = this.earlier.length === MAX_STEPS && inbox === this.#inbox && queue === this.#queue;
   }
 
-  /** Notes that the work sends a message with that ID. Returns its note, and what to call if the send fails. */
+  /** Notes that the work sends a message with a new ID. Returns its note, and what to call if the send fails. */
   sends(id: string): [note: string, undo: () => void] {
     const step = `${this.name}.${digest(id, DIGITS)}`;
     const isNew = !this.sent.has(step);
     this.sent.add(step);
     const steps = [...this.earlier, step];
     steps.splice(1, steps.length - MAX_STEPS);
-    const note = `${startOf(id)}${this.#inbox}:${this.#queue}:new:${Date.now()}:${steps.join()}`;
+    // The send is stored even if the work then fails. With "own", no inbox skips it without a dead letter.
+    const note = `${startOf(id)}${this.#inbox}:${this.#queue}:own:${Date.now()}:${steps.join()}`;
     return [note, () => isNew && this.sent.delete(step)];
   }
+}
+
+/** Returns the sum of what replays as new work have added to an ID or a step. */
+function markOf(text: string): number {
+  return parseInt(text.match(NEW_WORK)?.[0].slice(-12) ?? "0", 16);
+}
+
+/** Adds to a step's mark. In a note it is relative to the message's, because a replay adds the same to both. */
+function shiftMark(step: string, by: number): string {
+  const mark = (markOf(step) + by) % 2 ** 48;
+  return step.replace(/(#.*)?\./, mark ? `#replay-${mark.toString(16).padStart(12, "0")}.` : ".");
 }
 
 /** Ties a note to an ID, so that a copy with a new ID is free of it. */

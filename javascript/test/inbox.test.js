@@ -125,3 +125,18 @@ for (const order of ["copy, replay", "replay, copy", "copy, put off", "put off, 
     assert.equal(await booked(), 1);
   });
 }
+
+test("what new work has put off is booked once by a further replay as new work", async (t) => {
+  const { client, name, inbox, pool, book, booked } = await setUp(t);
+  const retry = newQueue();
+  const handle = inbox.handler(pool, (db) => db.query(book));
+  for (const mark of ["ffffffffffff", "000000000001"]) { // the second replay adds 2
+    await client.send(name, "x", { duplicateId: `a#replay-${mark}`, properties: { oncemq_replay: mark } });
+  }
+  const [first, second] = await drain(client, name);
+  await client.transaction((tx) => inbox.handler(pool, () => client.send(retry, first))(tx, first));
+  const [copy] = await drain(client, retry);
+  await client.transaction((tx) => handle(tx, { ...copy, duplicateId: `${copy.duplicateId}#replay-000000000002` }));
+  await assert.rejects(client.transaction((tx) => handle(tx, second)), /earlier attempt/);
+  assert.equal(await booked(), 1);
+});
