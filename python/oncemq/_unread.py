@@ -23,16 +23,36 @@ class TaskResult:
 
     def __init__(self, task: asyncio.Task[Any], messages: list[Message]) -> None:
         self._messages = messages.copy()
-        self._awaited = bool(getattr(task, "_callbacks", True))
+        self._awaited = _is_awaited(task)
+        self._cancelled = False
+        self._taken = False
+        self._result = task.result
         for message in messages:
             message.__class__ = _UnreadMessage
-        # A finished task would keep no trace of this call.
+        # A finished task would keep no trace of these calls.
         task.cancel = self._cancel  # type: ignore[method-assign]
+        task.result = self._take  # type: ignore[method-assign]
+
+    def _take(self) -> Any:
+        if not self._cancelled:  # a cancelled gather takes the results only to discard them
+            self._taken = True
+        return self._result()
 
     def _cancel(self, msg: object = None) -> bool:
-        self._awaited = False
+        self._cancelled = True
         return False
 
     def abandoned(self) -> bool:
-        """Return whether the program has stopped waiting for the task, and has read none of its messages."""
-        return not self._awaited and all(type(each) is _UnreadMessage for each in self._messages)
+        """Return whether the program has neither taken the task's result nor read one of its messages."""
+        if self._taken or self._awaited and not self._cancelled:
+            return False
+        return all(type(each) is _UnreadMessage for each in self._messages)
+
+
+def _is_awaited(task: asyncio.Task[Any]) -> bool:
+    """Return whether another task awaits this one directly. asyncio has no public way to ask, so in doubt it does."""
+    try:
+        callbacks = task._callbacks or ()
+        return any(asyncio.isfuture(getattr(callback, "__self__", None)) for callback, _ in callbacks)
+    except (AttributeError, TypeError, ValueError):
+        return True

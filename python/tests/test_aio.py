@@ -159,6 +159,25 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
             await tx.commit()
         self.assertEqual(await self.take_all(), ["x"])
 
+    async def test_message_that_is_ignored_after_wait_is_not_consumed(self):
+        await self.client.send(self.queue, "x")
+        with self.assertRaisesRegex(oncemq.RolledBack, "has not read"):
+            async with self.client.transaction() as tx:
+                await asyncio.wait([asyncio.create_task(tx.receive(self.queue))])
+        self.assertEqual(await self.take_all(), ["x"])
+
+    async def test_message_that_is_taken_from_its_task_is_consumed_unread(self):
+        async def take_and_cancel(task):
+            await asyncio.wait([task])
+            task.result()
+            task.cancel()
+
+        for take in (lambda task: task, asyncio.gather, asyncio.shield, take_and_cancel):
+            await self.client.send(self.queue, "x")
+            async with self.client.transaction() as tx:
+                await take(asyncio.create_task(tx.receive(self.queue)))
+        self.assertEqual(cluster.depth(self.queue), 0)
+
     async def test_message_from_wait_for_is_consumed_unread(self):
         await self.client.send(self.queue, "x")
         async with self.client.transaction() as tx:
