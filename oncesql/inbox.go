@@ -112,7 +112,7 @@ func (b *Inbox) once(ctx context.Context, d *oncemq.Delivery, fn func(context.Co
 	if e.rights, err = b.rightsOn(ctx, t, b.DB); err != nil {
 		return oncemq.RetryLater(err)
 	}
-	a := attempt{entry: e, db: b.DB, uses: uses, call: uses.CountInboxCall(), scopes: &b.scopes}
+	a := attempt{entry: e, db: b.DB, uses: uses, call: uses.CountInboxCall(nil), scopes: &b.scopes}
 	if !b.callsRisky.Load() {
 		if err = a.run(ctx, fn); !errors.Is(err, errNotFlagged) {
 			return err
@@ -181,7 +181,7 @@ func (b *Inbox) record(ctx context.Context, tx *sql.Tx, e *entry, uses *received
 		return e.claim(ctx, tx, now)
 	}
 	uses.OnTxSend(b.warnOfLateSend)
-	work := uses.NewWork(e.consumer, e.id, uses.CountInboxCall()).Unwatched()
+	work := uses.UnwatchedWork(e.consumer, e.id, uses.CountInboxCall(e.consumer))
 	obsolete, err := e.followLineage(ctx, tx, work.Lineage)
 	if err != nil {
 		return false, err

@@ -74,6 +74,14 @@ func (a attempt) run(ctx context.Context, fn func(context.Context, *sql.Tx) erro
 
 // workUnmarked is work for rows that are complete from the start, so fn must not commit a part of its work.
 func (a attempt) workUnmarked(ctx context.Context, fn func(context.Context, *sql.Tx) error) error {
+	if a.place.Replay != "" { // closeWork would refuse it too, but fn may have committed by then
+		switch found, err := a.probe(ctx, a.tx, workRow+a.job.Name); {
+		case err != nil:
+			return oncemq.RetryLater(err)
+		case found:
+			return a.needsRights()
+		}
+	}
 	a.tx.guard.mayFinish = true
 	if err := a.tx.run(ctx, fn); err != nil {
 		return err

@@ -63,6 +63,8 @@ class Uses(str):
 
     expired = False  # it has expired in another queue, as in a retry queue
     inbox_calls = 0
+    retry_by: object = None  # the caller whose next call of an inbox would repeat the last
+    random_key = ""  # that of the messages which are sent after record
     work_has_sent = False  # an inbox's function has sent in the transaction that consumes it
     working = ""  # while an inbox's function runs, the note of its inbox's row
     taken = False  # an inbox has handled or recorded it

@@ -40,7 +40,9 @@ class Work:
         self._watched = watched
         self.name = digest(f"{_NEW_WORK.sub('', self._id)} {address} {first} {call}", _DIGITS) + mark
         """Is equal in all attempts, also for a replayed copy."""
-        self.steps = [] if watched else [f"{self.name}.{secrets.token_hex(_DIGITS // 2)}"]
+        if not watched and not message._uses.random_key:
+            message._uses.random_key = secrets.token_hex(_DIGITS // 2)
+        self.steps = [] if watched else [f"{self.name}.{message._uses.random_key}"]
         """Has the name, a dot and a key for each message that the work has sent."""
         self.lineage: list[str] = []
         """The steps that led to the message, oldest first. It is empty unless they were in this inbox or queue."""
@@ -65,7 +67,7 @@ class Work:
         self.own_id = kind == "own"
         self.is_cut = len(self.lineage) == _MAX_STEPS and (inbox, queue) == (self._inbox, self._queue)
 
-    def sends(self, message: Message, id: str, own_id: bool) -> Message:
+    def sends(self, message: Message, id: str, own_id: bool, only_here: bool = False) -> Message:
         """Note that the work sends the message with that ID, and return it with its lineage."""
         if id in ("", self._id):
             return message
@@ -77,7 +79,8 @@ class Work:
         del steps[1 : 1 + max(0, len(steps) - limit)]
         steps = [_shift_mark(step, -_mark_of(id)) for step in steps]
         kind = "own" if own_id or self.own_id else "new"
-        note = f"{_start(id)}{self._inbox}:{self._queue}:{kind}:{time.time_ns() // 1_000_000}:{','.join(steps)}"
+        inbox = "" if only_here else self._inbox
+        note = f"{_start(id)}{inbox}:{self._queue}:{kind}:{time.time_ns() // 1_000_000}:{','.join(steps)}"
         others = [each for each in message._inbox_notes.split() if not each.startswith(_PREFIX)]
         return _with_notes(replace(message, _inbox_notes=""), [*others, note])
 
@@ -115,6 +118,11 @@ def in_transaction(
             message = replace(message, id=new_id(), _source="")
         return tx.work.sends(message, duplicate_id or inbox_id(message), own_id and not needs_id)
     uses = message._uses
+    if isinstance(uses, Uses) and isinstance(uses.tx_sends.work, Work) and (needs_id or not own_id):
+        # The message outlives a failed attempt. So it is never skipped, and only its queue may refuse it.
+        if needs_id:
+            message = replace(message, id=new_id(), _source="")
+        return uses.tx_sends.work.sends(message, inbox_id(message), own_id=True, only_here=True)
     if not needs_id or not isinstance(uses, Uses) or uses.tx_sends is not tx or uses.taken or message.id != uses:
         return message
     if is_subscribed(message):  # other subscribers would derive the same IDs

@@ -29,7 +29,9 @@ type Uses struct {
 	sent     map[string][]digest // by address, the content of each part
 	counts   map[batch]int       // how many parts a transaction has
 	rows     []*Row
-	calls    int // of inboxes
+	calls    int    // of inboxes
+	caller   any    // that of the last call
+	key      string // see UnwatchedWork
 
 	running, lastRecorded *Work // that of working, and of the last of recorded
 }
@@ -55,11 +57,15 @@ func NewUses(place Place) *Uses { return &Uses{place: place} }
 // Place returns where the delivery comes from.
 func (u *Uses) Place() Place { return u.place }
 
-// CountInboxCall notes that an inbox is asked to handle the delivery, and returns the number of that call.
-func (u *Uses) CountInboxCall() int {
+// CountInboxCall notes that an inbox is asked to handle the delivery, and returns the number of that call. It stays
+// the same while a caller other than nil does, so that work has one name however often the program tries it.
+func (u *Uses) CountInboxCall(caller any) int {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.calls++
+	if caller == nil || caller != u.caller {
+		u.caller = caller
+		u.calls++
+	}
 	return u.calls
 }
 
@@ -170,6 +176,9 @@ func (u *Uses) Send(id, address string, content []byte, tx any) (onward Onward, 
 	onward = u.part(id, address, n)
 	if tx != nil && u.txSend && onward.ID != id {
 		onward.Notes = u.running.Sends(onward.ID, false, cmp.Or(onward.Notes, u.place.Notes))
+	} else if u.running != nil && onward.ID != id {
+		// The message outlives a failed attempt. So it is never skipped, and only this queue may refuse it.
+		onward.Notes = u.running.sendsAs("", onward.ID, true, cmp.Or(onward.Notes, u.place.Notes))
 	}
 	return onward, func() { u.undo(b, n, isNew) }, nil
 }

@@ -105,10 +105,17 @@ func lineageStart(id string) string {
 	return lineagePrefix + HashName(newWorkMark.ReplaceAllString(WithoutSuffixes(id), "")) + ":"
 }
 
-// Unwatched prepares a new w for a transaction whose end the inbox does not see. All its messages share a random key.
-func (w *Work) Unwatched() *Work {
+// UnwatchedWork is NewWork for a transaction whose end the inbox does not see. All such messages of the delivery share
+// a random key.
+func (u *Uses) UnwatchedWork(inbox, id string, call int) *Work {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.key == "" {
+		u.key = Hash(rand.Text(), nameDigits)
+	}
+	w := u.NewWork(inbox, id, call)
 	w.unwatched = true
-	w.steps = []string{w.Name + "." + Hash(rand.Text(), nameDigits)}
+	w.steps = []string{w.Name + "." + u.key}
 	return w
 }
 
@@ -121,7 +128,14 @@ func (w *Work) Steps() []string {
 
 // Sends notes that the work sends a message with that ID, and returns the message's new notes. w may be nil.
 func (w *Work) Sends(id string, ownID bool, notes Notes) Notes {
-	if w == nil || id == "" || id == w.id {
+	if w == nil {
+		return notes
+	}
+	return w.sendsAs(w.inbox, id, ownID, notes)
+}
+
+func (w *Work) sendsAs(inbox, id string, ownID bool, notes Notes) Notes {
+	if id == "" || id == w.id {
 		return notes
 	}
 	w.mu.Lock()
@@ -140,7 +154,7 @@ func (w *Work) Sends(id string, ownID bool, notes Notes) Notes {
 		kind = "own"
 	}
 	note := fmt.Sprintf("%s%s:%s:%s:%d:%s",
-		lineageStart(id), w.inbox, w.queue, kind, time.Now().UnixMilli(), strings.Join(steps, ","))
+		lineageStart(id), inbox, w.queue, kind, time.Now().UnixMilli(), strings.Join(steps, ","))
 	isOld := func(note string) bool { return strings.HasPrefix(note, lineagePrefix) }
 	return Notes("").with(append(slices.DeleteFunc(strings.Fields(string(notes)), isOld), note))
 }

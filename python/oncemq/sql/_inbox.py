@@ -9,7 +9,7 @@ from typing import Any, TypeVar, overload
 
 from .._errors import RetryLater
 from .._handler import check_handler
-from .._identity import note_recorded, work_has_sent
+from .._identity import Uses, note_recorded, work_has_sent
 from .._lineage import Work
 from .._message import Message
 from .._pool import log
@@ -29,6 +29,14 @@ _Work = Callable[[_DB, Message], object]
 _AsyncWork = Callable[[_DB, Message], Awaitable[object]]
 _Handler = Callable[[object, Message], None]
 _AsyncHandler = Callable[[object, Message], Awaitable[None]]
+
+
+def _note_caller(message: Message, caller: object) -> None:
+    """Give a repeated call the number of the last, so that work has one name however often the program tries it."""
+    if isinstance(message._uses, Uses):
+        if caller is not None and caller == message._uses.retry_by:
+            message._uses.inbox_calls -= 1
+        message._uses.retry_by = caller
 
 
 class _Core:
@@ -60,6 +68,7 @@ class _Core:
         connections = Connections(connect, self._awaited)
 
         async def handle(tx: object, message: Message) -> None:
+            _note_caller(message, connections)
             await self._run(connections.use, message, work)
 
         return handle
@@ -70,7 +79,9 @@ class _Core:
             refuse_closed(db)
             yield adapt(db, self._awaited)
 
+        _note_caller(message, (self, db))
         new = await self._run(borrow, message, work, db)
+        _note_caller(message, None)  # the next call may be for another schema
         self._late_sends.watch(message)
         return new
 
@@ -96,6 +107,7 @@ class _Core:
     async def _record(self, db: Any, message: Message) -> bool:
         database = adapt(db, self._awaited)
         await database.require_transaction()
+        _note_caller(message, self._consumer)
         entry = Entry(self._table, self._consumer, message)
         new = await entry.claim(database, finished=True)
         if new:

@@ -20,6 +20,8 @@ import (
 //
 //	outbox, record  through an outbox: from the inbox's function, or after record
 //	inside, before  in the broker's transaction: from the function, or instead of calling the inbox
+//	apart           from the function, outside any transaction
+//	twice           in a second SQL transaction, after a rollback
 //	retry           through a retry queue, and not straight back
 //	rebuilt, own    as a new message; with a duplicate ID of the worker's
 //	default         the payment has a default ID of Python's
@@ -41,7 +43,8 @@ func restoreWhatWasPutOff(b *books, w worker) {
 	ways := []string{"outbox", "before retry"}
 	if testkit.Long() {
 		ways = append(ways, "outbox retry", "outbox rebuilt", "outbox own", "record", "before", "before retry default",
-			"inside retry default", "record retry", "inside retry", "before default")
+			"inside retry default", "record retry", "inside retry", "before default", "record twice", "outbox twice",
+			"inside apart retry", "inside apart retry default")
 		p.afterALongChain()
 		p.afterCleaning()
 	}
@@ -58,7 +61,7 @@ func restoreWhatWasPutOff(b *books, w worker) {
 
 func (p *putOff) throughRestores(way string) {
 	doubts := 0 // an inbox cannot tell that these copies are repeats
-	if strings.HasPrefix(way, "before retry") || way == "outbox own" {
+	if strings.HasPrefix(way, "before retry") || way == "outbox own" || strings.Contains(way, "apart") {
 		doubts = 2
 	}
 	last := 2
@@ -206,10 +209,15 @@ func putOffInGo(b *books, queue string) func() {
 			case due:
 				_, err := db.ExecContext(ctx, "INSERT INTO booked VALUES ($1)", d.Message.Value)
 				return err
+			case strings.Contains(way, "apart"):
+				return must(tx.Session().Sender(ctx, next.To)).Send(ctx, next)
 			case strings.Contains(way, "inside"):
 				return send()
 			}
 			return outbox.Add(ctx, db, next)
+		}
+		if way == "record twice" && !due { // Handle settles the delivery, so only Python can repeat that
+			rollBackOnce(ctx, inbox, d)
 		}
 		switch {
 		case rounds < 0:
@@ -226,6 +234,12 @@ func putOffInGo(b *books, queue string) func() {
 			return work(ctx, db)
 		})
 	})
+}
+
+func rollBackOnce(ctx context.Context, inbox *oncesql.Inbox, d *oncemq.Delivery) {
+	db := must(inbox.DB.BeginTx(ctx, nil))
+	_, _ = inbox.RecordDelivery(ctx, db, d) // the next call meets any refusal again
+	check(db.Rollback())
 }
 
 func nextRound(m oncemq.Message, queue, way string) *oncemq.Message {

@@ -6,6 +6,7 @@ worker.py split URL QUEUE TO sends each message on as two parts.
 worker.py put-off URL QUEUE DATABASE is putOffInGo in Python.
 """
 
+import contextlib
 import sys
 from dataclasses import replace
 from typing import Any
@@ -46,6 +47,18 @@ def next_round(message: oncemq.Message, way: str) -> tuple[str, oncemq.Message]:
     return queue, replace(later, delay=0.001 if number == 1 else None)
 
 
+def roll_back_once(message: oncemq.Message, way: str) -> None:
+    def conflict(db: Any, message: oncemq.Message) -> None:
+        raise LookupError
+
+    if "record" in way:
+        with kept.transaction(force_rollback=True):
+            inbox.record(kept, message)
+    else:
+        with contextlib.suppress(LookupError):
+            inbox.handle(kept, message, conflict)
+
+
 def put_off(tx: oncemq.Transaction, message: oncemq.Message) -> None:
     with kept.transaction():
         (rounds,) = kept.execute("SELECT rounds FROM plan").fetchone()
@@ -54,11 +67,15 @@ def put_off(tx: oncemq.Transaction, message: oncemq.Message) -> None:
     def work(db: Any, message: oncemq.Message) -> None:
         if due:
             book(db, message)
+        elif "apart" in way:
+            client.send(*next_round(message, way))
         elif "inside" in way:
             tx.send(*next_round(message, way))
         else:
             oncemq.sql.Outbox().add(db, *next_round(message, way))
 
+    if "twice" in way and not due:
+        roll_back_once(message, way)
     if rounds < 0:
         raise oncemq.Reject("closed")
     if "before" in way and not due:
