@@ -42,6 +42,7 @@ type guard struct {
 
 	over         bool  // the function has returned
 	doubtful     bool  // the last statement may have ended the transaction
+	sawEnd       bool  // so may any earlier one
 	counted      bool  // the session has noted commitCount before a routine
 	hasCommitted bool  // on MariaDB, the marker is committed
 	called       bool  // a statement has called a routine
@@ -100,6 +101,7 @@ func (g *guard) admit(ctx context.Context, text string) error {
 		return g.refusal
 	}
 	g.doubtful = e != staysInside
+	g.sawEnd = g.sawEnd || g.doubtful
 	g.hasCommitted = g.hasCommitted || e == commits && !strings.Contains(strings.ToLower(text), "autocommit")
 	if e == callsRoutine && !g.inBranch {
 		g.called = true

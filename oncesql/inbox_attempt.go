@@ -17,6 +17,7 @@ type attempt struct {
 	uses    *received.Uses
 	call    int  // tells apart the calls of Handle for one delivery, as for two databases
 	flagged bool // flagRoutine is set
+	late    bool // the transaction of the work has ended
 	tx      *transaction
 	job     *received.Work
 	scope   scope         // as it was before the work
@@ -40,6 +41,9 @@ func (a attempt) run(ctx context.Context, fn func(context.Context, *sql.Tx) erro
 	fresh := false
 	if err == nil {
 		fresh, err = a.claim(ctx, a.tx, a.marker)
+	}
+	if err == nil && fresh && a.rights == allRights {
+		err = a.openWork(ctx, a.tx, a.job)
 	}
 	switch {
 	case errors.Is(err, oncemq.ErrRejected):
@@ -140,6 +144,11 @@ func (a attempt) complete(ctx context.Context, q querier) error {
 	if err := a.finish(ctx, q); err != nil {
 		return err
 	}
+	if len(a.job.Lineage.Steps) > 0 && (a.late || a.tx.guard.sawEnd) {
+		if _, err := a.addRow(ctx, q, earlyRow+a.job.Root(), time.Now().UnixMilli()); err != nil {
+			return err
+		}
+	}
 	return a.recordSends(ctx, q)
 }
 
@@ -183,6 +192,7 @@ func (a attempt) seesUncommittedMarker(ctx context.Context) bool {
 
 // finishLater finishes the entry in a new transaction, after that of the work has ended.
 func (a attempt) finishLater(ctx context.Context) error {
+	a.late = true
 	err := a.afterwards(ctx, a.completeInScope)
 	switch {
 	case !errors.Is(err, errNoMarker):

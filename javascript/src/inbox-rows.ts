@@ -97,19 +97,29 @@ export class Entry {
   /** Commits the work that has led to the message to it. It throws Reject if that was done again without sending it. */
   async #followLineage(): Promise<void> {
     const { earlier, time, isCut } = this.lineage;
+    let counts = false;
     for (const step of [...earlier].reverse()) {
+      const isFirst = step === earlier[0];
+      if (counts && !(isFirst && this.#replay)) continue; // a cut lineage meets this one only in its first step
       const [name] = step.split(".");
       const rows = await this.#lockWork(name);
-      if (step === earlier[0] && (isCut || this.#replay && rows.has(`${name}.cut`))) {
+      const hasGap: boolean = isFirst && isCut && !counts;
+      if (rows.has(`${name}.cut`) || hasGap && (this.#replay || rows.size > 0 || await this.#hasRowsBefore(time))) {
         throw this.#reject(`comes from work that the inbox lacks: ${ADVICE}`);
       }
-      if (rows.has(step)) return;
+      counts ||= rows.has(step);
       // An older row is left over from another message with the same ID.
-      if (Number(rows.get(`${name}.done`)) > time) {
+      if (!counts && Number(rows.get(`${name}.done`)) > time) {
         throw this.#reject(`was sent by work that has since been done again without it: ${ADVICE}`);
       }
-      await this.#insert(this.#workRow(step));
+      await this.#insert(this.#workRow(hasGap ? `${name}.cut` : step));
     }
+  }
+
+  /** Returns false if clean explains why rows of that time are missing. */
+  async #hasRowsBefore(time: number): Promise<boolean> {
+    const older = "WHERE consumer = $1 AND handled_at < $2 LIMIT 1";
+    return (await this.#select(older, [this.#placeRow[0], String(time)])).length > 0;
   }
 
   /** Records which messages of the work count. It throws Reject if the inbox has handled another. */
@@ -132,6 +142,7 @@ export class Entry {
   async #lockWork(name: string): Promise<Map<string, string>> {
     const row = this.#workRow(name);
     if (await this.#insert(row)) return new Map();
+    for (const lock of await this.#select(`${ROW} FOR UPDATE`, row)) this.#checkFinished(lock);
     await this.#touch(row);
     return new Map((await this.#rowsBelow(row[1])).map(({ id, at }) => [id.replace("work.", ""), at]));
   }

@@ -14,7 +14,7 @@ export class Lineage {
   /** The steps that have led to the message, oldest first, and the time of the last in ms since 1970. */
   readonly earlier: string[] = [];
   readonly time: number = 0;
-  /** Whether steps after the first are missing, and this inbox must have had rows for the others. */
+  /** Whether steps after the first may be missing. */
   readonly isCut: boolean = false;
   /** The steps of the messages that the work has sent. */
   readonly sent = new Set<string>();
@@ -33,7 +33,7 @@ export class Lineage {
     if (!steps || inbox !== this.#inbox && queue !== this.#queue) return;
     this.earlier = steps.split(",").slice(0, -1).map((step) => shiftMark(step, markOf(id)));
     this.time = Number(time);
-    this.isCut = this.earlier.length === MAX_STEPS && inbox === this.#inbox && queue === this.#queue;
+    this.isCut = this.earlier.length >= MAX_STEPS - 1;
   }
 
   /** Notes that the work sends a message with a new ID. Returns its note, and what to call if the send fails. */

@@ -140,3 +140,21 @@ test("what new work has put off is booked once by a further replay as new work",
   await assert.rejects(client.transaction((tx) => handle(tx, second)), /earlier attempt/);
   assert.equal(await booked(), 1);
 });
+
+test("a job that has sent itself on many times outlasts clean, and a replay does not repeat it", async (t) => {
+  const { client, name, inbox, pool, book, booked } = await setUp(t);
+  /** @type {(message: Message, next?: string) => Promise<void>} */
+  const handle = (message, next) => client.transaction((tx) =>
+    inbox.handler(pool, (db) => next ? client.send(next, message) : db.query(book))(tx, message));
+  await client.send(name, "x", { id: "a" });
+  const chain = await drain(client, name);
+  for (let round = 0; round < 36; round++) {
+    const next = newQueue();
+    await handle(chain[round], next);
+    chain.push(...await drain(client, next));
+  }
+  await inbox.clean(pool, new Date(8e15));
+  await handle(chain[36]);
+  await assert.rejects(handle({ ...chain[2], properties: { oncemq_replay: "r" } }), /the inbox lacks/);
+  assert.equal(await booked(), 1);
+});

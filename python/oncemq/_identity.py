@@ -63,6 +63,7 @@ class Uses(str):
 
     expired = False  # it has expired in another queue, as in a retry queue
     inbox_calls = 0
+    likely_retries = 0  # those of inbox_calls that followed a failed one, with another connection
     retry_by: object = None  # the caller whose next call of an inbox would repeat the last
     random_key = ""  # that of the messages which are sent after record
     work_has_sent = False  # an inbox's function has sent in the transaction that consumes it

@@ -48,8 +48,11 @@ class Work:
         """The steps that led to the message, oldest first. It is empty unless they were in this inbox or queue."""
         self.sent = 0  # the time of the last, in ms since 1970
         self.own_id = False  # the program chose the message's ID or an earlier one, so other work could send it too
-        self.is_cut = False  # earlier steps are missing, and this inbox must have had rows for the others
+        self.is_cut = False  # steps after the first may be missing
+        self.had_rows = False  # besides, this inbox has had rows for the others
         self._read_lineage(message._inbox_notes)
+        self.root = self.lineage[0].partition(".")[0] if self.lineage else self.name
+        self._shares_name = message._uses.likely_retries > 0  # perhaps with the work in another database
         self.is_replayed = bool(replay_of(message))
         self.may_repeat = bool(self.is_replayed or message.redelivered or message._uses.expired or self.lineage)
         """Whether a restore may have undone an earlier attempt."""
@@ -65,7 +68,8 @@ class Work:
         self.lineage = [_shift_mark(step, _mark_of(self._id)) for step in steps.split(",")[:-1]]
         self.sent = int(sent)
         self.own_id = kind == "own"
-        self.is_cut = len(self.lineage) == _MAX_STEPS and (inbox, queue) == (self._inbox, self._queue)
+        self.is_cut = len(self.lineage) >= _MAX_STEPS - 1
+        self.had_rows = len(self.lineage) == _MAX_STEPS and (inbox, queue) == (self._inbox, self._queue)
 
     def sends(self, message: Message, id: str, own_id: bool, only_here: bool = False) -> Message:
         """Note that the work sends the message with that ID, and return it with its lineage."""
@@ -78,7 +82,7 @@ class Work:
         steps = [*self.lineage, self.steps[-1]]
         del steps[1 : 1 + max(0, len(steps) - limit)]
         steps = [_shift_mark(step, -_mark_of(id)) for step in steps]
-        kind = "own" if own_id or self.own_id else "new"
+        kind = "own" if own_id or self.own_id or self._shares_name else "new"
         inbox = "" if only_here else self._inbox
         note = f"{_start(id)}{inbox}:{self._queue}:{kind}:{time.time_ns() // 1_000_000}:{','.join(steps)}"
         others = [each for each in message._inbox_notes.split() if not each.startswith(_PREFIX)]

@@ -126,7 +126,8 @@ func rejecting(queue string) func(*broker) { return func(b *broker) { b.reject(q
 // passOn sends the dead letters of a queue to another, and also its messages after 5 s.
 func (b *broker) passOn(from, to string) {
 	b.must(&command.PolicyPut{Pattern: from, Values: []command.PolicyValue{
-		{Setting: command.DeadLetterAddress, Text: to}, {Setting: command.ExpiryAddress, Text: to},
+		{Setting: command.DeadLetterAddress, Text: to},
+		{Setting: command.ExpiryAddress, Text: to},
 		{Setting: command.DefaultTTL, Number: 5000},
 	}})
 }

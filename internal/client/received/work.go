@@ -31,8 +31,8 @@ type Lineage struct {
 	Time int64
 	// OwnID is set if the program chose the message's ID or an earlier one, so that other work could send it too.
 	OwnID bool
-	// IsCut is set if earlier steps are missing, and this inbox must have had rows for the others.
-	IsCut bool
+	// IsCut is set if steps after the first may be missing. HadRows adds that this inbox has had rows for the others.
+	IsCut, HadRows bool
 }
 
 // Work is one attempt of an inbox to handle a message. It is safe for concurrent use.
@@ -76,7 +76,8 @@ func (w *Work) readLineage(notes Notes) (l Lineage) {
 	l.Steps = shiftMarks(strings.Split(strings.TrimSuffix(f[5], ","), ","), markOf(w.id))
 	l.Time, _ = strconv.ParseInt(f[4], 10, 64) // its form is checked
 	l.OwnID = f[3] == "own"
-	l.IsCut = len(l.Steps) == maxSteps && f[1] == w.inbox && f[2] == w.queue
+	l.IsCut = len(l.Steps) >= maxSteps-1
+	l.HadRows = len(l.Steps) == maxSteps && f[1] == w.inbox && f[2] == w.queue
 	return l
 }
 
@@ -117,6 +118,15 @@ func (u *Uses) UnwatchedWork(inbox, id string, call int) *Work {
 	w.unwatched = true
 	w.steps = []string{w.Name + "." + u.key}
 	return w
+}
+
+// Root returns the name of the first work in the lineage, or else that of w.
+func (w *Work) Root() string {
+	if len(w.Lineage.Steps) == 0 {
+		return w.Name
+	}
+	name, _, _ := strings.Cut(w.Lineage.Steps[0], ".")
+	return name
 }
 
 // Steps returns a step for each message that the work has sent.

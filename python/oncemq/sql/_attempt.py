@@ -128,7 +128,7 @@ class Attempt:
             await enter(database, self._scope)
         finished = await self._entry.finish(database)
         if finished:
-            await self._entry.close_work(database)
+            await self._entry.close_work(database, self.watch.may_have_committed())
         if finished and work_has_sent(self._message):
             await self._entry.set_flag(database, Flag.SENT)
         if scope != self._scope:

@@ -36,6 +36,8 @@ def _note_caller(message: Message, caller: object) -> None:
     if isinstance(message._uses, Uses):
         if caller is not None and caller == message._uses.retry_by:
             message._uses.inbox_calls -= 1
+        elif isinstance(caller, tuple) and isinstance(last := message._uses.retry_by, tuple) and caller[0] == last[0]:
+            message._uses.likely_retries += 1
         message._uses.retry_by = caller
 
 
@@ -79,7 +81,7 @@ class _Core:
             refuse_closed(db)
             yield adapt(db, self._awaited)
 
-        _note_caller(message, (self, db))
+        _note_caller(message, (self._consumer, self, db))
         new = await self._run(borrow, message, work, db)
         _note_caller(message, None)  # the next call may be for another schema
         self._late_sends.watch(message)

@@ -19,9 +19,8 @@ from ._classify import is_forbidden
 from ._database import Database, Dialect
 from ._outbox_id import name_work
 from ._table import Table
-from ._work_rows import WorkRows
+from ._work_rows import UNFINISHED, WorkRows
 
-_UNFINISHED = 1 << 62  # the lowest marker
 _ROW = " WHERE consumer = ? AND id = ?"
 _INSERT = "INSERT {ignore} INTO {table} (consumer, id, handled_at) VALUES (?, ?, ?) {if_new}"
 _UPDATE = "UPDATE {table} SET handled_at = ?" + _ROW
@@ -55,7 +54,8 @@ class Entry:
         self.obsolete = False
         """Whether the work that sent the message was done again without sending it. It must then only be recorded."""
         self._inbox = consumer
-        self._call = message._uses.inbox_calls if isinstance(message._uses, Uses) else 0
+        uses = message._uses
+        self._call = uses.inbox_calls - uses.likely_retries if isinstance(uses, Uses) else 0
         self._replay = replay_of(message)
         self._table = table
         self._message = message
@@ -63,7 +63,7 @@ class Entry:
         self._row = (self._consumer, _key(self.id))
         # The row whose marker counts. A message that was not received has no place.
         self._own = (self._places, ".".join([digest(self.id), *self._place()])) if message._place else self._row
-        self._marker = _UNFINISHED + secrets.randbits(62)
+        self._marker = UNFINISHED + secrets.randbits(62)
 
     async def claim(self, database: Database, finished: bool = False) -> bool:
         """Lock the ID and return True, unless the message was handled before. Raises Reject if that is unknown."""
@@ -81,6 +81,8 @@ class Entry:
         if self._own != self._row and not (await self._table.run(database, _INSERT, *self._own, value)).changed:
             await self._was_handled(database, "")  # clean has deleted only the ID row
             await self._table.run(database, _UPDATE, value, *self._own)
+        if self.work and self.work.is_replayed and not finished:
+            await self._rows(database).open(self.work, self._marker)
         return True
 
     def _rows(self, database: Database) -> WorkRows:
@@ -95,10 +97,12 @@ class Entry:
             self.work.steps[:0] = uses.early_work.steps
         self.obsolete = await self._rows(database).follow_lineage(self.work, self.id)
 
-    async def close_work(self, database: Database) -> None:
+    async def close_work(self, database: Database, may_have_committed: bool = False) -> None:
         """Record which messages of the work count. Raises Reject if the inbox has handled another."""
         if self.work and self.work.may_repeat:
             await self._rows(database).close(self.work)
+        if self.work and self.work.lineage and may_have_committed:
+            await self._rows(database).add("early." + self.work.root)
 
     def note_taken(self) -> None:
         """Note that the program can no longer put the message off instead of handling it."""
@@ -136,7 +140,7 @@ class Entry:
             for place in places:
                 self._check_sent_back(self._places, place)
             return self._is_among(places)
-        if rows and rows[0][0] >= _UNFINISHED:
+        if rows and rows[0][0] >= UNFINISHED:
             raise self.in_part(rows[0][0])
         if rows:
             self._check_sent_back(*self._row, rows[0][0])
@@ -180,7 +184,7 @@ class Entry:
     def _is_among(self, places: dict[str, int]) -> bool:
         verdicts = {id: self._is_same(id) for id in places}
         times = [places[id] for id in places if verdicts[id]]
-        if times and max(times) >= _UNFINISHED:
+        if times and max(times) >= UNFINISHED:
             raise self.in_part(max(times))
         if not times and None in verdicts.values():
             raise self._in_doubt()

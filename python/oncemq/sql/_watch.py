@@ -48,6 +48,7 @@ class Watch:
         self._entry = entry
         self._dialect = Dialect.POSTGRES
         self._doubtful = False  # the transaction may have ended, even if another is open now
+        self._checked = False  # it was doubtful before
         self._last = ""  # the previous statement
         self._rolled_back = False  # the function has asked for that
         self._routine: Ask | None = None  # set if the last statement has called a risky one
@@ -85,6 +86,10 @@ class Watch:
         """Note that the transaction may have ended."""
         self._doubtful = True
         self._find_outage()
+
+    def may_have_committed(self) -> bool:
+        """Return False if the function has certainly stayed in the inbox's transaction."""
+        return self.ended or self._doubtful or self._checked
 
     def _new_hooks(self) -> Hooks:
         return Hooks(self._before, self.doubt, lambda: self._resting or not (self._doubtful or self.refused))
@@ -160,6 +165,7 @@ class Watch:
 
     async def _check(self, ask: Ask, writes: bool = False) -> None:
         """Refuse all further statements, unless the transaction is still the same or has committed its marker."""
+        self._checked = True
         with self._own_statements():
             found = await ask(*self._entry.marker_query(self._dialect, writes))
             if not found:

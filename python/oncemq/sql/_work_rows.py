@@ -10,6 +10,7 @@ from .._lineage import Work
 from ._database import Database, Dialect
 from ._table import Table
 
+UNFINISHED = 1 << 62  # the lowest marker
 _ROW = " WHERE consumer = ? AND id = ?"
 _RANGE = " WHERE consumer = ? AND id >= ? AND id < ?"
 
@@ -53,6 +54,10 @@ class WorkRows:
                 )
             if counts is False:
                 return True
+            if counts and work.is_replayed and not is_first:  # a cut lineage meets this one only in its first step
+                if await self.has(f"work.{work.root}.cut"):
+                    raise _lacks_work(id)
+                missing += [work.root, work.lineage[0]]
             if counts:
                 break
             missing.append(recorded)
@@ -65,16 +70,11 @@ class WorkRows:
 
         Raises Reject if a restore may have undone steps that are cut out, unless clean explains the missing rows.
         """
-        cut = work.lineage[0].partition(".")[0] + ".cut"
-        if work.is_cut:
-            doubt = known or work.is_replayed or await self._has_older(work.sent)
-        else:
-            doubt = work.is_replayed and await self.has("work." + cut)
-        if doubt:
-            raise Reject(
-                f"the inbox lacks the work that led to the ID {id!r}: after a restore, retry once the replay is "
-                "handled; otherwise send it again with a new ID"
-            )
+        cut = work.root + ".cut"
+        if await self.has("work." + cut) or work.is_cut and (known or work.is_replayed):
+            raise _lacks_work(id)
+        if work.had_rows and await self._has_older(work.sent):
+            raise _lacks_work(id)
         return cut if work.is_cut else work.lineage[0]
 
     async def _has_older(self, millis: int) -> bool:
@@ -88,6 +88,11 @@ class WorkRows:
             return None
         if self._database.dialect is Dialect.POSTGRES and await self._may_update():  # elsewhere the insert has locked
             await self._select(_ROW + " FOR SHARE", row)
+        if await self._select(_ROW + " AND handled_at >= ?", row, UNFINISHED):
+            raise Reject(
+                "the work that sent this message is being done again, and is committed in part: "
+                "retry once the replay is handled"
+            )
         if await self.has("work." + step):
             return True
         # An older row is left over from another message with the same ID.
@@ -108,6 +113,24 @@ class WorkRows:
         update = "UPDATE {table} SET handled_at = ?" + condition
         await self._table.run(self._database, update, self._now, self._places, *arguments)
 
+    async def open(self, work: Work, marker: int) -> None:
+        """Lock the work for a replayed message. Raises Reject if close may have to roll it back, and could not."""
+        row = "work." + work.name
+        if await self.add(row, marker - self._now):
+            return
+        await self._table.run(self._database, "UPDATE {table} SET handled_at = ?" + _ROW, marker, self._places, row)
+        found = await self._select(_RANGE, row + ".", row + "/")
+        if not found or row + ".done" in found:
+            return
+        # Between the function's commit and the row "early", its marker is visible.
+        others = " WHERE consumer = ? AND handled_at >= ? AND handled_at <> ? LIMIT 1"
+        if await self._select(others, UNFINISHED, marker) or await self.has("early." + work.root):
+            raise Reject(
+                "a message that this work sent before a restore has been handled, and the function may commit by "
+                "itself: if the work had only put this message off, remove the dead letter; otherwise send it again "
+                "with a new ID"
+            )
+
     async def close(self, work: Work) -> None:
         """Record which messages of the work count. Raises Reject if the inbox has handled another."""
         row = "work." + work.name
@@ -125,3 +148,10 @@ class WorkRows:
         await self.add(row + ".done")
         for step in steps:
             await self.add(step, 1)  # so that clean deletes them last
+
+
+def _lacks_work(id: str) -> Reject:
+    return Reject(
+        f"the inbox lacks the work that led to the ID {id!r}: after a restore, retry once the replay is "
+        "handled; otherwise send it again with a new ID"
+    )

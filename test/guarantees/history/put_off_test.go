@@ -22,6 +22,8 @@ import (
 //	inside, before  in the broker's transaction: from the function, or instead of calling the inbox
 //	apart           from the function, outside any transaction
 //	twice           in a second SQL transaction, after a rollback
+//	anew            with twice: on another connection
+//	commits         the function commits by itself
 //	retry           through a retry queue, and not straight back
 //	rebuilt, own    as a new message; with a duplicate ID of the worker's
 //	default         the payment has a default ID of Python's
@@ -44,7 +46,8 @@ func restoreWhatWasPutOff(b *books, w worker) {
 	if testkit.Long() {
 		ways = append(ways, "outbox retry", "outbox rebuilt", "outbox own", "record", "before", "before retry default",
 			"inside retry default", "record retry", "inside retry", "before default", "record twice", "outbox twice",
-			"inside apart retry", "inside apart retry default")
+			"inside apart retry", "inside apart retry default", "outbox twice anew", "outbox commits")
+		p.afterALongChainWithoutRows()
 		p.afterALongChain()
 		p.afterCleaning()
 	}
@@ -61,7 +64,8 @@ func restoreWhatWasPutOff(b *books, w worker) {
 
 func (p *putOff) throughRestores(way string) {
 	doubts := 0 // an inbox cannot tell that these copies are repeats
-	if strings.HasPrefix(way, "before retry") || way == "outbox own" || strings.Contains(way, "apart") {
+	if strings.HasPrefix(way, "before retry") || way == "outbox own" || strings.Contains(way, "apart") ||
+		strings.Contains(way, "anew") {
 		doubts = 2
 	}
 	last := 2
@@ -91,6 +95,20 @@ func (p *putOff) afterALongChain() {
 	p.replay("round < 33", false)
 	p.run("dlq retry DLQ."+p.name, "^1 ")
 	p.want("a long chain", 1, 0)
+}
+
+// afterALongChainWithoutRows books a message whose step is cut out of the last copy's lineage.
+func (p *putOff) afterALongChainWithoutRows() {
+	for _, way := range []string{"record", "before default"} {
+		for _, order := range [][2]int{{3, 36}, {36, 3}} {
+			p.begin(way, 36)
+			p.restore(3)
+			for _, round := range order {
+				p.replay(fmt.Sprint("round = ", round), false)
+			}
+			p.want(fmt.Sprint(way, ", rounds ", order), 1, 1)
+		}
+	}
 }
 
 // afterCleaning lets the inbox forget a long chain while its last message waits.
@@ -208,6 +226,9 @@ func putOffInGo(b *books, queue string) func() {
 			switch {
 			case due:
 				_, err := db.ExecContext(ctx, "INSERT INTO booked VALUES ($1)", d.Message.Value)
+				if err == nil && strings.Contains(way, "commits") {
+					return db.Commit()
+				}
 				return err
 			case strings.Contains(way, "apart"):
 				return must(tx.Session().Sender(ctx, next.To)).Send(ctx, next)

@@ -54,6 +54,9 @@ def roll_back_once(message: oncemq.Message, way: str) -> None:
     if "record" in way:
         with kept.transaction(force_rollback=True):
             inbox.record(kept, message)
+    elif "anew" in way:
+        with connect() as other, contextlib.suppress(LookupError):
+            inbox.handle(other, message, conflict)
     else:
         with contextlib.suppress(LookupError):
             inbox.handle(kept, message, conflict)
@@ -67,6 +70,8 @@ def put_off(tx: oncemq.Transaction, message: oncemq.Message) -> None:
     def work(db: Any, message: oncemq.Message) -> None:
         if due:
             book(db, message)
+            if "commits" in way:
+                db.commit()
         elif "apart" in way:
             client.send(*next_round(message, way))
         elif "inside" in way:
