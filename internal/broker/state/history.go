@@ -186,6 +186,7 @@ func (hs *historian) putRecord(a *address, s *subscription, mi uint32, head, not
 	hs.store.keepHead(record, head, note, hs.store.groupCode(mi))
 	hs.store.markCreated(record, nil)
 	hs.store.weigh(record) // at once, or it would count against the sends that follow in this entry
+	hs.store.retireIfFull(record)
 }
 
 // sentBy returns the commit that sent a message, or 0 if that wrote no record, and its index among the sends.

@@ -11,6 +11,7 @@ type frame struct {
 	chunk        uint32
 	older, newer uint32 // its neighbours in frameList
 	listed       bool
+	cold         bool // it is to be paged out even if the cache has room
 }
 
 // frameList is an LRU list of the frames that may have records to page out.
@@ -22,13 +23,28 @@ type frameList struct {
 func (fl *frameList) add(frames *slab.Slab[frame], i uint32) {
 	f := frames.At(i)
 	f.older, f.newer = fl.newest, 0
-	f.listed = true
+	f.listed, f.cold = true, false
 	if fl.newest != 0 {
 		frames.At(fl.newest).newer = i
 	} else {
 		fl.oldest = i
 	}
 	fl.newest = i
+	fl.count++
+}
+
+// makeCold moves a frame to the old end of the list.
+func (fl *frameList) makeCold(frames *slab.Slab[frame], i uint32) {
+	fl.remove(frames, i)
+	f := frames.At(i)
+	f.older, f.newer = 0, fl.oldest
+	f.listed, f.cold = true, true
+	if fl.oldest != 0 {
+		frames.At(fl.oldest).older = i
+	} else {
+		fl.newest = i
+	}
+	fl.oldest = i
 	fl.count++
 }
 

@@ -92,8 +92,12 @@ func (st *messageStore) trim() {
 	if st.pager.Source == nil || st.pager.failed != nil {
 		return
 	}
-	for limit := st.pager.limit(st); st.cache.count > 0 && st.cacheWeight() > limit; {
-		c := st.frames.At(st.cache.oldest).chunk
+	for limit := st.pager.limit(st); st.cache.count > 0; {
+		oldest := st.frames.At(st.cache.oldest)
+		if !oldest.cold && st.cacheWeight() <= limit {
+			return
+		}
+		c := oldest.chunk
 		st.cache.remove(&st.frames, st.cache.oldest)
 		st.pageOut(c)
 	}
