@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cli/bench"
@@ -105,14 +107,18 @@ func (r historyRig) usage() (u bench.Usage) {
 	return u
 }
 
-// written returns the bytes that the first node's process has sent to the disk.
-func (r historyRig) written() (bytes float64) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", r.Nodes[0].PID()))
+// written returns the bytes that the first node's disk has written, so the machine must be idle. The process's own
+// counter is of dirtied memory, which can be a third more.
+func (r historyRig) written() float64 {
+	unix.Sync()
+	var dir unix.Stat_t
+	r.Check(unix.Stat(r.Nodes[0].Dir, &dir))
+	text, err := os.ReadFile(fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(dir.Dev), unix.Minor(dir.Dev)))
 	r.Check(err)
-	_, rest, _ := strings.Cut(string(text), "\nwrite_bytes:")
-	_, err = fmt.Sscan(rest, &bytes)
+	var sectors float64
+	_, err = fmt.Sscan(strings.Fields(string(text))[6], &sectors)
 	r.Check(err)
-	return bytes
+	return 512 * sectors
 }
 
 // roundFigures collects a value of each figure in each round.
@@ -140,7 +146,8 @@ func BenchmarkHistoryRates(b *testing.B) {
 		rates := map[string]map[string]float64{}
 		for _, c := range interleave.Order(round, candidates) {
 			r := startHistoryRig(b, 3, c.binary, c.history)
-			count := r.fill(80_000, 1024)
+			count := r.fill(300_000, 1024)
+			unix.Sync() // or the drain would pay for earlier writes and deletions
 			cpu := r.usage().CPU
 			drain := r.drain(count)
 			cpu = r.usage().CPU - cpu
