@@ -128,10 +128,10 @@ func compareInboxes(t *testing.T, c *cluster.Cluster, url string) {
 		c.Check(db.QueryRow("SELECT string_agg(consumer || ' ' || id, ', ' ORDER BY id) FROM " + table).Scan(&text))
 		return text
 	}
-	wantEqual(t, "Go's rows, beside Python's", rows("go"), rows("python"))
-	const withoutSends = ` WHERE id !~ '^work\.\w+\.\w{16}$'` // only Node.js records those of another transaction
+	const withoutSends = ` WHERE id !~ '^work\.\w+\.\w{16}$'` // Go's function sends nothing
+	wantEqual(t, "Go's rows, beside Python's", rows("go"), rows("python"+withoutSends))
 	wantEqual(t, "the number of finished works", strings.Count(rows("node"), ".done"), sent)
-	wantEqual(t, "the rows, beside Go's", rows("node"+withoutSends), rows("go"))
+	wantEqual(t, "the rows, beside Python's", rows("node"), rows("python"))
 	ids := func(queue string) (all []string) {
 		for _, d := range receiveAll(t, session, queue, true) {
 			a := d.Message.Annotations
