@@ -286,6 +286,7 @@ func TestRestoreAtEitherEndHaltsTheBridgeUntilItIsReset(t *testing.T) {
 		s.cli("backup create", backup)
 		here.fill("out", 0, 5, 8)
 		there.awaitDepth("in", 5)
+		here.awaitDepth("out", 0) // messages that are still in flight would cross again
 		node.Stop(syscall.SIGTERM)
 		check(os.RemoveAll(node.Dir))
 		if _, text, err := cluster.Run(t, "", "backup", "restore", backup, "--data", node.Dir); err != nil {
