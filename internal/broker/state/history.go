@@ -186,7 +186,10 @@ func (hs *historian) putRecord(a *address, s *subscription, mi uint32, head, not
 	hs.store.keepHead(record, head, note, hs.store.groupCode(mi))
 	hs.store.markCreated(record, nil)
 	hs.store.weigh(record) // at once, or it would count against the sends that follow in this entry
-	hs.store.retireIfFull(record)
+	// Records are rarely read, so a full chunk of them must not push waiting messages out of the cache.
+	if msg := hs.store.messages.At(record); placeOf(msg.seq) == chunkSize-1 {
+		hs.store.cache.makeCold(&hs.store.frames, hs.store.chunks.At(msg.chunk).frame)
+	}
 }
 
 // sentBy returns the commit that sent a message, or 0 if that wrote no record, and its index among the sends.
