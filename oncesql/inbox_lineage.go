@@ -209,7 +209,7 @@ func (e *entry) openWork(ctx context.Context, q querier, w *received.Work) error
 	}
 	// Between the function's commit and its earlyRow, its marker is visible.
 	const others = "SELECT 1 FROM {table} WHERE consumer = ? AND handled_at >= ? AND handled_at <> ? LIMIT 1"
-	early, err := hasRow(ctx, q, e.sql(others+shared[e.dialect]), placesOf(e.consumer), int64(unfinished), e.marker)
+	early, err := hasRow(ctx, q, e.sql(others+shared[e.dialect]), placesOf(e.consumer), unfinished, e.marker)
 	if err != nil {
 		return classifyOwn(ctx, e.wrap(err))
 	}
@@ -230,7 +230,7 @@ func (e *entry) checkNotRunning(ctx context.Context, q querier, name string) err
 		return nil
 	}
 	query := e.sql("SELECT 1 FROM {table}" + idRow + " AND handled_at >= ?" + shared[e.dialect])
-	running, err := hasRow(ctx, q, query, placesOf(e.consumer), workRow+name, int64(unfinished))
+	running, err := hasRow(ctx, q, query, placesOf(e.consumer), workRow+name, unfinished)
 	if !running {
 		return classifyOwn(ctx, e.wrap(err))
 	}

@@ -65,7 +65,9 @@ func serveFullQueues(t *testing.T, policy string) {
 	cluster.CLI(t, c.Nodes[0].Admin, "", "policy", "set", "#", "max-messages=1", "when-full="+policy)
 	cluster.CLI(t, c.Nodes[0].Admin, "", "policy", "set", "in.#", "max-messages=1000", "max-failures=1")
 	s := must(c.Dial(c.URLs(), nil).OpenSession(ctx, nil))
-	send := func(to, replyTo string) { c.Check(must(s.Sender(ctx, to)).Send(ctx, &oncemq.Message{ReplyTo: replyTo})) }
+	send := func(to, replyTo string) {
+		c.Check(must(s.Sender(ctx, to)).Send(ctx, &oncemq.Message{ReplyTo: replyTo}))
+	}
 	take := func(queue string, n int) {
 		in := must(s.NewReceiver(ctx, queue, nil))
 		for range n {
