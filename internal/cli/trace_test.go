@@ -6,10 +6,13 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 func traceTellsTheStory(o operator, n testNode) {
+	// An earlier queue of this name leaves a gap in its history.
+	o.all("queue create story.parked", "msg send story.parked old", "queue delete story.parked --yes")
 	o.all("policy set story.* history=1h", "queue create story.in", "msg send story.in figs --id order-1")
 	const waiting = "now                  waits in story.in at position 1, delivery-count 0\n"
 	if got := o.run(exitOK, "trace order-1 --in story"); !strings.HasPrefix(got, waiting) {
@@ -44,7 +47,9 @@ yyyy-mm-dd hh:mm:ss  │  moved from story.out to story.parked by ANONYMOUS
 now                  │  waits in story.parked at position 1, delivery-count 0
                      └─ receipt-1 in story.out (found by its correlation-id)
 now                     waits in story.out at position 2, delivery-count 0
-`, "history is empty in story.parked", "history reaches back to ")
+`, "history reaches back to ", "hh:mm:ss in story.parked")
+	wantText(o.T, "a history without a gap", coverageText(&admin.Chain{Reach: []admin.HistoryReach{{Queue: "new"}}}),
+		"history is empty in new")
 	wantText(o.T, "a consumed message", o.run(exitOK, "trace order-1 --in story -o json"),
 		`"messages":[]`, `"state":"consumed"`)
 	wantText(o.T, "an unknown ID", o.run(exitFailed, "trace order-0 --in story"), "no queue has", "history reaches")
