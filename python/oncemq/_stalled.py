@@ -21,13 +21,14 @@ class StalledCallers:
     def __init__(self) -> None:
         self._full: dict[str, tuple[float, float]] = {}  # the times of the first and the last failed attempt
 
-    def check(self, reply_to: str) -> None:
-        """Raise Reject if requests with that reply address must not be handled now."""
+    def rejection(self, reply_to: str) -> Reject | None:
+        """Return the reason if requests with that reply address must not be handled now."""
         now = time.monotonic()
         self._full = {address: times for address, times in self._full.items() if now - times[1] <= _FORGOTTEN_AFTER}
         first, last = self._full.get(reply_to, (0, 0))
         if last - first >= _STALLED_AFTER and now - last < _STALLED_FOR:
-            raise Reject(f"the caller reads no replies: {reply_to} stays full")
+            return Reject(f"the caller reads no replies: {reply_to} stays full")
+        return None
 
     def note(self, reply_to: str, committed: bool, error: Exception | None) -> None:
         """Record how an attempt has ended."""

@@ -138,11 +138,14 @@ class Worker:
         """Run the handler and end its transaction. Return the handler's error if the message is not to blame."""
         awaited = not self._borrowed.waiter.threads
         tx.consumes(message)
+        if (request := tx.state.subject) and request.reply_to:
+            request.is_served = True
+            if rejection := self._callers.rejection(request.reply_to):
+                await tx.abort(Failure.of(rejection))
+                log.warning("a request in %r is rejected: %s", self._source.address, rejection)
+                return None
         handler = self._bind(tx, message)
         try:
-            if (request := tx.state.subject) and request.reply_to:
-                request.is_served = True
-                self._callers.check(request.reply_to)
             result = await handler() if awaited else handler()
         except Exception as error:
             if isinstance(error, Fatal) or self._borrowed.inherited():
