@@ -22,7 +22,7 @@ import (
 //	inside, before  in the broker's transaction: from the function, or instead of calling the inbox
 //	apart           from the function, outside any transaction
 //	twice           in a second SQL transaction, after a rollback
-//	anew            with twice: on another connection
+//	reconnect       with twice: on another connection
 //	commits         the function commits by itself
 //	retry           through a retry queue, and not straight back
 //	rebuilt, own    as a new message; with a duplicate ID of the worker's
@@ -46,7 +46,7 @@ func restoreWhatWasPutOff(b *books, w worker) {
 	if testkit.Long() {
 		ways = append(ways, "outbox retry", "outbox rebuilt", "outbox own", "record", "before", "before retry default",
 			"inside retry default", "record retry", "inside retry", "before default", "record twice", "outbox twice",
-			"inside apart retry", "inside apart retry default", "outbox twice anew", "outbox commits")
+			"inside apart retry", "inside apart retry default", "outbox twice reconnect", "outbox commits")
 		p.afterALongChainWithoutRows()
 		p.afterALongChain()
 		p.afterCleaning()
@@ -65,7 +65,7 @@ func restoreWhatWasPutOff(b *books, w worker) {
 func (p *putOff) throughRestores(way string) {
 	doubts := 0 // an inbox cannot tell that these copies are repeats
 	if strings.HasPrefix(way, "before retry") || way == "outbox own" || strings.Contains(way, "apart") ||
-		strings.Contains(way, "anew") {
+		strings.Contains(way, "reconnect") {
 		doubts = 2
 	}
 	last := 2

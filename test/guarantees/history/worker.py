@@ -54,7 +54,7 @@ def roll_back_once(message: oncemq.Message, way: str) -> None:
     if "record" in way:
         with kept.transaction(force_rollback=True):
             inbox.record(kept, message)
-    elif "anew" in way:
+    elif "reconnect" in way:
         with connect() as other, contextlib.suppress(LookupError):
             inbox.handle(other, message, conflict)
     else:
