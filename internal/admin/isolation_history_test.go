@@ -39,11 +39,6 @@ func TestRecordsStayWithinTheGrantsOfTheirQueue(t *testing.T) {
 func TestNewHolderOfANameGetsNoRecordsOfTheOldAddress(t *testing.T) {
 	t.Parallel()
 	x := newIsolation(t, command.Level, 1, map[string]int{})
-	grant := func(pattern string) {
-		team, _ := x.Machine.Access(command.Subject{Name: "team"})
-		team.Grants = []command.Grant{{Pattern: pattern, Perms: command.AllPerms}}
-		x.must(&command.AccessPut{Subject: team.Subject, Revision: team.Revision, Access: team.Access})
-	}
 	wantAccess := func(name string, want bool) {
 		t.Helper()
 		plants := x.recorded(name)
@@ -67,17 +62,61 @@ func TestNewHolderOfANameGetsNoRecordsOfTheOldAddress(t *testing.T) {
 		}
 	}
 	queue, topic := ownedQueues[0], ownedTopics[0]
-	grant("#")
+	x.grantAll("#")
 	x.purgeIntoHistories()
 	x.must(&command.QueueDelete{Name: queue}, &command.QueueCreate{Name: queue})
 	x.must(&command.QueueDelete{Name: topic}, &command.QueueCreate{Name: topic, Routing: command.Multicast})
 	wantAccess(queue, true)
 	wantAccess(topic, true)
-	grant("elsewhere")
-	grant("#")
+	x.grantAll("elsewhere")
+	x.grantAll("#")
 	wantAccess(queue, false)
 	wantAccess(topic, false)
 	wantAccess(ownedQueues[1], true)
+}
+
+func TestOnlyAnEarlierManagerErasesTheRecordsOfADeletedAddress(t *testing.T) {
+	t.Parallel()
+	queue := ownedQueues[0]
+	for _, isNewHolder := range []bool{false, true} {
+		for _, way := range []string{"purge", "move", "history", "history-bytes"} {
+			x := newIsolation(t, command.Level, 1, map[string]int{})
+			x.grantAll("#")
+			x.purgeIntoHistories()
+			x.must(&command.QueueDelete{Name: queue}, &command.QueueCreate{Name: queue})
+			if isNewHolder {
+				x.grantAll("elsewhere")
+				x.grantAll("#")
+			}
+			before := x.Machine.History(queue)
+			status, answer := x.erase(queue, way)
+			isKept := x.Machine.History(queue).Records == before.Records
+			if isKept != isNewHolder || (status == http.StatusForbidden) != isNewHolder {
+				t.Errorf("%s by a new holder: %t; records kept: %t; %d %s", way, isNewHolder, isKept, status, answer)
+			}
+		}
+	}
+}
+
+// erase asks to erase records of an address, by the route or the policy setting with the name way.
+func (x *isolation) erase(address, way string) (status int, answer string) {
+	h, route := x.Machine.History(address), Path("queues", command.HistoryName(address), way)
+	switch way {
+	case "purge":
+		return x.request(http.MethodPost, route, nil)
+	case "move":
+		return x.request(http.MethodPost, route, Move{Incarnation: uint64(h.Incarnation), Positions: []uint64{h.First}})
+	case "history":
+		return x.request(http.MethodPut, Path("policies", address), Settings{way: 0})
+	}
+	return x.request(http.MethodPut, Path("policies", address), Settings{way: 1})
+}
+
+// grantAll replaces the user's grants.
+func (x *isolation) grantAll(pattern string) {
+	team, _ := x.Machine.Access(command.Subject{Name: "team"})
+	team.Grants = []command.Grant{{Pattern: pattern, Perms: command.AllPerms}}
+	x.must(&command.AccessPut{Subject: team.Subject, Revision: team.Revision, Access: team.Access})
 }
 
 func (x *isolation) purgeIntoHistories() {

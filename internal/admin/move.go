@@ -62,6 +62,9 @@ func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusConflict, errors.New("records cannot be consumed: use oncemq msg browse or msg replay"))
 		return
 	}
+	if len(body.Positions) > 0 && !a.mayErase(w, r, body.Positions) {
+		return
+	}
 	recorded, ok := read(a, w, r, func(v *state.View) bool { return v.History(c.From).Retention != 0 })
 	if !ok {
 		return

@@ -28,17 +28,23 @@ func (a *api) mayChangePolicy(w http.ResponseWriter, r *http.Request, name strin
 	no := change.check(who.permit)
 	switch {
 	case no == nil:
-		return true
+		return a.mayEraseIn(w, r, func(v *state.View) []string { return v.HistoriesShortenedBy(name, values) }, nil)
 	case no.why == "":
 		a.deny(w, r, no.permission, no.address)
 	default:
-		a.Logger.Warn("a policy would exceed its author's permissions", "event", "audit.denied",
-			"user", who.name, "permission", no.permission.String(), "right", no.permission.String(), "address", no.address,
-			"peer", r.RemoteAddr)
-		writeError(w, http.StatusForbidden,
-			fmt.Errorf("user %s needs the %s permission on %q for this change: %s", who.name, no.permission, no.address, no.why))
+		a.denyChange(w, r, no)
 	}
 	return false
+}
+
+// denyChange is deny for a permission that needs an explanation.
+func (a *api) denyChange(w http.ResponseWriter, r *http.Request, no *missingPermission) {
+	user := callerOf(r).name
+	a.Logger.Warn("a change would exceed its author's permissions", "event", "audit.denied",
+		"user", user, "permission", no.permission.String(), "right", no.permission.String(), "address", no.address,
+		"peer", r.RemoteAddr)
+	writeError(w, http.StatusForbidden,
+		fmt.Errorf("user %s needs the %s permission on %q for this change: %s", user, no.permission, no.address, no.why))
 }
 
 // policyChange is a proposed change of one policy, with the state to which it would apply.

@@ -149,7 +149,9 @@ func (a *api) deleteQueue(w http.ResponseWriter, r *http.Request) {
 }
 
 func (a *api) purgeQueue(w http.ResponseWriter, r *http.Request) {
-	a.changeQueue(w, r, "purged", &command.QueuePurge{Name: r.PathValue("name")})
+	if a.mayErase(w, r, nil) {
+		a.changeQueue(w, r, "purged", &command.QueuePurge{Name: r.PathValue("name")})
+	}
 }
 
 func (a *api) pauseQueue(w http.ResponseWriter, r *http.Request) {
