@@ -78,7 +78,7 @@ func pruneBackups(c *call) error {
 		own := byOrigin[origin]
 		label := cmp.Or(origin, "an unknown cluster")
 		// Each of these may be another cluster's last backup. A directory with no others is pruned as one series, because
-		// released scripts move encrypted backups there without their checksum files.
+		// scripts rely on that for the encrypted backups of v0.5.0.
 		if origin == "" && len(byOrigin) > 1 {
 			c.PrintErrf("warning: keeping %s of %s, up to %s; delete those that you no longer need\n",
 				counted(len(own), "backup"), label, own[len(own)-1])

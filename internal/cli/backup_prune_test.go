@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -119,7 +120,18 @@ func TestPruneCountsEachClusterSeparately(t *testing.T) {
 	}
 }
 
-// Release 0.5.0 wrote no checksum files.
+func TestEncryptedBackupNamesItsClusterWithoutItsChecksumFile(t *testing.T) {
+	t.Parallel()
+	quiet, busy := startNode(t, t.TempDir()), startNode(t, t.TempDir())
+	d := newBackupDir(t, true)
+	for i, n := range []testNode{quiet, busy, busy} {
+		d.create(n, i+1)
+		testkit.Must(t, os.Remove(d.checksumFile(i+1)))
+	}
+	d.wantAfterPrune("1", 1, 3)
+}
+
+// The encrypted backups of release 0.5.0 do not name their cluster.
 func TestBackupsOfAKnownClusterDisplaceNoneOfAnUnknownOne(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, t.TempDir())
@@ -127,13 +139,16 @@ func TestBackupsOfAKnownClusterDisplaceNoneOfAnUnknownOne(t *testing.T) {
 	for day := 1; day <= 3; day++ {
 		d.create(n, day)
 		testkit.Must(t, os.Remove(d.checksumFile(day)))
+		content, err := os.ReadFile(d.file(day))
+		testkit.Must(t, err)
+		testkit.Must(t, os.WriteFile(d.file(day), bytes.Replace(content, []byte("oncemq-origin"), []byte("x"), 1), 0o600))
 	}
 	d.wantAfterPrune("2", 2, 3)
 	d.create(n, 4)
 	d.create(n, 5)
 	d.wantAfterPrune("2", 2, 3, 4, 5)
-	testkit.Must(t, os.WriteFile(d.checksumFile(4), []byte("damaged"), 0o600))
-	d.wantAfterPrune("1", 2, 3, 4, 5)
+	testkit.Must(t, os.WriteFile(d.checksumFile(2), []byte("damaged"), 0o600))
+	d.wantAfterPrune("1", 2, 3, 5)
 }
 
 func TestOnlyAStoredAndVerifiedBackupIsRecorded(t *testing.T) {

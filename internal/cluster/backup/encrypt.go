@@ -22,6 +22,10 @@ func readInto(w io.Writer, r io.Reader, t target, recipients []age.Recipient) (I
 	if len(recipients) == 0 {
 		return read(io.TeeReader(r, w), t)
 	}
+	recipients, r, err := withLabel(r, recipients)
+	if err != nil {
+		return Info{}, err
+	}
 	encrypter, err := age.Encrypt(w, recipients...)
 	if err != nil {
 		return Info{}, fmt.Errorf("encrypting the backup: %w", err)

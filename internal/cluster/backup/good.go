@@ -73,9 +73,9 @@ func readChecksumFile(path string) (string, error) {
 	return string(text), err
 }
 
-// Origin names the cluster and the timeline of the backup at path, from its manifest or else from its checksum file.
-// It returns "" if the backup is encrypted or damaged, and has no checksum file. It returns an error if the file is no
-// backup, or if it needs a checksum file that is unreadable.
+// Origin names the cluster and the timeline of the backup at path, from its manifest, its encryption's header or its
+// checksum file. It returns "" if none of them tells. It returns an error if the file is no backup, or if it needs a
+// checksum file that is unreadable.
 func Origin(path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -87,6 +87,9 @@ func Origin(path string) (string, error) {
 	}
 	if s := newReader(f); s.begin() == nil {
 		return s.info.origin(), nil
+	}
+	if origin := readLabel(f); origin != "" {
+		return origin, nil
 	}
 	text, err := readChecksumFile(path)
 	return originPattern.FindString(text), err
