@@ -84,6 +84,9 @@ func serveFullQueues(t *testing.T, policy string) {
 			send("in."+name, unread)
 		}
 		send("in."+name, "other."+name)
+		send("in.shared."+name, "abandoned."+name)
+		send("abandoned."+name, "")
+		send("in.shared."+name, "last."+name)
 		startService(t, c, name, "in.shared."+name)
 		startService(t, c, name, "in."+name)
 	}
@@ -97,5 +100,12 @@ func serveFullQueues(t *testing.T, policy string) {
 	}
 	for _, name := range languages {
 		take("shared."+name, 2)
+	}
+	// An operator chooses whether a full queue holds up its senders, and the other choice loses no reply either.
+	cluster.CLI(t, c.Nodes[0].Admin, "", "policy", "set", "abandoned.*", "when-full=dead-letter")
+	for _, name := range languages {
+		take("last."+name, 1)
+		take("abandoned."+name, 1)
+		take("DLQ.abandoned."+name, 1)
 	}
 }
