@@ -129,6 +129,10 @@ func TestEncryptedBackupNamesItsClusterWithoutItsChecksumFile(t *testing.T) {
 		testkit.Must(t, os.Remove(d.checksumFile(i+1)))
 	}
 	d.wantAfterPrune("1", 1, 3)
+	whole, err := os.ReadFile(d.file(3))
+	testkit.Must(t, err)
+	testkit.Must(t, os.WriteFile(d.file(4), whole[:len(whole)-1], 0o600))
+	d.wantAfterPrune("1", 1, 3, 4)
 }
 
 // The encrypted backups of release 0.5.0 do not name their cluster.

@@ -88,7 +88,7 @@ func Origin(path string) (string, error) {
 	if s := newReader(f); s.begin() == nil {
 		return s.info.origin(), nil
 	}
-	if origin := readLabel(f); origin != "" {
+	if origin, _ := readLabel(f); origin != "" {
 		return origin, nil
 	}
 	text, err := readChecksumFile(path)
@@ -115,6 +115,9 @@ func Check(ctx context.Context, path string) error {
 		if _, err := f.Seek(0, io.SeekStart); err != nil {
 			return err
 		}
+	}
+	if _, isTruncated := readLabel(f); isTruncated {
+		return fmt.Errorf("%w: it is shorter than its header says", ErrCorrupt)
 	}
 	stream, encrypted, err := Decrypt(f, nil)
 	switch {

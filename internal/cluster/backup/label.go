@@ -2,23 +2,25 @@ package backup
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"filippo.io/age"
 	"filippo.io/age/armor"
 )
 
-// An encrypted backup names its origin in a stanza of its age header, so that it can be pruned without its key or its
-// checksum file. Every reader of that format must ignore stanzas of an unknown type.
+// An encrypted backup has its origin and size in a stanza of its age header, so that it can be pruned without its key
+// or its checksum file. Every reader of that format must ignore stanzas of an unknown type.
 
 const labelType = "oncemq-origin"
 
-var labelPattern = regexp.MustCompile("(?m)^-> " + labelType + " (" + originPattern.String() + ")$")
+var labelPattern = regexp.MustCompile("(?m)^-> " + labelType + " (" + originPattern.String() + `) (\d{1,18})$`)
 
-// withLabel returns recipients that also write the origin of the backup in r, and a stream to read in place of r.
+// withLabel returns recipients that also write the label of the backup in r, and a stream to read in place of r.
 func withLabel(r io.Reader, recipients []age.Recipient) ([]age.Recipient, io.Reader, error) {
 	var start bytes.Buffer
 	s := newReader(io.TeeReader(r, &start))
@@ -26,15 +28,26 @@ func withLabel(r io.Reader, recipients []age.Recipient) ([]age.Recipient, io.Rea
 		return nil, nil, err
 	}
 	recipients = slices.Clone(recipients)
-	recipients[0] = labeller{recipients[0], s.info.origin()}
+	recipients[0] = labeller{recipients[0], fmt.Sprint(s.info.origin(), " ", int64(start.Len())+restBytes(&s.info))}
 	return recipients, io.MultiReader(&start, r), nil
 }
 
-// labeller adds the origin to a recipient's stanzas. As a recipient of its own, age would refuse it beside a
+// restBytes returns the size of the blocks that follow the manifest, if all data blocks are as large as they can be.
+func restBytes(info *Info) int64 {
+	const fileEnd, end = blockHead + 8, blockHead + 16
+	total := int64(end)
+	for _, f := range info.Manifest.Files {
+		blocks := (f.Bytes + dataBytes - 1) / dataBytes
+		total += f.Bytes + blocks*blockHead + fileEnd
+	}
+	return total
+}
+
+// labeller adds the label to a recipient's stanzas. As a recipient of its own, age would refuse it beside a
 // post-quantum key.
 type labeller struct {
 	age.Recipient
-	origin string
+	text string
 }
 
 // WrapWithLabels implements age.RecipientWithLabels.
@@ -44,18 +57,24 @@ func (l labeller) WrapWithLabels(fileKey []byte) (stanzas []*age.Stanza, kinds [
 	} else {
 		stanzas, err = l.Wrap(fileKey)
 	}
-	return append(stanzas, &age.Stanza{Type: labelType, Args: strings.Fields(l.origin)}), kinds, err
+	return append(stanzas, &age.Stanza{Type: labelType, Args: strings.Fields(l.text)}), kinds, err
 }
 
-// readLabel returns the origin in the header of an encrypted file, or "".
-func readLabel(f io.ReaderAt) string {
+// readLabel returns the origin in the header of an encrypted file, or "", and whether the file is shorter than the
+// binary form of that backup.
+func readLabel(f io.ReaderAt) (origin string, isTruncated bool) {
 	const maxHeader = 1 << 20
 	header, err := age.ExtractHeader(io.NewSectionReader(f, 0, maxHeader))
 	if err != nil {
 		header, _ = age.ExtractHeader(armor.NewReader(io.NewSectionReader(f, 0, maxHeader))) // nil if it is damaged
 	}
-	if found := labelPattern.FindSubmatch(header); found != nil {
-		return string(found[1])
+	found := labelPattern.FindSubmatch(header)
+	if found == nil {
+		return "", false
 	}
-	return ""
+	const nonce, chunk, tag = 16, 64 << 10, 16              // the sizes in age's payload
+	stream, _ := strconv.ParseInt(string(found[2]), 10, 64) // its form is checked
+	size := int64(len(header)) + nonce + stream + (stream+chunk-1)/chunk*tag
+	n, _ := f.ReadAt(make([]byte, 1), size-1)
+	return string(found[1]), n == 0
 }
