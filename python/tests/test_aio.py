@@ -166,6 +166,18 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
                 await asyncio.wait([asyncio.create_task(tx.receive(self.queue))])
         self.assertEqual(await self.take_all(), ["x"])
 
+    async def test_message_that_a_clean_up_discards_is_not_consumed(self):
+        for wrap in (asyncio.create_task, asyncio.shield, asyncio.gather):
+            await self.client.send(self.queue, "x")
+            with self.assertRaisesRegex(oncemq.RolledBack, "has not read"):
+                async with self.client.transaction() as tx:
+                    late = wrap(tx.receive(self.queue))
+                    await asyncio.wait([late])
+                    if not late.done():
+                        late.cancel()
+                    await late
+            self.assertEqual(await self.take_all(), ["x"])
+
     async def test_message_that_is_taken_from_its_task_is_consumed_unread(self):
         async def take_and_cancel(task):
             await asyncio.wait([task])
