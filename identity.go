@@ -33,6 +33,9 @@ func (d *Delivery) newUses() *received.Uses {
 	place := received.Locate(source, d.Message.To, d.Message.Annotations, d.inner.Tag())
 	place.Replay, _ = d.Message.Properties["oncemq_replay"].(string)
 	place.Redelivered = d.Redelivered()
+	if deaths := d.Message.Annotations["x-opt-oncemq-death"]; deaths != nil {
+		place.Deaths = fmt.Sprint(deaths)
+	}
 	return received.NewUses(place)
 }
 

@@ -193,6 +193,7 @@ func (b *Inbox) record(ctx context.Context, tx *sql.Tx, e *entry, uses *received
 		return false, err
 	}
 	uses.NoteRecorded(e.note(now), work)
+	noteRecord(tx, e, uses.Place(), work)
 	return true, nil
 }
 

@@ -68,7 +68,7 @@ func (a attempt) run(ctx context.Context, fn func(context.Context, *sql.Tx) erro
 	a.table = a.pinnedTo(before)
 	a.uses.NoteWorking(a.note(a.marker), a.job)
 	defer a.uses.NoteWorking("", nil)
-	inboxWork.Store(a.tx.Tx, a.newWorkIDs())
+	inboxWork.Store(a.tx.Tx, newWorkIDs(a.entry, a.place, a.call, a.job))
 	defer inboxWork.Delete(a.tx.Tx)
 	if a.rights != allRights {
 		return a.workUnmarked(ctx, fn)

@@ -90,7 +90,8 @@ const maxMessage = 64 << 20
 
 // Add arranges for m to be sent to m.To if tx commits. It neither modifies nor retains m. If m has no DuplicateID, the
 // sent message gets a new one. So does a received message whose ID is used up, as by an inbox. In an inbox's function,
-// that ID follows from the handled message and the content of m. Elsewhere it is random.
+// or after tx has recorded a delivery, that ID follows from the handled message and the content of m. Elsewhere, and
+// for a redelivered message, it is random.
 //
 // The TTL and DeliveryDelay count from this call. A message that expires in the table expires on its arrival at
 // the broker.
@@ -108,7 +109,7 @@ func (o *Outbox) Add(ctx context.Context, tx *sql.Tx, m *oncemq.Message) error {
 	if err != nil {
 		return err
 	}
-	if err = identify(tx, &own, workOf(tx, m)); err == nil {
+	if err = identify(ctx, tx, &own, recordedWorkOf(m)); err == nil {
 		err = o.add(ctx, tx, own, row)
 	}
 	if err != nil {

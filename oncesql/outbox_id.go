@@ -2,6 +2,7 @@ package oncesql
 
 import (
 	"cmp"
+	"context"
 	"crypto/rand"
 	"database/sql"
 	"fmt"
@@ -14,7 +15,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
-// workIDs gives duplicate IDs to the messages that one call of an inbox's function adds to outboxes. If a database is
+// workIDs gives duplicate IDs to the messages that the work for one received message adds to outboxes. If a database is
 // restored and the work is done again, the same messages get the same IDs. Other content always gets another ID, so it
 // is never skipped.
 type workIDs struct {
@@ -28,38 +29,45 @@ type workIDs struct {
 // inboxWork maps the *sql.Tx of each running function of an inbox to its *workIDs.
 var inboxWork sync.Map
 
-func (a attempt) newWorkIDs() *workIDs {
-	work := fmt.Sprintf("%s %q %q %q %d %d", a.name, a.consumer, a.id, a.place.First, a.place.Position, a.call)
-	return &workIDs{work: work, job: a.job, added: map[string]int{}}
+// newWorkIDs gives no two deliveries of a message the same IDs, except through a replay. An earlier one may have
+// committed equal messages in another database, or after a rollback to a savepoint, and those are no repeats.
+func newWorkIDs(e *entry, place received.Place, call int, job *received.Work) *workIDs {
+	work := fmt.Sprintf("%s %q %q %q %d %d %s", e.name, e.consumer, e.id, place.First, place.Position, call, place.Deaths)
+	if place.Redelivered {
+		work = rand.Text()
+	}
+	return &workIDs{work: work, job: job, added: map[string]int{}}
 }
 
-// workOf returns the work of an inbox that adds m in tx, or nil.
-func workOf(tx *sql.Tx, m *oncemq.Message) *received.Work {
-	if found, ok := inboxWork.Load(tx); ok {
-		return found.(*workIDs).job
-	}
+// recordedWorkOf returns the work that has recorded the received message of which m is a copy, or nil.
+func recordedWorkOf(m *oncemq.Message) *received.Work {
 	_, recorded := cmp.Or(received.OriginOf(m.DuplicateID).Uses, received.OriginOfValue(m.ID).Uses).Work()
 	return recorded
 }
 
-// identify gives m its lineage, and a duplicate ID if it has none. work may be nil.
-func identify(tx *sql.Tx, m *oncemq.Message, work *received.Work) (err error) {
+// identify gives m its lineage, and a duplicate ID if it has none. work is the result of recordedWorkOf.
+func identify(ctx context.Context, tx *sql.Tx, m *oncemq.Message, work *received.Work) (err error) {
 	hasID := m.DuplicateID != ""
-	if !hasID {
-		if m.DuplicateID, err = defaultID(tx, *m); err != nil {
-			return err
-		}
+	running, isRunning := inboxWork.Load(tx)
+	if isRunning {
+		work = running.(*workIDs).job
+	}
+	switch {
+	case hasID:
+	case isRunning:
+		m.DuplicateID, err = running.(*workIDs).derive(*m)
+	default:
+		m.DuplicateID, work, err = idAfterRecord(ctx, tx, m, work)
+	}
+	if err != nil {
+		return err
 	}
 	setNotes(m, work.Sends(m.DuplicateID, hasID, received.NotesOf(m.Annotations)))
 	return nil
 }
 
-// defaultID returns a duplicate ID for a message that is added in tx without one.
-func defaultID(tx *sql.Tx, m oncemq.Message) (string, error) {
-	found, ok := inboxWork.Load(tx)
-	if !ok {
-		return rand.Text(), nil
-	}
+// derive returns the duplicate ID of the next message that the work adds.
+func (w *workIDs) derive(m oncemq.Message) (string, error) {
 	// These differ if m is a changed copy of a replayed message.
 	m.TTL = 0
 	m.ExpiresAt = time.Time{}
@@ -72,7 +80,7 @@ func defaultID(tx *sql.Tx, m oncemq.Message) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return found.(*workIDs).next(received.Hash(string(content), 32)), nil
+	return w.next(received.Hash(string(content), 32)), nil
 }
 
 func (w *workIDs) next(content string) string {

@@ -48,6 +48,7 @@ class TransactionSends:
     """The sends of a transaction, as the messages that it consumes see them."""
 
     count = 0
+    ended = False
     on_send: Callable[[], None] | None = None
     work: object = None  # the _lineage.Work of an inbox's function that runs for one of those
 
@@ -62,6 +63,7 @@ class Uses(str):
     """The ID that a message came with, and what the program has done with it. JSON takes it for a string."""
 
     expired = False  # it has expired in another queue, as in a retry queue
+    deaths = ""  # the moves that it has made, only for comparing; a replay adds none
     inbox_calls = 0
     likely_retries = 0  # those of inbox_calls that followed a failed one, with another connection
     retry_by: object = None  # the caller whose next call of an inbox would repeat the last
@@ -111,6 +113,7 @@ def locate(message: Message, annotations: Mapping[str, Any], key: bytes) -> None
     here = address = first = _queue_of(message._source)
     position = int.from_bytes(key[8:])
     if annotations:
+        uses.deaths = str(annotations.get("x-opt-oncemq-death", ""))
         left = annotations.get("x-opt-ORIG-QUEUE")
         left_at = annotations.get("x-opt-ORIG-MESSAGE-ID")
         if isinstance(left, str) and isinstance(left_at, int):

@@ -5,6 +5,7 @@ when it was put off, it must count only if the work sends it again. So it carrie
 docs/reference/amqp-extensions.md describes.
 """
 
+import copy
 import re
 import secrets
 import time
@@ -40,7 +41,8 @@ class Work:
         self._watched = watched
         self.name = digest(f"{_NEW_WORK.sub('', self._id)} {address} {first} {call}", _DIGITS) + mark
         """Is equal in all attempts, also for a replayed copy."""
-        if not watched and not message._uses.random_key:
+        self.is_first_record = not watched and not message._uses.random_key
+        if self.is_first_record:
             message._uses.random_key = secrets.token_hex(_DIGITS // 2)
         self.steps = [] if watched else [f"{self.name}.{message._uses.random_key}"]
         """Has the name, a dot and a key for each message that the work has sent."""
@@ -70,6 +72,12 @@ class Work:
         self.own_id = kind == "own"
         self.is_cut = len(self.lineage) >= _MAX_STEPS - 1
         self.had_rows = len(self.lineage) == _MAX_STEPS and (inbox, queue) == (self._inbox, self._queue)
+
+    def keyed_by(self, id: str) -> "Work":
+        """Return a copy of unwatched work for one message, with the key of its ID in place of the random one."""
+        keyed = copy.copy(self)
+        keyed.steps = [f"{self.name}.{digest(id, _DIGITS)}"]
+        return keyed
 
     def sends(self, message: Message, id: str, own_id: bool, only_here: bool = False) -> Message:
         """Note that the work sends the message with that ID, and return it with its lineage."""

@@ -8,7 +8,7 @@ from dataclasses import replace
 from ._connection import Connection, Send, Source
 from ._deadline import Deadline
 from ._errors import Error, Failure, IsTopic, RolledBack, TransactionEnded
-from ._identity import Parts, TransactionSends, Uses, field_to, with_same_id
+from ._identity import Parts, Uses, field_to, with_same_id
 from ._lineage import Work, in_transaction
 from ._message import Message, as_message
 from ._pool import BorrowedSession, Job, too_late
@@ -31,7 +31,7 @@ class TransactionCore:
         self._sources: dict[Source, Source] = {}  # what it reads in place of each topic
         self._reported = False  # whether commit or rollback has given the application a result
         self._parts = Parts(encode)
-        self._sends = TransactionSends()
+        self._sends = state.seen_sends
         self._consumed: dict[str, Message] = {}  # by duplicate ID
 
     def consumes(self, message: Message) -> None:

@@ -17,6 +17,7 @@ from ._errors import (
     Unavailable,
     without_frames,
 )
+from ._identity import TransactionSends
 from ._message import Message
 from ._pool import Job
 from ._sections import decode, expires_in
@@ -47,6 +48,7 @@ class TransactionState:
         self.reply_address = ""
         """If set, the transaction commits only on the connection that has this queue for replies."""
         self.before_receive: Callable[[Job], Awaitable[None]] | None = None
+        self.seen_sends = TransactionSends()
         self._timeout = timeout
         self._members: list[TransactionState] = []  # the absorbed transactions, which share its ID and result
         self._stopping = stopping
@@ -279,6 +281,7 @@ class TransactionState:
         for each in (self, *self._members):
             each.id = id
             each.result = result
+            each.seen_sends.ended = True
 
 
 def _decode(session: Session, connection: Connection, source: Source, arrival: Arrival) -> Message | None:

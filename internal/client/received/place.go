@@ -25,6 +25,8 @@ type Place struct {
 	// no part of its identity.
 	Replay      string
 	Redelivered bool
+	// Deaths describes the moves that it has made, in a form that is only for comparing. A replay adds none.
+	Deaths string
 }
 
 // IsDirect reports whether the message was sent to the queue that it was received from.

@@ -43,6 +43,8 @@ type Work struct {
 	Lineage Lineage
 	// MayRepeat is set if a restore may have undone an earlier attempt.
 	MayRepeat bool
+	// IsFirstRecord is set for the first UnwatchedWork of a delivery.
+	IsFirstRecord bool
 
 	id, inbox, queue string
 	unwatched        bool
@@ -111,13 +113,23 @@ func lineageStart(id string) string {
 func (u *Uses) UnwatchedWork(inbox, id string, call int) *Work {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	w := u.NewWork(inbox, id, call)
 	if u.key == "" {
 		u.key = Hash(rand.Text(), nameDigits)
+		w.IsFirstRecord = true
 	}
-	w := u.NewWork(inbox, id, call)
 	w.unwatched = true
 	w.steps = []string{w.Name + "." + u.key}
 	return w
+}
+
+// KeyedBy returns a copy of unwatched work for one message, whose ID is equal in all attempts. Its only step has the key
+// of that ID in place of the random one.
+func (w *Work) KeyedBy(id string) *Work {
+	return &Work{
+		Name: w.Name, Lineage: w.Lineage, MayRepeat: w.MayRepeat, id: w.id, inbox: w.inbox, queue: w.queue,
+		unwatched: true, steps: []string{w.Name + "." + Hash(id, nameDigits)},
+	}
 }
 
 // Root returns the name of the first work in the lineage, or else that of w.

@@ -20,6 +20,7 @@ from ._connections import Connections, close_connection, refuse_closed
 from ._database import Database, Dialect, adapt
 from ._late_sends import LateSends
 from ._ledger import Entry, consumer_keys
+from ._outbox_recorded import note_record
 from ._scope import ScopeChanges
 from ._table import Table
 
@@ -116,6 +117,7 @@ class _Core:
             await entry.close_work(database)
             new = not entry.obsolete
         entry.note_taken()
+        note_record(db, entry, message, new)
         if new:
             note_recorded(message, entry.note(), entry.work)
         else:

@@ -104,6 +104,10 @@ class Entry:
         if self.work and self.work.lineage and may_have_committed:
             await self._rows(database).add("early." + self.work.root)
 
+    async def add_step(self, database: Database, step: str) -> None:
+        """Record that one more message of the closed work counts."""
+        await self._rows(database).add("work." + step, 1)  # so that clean deletes it last
+
     def note_taken(self) -> None:
         """Note that the program can no longer put the message off instead of handling it."""
         if isinstance(self._message._uses, Uses):

@@ -14,6 +14,7 @@ from ._database import Database, Dialect, adapt
 from ._locks import check_locks, lock_group, order_key
 from ._outbox_id import default_id, with_lineage
 from ._outbox_parts import replace_rivals
+from ._outbox_recorded import identify_after_record
 from ._outbox_schema import OutboxTable
 from ._outbox_status import OutboxStatus, read_status
 from ._relay import Relay
@@ -42,9 +43,15 @@ class OutboxCore:
         check_target(address)
         given = as_message(message)
         message, row = for_outbox(address, given, duplicate_id, encode, default_id)
-        message = with_lineage(message, bool(row) or message.duplicate_id in (duplicate_id, given.duplicate_id))
+        own_id = bool(row) or message.duplicate_id in (duplicate_id, given.duplicate_id)
+        message = with_lineage(message, own_id)
         try:
-            await self._insert(adapt(db, awaited), address, message, row)
+            database = adapt(db, awaited)
+            await database.suit_pooler()
+            await database.require_transaction()
+            if not own_id:
+                message = await identify_after_record(db, database, address, given) or message
+            await self._insert(database, address, message, row)
         except Exception:
             if row:
                 row.forget()
@@ -52,8 +59,6 @@ class OutboxCore:
 
     async def _insert(self, database: Database, address: str, message: Message, row: Row | None) -> None:
         sections = encode(address, message)
-        await database.suit_pooler()
-        await database.require_transaction()
         await _check_size(database, len(sections))
         order = order_key(f"{address}\0{message.group_id or message.duplicate_id}")
         if row:
@@ -87,7 +92,9 @@ class Outbox(OutboxCore):
         """Arrange for the message to be sent if the open transaction of db commits.
 
         Without a duplicate ID it gets a new one. So does a received message whose ID is used up, as by an inbox.
-        In an inbox's function, that ID follows from the handled message and the content. Elsewhere it is random.
+        In an inbox's function or after record, that ID follows from the handled message and the content. Elsewhere, and
+        for a redelivered message, it is random.
+
         Messages with the same address and group_id arrive in commit order; for that, add locks the pair until the
         transaction ends. The ttl and the delay count from this call.
 

@@ -21,12 +21,18 @@ _running: ContextVar[tuple[str, Counter[str], Work | None] | None] = ContextVar(
 
 
 def name_work(table: str, consumer: str, id: str, message: Message) -> str:
-    """Return a name for this call of an inbox, which is empty unless the message was received."""
+    """Return a name for this call of an inbox, which is empty unless the message was received.
+
+    No two deliveries of a message get the same name, except through a replay. An earlier one may have committed equal
+    messages in another database, or after a rollback, and those are no repeats.
+    """
     if not isinstance(message._uses, Uses) or not message._place:
         return ""
     message._uses.inbox_calls += 1  # one handler may make several, as for two databases
+    if message.redelivered:
+        return secrets.token_hex(16)
     _, first, _, position = message._place
-    return repr((table, consumer, id, first, position, message._uses.inbox_calls))
+    return repr((table, consumer, id, first, position, message._uses.inbox_calls, message._uses.deaths))
 
 
 @contextlib.contextmanager
@@ -53,6 +59,16 @@ def default_id(address: str, message: Message) -> str:
     if running is None:
         return secrets.token_hex(16)
     work, added, _ = running
+    return derive_id(work, added, address, message)
+
+
+def is_in_function() -> bool:
+    """Return whether default_id derives its IDs."""
+    return _running.get() is not None
+
+
+def derive_id(work: str, added: Counter[str], address: str, message: Message) -> str:
+    """Return the ID of the next message of some work, and count its content in added."""
     # These differ if the message is a changed copy of a replayed one.
     properties = {key: each for key, each in message.properties.items() if key != "oncemq_replay"}
     bare = replace(message, properties=properties, ttl=None, _via=None, _inbox_notes="")

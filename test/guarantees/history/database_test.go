@@ -52,10 +52,13 @@ func TestReplayThroughAnInbox(t *testing.T) {
 		})
 	}
 	play("restore_go", restoreAndRedo, bookInGo)
-	play("outbox_go", restoreAnOutbox, passOnInGo)
-	play("outbox_python", restoreAnOutbox, func(b *books, queue string) func() {
-		return b.spawn(cluster.Python(b.t, "worker.py", "pass-on", b.URLs(), queue, b.url))
-	})
+	for _, way := range []string{"outbox", "recorded"} {
+		play(way+"_go", restoreAnOutbox, passOnInGo)
+		play(way+"_python", restoreAnOutbox, func(b *books, queue string) func() {
+			return b.spawn(cluster.Python(b.t, "worker.py", "pass-on", b.URLs(), queue, b.url))
+		})
+	}
+	play("second_database_go", redeliverToASecondDatabase, nil)
 	play("forward_go", forwardAgain, splitInGo)
 	play("forward_python", forwardAgain, func(b *books, queue string) func() {
 		return b.spawn(cluster.Python(b.t, "worker.py", "split", b.URLs(), queue, b.name))
@@ -140,6 +143,38 @@ func restoreAnOutbox(b *books, passOn worker) {
 	wantBooked(6)
 }
 
+// Each delivery of one message finds an empty inbox, as if it had gone to another database first. Its messages are new.
+func redeliverToASecondDatabase(b *books, _ worker) {
+	inbox, outbox := &oncesql.Inbox{DB: b.db, Consumer: "shards"}, &oncesql.Outbox{DB: b.db}
+	check(errors.Join(inbox.CreateTable(b.ctx), outbox.CreateTable(b.ctx)))
+	work := func(ctx context.Context, _ *oncemq.Tx, d *oncemq.Delivery) error {
+		must(b.db.Exec("DELETE FROM oncemq_inbox"))
+		check(oncesql.InTx(ctx, b.db, func(ctx context.Context, tx *sql.Tx) error {
+			must(inbox.RecordDelivery(ctx, tx, d))
+			return outbox.Add(ctx, tx, &oncemq.Message{To: b.name + ".done"})
+		}))
+		if !d.Redelivered() {
+			return d.Release(ctx)
+		}
+		return d.Reject(ctx, "closed")
+	}
+	awaitRejection := func() {
+		testkit.AwaitWithin(b.t, testkit.Patience, "the message is a dead letter", func() bool {
+			return b.depth("DLQ."+b.name) == 1
+		})
+	}
+	b.send(b.name, 5, 5, payment)
+	defer b.handle(b.name, 1, work)()
+	awaitRejection()
+	b.run("dlq retry --limit 1 DLQ."+b.name, "^1 ")
+	awaitRejection()
+	defer b.relay(outbox)()
+	testkit.AwaitWithin(b.t, testkit.Patience, "the outbox is empty", func() bool {
+		return must(outbox.Status(b.ctx)).Rows == 0
+	})
+	b.run("msg count "+b.name+".done", `^4\b`)
+}
+
 // A worker without an inbox splits each payment, and the inbox is at the next queue.
 func forwardAgain(b *books, split worker) {
 	const payments = 10
@@ -182,6 +217,12 @@ func (b *books) drain(queue string, w worker) {
 	if _, dead, _ := b.Nodes[0].Queue(b.ctx, "DLQ."+queue); dead {
 		b.t.Fatal("dead letters:\n", b.run("msg browse -o json --limit 1 DLQ."+queue, ".*")[0])
 	}
+}
+
+func (b *books) depth(queue string) int {
+	q, _, err := b.Nodes[0].Queue(b.ctx, queue)
+	check(err)
+	return int(q.Depth)
 }
 
 func (b *books) wantBooked(payments, times int) {
@@ -239,11 +280,20 @@ func passOnInGo(b *books, queue string) func() {
 	inbox, outbox := &oncesql.Inbox{DB: b.db, Consumer: "pass-on"}, &oncesql.Outbox{DB: b.db}
 	check(inbox.CreateTable(b.ctx))
 	return b.handle(queue, 4, func(ctx context.Context, _ *oncemq.Tx, d *oncemq.Delivery) error {
-		return inbox.Handle(ctx, d, func(ctx context.Context, tx *sql.Tx) error {
+		passOn := func(ctx context.Context, tx *sql.Tx) error {
 			same := *d.Message
 			same.To = b.name
 			fresh := &oncemq.Message{To: b.name, Value: same.Value, Properties: map[string]any{"a": 1, "b": 2}}
 			return errors.Join(outbox.Add(ctx, tx, &same), outbox.Add(ctx, tx, fresh), outbox.Add(ctx, tx, fresh))
+		}
+		if !strings.HasPrefix(queue, "recorded") {
+			return inbox.Handle(ctx, d, passOn)
+		}
+		return oncesql.InTx(ctx, b.db, func(ctx context.Context, tx *sql.Tx) error {
+			if fresh, err := inbox.RecordDelivery(ctx, tx, d); !fresh {
+				return err
+			}
+			return passOn(ctx, tx)
 		})
 	})
 }

@@ -175,12 +175,6 @@ func (p *putOff) replay(selector string, newWork bool) {
 	p.settle()
 }
 
-func (p *putOff) depth(queue string) int {
-	q, _, err := p.Nodes[0].Queue(p.ctx, queue)
-	check(err)
-	return int(q.Depth)
-}
-
 // settle looks along a message's way. It cannot miss one unless the worker has taken a message meanwhile.
 func (p *putOff) settle() {
 	taken := func() (records uint64) {

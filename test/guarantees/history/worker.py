@@ -31,6 +31,12 @@ def pass_on(db: Any, message: oncemq.Message) -> None:
         oncemq.sql.Outbox().add(db, queue.removesuffix(".first"), each)
 
 
+def record_and_pass_on(tx: oncemq.Transaction, message: oncemq.Message) -> None:
+    with kept.transaction():
+        if inbox.record(kept, message):
+            pass_on(kept, message)
+
+
 def split(tx: oncemq.Transaction, message: oncemq.Message) -> None:
     tx.send(target, message)
     tx.send(target, replace(message, body=-message.body))
@@ -101,4 +107,7 @@ with oncemq.connect(url) as client:
         kept = connect()
         inbox.create_table(kept)
         handlers = {"book": inbox.handler(connect, book), "pass-on": inbox.handler(connect, pass_on)}
-        client.consume(queue, handlers.get(job, put_off))
+        if queue.startswith("recorded"):
+            client.consume(queue, record_and_pass_on)
+        else:
+            client.consume(queue, handlers.get(job, put_off))

@@ -1,0 +1,86 @@
+package oncesql
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"database/sql"
+	"runtime"
+	"sync"
+	"time"
+	"weak"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/client/received"
+)
+
+// recordedWork is the work that follows Record or RecordDelivery in a transaction of the program.
+type recordedWork struct {
+	entry *entry
+	ids   *workIDs
+}
+
+// latestRecords maps a weak.Pointer[sql.Tx] to its latest *recordedWork, because the inbox does not see it end.
+var latestRecords sync.Map
+
+// noteRecord lets outboxes derive IDs from a delivery that tx has recorded. That holds only for a delivery's first
+// record: a later one may be a retry or be for another database, whose equal messages must not pass for repeats.
+func noteRecord(tx *sql.Tx, e *entry, place received.Place, job *received.Work) {
+	key := weak.Make(tx)
+	if !job.IsFirstRecord {
+		latestRecords.Delete(key)
+		return
+	}
+	if _, known := latestRecords.Swap(key, &recordedWork{e, newWorkIDs(e, place, 0, job)}); !known {
+		runtime.AddCleanup(tx, latestRecords.Delete, any(key))
+	}
+}
+
+// idAfterRecord returns a duplicate ID for a message that is added outside an inbox's function, and the work to name in
+// its lineage. copied is the result of recordedWorkOf.
+func idAfterRecord(
+	ctx context.Context, tx *sql.Tx, m *oncemq.Message, copied *received.Work,
+) (string, *received.Work, error) {
+	found, _ := latestRecords.Load(weak.Make(tx))
+	latest, ok := found.(*recordedWork)
+	if !ok || copied != nil && copied != latest.ids.job {
+		return rand.Text(), copied, nil
+	}
+	id, err := latest.ids.derive(*m)
+	if err != nil || copied == nil {
+		return id, nil, err
+	}
+	// The copy may come back. The broker would then skip the new one as a repeat, so the old one must count.
+	keyed := copied.KeyedBy(id)
+	if copied.MayRepeat {
+		if added, err := latest.tryToAddSteps(ctx, tx, keyed); !added {
+			return rand.Text(), copied, err
+		}
+	}
+	return id, keyed, nil
+}
+
+// tryToAddSteps leaves tx usable if a change of its role or search path has hidden the inbox's table.
+func (r *recordedWork) tryToAddSteps(ctx context.Context, tx *sql.Tx, w *received.Work) (added bool, err error) {
+	if err := r.entry.checkOpen(ctx, tx); err != nil {
+		return false, err
+	}
+	at := time.Now().UnixMilli() + 1 // so that Clean deletes them last
+	// SQLite cannot hide the table, and refuses a savepoint while the program reads the rows of a RETURNING clause.
+	if r.entry.dialect == sqlite {
+		err := r.entry.addSteps(ctx, tx, w.Steps(), at)
+		return err == nil, err
+	}
+	if _, err := r.entry.exec(ctx, tx, "SAVEPOINT oncesql_steps"); err != nil {
+		return false, err
+	}
+	failure := r.entry.addSteps(ctx, tx, w.Steps(), at)
+	end := "RELEASE SAVEPOINT oncesql_steps"
+	if failure != nil {
+		end = "ROLLBACK TO SAVEPOINT oncesql_steps"
+	}
+	if _, err := r.entry.exec(ctx, tx, end); err != nil {
+		return false, cmp.Or(failure, err)
+	}
+	return failure == nil, nil
+}

@@ -1,0 +1,56 @@
+"""The duplicate IDs that an outbox derives from a received message. Equal IDs make the broker skip a message."""
+
+import pytest
+from oncemq._sections import decode
+
+
+def ids(site):
+    return [decode(bytes(each)).duplicate_id for each in site.ask("SELECT message FROM oncemq_outbox ORDER BY seq")]
+
+
+def work_in_an_empty_inbox(site, message, records):
+    """The empty inbox stands for a restored database, or for another one."""
+
+    def work(db, message):
+        site.outbox.add(db, "out", "done")
+        site.outbox.add(db, "out", message)
+
+    site.ask("DELETE FROM oncemq_inbox")
+    if records:
+        with site.transaction() as db:
+            assert site.inbox.record(db, message)
+            work(db, message)
+    else:
+        assert site.inbox.handle(site.db, message, work)
+
+
+@pytest.mark.parametrize("records", [False, True])
+def test_only_a_replay_repeats_the_ids_of_another_delivery(site, client, cluster, records):
+    def deliver(commits):
+        with client.transaction() as tx:
+            work_in_an_empty_inbox(site, tx.receive(site.queue, timeout=600), records)
+            if not commits:
+                tx.rollback()
+
+    cluster.run("policy", "set", site.queue, "history=1h", "max-failures=2")
+    client.send(site.queue, "1")
+    deliver(commits=False)
+    deliver(commits=False)
+    client.send("elsewhere", "")  # its commit follows the rollback on the same connection
+    cluster.run("dlq", "retry", "DLQ." + site.queue)
+    deliver(commits=True)
+    assert len(set(ids(site))) == 6
+    cluster.run("msg", "replay", site.queue)
+    deliver(commits=True)
+    assert ids(site)[6] == ids(site)[4]
+
+
+@pytest.mark.parametrize("site", ["sqlite-dbapi"], indirect=True)
+def test_messages_can_be_added_while_rows_are_returned(site, client):
+    client.send(site.queue, "1")
+    with client.transaction() as tx, site.transaction() as db:
+        message = tx.receive(site.queue, timeout=600)
+        assert site.inbox.record(db, message)
+        for _ in db.execute("INSERT INTO done VALUES (1), (2), (3) RETURNING n"):
+            site.outbox.add(db, "out", message)
+    assert len(set(ids(site))) == 3
