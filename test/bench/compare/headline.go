@@ -82,6 +82,9 @@ func (p page) Losses() (text string) {
 			if name == kafkaLazy {
 				broker = "Kafka without syncing"
 			}
+			if name == singleArtemis {
+				broker = "Artemis on one node"
+			}
 			if strings.HasSuffix(w.id, spreadSuffix) || w.id == "W1/leader" {
 				broker += ", with nodes 2 ms apart"
 			}
@@ -110,14 +113,6 @@ func (p page) loss(w workload, name string) string {
 	return fmt.Sprintf("%s (%s)", w.name, strings.Fields(shown[w.kind()])[at])
 }
 
-// caveats says what a reader must know about the figures of a commit, for as long as the results have any.
-var caveats = map[string]string{
-	"2730b8c7": "The pipelined sends over TLS of OncemQ's Go client, with their quiet client, were measured at a later\n" +
-		"commit than their neighbours, and with the other brokers stopped.\n",
-	"bae1e54e": "Most figures without TLS, including those with nodes 2 ms apart, predate the fair queue,\n" +
-		"which gives connections turns in front of the log.\n",
-}
-
 // Provenance warns if the figures come from several commits or machines. It is empty after one full run.
 func (p page) Provenance() string {
 	about := strings.Join(slices.Collect(maps.Values(p.About)), "\n")
@@ -127,10 +122,9 @@ func (p page) Provenance() string {
 		return ""
 	}
 	text := "\n**These figures are not from one run,** but from several commits or machines.\n"
-	for _, commit := range slices.Sorted(maps.Keys(caveats)) {
-		if strings.Contains(about, "commit "+commit) {
-			text += caveats[commit]
-		}
+	if strings.Contains(p.About["tls"], "commit 2730b8c7") {
+		text += "Those over TLS are older than the others, and from another machine. Among them, the pipelined sends of\n" +
+			"OncemQ's Go client and their quiet client were measured later, with the other brokers stopped.\n"
 	}
 	return text
 }
@@ -144,7 +138,8 @@ func (r *results) readme(text string) (string, error) {
 		return "", fmt.Errorf("README.md has no section from %q to %q", begin, end)
 	}
 	p := page{r}
-	section := r.headlineTable() + p.Provenance()
+	section := r.headlineTable() + "\nThe first four rows are runs of " + p.RunTime("tls") +
+		" over TLS, with consumers. The others are short runs without TLS.\n" + p.Provenance()
 	if losses := p.Losses(); losses != "" {
 		section += "\nIn the whole comparison, **OncemQ loses** to:\n\n" + losses
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"text/template"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/cli/bench"
 )
@@ -14,11 +15,13 @@ import (
 //go:embed page.md.tmpl
 var pageTemplate string
 
-// explained maps a part to the commit of the measurement that its explanations in page.md.tmpl describe. The page
-// leaves them out for any other. After a new measurement, check the explanations and update the commit.
-var explained = map[string]string{
-	"peers": "bae1e54e", "distance-jms": "bae1e54e", "storage": "bae1e54e", "curves": "bae1e54e", "backlog": "bae1e54e",
-	"cliffs": "bae1e54e", "tls": "5b886021", "shapes": "df78420e",
+// explained returns the commit of the measurement that a part's explanations in page.md.tmpl describe. The page leaves
+// them out for any other. After a new measurement, check the explanations and update the commit.
+func explained(part string) string {
+	if part == "tls" {
+		return "5b886021"
+	}
+	return "c0978967"
 }
 
 // page provides the methods that page.md.tmpl calls.
@@ -51,7 +54,18 @@ func (p page) Measured() (text string) {
 
 // Explained reports whether the template's explanations apply to a part of the results.
 func (p page) Explained(part string) bool {
-	return explained[part] != "" && strings.Contains(p.About[part], "commit "+explained[part])
+	return strings.Contains(p.About[part], "commit "+explained(part))
+}
+
+// RunTime returns how long each run of a part took, such as "30 s".
+func (p page) RunTime(part string) string {
+	_, text, _ := strings.Cut(p.About[part], "runs of ")
+	text, _, _ = strings.Cut(text, " ")
+	d, err := time.ParseDuration(strings.TrimSuffix(text, "."))
+	if err != nil {
+		return "an unknown time"
+	}
+	return fmt.Sprint(d.Seconds(), " s")
 }
 
 func (p page) Rounds() int { return len(p.Runs[workloads[0].id][ours]) }

@@ -118,14 +118,24 @@ func TestOnlyFiguresOfSeveralRunsGetAWarning(t *testing.T) {
 func TestExplanationsAreLeftOutForAnotherMeasurement(t *testing.T) {
 	const explanation = "Why it loses"
 	r := storedResults(t)
-	r.About["peers"] = "commit " + explained["peers"]
-	r.About["tls"] = "commit " + explained["tls"]
+	r.About["peers"] = "commit " + explained("peers")
+	r.About["tls"] = "commit " + explained("tls")
 	if !strings.Contains(r.page(), explanation) {
 		t.Error("the measurement that is explained has no explanations")
 	}
 	r.About["peers"] = "commit 0000000"
 	if strings.Contains(r.page(), explanation) {
 		t.Error("explanations of old figures appear beside new ones")
+	}
+}
+
+func TestPageAndReadmeStateTheMeasuredRunTime(t *testing.T) {
+	r := storedResults(t)
+	r.About["tls"] = "2027-01-02, commit 1111111, 2 cores (A), go1.26; runs of 1m7s. NATS 2."
+	for _, text := range []string{r.page(), must(r.readme(read("../../../README.md")))} {
+		if !strings.Contains(text, " 67 s") {
+			t.Errorf("the run time is missing from %.80q", text)
+		}
 	}
 }
 
