@@ -32,7 +32,8 @@ func (v *View) RecordAccess(r *Reader, name string) RecordAccess {
 	x := RecordAccess{
 		user: r.User, browses: r.Permit.Allows(command.PermBrowse, name), manages: r.Permit.Allows(command.PermManage, name),
 	}
-	if !x.browses && !x.manages || r.Permit.Allows(command.PermManage, command.ClusterAddress) { // it could log in as anyone
+	// An administrator could log in as anyone.
+	if !x.browses && !x.manages || r.Permit.Allows(command.PermManage, command.ClusterAddress) {
 		return x
 	}
 	user, _ := v.access.subjectInfo(command.Subject{Name: r.User})

@@ -123,8 +123,8 @@ func (u *Uses) UnwatchedWork(inbox, id string, call int) *Work {
 	return w
 }
 
-// KeyedBy returns a copy of unwatched work for one message, whose ID is equal in all attempts. Its only step has the key
-// of that ID in place of the random one.
+// KeyedBy returns a copy of unwatched work for one message, whose ID is equal in all attempts. Its only step has the
+// key of that ID in place of the random one.
 func (w *Work) KeyedBy(id string) *Work {
 	return &Work{
 		Name: w.Name, Lineage: w.Lineage, MayRepeat: w.MayRepeat, id: w.id, inbox: w.inbox, queue: w.queue,
