@@ -199,6 +199,15 @@ class Connection(Channel):
             raise IsTopic
         return link
 
+    def probe(self, link: Receiver) -> None:
+        """Ask a receiver of attach_receiver for one waiting message. It has no credit once the node has answered."""
+        self._engine.ask_for(link, 1, drain=True)
+        self._flush()
+
+    async def await_probe(self, link: Receiver, deadline: Deadline) -> None:
+        """Wait for that answer, if it is due."""
+        await self._wait(lambda: link.ended or not link.credit, deadline)
+
     def reads(self, source: Source) -> bool:
         """Return whether the source is subscribed."""
         return source in self._receivers

@@ -2,6 +2,9 @@
 
 A plain subscription would end with each transaction, and miss what is published before the next. So transactions read
 a shared one, which a receiver without credit keeps in existence.
+
+If that ends, the next receive fails once. The exception is a subscription that only one transaction has read: a
+program that looks at a topic now and then expects only new messages, as from a plain subscription.
 """
 
 import logging
@@ -14,12 +17,14 @@ from dataclasses import dataclass, replace
 from ._amqp.links import Receiver
 from ._connection import Connection, Source
 from ._deadline import Deadline
+from ._errors import FORCED, RolledBack
 from ._pool import BorrowedSession, Job, Pool
 from ._session import Session
 from ._transaction_state import TransactionState
 
-_UNUSED = 60.0  # seconds after which a subscription ends, because its backlog would fill the topic
+_UNUSED = 60.0  # seconds after which a subscription with a backlog ends, because that would fill the topic
 _MOST = 200  # a node allows 256 links
+_ADVICE = "to miss no message, read a durable one as TOPIC::NAME"
 
 
 @dataclass
@@ -29,6 +34,7 @@ class _Subscription:
     link: Receiver
     reader: weakref.ref[TransactionState]
     used: float  # by time.monotonic
+    is_continued: bool = False  # a second transaction has read it
 
     def open_reader(self) -> TransactionState | None:
         reader = self.reader()
@@ -48,13 +54,17 @@ class Topics:
         keeper = self._keepers.get(os.getpid())
         return keeper is not None and topic in keeper.subscriptions
 
-    async def source_for(self, topic: Source, reader: TransactionState) -> Source:
-        """Return what the transaction must read in place of the topic. Raises Refused and Unavailable."""
+    async def source_for(self, topic: Source, reader: TransactionState) -> tuple[Source, RolledBack | None]:
+        """Return what the transaction must read in place of the topic. Raises Refused and Unavailable.
+
+        If messages may have been missed, it also returns the error with which the transaction must end.
+        """
         if self._pool.closed():
-            return topic
+            return topic, None
         keeper = self._keepers.get(os.getpid()) or self._keepers.setdefault(os.getpid(), _Keeper(self._pool))
         timeout = self._timeout
-        return await keeper.borrowed.run(lambda job: keeper.lend(job, topic, reader, job.deadline(timeout)))
+        source = await keeper.borrowed.run(lambda job: keeper.lend(job, topic, reader, job.deadline(timeout)))
+        return source, keeper.gaps.pop(topic, None)
 
 
 class _Keeper:
@@ -63,6 +73,7 @@ class _Keeper:
     def __init__(self, pool: Pool) -> None:
         self.borrowed = BorrowedSession(pool, finished=pool.closed)
         self.subscriptions: dict[Source, _Subscription] = {}
+        self.gaps: dict[Source, RolledBack] = {}  # the ends that no transaction has reported yet
 
     async def lend(self, job: Job, topic: Source, reader: TransactionState, deadline: Deadline) -> Source:
         session = job.session
@@ -70,6 +81,9 @@ class _Keeper:
 
         async def find_or_add(connection: Connection) -> _Subscription:
             connection.check()
+            if (known := self.subscriptions.get(topic)) and known.connection is connection:
+                await connection.await_probe(known.link, deadline)
+                known.used = time.monotonic()
             self._end_unused(session)
             if topic not in self.subscriptions:
                 source = replace(topic, transient=f"oncemq-python-{uuid.uuid4()}")
@@ -80,6 +94,7 @@ class _Keeper:
         subscription = await session.run(find_or_add, deadline)
         if subscription.open_reader() not in (None, reader):  # transactions that overlap each get every message
             return topic
+        subscription.is_continued |= subscription.reader() is not reader
         subscription.reader = weakref.ref(reader)
         subscription.used = time.monotonic()
         return subscription.source
@@ -90,11 +105,16 @@ class _Keeper:
                 self._end(session, topic, "its link was lost")
             elif each.open_reader():
                 each.used = time.monotonic()
-            elif time.monotonic() > each.used + _UNUSED or len(self.subscriptions) > _MOST:
+            elif each.link.arrived or len(self.subscriptions) > _MOST:
                 self._end(session, topic, "no transaction has read it lately")
+            elif time.monotonic() > each.used + _UNUSED:
+                each.used = time.monotonic()
+                each.connection.probe(each.link)
 
     def _end(self, session: Session, topic: Source, why: str) -> None:
         ended = self.subscriptions.pop(topic)
         ended.connection.detach(ended.link)
-        advice = "to miss no message, read a durable one as TOPIC::NAME"
-        session.log(logging.WARNING, f"the subscription to {topic.address!r} has ended, because {why}: {advice}")
+        text = f"the subscription to {topic.address!r} has ended, because {why}: {_ADVICE}"
+        if ended.is_continued:
+            self.gaps[topic] = RolledBack(text, FORCED)
+        session.log(logging.WARNING, text)

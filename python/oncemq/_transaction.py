@@ -103,7 +103,11 @@ class TransactionCore:
     async def _subscription(self, topic: Source) -> Source:
         assert self._topics
         if topic not in self._sources:
-            self._sources.setdefault(topic, await self._topics.source_for(replace(topic, queue_only=False), self.state))
+            source, gap = await self._topics.source_for(replace(topic, queue_only=False), self.state)
+            if gap:
+                await self.abort(None, gap)
+                raise copy.copy(gap)
+            self._sources.setdefault(topic, source)
         return self._sources[topic]
 
     async def undo_receive(self, ticket: object) -> None:

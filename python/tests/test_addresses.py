@@ -3,11 +3,13 @@
 import asyncio
 import contextlib
 import logging
+import threading
 import unittest
 from unittest import mock
 
 import nodes
 import oncemq.aio
+from oncemq._connection import Connection
 
 WAIT = 120
 PASSWORD = "a long password"
@@ -69,12 +71,45 @@ class BlockingTest(unittest.TestCase):
             self.finish(tx.commit())
         self.assertEqual(self.take(), [])
 
-    def test_unused_subscription_ends_with_a_warning(self):
+    def leave_unused(self):
+        """Return once the client has looked for a backlog, as it does after a minute."""
+
+        def probe(connection, link):
+            oncemq._topics._UNUSED = WAIT
+            real(connection, link)
+            probed.set()
+
+        real, probed = Connection.probe, threading.Event()
+        with mock.patch.object(Connection, "probe", probe), mock.patch("oncemq._topics._UNUSED", 0):
+            self.assertTrue(self.loop.run(asyncio.to_thread(probed.wait, WAIT)))
+
+    def test_subscription_of_one_transaction_ends_with_a_warning(self):
         self.subscribe()
         self.observer.send(self.name, "x")
-        with mock.patch("oncemq._topics._UNUSED", 0), self.assertLogs("oncemq", "WARNING") as logs:
+        with self.assertLogs("oncemq", "WARNING") as logs:
+            self.leave_unused()
             self.assertEqual(self.take(), [])
         self.assertIn("TOPIC::NAME", logs.output[0])
+
+    def test_unused_subscription_stays_while_it_is_empty(self):
+        self.subscribe()
+        self.take()
+        with self.assertNoLogs("oncemq", "WARNING"):
+            self.leave_unused()
+            self.assertEqual(self.take(), [])
+
+    def test_missed_messages_fail_the_next_transaction(self):
+        self.subscribe()
+        self.take()
+        self.observer.send(self.name, "missed")
+        self.leave_unused()
+        tx = self.client.transaction()
+        with self.assertRaisesRegex(oncemq.RolledBack, "TOPIC::NAME"):
+            self.receive(tx)
+        with self.assertRaises(oncemq.RolledBack):
+            self.finish(tx.commit())
+        self.observer.send(self.name, "next")
+        self.assertEqual(self.take(), ["next"])
 
     def ask(self, *addresses):
         for number, address in enumerate(addresses):
