@@ -59,7 +59,7 @@ func pruneBackupsCommand() *cobra.Command {
 It deletes only backups with the names that "backup create" chooses if it is given no FILE. It counts
 each cluster's backups separately, and also keeps the newest one of each that is intact.`, pruneBackups)
 	c.Flags().Uint64("keep", 0, "keep the newest `N` backups of each cluster; at least 1")
-	return c
+	return withYes(c)
 }
 
 func pruneBackups(c *call) error {
@@ -88,6 +88,12 @@ func pruneBackups(c *call) error {
 		surplus, err := c.surplusBackups(dir, own, own[count-min(keep, count)])
 		if err != nil {
 			return fmt.Errorf("nothing was deleted, because of the backups of %s: %w", label, err)
+		}
+		if origin == "" && len(surplus) > 0 {
+			c.PrintErrln("warning: these backups name no cluster, so all count as one cluster's")
+			if err := c.confirm("Delete %s?", counted(len(surplus), "backup")); err != nil {
+				return err
+			}
 		}
 		old = append(old, surplus...)
 		if len(byOrigin) > 1 {
