@@ -33,7 +33,7 @@ var inboxWork sync.Map
 // committed equal messages in another database, or after a rollback to a savepoint, and those are no repeats.
 func newWorkIDs(e *entry, place received.Place, call int, job *received.Work) *workIDs {
 	work := fmt.Sprintf("%s %q %q %q %d %d %s", e.name, e.consumer, e.id, place.First, place.Position, call, place.Deaths)
-	if place.Redelivered {
+	if place.Redelivered || place.Unfinished {
 		work = rand.Text()
 	}
 	return &workIDs{work: work, job: job, added: map[string]int{}}

@@ -64,6 +64,7 @@ class Uses(str):
 
     expired = False  # it has expired in another queue, as in a retry queue
     deaths = ""  # the moves that it has made, only for comparing; a replay adds none
+    unfinished = False  # its work may be done in part, although it does not count as redelivered
     inbox_calls = 0
     likely_retries = 0  # those of inbox_calls that followed a failed one, with another connection
     retry_by: object = None  # the caller whose next call of an inbox would repeat the last
@@ -83,6 +84,9 @@ class Uses(str):
 
     def __deepcopy__(self, memo: object) -> "Uses":
         return self
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        vars(self).update(state, unfinished=True)  # a pickled message may have been loaded and tried before
 
 
 @lru_cache
@@ -114,6 +118,8 @@ def locate(message: Message, annotations: Mapping[str, Any], key: bytes) -> None
     position = int.from_bytes(key[8:])
     if annotations:
         uses.deaths = str(annotations.get("x-opt-oncemq-death", ""))
+        mark = annotations.get("x-opt-oncemq-replay")
+        uses.unfinished = isinstance(mark, dict) and "unfinished" in mark
         left = annotations.get("x-opt-ORIG-QUEUE")
         left_at = annotations.get("x-opt-ORIG-MESSAGE-ID")
         if isinstance(left, str) and isinstance(left_at, int):

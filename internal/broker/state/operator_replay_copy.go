@@ -19,9 +19,10 @@ import (
 
 // The keys of a mark. docs/format/state.md describes them.
 const (
-	markReplay = "replay"
-	markWork   = "work"
-	markDeaths = "deaths"
+	markReplay     = "replay"
+	markWork       = "work"
+	markDeaths     = "deaths"
+	markUnfinished = "unfinished"
 
 	markSource            = "source"
 	markSourceIncarnation = "source-incarnation"
@@ -120,6 +121,10 @@ func newMark(
 	}
 	if deaths := overlay.Lookup(forward.DeathAnnotation); deaths != nil {
 		m.Long(markDeaths, int64(xxhash.Sum64(deaths)))
+	}
+	wasAbandoned := record.Reason != forward.Consumed && record.Attempts > 0
+	if !r.NewWork && (wasAbandoned || earlier.Lookup(markUnfinished) != nil) {
+		m.Long(markUnfinished, 1)
 	}
 	origin := originOf(r.Source, record, overlay)
 	m.Text(markSource, truncate(r.Source, maxDeathName))

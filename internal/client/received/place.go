@@ -25,6 +25,8 @@ type Place struct {
 	// no part of its identity.
 	Replay      string
 	Redelivered bool
+	// Unfinished is set for the replayed copy of a message that was delivered but not consumed.
+	Unfinished bool
 	// Deaths describes the moves that it has made, in a form that is only for comparing. A replay adds none.
 	Deaths string
 }
@@ -75,6 +77,7 @@ func Locate(source, to string, annotations map[string]any, tag []byte) Place {
 // place, so it means nothing on a message that a program has sent on.
 func (p *Place) takeOriginal(annotations map[string]any) {
 	mark, _ := annotations["x-opt-oncemq-replay"].(map[string]any)
+	p.Unfinished = mark["unfinished"] != nil
 	queue, marked := mark["queue"].(string)
 	position, _ := mark["position"].(int64)
 	if !marked || queueOf(queue) != p.First || uint64(position) != p.Position {

@@ -29,7 +29,7 @@ def name_work(table: str, consumer: str, id: str, message: Message) -> str:
     if not isinstance(message._uses, Uses) or not message._place:
         return ""
     message._uses.inbox_calls += 1  # one handler may make several, as for two databases
-    if message.redelivered:
+    if message.redelivered or message._uses.unfinished:
         return secrets.token_hex(16)
     _, first, _, position = message._place
     return repr((table, consumer, id, first, position, message._uses.inbox_calls, message._uses.deaths))
