@@ -40,7 +40,9 @@ type ReplayRequest struct {
 	ToID string `json:"to_id,omitempty"`
 	// NewWork changes the IDs of the copies, so that inboxes handle them again.
 	NewWork bool `json:"new_work,omitempty"`
-	DryRun  bool `json:"dry_run,omitempty"`
+	// SameWork keeps their IDs. A replay of consumed messages needs one of the two, unless it is a dry run or resumed.
+	SameWork bool `json:"same_work,omitempty"`
+	DryRun   bool `json:"dry_run,omitempty"`
 	// Partial allows a new replay although the history is not complete from Since on.
 	Partial bool `json:"partial,omitempty"`
 	// WaitMillis is how long to wait whenever the destination is full.

@@ -46,6 +46,17 @@ func parseReasons(names []string) (bits uint64, err error) {
 // asOfForm has the time from which ages count, and the incarnation and the end of the history.
 const asOfForm = "%d.%d.%d"
 
+// CheckWork refuses to repeat the work for consumed messages unless the operator has said how. That work sends its
+// messages again, and nothing can recognize all of those, so neither choice is a safe default.
+func (q *ReplayRequest) CheckWork() error {
+	reasons, err := parseReasons(q.Reasons)
+	if err != nil || q.Resume || q.NewWork || q.SameWork || reasons&(1<<forward.Consumed) == 0 {
+		return err
+	}
+	return errors.New("workers would handle these messages again, and repeat what they sent for them: " +
+		"add --same-work after a database restore, or --new-work after a bad release")
+}
+
 // parse checks what needs no cluster, and returns the replay. Ages count from now, unless the request has AsOf.
 // Subscriptions that are given by name are not looked up.
 func (q *ReplayRequest) parse(source string, now int64) (r command.Replay, err error) {
@@ -58,6 +69,12 @@ func (q *ReplayRequest) parse(source string, now int64) (r command.Replay, err e
 	}
 	if (q.Name != "" || q.Resume) && !bridgeName.MatchString(q.Name) {
 		return r, errors.New("a replay's name has 1 to 100 letters, digits, dots, hyphens and underscores")
+	}
+	if q.NewWork && q.SameWork {
+		return r, errors.New("choose either --same-work or --new-work")
+	}
+	if err := q.CheckWork(); err != nil && !q.DryRun {
+		return r, err
 	}
 	if q.AsOf != "" {
 		if _, err := fmt.Sscanf(q.AsOf, asOfForm, &now, &r.History, &r.End); err != nil || now >= command.MaxWall {

@@ -26,6 +26,8 @@ The copies arrive in their old order, get a new TTL and take no routes. A TIME i
 or a date or time of day such as "2026-03-01 09:00". It is in this machine's zone, unless it ends
 with one: "09:00 UTC", 09:00+02:00, "09:00 Europe/Berlin".
 
+Workers repeat their work for consumed messages, so replaying those needs --same-work or --new-work.
+
 The cluster remembers each replay. The same command continues it, from any machine, and sends each
 message once. To send messages a second time, give the replay a new --name.`
 
@@ -40,6 +42,7 @@ func replayCommands() []*cobra.Command {
 	f.String("id", "", "the `ID` of the subscription that they left, if several have its name")
 	f.String("to", "", "send to this `QUEUE` or TOPIC::NAME (default: where they were)")
 	f.String("to-id", "", "the `ID` of a subscription of the topic in --to, from \"sub ls -o wide\"")
+	f.Bool("same-work", false, "keep the copies' IDs, so that an inbox handles only those that it does not remember")
 	f.Bool("new-work", false, "change the copies' IDs, so that an inbox also handles those that it has handled before")
 	f.Bool("partial", false, "replay what the history has, even if it lacks messages of that time")
 	f.String("name", "", "the replay's `NAME`; needed to send messages a second time (default: from the other flags)")
@@ -85,6 +88,9 @@ func replayMessages(c *call) error {
 	if c.is("dry-run") || plan.State == admin.ReplayComplete || plan.Total == 0 {
 		return x.printOutcome(&plan, left)
 	}
+	if err := x.request.CheckWork(); err != nil {
+		return fmt.Errorf("nothing was sent: %w", err)
+	}
 	if err := c.confirm("Replay %s to %s?", counted(left, "message"), replayTarget(&plan.Replay)); err != nil {
 		return err
 	}
@@ -108,10 +114,11 @@ func newReplayer(c *call) (*replayer, error) {
 	x := &replayer{call: c, request: admin.ReplayRequest{
 		Name: cmp.Or(c.text("resume"), c.text("name")), Resume: c.text("resume") != "", SubscriptionID: c.text("id"),
 		Typed: c.text("since") + "/" + c.text("until"), Selector: c.text("selector"), To: c.text("to"),
-		ToID: c.text("to-id"), NewWork: c.is("new-work"), Partial: c.is("partial") || c.is("dry-run"),
+		ToID: c.text("to-id"), NewWork: c.is("new-work"), SameWork: c.is("same-work"),
+		Partial: c.is("partial") || c.is("dry-run"),
 	}}
 	q := &x.request
-	for _, flag := range strings.Fields("since until selector reason id to to-id new-work name resume") {
+	for _, flag := range strings.Fields("since until selector reason id to to-id same-work new-work name resume") {
 		switch {
 		case !c.Flags().Changed(flag):
 		case strings.Trim(c.text(flag), " []") == "": // a script's unset variable must not select everything
@@ -192,6 +199,20 @@ func replayTarget(r *admin.Replay) string {
 
 func withZone(t time.Time) string { return t.Local().Format(time.DateTime + " -07:00") }
 
+func (x *replayer) explainWork(r *admin.ReplayReport) {
+	switch {
+	case r.NewWork:
+		x.PrintErrln("the copies get new IDs, so an inbox handles all of them again")
+	case x.request.CheckWork() == nil:
+		x.PrintErrln("the copies keep their IDs, so an inbox skips those that it has handled")
+	case x.is("dry-run"):
+		x.PrintErrln("warning: without --dry-run, this needs --same-work or --new-work")
+	}
+	if x.request.SameWork {
+		x.PrintErrln("work that is done again also sends again: a message arrives twice unless it gets its old ID")
+	}
+}
+
 // explain says on standard error what the flags have turned out to mean.
 func (x *replayer) explain(r *admin.ReplayReport) {
 	since := "the start of the history"
@@ -208,11 +229,7 @@ func (x *replayer) explain(r *admin.ReplayReport) {
 	case r.Existed:
 		x.PrintErrf("%s began it at %s; it continues after %d sent\n", quoteIfUnsafe(r.User), withZone(r.Began), r.Sent)
 	}
-	if r.NewWork {
-		x.PrintErrln("the copies get new IDs, so an inbox handles all of them again")
-	} else {
-		x.PrintErrln("the copies keep their IDs, so an inbox skips those that it has handled; see --new-work")
-	}
+	x.explainWork(r)
 	for _, reason := range slices.Sorted(maps.Keys(r.OtherReasons)) {
 		x.PrintErrf("left out: %d %s; see --reason\n", r.OtherReasons[reason], reason)
 	}

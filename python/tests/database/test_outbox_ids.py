@@ -1,5 +1,7 @@
 """The duplicate IDs that an outbox derives from a received message. Equal IDs make the broker skip a message."""
 
+import pickle
+
 import pytest
 from oncemq._sections import decode
 
@@ -40,7 +42,7 @@ def test_only_a_replay_repeats_the_ids_of_another_delivery(site, client, cluster
     cluster.run("dlq", "retry", "DLQ." + site.queue)
     deliver(commits=True)
     assert len(set(ids(site))) == 6
-    cluster.run("msg", "replay", site.queue)
+    cluster.run("msg", "replay", "--same-work", site.queue)
     deliver(commits=True)
     assert ids(site)[6] == ids(site)[4]
 
@@ -54,3 +56,29 @@ def test_messages_can_be_added_while_rows_are_returned(site, client):
         for _ in db.execute("INSERT INTO done VALUES (1), (2), (3) RETURNING n"):
             site.outbox.add(db, "out", message)
     assert len(set(ids(site))) == 3
+
+
+@pytest.mark.parametrize("site", ["sqlite-dbapi"], indirect=True)
+@pytest.mark.parametrize("records", [False, True])
+def test_each_load_of_a_pickled_message_gives_other_ids(site, client, records):
+    client.send(site.queue, "1")
+    with client.transaction() as tx:
+        pickled = pickle.dumps(tx.receive(site.queue, timeout=600))
+    for _ in range(2):
+        work_in_an_empty_inbox(site, pickle.loads(pickled), records)
+    assert len(set(ids(site))) == 4
+
+
+@pytest.mark.parametrize("site", ["sqlite-dbapi"], indirect=True)
+def test_replay_of_unfinished_work_gives_other_ids(site, client, cluster):
+    cluster.run("policy", "set", site.queue, "history=1h")
+    client.send(site.queue, "1")
+    with client.transaction() as tx:
+        work_in_an_empty_inbox(site, tx.receive(site.queue, timeout=600), records=False)
+        tx.rollback()
+    client.send("elsewhere", "")  # its commit follows the rollback on the same connection
+    cluster.run("queue", "purge", site.queue)
+    cluster.run("msg", "replay", "--reason", "purged", site.queue)
+    with client.transaction() as tx:
+        work_in_an_empty_inbox(site, tx.receive(site.queue, timeout=600), records=False)
+    assert len(set(ids(site))) == 4

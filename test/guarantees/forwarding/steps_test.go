@@ -107,7 +107,9 @@ func (c *chain) replay() {
 		from.consume(c.ctx, func(d *oncemq.Delivery) error { return d.Accept(c.ctx) })
 	}
 	c.want.replay = fmt.Sprint("step-", len(c.story))
-	request := admin.ReplayRequest{Name: c.want.replay, To: to.queue, Reasons: []string{"consumed", "purged"}}
+	request := admin.ReplayRequest{
+		Name: c.want.replay, To: to.queue, Reasons: []string{"consumed", "purged"}, SameWork: true,
+	}
 	request.Partial = true // its history was off until now
 	c.equal("the copies", must(from.api.Replay(c.ctx, from.queue, request, func(admin.ReplayReport) {})).Sent, uint64(1))
 	c.want.apply(forward.Replay, from, "replayed", 0)

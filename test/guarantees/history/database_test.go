@@ -106,7 +106,7 @@ func restoreAndRedo(b *books, book worker) {
 
 	b.postgres("pg_restore", "--clean", "--dbname", b.url, dump)
 	b.wantBooked(payments/2, 1)
-	b.run("msg replay --since 1h "+b.name, fmt.Sprintf("^%d messages were", payments+1))
+	b.run("msg replay --same-work --since 1h "+b.name, fmt.Sprintf("^%d messages were", payments+1))
 	b.drain(b.name, book)
 	b.wantBooked(payments, 1)
 	b.t.Logf("restored to %d of %d payments; after the replay, each is booked once", payments/2, payments)
@@ -137,7 +137,7 @@ func restoreAnOutbox(b *books, passOn worker) {
 	wantBooked(3)
 	must(b.db.Exec("DELETE FROM oncemq_inbox WHERE consumer LIKE 'pass-on%'"))
 	b.run("queue dedup clear "+b.name, "")
-	b.run("msg replay "+source, "")
+	b.run("msg replay --same-work "+source, "")
 	wantBooked(3)
 	b.run("msg replay --new-work --name again "+source, "")
 	wantBooked(6)
@@ -164,6 +164,18 @@ func redeliverToASecondDatabase(b *books, _ worker) {
 		})
 	}
 	b.send(b.name, 5, 5, payment)
+	stop := b.handle(b.name, 1, func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
+		if d.Redelivered() {
+			return oncemq.RetryLater(errors.New("closed"))
+		}
+		return work(ctx, tx, d)
+	})
+	testkit.AwaitWithin(b.t, testkit.Patience, "the first delivery is handled", func() bool {
+		return must(outbox.Status(b.ctx)).Rows == 1
+	})
+	stop()
+	b.run("queue purge "+b.name, "")
+	b.run("msg replay --reason purged "+b.name, "^1 ")
 	defer b.handle(b.name, 1, work)()
 	awaitRejection()
 	b.run("dlq retry --limit 1 DLQ."+b.name, "^1 ")
@@ -172,7 +184,7 @@ func redeliverToASecondDatabase(b *books, _ worker) {
 	testkit.AwaitWithin(b.t, testkit.Patience, "the outbox is empty", func() bool {
 		return must(outbox.Status(b.ctx)).Rows == 0
 	})
-	b.run("msg count "+b.name+".done", `^4\b`)
+	b.run("msg count "+b.name+".done", `^5\b`)
 }
 
 // A worker without an inbox splits each payment, and the inbox is at the next queue.
@@ -188,7 +200,7 @@ func forwardAgain(b *books, split worker) {
 	b.send(source, 1, payments, payment)
 	wantBooked(1)
 	b.run("queue dedup clear "+b.name, "")
-	b.run("msg replay "+source, "")
+	b.run("msg replay --same-work "+source, "")
 	wantBooked(1)
 	b.run("msg replay --new-work --name whole "+source, "")
 	wantBooked(2)

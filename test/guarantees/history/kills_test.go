@@ -27,7 +27,7 @@ func TestReplayArrivesOnceAndInOrderThroughKills(t *testing.T) {
 	s.pass("orders", 1, orders)
 	s.run("policy set orders max-messages=1", "")
 
-	const command = "msg replay orders --since 1h --wait 10m"
+	const command = "msg replay --same-work orders --since 1h --wait 10m"
 	steady := s.start(command, "UTC")
 	s.Leader().AwaitDepth("orders", 1)
 	share := orders / (kills + 1)

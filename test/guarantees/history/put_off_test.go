@@ -170,7 +170,8 @@ func (p *putOff) restore(rounds int) {
 func (p *putOff) replay(selector string, newWork bool) {
 	p.runs++
 	must(p.api().Replay(p.ctx, p.name, admin.ReplayRequest{
-		Name: fmt.Sprint("run-", p.runs), Selector: fmt.Sprintf("n = %d AND %s", p.n, selector), NewWork: newWork,
+		Name: fmt.Sprint("run-", p.runs), Selector: fmt.Sprintf("n = %d AND %s", p.n, selector),
+		NewWork: newWork, SameWork: !newWork,
 	}, func(admin.ReplayReport) {}))
 	p.settle()
 }

@@ -43,10 +43,10 @@ func waitsForTheDecision(s *site) {
 	check(tx.Send(s.ctx, bills, order(2)))
 	check(tx.Prepare(s.ctx, "sale-1"))
 	check(from.Close(s.ctx))
-	s.run("msg replay sales", "^0 messages were")
+	s.run("msg replay --same-work sales", "^0 messages were")
 	check(s.client.CommitPrepared(s.ctx, "sale-1"))
 	s.run("trace order-1 --in sales|bills|ledger", "in transaction sale-1.*order-2 in bills.*order-2 in ledger")
-	s.run("msg replay sales", "^1 messages were")
+	s.run("msg replay --same-work sales", "^1 messages were")
 	s.wantWaiting("sales", 1)
 }
 
@@ -65,14 +65,14 @@ func survivesSlips(s *site) {
 }
 
 func continuesAsItBegan(s *site) {
-	const command = "msg replay full --since 1h --wait 0"
+	const command = "msg replay --same-work full --since 1h --wait 0"
 	s.pass("full", 1, 5)
 	s.run("policy set full max-messages=3", "")
 	s.fails(command, "is full.* 3 of 5 messages")
 	s.wantWaiting("full", 1, 2, 3)
 	s.consume("full", 3)
 	s.pass("full", 6, 7)
-	name := s.fails("msg replay full --since 70m", `continue that with --resume (\S+),`)[1]
+	name := s.fails("msg replay --same-work full --since 70m", `continue that with --resume (\S+),`)[1]
 	s.run("msg replay full --dry-run --resume "+name, "^2 messages would be")
 	s.run(command, "^2 messages were replayed to full, after 3 in earlier runs")
 	s.wantWaiting("full", 4, 5)
@@ -81,11 +81,18 @@ func continuesAsItBegan(s *site) {
 
 func needsANameToRepeat(s *site) {
 	s.pass("again", 1, 3)
+	s.run("msg replay again --dry-run", "needs --same-work or --new-work.*^3 messages would be")
+	s.fails("msg replay again --yes", "nothing was sent.*add --same-work")
+	s.fails("msg replay again --same-work --new-work", "choose either")
+	_, err := s.api().Replay(s.ctx, "again", admin.ReplayRequest{}, func(admin.ReplayReport) {})
+	if admin.StatusOf(err) != http.StatusBadRequest {
+		s.t.Errorf("a request that chooses no kind of work: %v", err)
+	}
 	s.run("msg replay again --new-work", "^3 messages were")
 	first := s.consume("again", 3)[0]
 	s.fails("msg replay again --new-work", "nothing was sent.*add a new --name")
-	s.run("msg replay again --name second", "an earlier replay.*^3 messages were")
-	s.run("msg replay again --name second", "warning: .* already complete.*^0 messages were")
+	s.run("msg replay --same-work again --name second", "an earlier replay.*^3 messages were")
+	s.run("msg replay --same-work again --name second", "warning: .* already complete.*^0 messages were")
 	s.fails("msg replay again --name second --new-work", "other options")
 	s.wantWaiting("again", 1, 2, 3)
 	second := s.consume("again", 3)[0]
@@ -100,7 +107,7 @@ func beginsOnce(s *site) {
 	var runs sync.WaitGroup
 	for i := range 8 {
 		runs.Go(func() {
-			request := admin.ReplayRequest{Since: fmt.Sprint(1+i%2, "h")}
+			request := admin.ReplayRequest{SameWork: true, Since: fmt.Sprint(1+i%2, "h")}
 			_, err := api.Replay(s.ctx, "race", request, func(admin.ReplayReport) {})
 			if err != nil && admin.StatusOf(err) != http.StatusConflict {
 				s.t.Error(err)
@@ -112,7 +119,7 @@ func beginsOnce(s *site) {
 }
 
 func reportsLosses(s *site) {
-	const command = "msg replay lost --wait 0"
+	const command = "msg replay --same-work lost --wait 0"
 	s.pass("lost", 1, 6)
 	s.run("policy set lost max-messages=2", "")
 	s.fails(command, "2 of 6")
@@ -130,29 +137,30 @@ func needsACompleteHistory(s *site) {
 	s.run("policy set late history=0", "")
 	s.pass("late", 1, 1)
 	s.run("policy set late history=1d", "")
-	s.fails("msg replay late --since 1h", "nothing was sent.*--partial")
+	s.fails("msg replay --same-work late --since 1h", "nothing was sent.*--partial")
 	cluster.Hold(5 * time.Millisecond)
 	s.pass("late", 2, 4)
 	s.run("msg replay late --dry-run", "needs a later --since, or --partial.*^3 messages would be")
-	since := s.fails("msg replay late --since 1h", `complete only since (\S+);`)[1]
+	since := s.fails("msg replay --same-work late --since 1h", `complete only since (\S+);`)[1]
 	s.run("msg replay late --dry-run --since "+since, "^3 messages would be")
 	s.run("msg rm $history.late -s n=3", "")
-	s.fails("msg replay late --since "+since, "--partial")
+	s.fails("msg replay --same-work late --since "+since, "--partial")
 	s.wantWaiting("late")
-	s.run("msg replay late --since 1h --partial", "warning: the history is complete only.*^2 messages were")
+	s.run("msg replay --same-work late --since 1h --partial",
+		"warning: the history is complete only.*^2 messages were")
 	s.wantWaiting("late", 2, 4)
 }
 
 func ignoresClaimedCopies(s *site) {
 	s.pass("claims", 1, 1)
-	s.run("msg replay claims", "^1 messages were")
+	s.run("msg replay --same-work claims", "^1 messages were")
 	replayed := s.consume("claims", 1)[0]
 	s.send("claims", 2, 2, func(n int) *oncemq.Message {
 		replayed.Value = int64(n)
 		return replayed
 	})
 	s.consume("claims", 1)
-	s.run("msg replay claims --name both", "^2 messages were")
+	s.run("msg replay --same-work claims --name both", "^2 messages were")
 	s.wantWaiting("claims", 1, 2)
 }
 
@@ -163,8 +171,8 @@ func selects(s *site) {
 	s.send("some", 6, 6, order)
 	s.run("msg rm some --limit 1", "")
 	third := time.UnixMilli(s.records("some", 6)[3].Time).In(time.FixedZone("", -5*3600)).Format(time.RFC3339Nano)
-	s.run("msg replay some -s n<>4 --since "+third, "left out: 1 removed.*^2 messages were")
-	s.run("msg replay some --since 2d --until "+third, "^2 messages were")
+	s.run("msg replay --same-work some -s n<>4 --since "+third, "left out: 1 removed.*^2 messages were")
+	s.run("msg replay --same-work some --since 2d --until "+third, "^2 messages were")
 	s.run("msg replay some --reason removed,purged", "^1 messages were")
 	s.wantWaiting("some", 3, 5, 1, 2, 6)
 	s.fails("msg replay some --since 2200-01-01", "in the future")
@@ -201,11 +209,11 @@ func keepsToItsSubscription(s *site) {
 	wantReceived("[[1 2] [2] [1 2]]")
 	s.fails("msg replay news.eu", "is a topic")
 	s.fails("msg replay news.eu::till --to news.eu", "is a topic")
-	s.run("msg replay news.eu::till", "^2 messages were")
+	s.run("msg replay --same-work news.eu::till", "^2 messages were")
 	wantReceived("[[1 2] [] []]")
-	s.run("msg replay news.#::archive", "^2 messages were")
+	s.run("msg replay --same-work news.#::archive", "^2 messages were")
 	wantReceived("[[] [] [1 2]]")
-	s.run("msg replay news.eu::till --to news.eu::picky", "^1 messages were.* 1 skipped")
+	s.run("msg replay --same-work news.eu::till --to news.eu::picky", "^1 messages were.* 1 skipped")
 	wantReceived("[[] [2] []]")
 }
 
@@ -214,13 +222,13 @@ func displacesNothing(s *site) {
 	s.run("policy set ring max-messages=3 when-full=ring", "")
 	s.send("ring", 9, 9, order)
 	s.run("route add back --from ring --to old", "")
-	s.fails("msg replay old --to ring --wait 0", "nobody reads .ring.*would push out")
+	s.fails("msg replay --same-work old --to ring --wait 0", "nobody reads .ring.*would push out")
 	s.wantWaiting("ring", 9, 1, 2)
 	s.wantWaiting("old")
 
 	s.run("policy set old last-value-key=n", "")
 	s.send("old", 2, 2, order)
-	s.run("msg replay old", "^2 messages were.* 1 skipped")
+	s.run("msg replay --same-work old", "^2 messages were.* 1 skipped")
 	s.wantWaiting("old", 2, 1, 3)
 	if newer := s.consume("old", 3)[0]; newer.Properties[forward.ReplayProperty] != nil {
 		s.t.Error("a copy has replaced a newer value")
@@ -242,7 +250,7 @@ func needsPermissions(s *site) {
 		}
 	}
 	ignore := func(admin.ReplayReport) {}
-	request := admin.ReplayRequest{Name: "fix", To: "redo", Selector: "secret IS NULL", WaitMillis: 600_000}
+	request := admin.ReplayRequest{Name: "fix", To: "redo", Selector: "secret IS NULL", WaitMillis: 600_000, SameWork: true}
 	for lacking, grants := range map[string]string{
 		"manage": "bank=browse,consume,send redo=send", "browse": "bank=manage redo=send",
 		"send": "bank=manage,browse,send redo=view",

@@ -37,7 +37,7 @@ func fillLists(t *testing.T, c *cluster.Cluster) {
 	for _, line := range []string{
 		"user add q --role client --password-file -", "limit set q queues=9 stored-bytes=5GiB send-rate=1000",
 		"token add q t --expires 1h", "role set q q=send", "policy set q max-messages=100 history=1h", "topic create t",
-		"queue create q", "queue create again", "msg send q old", "msg recv q", "msg replay q --to again",
+		"queue create q", "queue create again", "msg send q old", "msg recv q", "msg replay --same-work q --to again",
 		"queue create from", "msg send q held --duplicate-id d --id m",
 		"msg send q later --delay 1h", "msg send from moved", "msg move from q",
 		"queue create out", "queue create in", "bridge add q --from out --to " + c.URLs() + "/in",
