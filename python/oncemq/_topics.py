@@ -4,7 +4,7 @@ A plain subscription would end with each transaction, and miss what is published
 a shared one, which a receiver without credit keeps in existence.
 
 If that ends, the next receive fails once. The exception is a subscription that only one transaction has read: a
-program that looks at a topic now and then expects only new messages, as from a plain subscription.
+program that looks at a topic now and then expects gaps, as with a plain subscription.
 """
 
 import logging
@@ -34,7 +34,7 @@ class _Subscription:
     link: Receiver
     reader: weakref.ref[TransactionState]
     used: float  # by time.monotonic
-    is_continued: bool = False  # a second transaction has read it
+    is_continued: bool = False  # a second transaction has read it, or one that it replaces
 
     def open_reader(self) -> TransactionState | None:
         reader = self.reader()
@@ -94,20 +94,22 @@ class _Keeper:
         subscription = await session.run(find_or_add, deadline)
         if subscription.open_reader() not in (None, reader):  # transactions that overlap each get every message
             return topic
-        subscription.is_continued |= subscription.reader() is not reader
+        subscription.is_continued |= subscription.reader() is not reader or topic in self.gaps
         subscription.reader = weakref.ref(reader)
         subscription.used = time.monotonic()
         return subscription.source
 
     def _end_unused(self, session: Session) -> None:
         for topic, each in sorted(self.subscriptions.items(), key=lambda item: item[1].used):
+            is_unused = time.monotonic() > each.used + _UNUSED
+            is_one_off = topic.selector and not each.is_continued  # a selector for each request would pile up
             if each.link.ended or each.connection is not session.connection:
                 self._end(session, topic, "its link was lost")
             elif each.open_reader():
                 each.used = time.monotonic()
-            elif each.link.arrived or len(self.subscriptions) > _MOST:
+            elif each.link.arrived or (is_unused and is_one_off) or len(self.subscriptions) > _MOST:
                 self._end(session, topic, "no transaction has read it lately")
-            elif time.monotonic() > each.used + _UNUSED:
+            elif is_unused:
                 each.used = time.monotonic()
                 each.connection.probe(each.link)
 

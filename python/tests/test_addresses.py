@@ -101,13 +101,14 @@ class BlockingTest(unittest.TestCase):
     def test_missed_messages_fail_the_next_transaction(self):
         self.subscribe()
         self.take()
-        self.observer.send(self.name, "missed")
-        self.leave_unused()
-        tx = self.client.transaction()
-        with self.assertRaisesRegex(oncemq.RolledBack, "TOPIC::NAME"):
-            self.receive(tx)
-        with self.assertRaises(oncemq.RolledBack):
-            self.finish(tx.commit())
+        for _ in range(2):
+            self.observer.send(self.name, "missed")
+            self.leave_unused()
+            tx = self.client.transaction()
+            with self.assertRaisesRegex(oncemq.RolledBack, "TOPIC::NAME"):
+                self.receive(tx)
+            with self.assertRaises(oncemq.RolledBack):
+                self.finish(tx.commit())
         self.observer.send(self.name, "next")
         self.assertEqual(self.take(), ["next"])
 
