@@ -122,8 +122,10 @@ func newMark(
 	if deaths := overlay.Lookup(forward.DeathAnnotation); deaths != nil {
 		m.Long(markDeaths, int64(xxhash.Sum64(deaths)))
 	}
-	wasAbandoned := record.Reason != forward.Consumed && record.Attempts > 0
-	if !r.NewWork && (wasAbandoned || earlier.Lookup(markUnfinished) != nil) {
+	// Even a message that was never delivered may have had an earlier copy, whose work has failed.
+	// An operator consumes without a client, and does no work.
+	mayHaveFailed := record.Reason != forward.Consumed || record.Attempts > 1 || record.Client == ""
+	if !r.NewWork && (mayHaveFailed || earlier.Lookup(markUnfinished) != nil) {
 		m.Long(markUnfinished, 1)
 	}
 	origin := originOf(r.Source, record, overlay)

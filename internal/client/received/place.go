@@ -25,7 +25,7 @@ type Place struct {
 	// no part of its identity.
 	Replay      string
 	Redelivered bool
-	// Unfinished is set for the replayed copy of a message that was delivered but not consumed.
+	// Unfinished is set for the replayed copy of a message that was not consumed at its first delivery.
 	Unfinished bool
 	// Deaths describes the moves that it has made, in a form that is only for comparing. A replay adds none.
 	Deaths string
