@@ -71,7 +71,7 @@ func (q *ReplayRequest) parse(source string, now int64) (r command.Replay, err e
 		return r, errors.New("a replay's name has 1 to 100 letters, digits, dots, hyphens and underscores")
 	}
 	if q.NewWork && q.SameWork {
-		return r, errors.New("choose either --same-work or --new-work")
+		return r, errors.New("choose either same_work or new_work")
 	}
 	if err := q.CheckWork(); err != nil && !q.DryRun {
 		return r, err

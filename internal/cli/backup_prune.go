@@ -57,7 +57,8 @@ func nextBackupName(c *cobra.Command, dir string, now time.Time) string {
 func pruneBackupsCommand() *cobra.Command {
 	c := local("prune DIR", `Delete all but the newest backups in a directory
 It deletes only backups with the names that "backup create" chooses if it is given no FILE. It counts
-each cluster's backups separately, and also keeps the newest one of each that is intact.`, pruneBackups)
+each cluster's backups separately, and also keeps the newest one of each that is intact. If no backup
+names its cluster, all count together.`, pruneBackups)
 	c.Flags().Uint64("keep", 0, "keep the newest `N` backups of each cluster; at least 1")
 	return withYes(c)
 }

@@ -89,6 +89,9 @@ func replayMessages(c *call) error {
 		return x.printOutcome(&plan, left)
 	}
 	if err := x.request.CheckWork(); err != nil {
+		if plan.Existed {
+			return fmt.Errorf("nothing was sent: to continue that replay, use --resume %s", plan.Name)
+		}
 		return fmt.Errorf("nothing was sent: %w", err)
 	}
 	if err := c.confirm("Replay %s to %s?", counted(left, "message"), replayTarget(&plan.Replay)); err != nil {
@@ -118,6 +121,9 @@ func newReplayer(c *call) (*replayer, error) {
 		Partial: c.is("partial") || c.is("dry-run"),
 	}}
 	q := &x.request
+	if q.SameWork && q.NewWork {
+		return nil, fmt.Errorf("%w: choose either --same-work or --new-work", config.ErrUsage)
+	}
 	for _, flag := range strings.Fields("since until selector reason id to to-id same-work new-work name resume") {
 		switch {
 		case !c.Flags().Changed(flag):

@@ -250,7 +250,9 @@ func needsPermissions(s *site) {
 		}
 	}
 	ignore := func(admin.ReplayReport) {}
-	request := admin.ReplayRequest{Name: "fix", To: "redo", Selector: "secret IS NULL", WaitMillis: 600_000, SameWork: true}
+	request := admin.ReplayRequest{
+		Name: "fix", To: "redo", Selector: "secret IS NULL", WaitMillis: 600_000, SameWork: true,
+	}
 	for lacking, grants := range map[string]string{
 		"manage": "bank=browse,consume,send redo=send", "browse": "bank=manage redo=send",
 		"send": "bank=manage,browse,send redo=view",
