@@ -121,12 +121,7 @@ func (p page) Provenance() string {
 	if len(slices.Compact(sources)) < 2 {
 		return ""
 	}
-	text := "\n**These figures are not from one run,** but from several commits or machines.\n"
-	if strings.Contains(p.About["tls"], "commit 2730b8c7") {
-		text += "Those over TLS are older than the others, and from another machine. Among them, the pipelined sends of\n" +
-			"OncemQ's Go client and their quiet client were measured later, with the other brokers stopped.\n"
-	}
-	return text
+	return "\n**These figures are not from one run,** but from several commits or machines.\n"
 }
 
 // readme returns the README's text with its generated section replaced.

@@ -15,14 +15,9 @@ import (
 //go:embed page.md.tmpl
 var pageTemplate string
 
-// explained returns the commit of the measurement that a part's explanations in page.md.tmpl describe. The page leaves
-// them out for any other. After a new measurement, check the explanations and update the commit.
-func explained(part string) string {
-	if part == "tls" {
-		return "5b886021"
-	}
-	return "c0978967"
-}
+// explained is the commit of the measurement that the explanations in page.md.tmpl describe. The page leaves them out
+// for any other. After a new measurement, check the explanations and update the commit.
+const explained = "95b47ebd"
 
 // page provides the methods that page.md.tmpl calls.
 type page struct{ *results }
@@ -54,7 +49,7 @@ func (p page) Measured() (text string) {
 
 // Explained reports whether the template's explanations apply to a part of the results.
 func (p page) Explained(part string) bool {
-	return strings.Contains(p.About[part], "commit "+explained(part))
+	return strings.Contains(p.About[part], "commit "+explained)
 }
 
 // RunTime returns how long each run of a part took, such as "30 s".

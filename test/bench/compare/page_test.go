@@ -118,8 +118,8 @@ func TestOnlyFiguresOfSeveralRunsGetAWarning(t *testing.T) {
 func TestExplanationsAreLeftOutForAnotherMeasurement(t *testing.T) {
 	const explanation = "Why it loses"
 	r := storedResults(t)
-	r.About["peers"] = "commit " + explained("peers")
-	r.About["tls"] = "commit " + explained("tls")
+	r.About["peers"] = "commit " + explained
+	r.About["tls"] = "commit " + explained
 	if !strings.Contains(r.page(), explanation) {
 		t.Error("the measurement that is explained has no explanations")
 	}
