@@ -57,10 +57,11 @@ func nextBackupName(c *cobra.Command, dir string, now time.Time) string {
 func pruneBackupsCommand() *cobra.Command {
 	c := local("prune DIR", `Delete all but the newest backups in a directory
 It deletes only backups with the names that "backup create" chooses if it is given no FILE. It counts
-each cluster's backups separately, and also keeps the newest one of each that is intact. If no backup
-names its cluster, all count together.`, pruneBackups)
+each cluster's backups separately, and also keeps the newest one of each that is intact. It keeps all
+backups that name no cluster, unless you give --one-cluster.`, pruneBackups)
 	c.Flags().Uint64("keep", 0, "keep the newest `N` backups of each cluster; at least 1")
-	return withYes(c)
+	c.Flags().Bool("one-cluster", false, "count all backups as one cluster's, also those that name none or another")
+	return c
 }
 
 func pruneBackups(c *call) error {
@@ -74,32 +75,26 @@ func pruneBackups(c *call) error {
 		return err
 	}
 	kept, byOrigin := c.groupBackups(dir, names)
+	if c.is("one-cluster") && len(kept) > 0 {
+		byOrigin = map[string][]string{"this cluster": kept}
+	}
 	old := []string{}
 	for _, origin := range slices.Sorted(maps.Keys(byOrigin)) {
 		own := byOrigin[origin]
-		label := cmp.Or(origin, "an unknown cluster")
-		// Each of these may be another cluster's last backup. A directory with no others is pruned as one series, because
-		// scripts rely on that for the encrypted backups of v0.5.0.
-		if origin == "" && len(byOrigin) > 1 {
-			c.PrintErrf("warning: keeping %s of %s, up to %s; delete those that you no longer need\n",
-				counted(len(own), "backup"), label, own[len(own)-1])
+		if origin == "" { // each of these may be another cluster's last backup
+			c.PrintErrf("warning: keeping %s of an unknown cluster, up to %s; add --one-cluster if no other cluster "+
+				"uses this directory\n", counted(len(own), "backup"), own[len(own)-1])
 			continue
 		}
 		count := uint64(len(own))
 		surplus, err := c.surplusBackups(dir, own, own[count-min(keep, count)])
 		if err != nil {
-			return fmt.Errorf("nothing was deleted, because of the backups of %s: %w", label, err)
-		}
-		if origin == "" && len(surplus) > 0 {
-			c.PrintErrln("warning: these backups name no cluster, so all count as one cluster's")
-			if err := c.confirm("Delete %s?", counted(len(surplus), "backup")); err != nil {
-				return err
-			}
+			return fmt.Errorf("nothing was deleted, because of the backups of %s: %w", origin, err)
 		}
 		old = append(old, surplus...)
 		if len(byOrigin) > 1 {
 			c.PrintErrf("note: keeping %s of %s, up to %s\n",
-				counted(len(own)-len(surplus), "backup"), label, own[len(own)-1])
+				counted(len(own)-len(surplus), "backup"), origin, own[len(own)-1])
 		}
 	}
 	slices.Sort(old)

@@ -136,7 +136,7 @@ func TestEncryptedBackupNamesItsClusterWithoutItsChecksumFile(t *testing.T) {
 }
 
 // The encrypted backups of release 0.5.0 do not name their cluster.
-func TestBackupsOfAKnownClusterDisplaceNoneOfAnUnknownOne(t *testing.T) {
+func TestBackupsOfAnUnknownClusterArePrunedOnlyOnRequest(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, t.TempDir())
 	d := newBackupDir(t, true)
@@ -147,12 +147,16 @@ func TestBackupsOfAKnownClusterDisplaceNoneOfAnUnknownOne(t *testing.T) {
 		testkit.Must(t, err)
 		testkit.Must(t, os.WriteFile(d.file(day), bytes.Replace(content, []byte("oncemq-origin"), []byte("x"), 1), 0o600))
 	}
-	d.wantAfterPrune("2", 2, 3)
+	d.wantAfterPrune("1", 1, 2, 3)
+	execute(t, exitOK, "backup", "prune", d.path, "--keep", "2", "--one-cluster")
+	d.wantAfterPrune("1", 2, 3)
 	d.create(n, 4)
 	d.create(n, 5)
 	d.wantAfterPrune("2", 2, 3, 4, 5)
 	testkit.Must(t, os.WriteFile(d.checksumFile(2), []byte("damaged"), 0o600))
 	d.wantAfterPrune("1", 2, 3, 5)
+	execute(t, exitOK, "backup", "prune", d.path, "--keep", "1", "--one-cluster")
+	d.wantAfterPrune("9", 2, 5)
 }
 
 func TestOnlyAStoredAndVerifiedBackupIsRecorded(t *testing.T) {
