@@ -3,8 +3,7 @@
 A plain subscription would end with each transaction, and miss what is published before the next. So transactions read
 a shared one, which a receiver without credit keeps in existence.
 
-If that ends, the next receive fails once. The exception is a subscription that only one transaction has read: a
-program that looks at a topic now and then expects gaps, as with a plain subscription.
+If that ends, the next receive fails once, because messages may have been missed.
 """
 
 import logging
@@ -12,6 +11,7 @@ import os
 import time
 import uuid
 import weakref
+from collections import deque
 from dataclasses import dataclass, replace
 
 from ._amqp.links import Receiver
@@ -24,6 +24,7 @@ from ._transaction_state import TransactionState
 
 _UNUSED = 60.0  # seconds after which a subscription with a backlog ends, because that would fill the topic
 _MOST = 200  # a node allows 256 links
+_REMEMBERED_SELECTORS = 10_000  # of those that were used once; an older one counts as new
 _ADVICE = "to miss no message, read a durable one as TOPIC::NAME"
 
 
@@ -35,6 +36,10 @@ class _Subscription:
     reader: weakref.ref[TransactionState]
     used: float  # by time.monotonic
     is_continued: bool = False  # a second transaction has read it, or one that it replaces
+
+    def is_one_off(self) -> bool:
+        """Return whether its selector may be that of a single request. Such subscriptions would pile up."""
+        return bool(self.source.selector) and not self.is_continued
 
     def open_reader(self) -> TransactionState | None:
         reader = self.reader()
@@ -57,14 +62,19 @@ class Topics:
     async def source_for(self, topic: Source, reader: TransactionState) -> tuple[Source, RolledBack | None]:
         """Return what the transaction must read in place of the topic. Raises Refused and Unavailable.
 
-        If messages may have been missed, it also returns the error with which the transaction must end.
+        If messages may have been missed, it also returns the error with which the transaction must end. It does so
+        until forget_gap is called.
         """
         if self._pool.closed():
             return topic, None
         keeper = self._keepers.get(os.getpid()) or self._keepers.setdefault(os.getpid(), _Keeper(self._pool))
         timeout = self._timeout
         source = await keeper.borrowed.run(lambda job: keeper.lend(job, topic, reader, job.deadline(timeout)))
-        return source, keeper.gaps.pop(topic, None)
+        return source, keeper.gaps.get(topic)
+
+    def forget_gap(self, topic: Source) -> None:
+        """Note that a transaction has ended with the error of source_for."""
+        self._keepers[os.getpid()].gaps.pop(topic, None)
 
 
 class _Keeper:
@@ -74,6 +84,7 @@ class _Keeper:
         self.borrowed = BorrowedSession(pool, finished=pool.closed)
         self.subscriptions: dict[Source, _Subscription] = {}
         self.gaps: dict[Source, RolledBack] = {}  # the ends that no transaction has reported yet
+        self._one_offs: deque[tuple[Source, RolledBack]] = deque()  # the gaps of selectors that were used once
 
     async def lend(self, job: Job, topic: Source, reader: TransactionState, deadline: Deadline) -> Source:
         session = job.session
@@ -102,12 +113,11 @@ class _Keeper:
     def _end_unused(self, session: Session) -> None:
         for topic, each in sorted(self.subscriptions.items(), key=lambda item: item[1].used):
             is_unused = time.monotonic() > each.used + _UNUSED
-            is_one_off = topic.selector and not each.is_continued  # a selector for each request would pile up
             if each.link.ended or each.connection is not session.connection:
                 self._end(session, topic, "its link was lost")
             elif each.open_reader():
                 each.used = time.monotonic()
-            elif each.link.arrived or (is_unused and is_one_off) or len(self.subscriptions) > _MOST:
+            elif each.link.arrived or (is_unused and each.is_one_off()) or len(self.subscriptions) > _MOST:
                 self._end(session, topic, "no transaction has read it lately")
             elif is_unused:
                 each.used = time.monotonic()
@@ -117,6 +127,11 @@ class _Keeper:
         ended = self.subscriptions.pop(topic)
         ended.connection.detach(ended.link)
         text = f"the subscription to {topic.address!r} has ended, because {why}: {_ADVICE}"
-        if ended.is_continued:
-            self.gaps[topic] = RolledBack(text, FORCED)
+        self.gaps[topic] = gap = RolledBack(text, FORCED)
+        if ended.is_one_off():
+            self._one_offs.append((topic, gap))
+        if len(self._one_offs) > _REMEMBERED_SELECTORS:
+            oldest, its_gap = self._one_offs.popleft()
+            if self.gaps.get(oldest) is its_gap:
+                self.gaps.pop(oldest, None)
         session.log(logging.WARNING, text)

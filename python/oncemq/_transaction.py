@@ -106,6 +106,7 @@ class TransactionCore:
             source, gap = await self._topics.source_for(replace(topic, queue_only=False), self.state)
             if gap:
                 await self.abort(None, gap)
+                self._topics.forget_gap(topic)
                 raise copy.copy(gap)
             self._sources.setdefault(topic, source)
         return self._sources[topic]

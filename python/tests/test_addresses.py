@@ -83,24 +83,14 @@ class BlockingTest(unittest.TestCase):
         with mock.patch.object(Connection, "probe", probe), mock.patch("oncemq._topics._UNUSED", 0):
             self.assertTrue(self.loop.run(asyncio.to_thread(probed.wait, WAIT)))
 
-    def test_subscription_of_one_transaction_ends_with_a_warning(self):
-        self.subscribe()
-        self.observer.send(self.name, "x")
-        with self.assertLogs("oncemq", "WARNING") as logs:
-            self.leave_unused()
-            self.assertEqual(self.take(), [])
-        self.assertIn("TOPIC::NAME", logs.output[0])
-
     def test_unused_subscription_stays_while_it_is_empty(self):
         self.subscribe()
-        self.take()
         with self.assertNoLogs("oncemq", "WARNING"):
             self.leave_unused()
             self.assertEqual(self.take(), [])
 
     def test_missed_messages_fail_the_next_transaction(self):
         self.subscribe()
-        self.take()
         for _ in range(2):
             self.observer.send(self.name, "missed")
             self.leave_unused()
