@@ -179,7 +179,7 @@ func (s *Session) Starved() (address string, ok bool) {
 	return "", false
 }
 
-// IsHeld reports whether address is temporary, and so full that it holds one of the session's senders.
+// IsHeld reports whether address is so full that it holds one of the session's senders.
 func (s *Session) IsHeld(address string) bool {
 	for _, snd := range s.senders {
 		if snd.address == address && snd.link != nil && snd.link == snd.heldOn {

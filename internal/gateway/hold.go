@@ -47,8 +47,8 @@ func (p *Producer) HeldByPolicy() bool {
 	return p.pacing.holder != 0 && p.c.log.Holds(p.pacing.holder)
 }
 
-// HoldPort is a ProducerPort that can tell a full temporary address from other reasons to wait. A service needs that to
-// give up on a caller that reads no replies.
+// HoldPort is a ProducerPort that can tell a full address from other reasons to wait. A service needs that to
+// recognize a caller that reads no replies.
 type HoldPort interface {
 	// SetHeld reports whether such an address holds the producer. New credit ends a hold without this call.
 	SetHeld(held bool)
@@ -56,7 +56,7 @@ type HoldPort interface {
 
 func (p *Producer) announceHold() {
 	port, ok := p.port.(HoldPort)
-	if held := command.IsTemporary(p.address) && p.HeldByPolicy(); ok && held != p.pacing.announced {
+	if held := !p.anonymous() && p.HeldByPolicy(); ok && held != p.pacing.announced {
 		p.pacing.announced = held
 		port.SetHeld(held)
 	}

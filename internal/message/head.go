@@ -16,6 +16,7 @@ const (
 	headerTTL      = 2
 
 	propertyMessageID     = 0
+	propertyReplyTo       = 4
 	propertyExpiryTime    = 8
 	propertyGroupID       = 10
 	propertyGroupSequence = 11
@@ -107,6 +108,12 @@ func (h *Head) MessageID() Encoded {
 		return v
 	}
 	return nil
+}
+
+// ReplyTo returns the reply-to, which is empty if the message has none.
+func (h *Head) ReplyTo() []byte {
+	address, _ := listField(h.Properties, propertyReplyTo).Text()
+	return address
 }
 
 // GroupID returns the group-id, which is empty if the message has none.

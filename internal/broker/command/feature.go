@@ -298,4 +298,6 @@ const (
 	// KeepsHistory lets a policy keep the messages that have left an address, and a node report that its disk is tight.
 	// An address costs 64 bytes more.
 	KeepsHistory Feature = Level6
+	// BypassesCallers lets a consumer leave out the messages with one reply address for a while.
+	BypassesCallers Feature = Level6
 )

@@ -13,6 +13,7 @@ import (
 type history struct {
 	address *address
 	origin  string
+	earlier earlierRecords
 
 	// The historian derives the other fields.
 	first                uint64 // position of the oldest record
@@ -21,6 +22,26 @@ type history struct {
 	bytes                uint64 // estimated disk space of all records
 	heapIndex            [2]int
 	changed              bool // it is in historian.changed
+}
+
+// earlierRecords exempts the records of a deleted address from history-bytes once another address has taken its name.
+// Otherwise the users of the new one could push out records that they may neither read nor erase.
+type earlierRecords struct {
+	// successor is the incarnation of the newest address with the name, or 0 if there is none to exempt records from.
+	successor uint64
+	// The records before the position end are known to be exempt, and their messages have that many bytes.
+	end, bytes uint64
+}
+
+// limitedBytes returns the size that counts against history-bytes.
+func (h *history) limitedBytes() uint64 { return h.address.bytes - h.earlier.bytes }
+
+// noteSuccessor must be called when a is created, or the history of its name.
+func (ad *addressTable) noteSuccessor(a *address) {
+	if h := ad.histories.byOrigin[a.name]; h != nil {
+		h.earlier.successor = uint64(a.inc)
+		ad.markAddress(h.address)
+	}
 }
 
 // historyIndex finds the histories that have not been deleted.
@@ -45,6 +66,9 @@ func (ad *addressTable) historyOf(origin string) *history {
 	a := newAddress(ad.autoIncarnation(), command.HistoryName(origin), command.Anycast)
 	a.gapEnd = ad.gapEnd(origin)
 	ad.registerAddress(a)
+	if current := ad.byName[origin]; current != nil {
+		ad.noteSuccessor(current)
+	}
 	ad.markAddress(a)
 	ad.markAddressPosition(a)
 	return a.history

@@ -306,6 +306,7 @@ func (m *Machine) runTimers(steps int) {
 	limit := m.entry.steps + steps
 	m.sessions.expireSessions(limit)
 	m.endpoints.endHung(limit)
+	m.dispatcher.endBypasses(limit)
 	m.jobs.endAbandoned(limit)
 	m.jobs.runDisposals(limit)
 	m.senders.forgetLost(limit)

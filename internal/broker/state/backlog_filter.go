@@ -19,9 +19,9 @@ import (
 // scanned, so that no message is evaluated twice.
 type filter struct {
 	encoded  []byte
-	selector *selector.Selector
-	text     string   // the selector as the client wrote it; kept only for named subscriptions
-	scan     []uint64 // for each priority, the next sequence number to examine
+	selector *selector.Selector // nil for a link that has only a bypass
+	text     string             // the selector as the client wrote it; kept only for named subscriptions
+	scan     []uint64           // for each priority, the next sequence number to examine
 	key      match.Key
 	parked   bool // the link is parked, and scan is empty
 	// again holds the numbers to examine once more. The link cannot receive any other message before scan.

@@ -157,6 +157,8 @@ func (c *chaos) disposition() (d command.Disposition) {
 		d.Failed, d.UndeliverableHere = c.chance(50), c.chance(40)
 		if c.chance(30) {
 			d.Annotations = wrapMap(appendText(appendSymbol(nil, fmt.Sprint("k", c.n(3))), fmt.Sprint(c.n(9))), 2)
+		} else if c.sent%2 == 0 {
+			d.Annotations = bypassRequest
 		}
 	}
 	if d.Outcome == command.Rejected && c.chance(50) {
@@ -193,6 +195,8 @@ func (c *chaos) message() []byte {
 	}
 	if c.chance(40) || c.crowd {
 		m = grouped(fmt.Sprint("g", c.n(3)), c.chance(15), m)
+	} else if c.sent%3 != 0 {
+		m = fromCaller(fmt.Sprint("r", c.sent%3), []string{"", "", "", "g0"}[c.sent%4], m)
 	}
 	if c.chance(20) {
 		if ms := int64(1 + c.n(3)*1500); c.sent%2 == 0 {

@@ -289,7 +289,8 @@ var assigners = map[string]map[string]string{
 			"releasedBytes remaining restricted returned",
 	},
 	"link": {
-		"links":      "byteCredit conn credit creditRecord ended id lastConsumer persistence settleBy slot sub timer",
+		"links": "byteCredit conn credit creditRecord ended id lastConsumer persistence settleBy slot sub timer " +
+			"bypass bypassRecord filter",
 		"store":      "first held last oldestSince",
 		"backlog":    "groups groupsOwned",
 		"dispatcher": "announced dispatched failureCounted oldestSince",
@@ -297,7 +298,7 @@ var assigners = map[string]map[string]string{
 			"session shares sub",
 		"load": "announced bridge byteCredit conn credit creditRecord dispatched ended failureCounted filter " +
 			"first graceRule groupsOwned held id last name number persistence presettled returnRule session " +
-			"lastConsumer settleBy shares sub",
+			"bypassRecord lastConsumer settleBy shares sub",
 	},
 }
 

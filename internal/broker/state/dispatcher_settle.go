@@ -134,7 +134,9 @@ func (dp *dispatcher) modify(l *link, di uint32, d *command.Disposition) {
 	if d.Failed {
 		mode = returnFailed
 	}
-	if len(d.Annotations) > 0 && len(d.Annotations) <= msgcodec.MaxOverlay {
+	if dp.asksForBypass(d) {
+		dp.bypassCaller(l, dp.store.deliveries.At(di).message)
+	} else if len(d.Annotations) > 0 && len(d.Annotations) <= msgcodec.MaxOverlay {
 		dp.store.annotate(l.sub, di, d.Annotations)
 	}
 	if d.UndeliverableHere && !dp.backlog.exclude(l, di) { // too many other links have already refused it

@@ -50,20 +50,20 @@ func (v *View) RecordAccess(r *Reader, name string) RecordAccess {
 // need manage, except for its own user. If the address has been deleted, the permissions must be older than the record:
 // later ones were meant for another address with that name.
 func (x *RecordAccess) Allows(r *forward.Record) bool {
-	left, exists := x.originOf(r)
+	left, exists := leftFrom(r, x.current)
 	browses := x.browses && (exists || x.browsesSince < left)
 	manages := x.manages && (exists || x.managesSince < left)
 	owns := r.Owner == x.user && x.userSince < left
 	return browses && (r.SubscriptionID == 0 || owns || manages)
 }
 
-// originOf returns the log index at which a record's message left, and whether its address still exists.
-func (x *RecordAccess) originOf(r *forward.Record) (left uint64, exists bool) {
+// leftFrom returns the log index at which a record's message left, and whether its address has the incarnation current.
+func leftFrom(r *forward.Record, current uint64) (left uint64, exists bool) {
 	committed, _ := command.SplitIndexPosition(r.Commit)
-	created, _ := command.SplitIndexPosition(x.current)
+	created, _ := command.SplitIndexPosition(current)
 	left = max(r.Index, committed)
 	// A topic's schedule has an incarnation of its own.
-	return left, x.current != 0 && (r.Incarnation == x.current || r.Scheduled && left > created)
+	return left, current != 0 && (r.Incarnation == current || r.Scheduled && left > created)
 }
 
 // MayErase reports whether a user who manages a name may erase the records at some positions of its history, or with
@@ -85,7 +85,7 @@ func (v *View) MayErase(r *Reader, name string, positions []uint64) bool {
 			return false
 		}
 		record := v.store.recordOf(mi)
-		left, exists := x.originOf(&record)
+		left, exists := leftFrom(&record, x.current)
 		return !exists && x.managesSince >= left
 	}
 	if len(positions) == 0 {

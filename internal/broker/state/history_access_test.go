@@ -86,3 +86,24 @@ func TestRecordsOfASubscriptionDoNotPassOnWithAName(t *testing.T) {
 	b.giveAccess("bob", command.AllPerms)
 	b.wantReadable("t", map[string]int{"bob": 0})
 }
+
+func TestNewQueuePushesOutNoRecordOfADeletedOne(t *testing.T) {
+	b := newBroker(t)
+	b.policy("#", number(command.History, hour), number(command.HistoryBytes, 30)) // a message has one byte
+	b.giveAccess("alice", command.AllPerms)
+	b.stockHistory("q", 70)
+	b.do(1, &command.QueueDelete{Name: "q"})
+	b.tick(hour / 2)
+
+	b.giveAccess("bob", command.AllPerms)
+	b.stock("q", 200)
+	b.do(1, &command.QueueDelete{Name: "q"})
+	b.tick(0)
+	b.giveAccess("carol", command.AllPerms)
+	b.stockHistory("q", 200)
+	b.wantReadable("q", map[string]int{"alice": 90, "bob": 60, "carol": 30})
+
+	b.tick(hour/2 + 1000)
+	b.stockHistory("q", 200)
+	b.wantReadable("q", map[string]int{"alice": 60, "bob": 60, "carol": 30})
+}

@@ -10,7 +10,7 @@ import (
 )
 
 // This file decides which records must go: those beyond the age or size of their policy, and those whose memory or disk
-// space is needed for work. The latter are shed. A history always loses its oldest record first, so it needs one timer.
+// space is needed for work. The latter are shed. The oldest record of a history expires first, so it needs one timer.
 // The largest history is shed first, so that a busy queue cannot push out the records of a quiet one.
 
 // The heaps of a historian.
@@ -18,6 +18,9 @@ const (
 	historyByDue = iota
 	historyBySize
 )
+
+// dueBySize is the due time of a history that exceeds history-bytes.
+const dueBySize = 1
 
 // recordSize is roughly the disk space of a record without its message, in bytes.
 const recordSize = 128
@@ -62,7 +65,7 @@ func (hs *historian) review(h *history) {
 	hs.bytes -= h.bytes
 	h.bytes, h.due = 0, 0
 	if !a.deleting && a.depth > 0 {
-		if first := hs.firstRecord(a); first != h.first {
+		if first := hs.recordFrom(a, 0); first != h.first {
 			h.first = first
 			_, note := hs.store.peek(a, first)
 			h.oldest, h.oldestSteady = forward.Times(note)
@@ -70,9 +73,9 @@ func (hs *historian) review(h *history) {
 		h.bytes = a.bytes + a.depth*recordSize
 		r := hs.policies.rulesOf(a)
 		// Whole seconds let an idle cluster drop records with one tick a second.
-		h.due = max(1, (h.oldestSteady+int64(r.history)+999)/1000*1000)
-		if r.historyBytes != 0 && a.bytes > r.historyBytes {
-			h.due = 1
+		h.due = max(dueBySize+1, (h.oldestSteady+int64(r.history)+999)/1000*1000)
+		if r.historyBytes != 0 && h.limitedBytes() > r.historyBytes {
+			h.due = dueBySize
 		}
 	}
 	hs.bytes += h.bytes
@@ -138,7 +141,7 @@ func (hs *historian) mustShed() bool {
 		budget != 0 && hs.totals.meter.memoryUsed()+hs.memory() >= budget/100*lowShare
 }
 
-// nextToShrink returns the history whose oldest record must go, or nil. shed is false if its policy demands that.
+// nextToShrink returns the history that must lose a record, or nil. shed is false if its policy demands that.
 func (hs *historian) nextToShrink() (h *history, shed bool) {
 	switch {
 	case hs.byDue.Next() <= hs.cluster.wall.steady():
@@ -149,11 +152,33 @@ func (hs *historian) nextToShrink() (h *history, shed bool) {
 	return nil, false
 }
 
+// nextToDrop returns the record that h must lose. It returns 0 if it has exempted one from history-bytes instead.
+func (hs *historian) nextToDrop(h *history) (mi uint32) {
+	e := &h.earlier
+	if h.due != dueBySize || e.successor == 0 {
+		return hs.store.find(h.address, h.first)
+	}
+	position := hs.recordFrom(h.address, e.end)
+	mi = hs.store.find(h.address, position)
+	record := hs.store.recordOf(mi)
+	if _, isOwn := leftFrom(&record, e.successor); isOwn {
+		return mi
+	}
+	e.end = position + 1
+	e.bytes += uint64(hs.store.messages.At(mi).size & sizeMask)
+	hs.addresses.markAddress(h.address)
+	return 0
+}
+
 // noteLoss must be called before the record mi of h is dropped or erased.
 func (hs *historian) noteLoss(h *history, mi uint32) {
 	_, note := hs.store.headAndNote(mi)
 	_, left := forward.Times(note)
 	hs.addresses.extendGap(h.address, left+1)
+	if msg := hs.store.messages.At(mi); msg.seq < h.earlier.end {
+		h.earlier.bytes -= uint64(msg.size & sizeMask)
+		hs.addresses.markAddress(h.address)
+	}
 }
 
 // countDropped accounts for a dropped record whose message has size bytes.
@@ -182,11 +207,18 @@ func (m *loader) shedding(v *varint.Reader) {
 	m.history.shedding = shedding{persistence{stored: true}, v.Uint(), v.Uint(), v.Uint(), v.Int()}
 }
 
-// firstRecord returns the position of the oldest record of a history that is not empty.
-func (hs *historian) firstRecord(a *address) uint64 {
-	chunkNo, _ := a.usedChunks.Next(0)
+// recordFrom returns the position of the first record of a history at or after from. There must be one.
+func (hs *historian) recordFrom(a *address, from uint64) uint64 {
+	chunkNo, _ := a.usedChunks.Next(from >> chunkBits)
 	ch := hs.store.chunks.At(hs.store.chunk(a, chunkNo))
-	return ch.seq(bits.TrailingZeros64(uint64(ch.present)))
+	present := uint64(ch.present)
+	if chunkNo == from>>chunkBits {
+		present &^= 1<<placeOf(from) - 1
+	}
+	if present == 0 {
+		return hs.recordFrom(a, (chunkNo+1)<<chunkBits)
+	}
+	return ch.seq(bits.TrailingZeros64(present))
 }
 
 // memory returns the bytes of state that histories take in addition to memoryUsed.

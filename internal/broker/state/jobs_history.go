@@ -14,10 +14,11 @@ func (jb *jobs) trimHistories(budget int) {
 		if h == nil {
 			return
 		}
-		mi := jb.store.find(h.address, h.first)
-		jb.history.countDropped(jb.store.messages.At(mi).size&sizeMask, shed)
-		jb.history.noteLoss(h, mi)
-		jb.backlog.removeWaiting(h.address.queue, mi)
+		if mi := jb.history.nextToDrop(h); mi != 0 {
+			jb.history.countDropped(jb.store.messages.At(mi).size&sizeMask, shed)
+			jb.history.noteLoss(h, mi)
+			jb.backlog.removeWaiting(h.address.queue, mi)
+		}
 		jb.reviewHistory(h)
 	}
 }

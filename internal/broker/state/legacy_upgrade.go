@@ -47,13 +47,13 @@ func (jb *jobs) sweepAll() {
 // typed reports whether the selector is in the typed form. A selector with NOT IN or NOT LIKE has two
 // encodings: an untyped form up to feature level 2, and a typed form from level 3.
 
-func (f *filter) typed() bool { return f != nil && f.selector.Typed() }
+func (f *filter) typed() bool { return f.bytes() != nil && f.selector.Typed() }
 
 // same reports whether two filters, either of which may be nil, come from the same selector. The typed and the
 // untyped form count as equal. Otherwise a consumer that attaches after an upgrade would seem to have a new
 // selector, which replaces its durable subscription and drops the messages.
 func (f *filter) same(other *filter) bool {
-	if f == nil || other == nil || f.typed() == other.typed() {
+	if f.bytes() == nil || other.bytes() == nil || f.typed() == other.typed() {
 		return bytes.Equal(f.bytes(), other.bytes())
 	}
 	return bytes.Equal(f.selector.AppendUntyped(nil), other.selector.AppendUntyped(nil))

@@ -26,15 +26,17 @@ type linkTable struct {
 	byID      map[uint64]*link
 	live      compact.Sorted[*link] // those that have not ended; only monitoring reads it
 	unsettled timers.Heap[*link]    // links that have a settle-timeout running, ordered by its deadline
-	returning []*link               // ended links whose deliveries a job is returning, sorted by ID
+	bypasses  timers.Heap[*bypass]
+	returning []*link // ended links whose deliveries a job is returning, sorted by ID
 
 	dirty dirtyLinks
 }
 
 // dirtyLinks lists what the current entry has changed in linkTable, for flush to write.
 type dirtyLinks struct {
-	links   []*link
-	credits []*link
+	links    []*link
+	credits  []*link
+	bypasses []*link
 }
 
 // link is a consumer link. It is attached to a connection, or detached and waiting for its session to resume.
@@ -45,8 +47,9 @@ type dirtyLinks struct {
 type link struct {
 	persistence
 	creditRecord persistence // bookkeeping of a second stored record, which holds the credit and the delivery counters
-	id           uint64      // derived from the place in the log of the command that opened it
-	slot         uint32      // index in linkTable.bySlot
+	bypassRecord persistence
+	id           uint64 // derived from the place in the log of the command that opened it
+	slot         uint32 // index in linkTable.bySlot
 	sub          *subscription
 	conn         *conn    // nil while detached, or while a job returns its deliveries
 	number       uint32   // identifies it within conn
@@ -68,7 +71,8 @@ type link struct {
 	// such links may read even an unshared subscription.
 	shares bool
 
-	filter *filter // its selector, or nil
+	filter *filter // nil unless it has a selector or a bypass
+	bypass *bypass
 	// bridge is set if the link is the source of a bridge. It is stored with the claim.
 	bridge *bridgeClaim
 	// lastConsumer is set once a pre-settled link has left its connection, for the records of what it still holds.
@@ -133,14 +137,20 @@ func (lt *linkTable) joinSubscription(l *link) {
 	insertLink(&l.sub.links, l)
 	lt.live.Add(l)
 	if l.filter != nil {
-		lt.addresses.wake(l.sub, 0)
-		insertLink(&l.sub.filtered, l)
-		l.filter.resetScan(l.sub.address)
+		lt.startScan(l)
 	}
+}
+
+// startScan lets a live link with a filter examine all waiting messages.
+func (lt *linkTable) startScan(l *link) {
+	lt.addresses.wake(l.sub, 0)
+	insertLink(&l.sub.filtered, l)
+	l.filter.resetScan(l.sub.address)
 }
 
 // leaveSubscription removes a link from its subscription's live links, and reports whether it was one of them.
 func (lt *linkTable) leaveSubscription(l *link) bool {
+	lt.dropBypass(l)
 	if l.filter != nil {
 		lt.wake(l)
 		removeLink(&l.sub.filtered, l)
@@ -213,6 +223,7 @@ func (lt *linkTable) dropLink(l *link) {
 	if l.gone {
 		return
 	}
+	lt.dropBypass(l)
 	l.gone = true
 	lt.unsettled.Update(l, true)
 	lt.bySlot[l.slot] = nil
@@ -301,6 +312,7 @@ func (lt *linkTable) flushLinks() {
 		lt.writer.write(&l.creditRecord, lt.writer.idKey(keys.Credit, l.id), l.encodeCredit)
 	}
 	d.links, d.credits = resetList(d.links), resetList(d.credits)
+	lt.flushBypasses()
 }
 
 // isLive reports whether the link with that ID exists and can still receive messages.

@@ -146,6 +146,8 @@ func (m *loader) addressRecord(kind byte, k, v *varint.Reader) error {
 		return m.subscription(kind, k, v)
 	case keys.Link, keys.Credit:
 		return m.link(kind, k, v)
+	case keys.Bypass:
+		return m.bypass(k, v)
 	case keys.Pause:
 		return m.pause(k)
 	case keys.Disposal:
@@ -363,6 +365,9 @@ func (m *loader) queueRecord(kind byte, k, v *varint.Reader) error {
 		if flags&32 != 0 {
 			a.gapEnd, a.deletedIn = v.Int(), v.Uint()
 		}
+		if flags&64 != 0 && a.history != nil {
+			a.history.earlier = earlierRecords{v.Uint(), v.Uint(), v.Uint()}
+		}
 		if flags&8 != 0 {
 			a.setCreator(m.access.accounts.of(v.Text()))
 		}
@@ -474,6 +479,9 @@ func (m *loader) link(kind byte, k, v *varint.Reader) error {
 		var err error
 		if l.filter, err = newFilter(v.Rest()); err != nil {
 			return stateError(err)
+		}
+		if l.filter == nil { // it has only a bypass
+			l.filter = new(filter)
 		}
 	}
 	m.links.addLink(l)

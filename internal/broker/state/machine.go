@@ -67,7 +67,7 @@ type View struct {
 func (v *View) Next() Due {
 	return Due{
 		Uptime: min(v.sessions.grace.Next(), v.links.unsettled.Next(), v.addresses.absent.due.Next(),
-			v.addresses.disposals.Next(), v.history.nextCut()),
+			v.addresses.disposals.Next(), v.history.nextCut(), v.links.bypasses.Next()),
 		Wall: min(v.cluster.wall.fromSteady(min(v.sessions.retain.Next(), v.senders.lost.Next(), v.branches.retained.Next(),
 			v.duplicates.due.Next(), v.history.byDue.Next())), v.store.nextExpiry()),
 		Job: len(v.sessions.retired) > 0 || v.Jobs() > 0 || len(v.addresses.toDispatch) > 0 || v.duplicates.overBudget() ||

@@ -31,7 +31,7 @@ func (p Place) suffix(id string) string {
 	switch {
 	case p.Address == "" && isWildcard(p.First): // the message does not name its topic
 		return onwardMark + HashName(fmt.Sprint(p.First, " ", p.Position))
-	case p.Address != "" && p.Address != nameOf(p.First) && p.Address != nameOf(p.Here): // a wildcard or a route
+	case p.Address != "" && p.Address != NameOf(p.First) && p.Address != NameOf(p.Here): // a wildcard or a route
 		suffix = onwardMark + HashName(p.Address)
 	case wasHere:
 		return noted

@@ -36,7 +36,7 @@ func ForOutbox(id, address string, content func() ([]byte, error)) (onward Onwar
 	if err != nil {
 		return Onward{}, nil, err
 	}
-	row = &Row{uses: u, address: nameOf(address), content: sha256.Sum256(encoded)}
+	row = &Row{uses: u, address: NameOf(address), content: sha256.Sum256(encoded)}
 	if sent := u.sent[row.address]; len(sent) > 0 && sent[0] != row.content {
 		return Onward{}, nil, ErrLoosePart
 	}

@@ -68,7 +68,7 @@ func Locate(source, to string, annotations map[string]any, tag []byte) Place {
 		to = cmp.Or(to, routed, p.First)
 	}
 	if !isWildcard(to) {
-		p.Address = nameOf(to)
+		p.Address = NameOf(to)
 	}
 	return p
 }
@@ -100,13 +100,13 @@ func routeSource(annotations map[string]any) string {
 }
 
 func isSubscription(source string) bool {
-	kind := strings.TrimSuffix(source, nameOf(source))
+	kind := strings.TrimSuffix(source, NameOf(source))
 	return strings.Contains(source, "::") || strings.Contains(kind, "topic") || isWildcard(source)
 }
 
 // isWildcard reports whether the address stands for several topics.
 func isWildcard(address string) bool {
-	for word := range strings.SplitSeq(nameOf(address), ".") {
+	for word := range strings.SplitSeq(NameOf(address), ".") {
 		if word == "*" || word == "#" {
 			return true
 		}
@@ -119,7 +119,7 @@ const maxName = 1024
 
 // queueOf returns one name for all spellings of a queue or a subscription. "q::q" is also a spelling of the queue q.
 func queueOf(source string) string {
-	name := nameOf(source)
+	name := NameOf(source)
 	if _, subscription, _ := strings.Cut(source, "::"); subscription != "" && subscription != name {
 		name += "::" + subscription
 	}

@@ -111,15 +111,15 @@ func recall(data *byte, length int) Origin {
 
 // Is reports whether the message was received from the address or its default dead-letter queue, in any spelling.
 func (o Origin) Is(address string) bool {
-	source, target := nameOf(o.Address), nameOf(address)
+	source, target := NameOf(o.Address), NameOf(address)
 	return source == target || source == "DLQ."+target
 }
 
 // prefixes are those with which an address can state its kind.
 var prefixes = []string{"queue://", "topic://", "/queue/", "/topic/", "jms.queue.", "jms.topic."}
 
-// nameOf returns the name of an address without its prefix and its subscription.
-func nameOf(address string) string {
+// NameOf returns the name of an address without its prefix and its subscription.
+func NameOf(address string) string {
 	address, _, _ = strings.Cut(address, "::")
 	for _, prefix := range prefixes {
 		if name, ok := strings.CutPrefix(address, prefix); ok {

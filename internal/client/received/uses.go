@@ -130,12 +130,12 @@ func (u *Uses) Work() (running, recorded *Work) {
 // ComesFrom reports whether the message was sent to the address, or has been in it.
 func (u *Uses) ComesFrom(address string) bool {
 	p := u.place
-	return slices.Contains([]string{p.Address, nameOf(p.First), nameOf(p.Here)}, nameOf(address))
+	return slices.Contains([]string{p.Address, NameOf(p.First), NameOf(p.Here)}, NameOf(address))
 }
 
 // IsStale reports whether to is the field To as it was received, although the message now goes on to another address.
 func (u *Uses) IsStale(to, address string) bool {
-	return to != "" && nameOf(to) == u.place.Address && !u.ComesFrom(address)
+	return to != "" && NameOf(to) == u.place.Address && !u.ComesFrom(address)
 }
 
 // Undo takes back a call of Send.
@@ -161,7 +161,7 @@ func (u *Uses) Send(id, address string, content []byte, tx any) (onward Onward, 
 		u.sent = map[string][]digest{}
 		u.counts = map[batch]int{}
 	}
-	b, sum := batch{tx, nameOf(address)}, sha256.Sum256(content)
+	b, sum := batch{tx, NameOf(address)}, sha256.Sum256(content)
 	n := u.counts[b]
 	isNew := n >= len(u.sent[b.address])
 	if !isNew && u.sent[b.address][n] != sum || n == 0 && len(u.rivals(b.address, sum)) > 0 {

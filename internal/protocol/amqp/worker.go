@@ -9,7 +9,7 @@ const (
 	PropTxTimeout     message.Symbol = "oncemq:tx-timeout"
 	// PropSettleTimeout, in Attach.Properties, is the queue's settle-timeout in ms, or 0 if it has none.
 	PropSettleTimeout message.Symbol = "oncemq:settle-timeout"
-	// PropHeld, in Flow.Properties, says that a sender has no credit because its temporary address is full.
+	// PropHeld, in Flow.Properties, says that a sender has no credit because its address is full.
 	PropHeld message.Symbol = "oncemq:held"
 	// PropSubscriptionID, in Attach.Properties, identifies the subscription that a topic's receiver reads.
 	PropSubscriptionID message.Symbol = "oncemq:subscription-id"
@@ -24,6 +24,8 @@ const (
 	AnnotationOnRollback message.Symbol = "x-opt-oncemq-on-rollback"
 	// AnnotationLastError is the error of a failed attempt: on a discharge, in a modified outcome and on a message.
 	AnnotationLastError message.Symbol = "x-opt-oncemq-last-error"
+	// AnnotationBypassCaller, in a modified outcome, asks for no messages with that reply address for a few seconds.
+	AnnotationBypassCaller message.Symbol = "x-opt-oncemq-bypass-caller"
 	// AnnotationExpiresIn is a delivery annotation: the time in ms until the message expires.
 	AnnotationExpiresIn message.Symbol = "x-opt-oncemq-expires-in"
 )

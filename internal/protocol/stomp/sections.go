@@ -47,3 +47,8 @@ func Sections(stored, overlay []byte) ([]byte, error) {
 func LastError(text string) []byte {
 	return message.AppendValue(nil, message.Map{{Key: message.Symbol("x-opt-oncemq-last-error"), Value: text}})
 }
+
+// BypassCaller returns the encoded annotations with which a consumer asks to bypass the caller of a request.
+func BypassCaller() []byte {
+	return message.AppendValue(nil, message.Map{{Key: message.Symbol("x-opt-oncemq-bypass-caller"), Value: true}})
+}

@@ -55,6 +55,7 @@ const (
 	Indexes         = 0x2a // incarnation(8)
 	Shedding        = 0x2b
 	HistoryGap      = 0x2c
+	Bypass          = 0x2d // link(8)
 	Message         = 0x30 // incarnation(8) message(8)
 	Overlay         = 0x31 // incarnation(8) message(8)
 	Moved           = 0x32 // incarnation(8) message(8)

@@ -84,9 +84,11 @@ func (k *subscription) sectionsFrame(e *gateway.Envelope, stored []byte) (*stomp
 	return f, nil
 }
 
-// extendNack applies a NACK's headers oncemq-release and oncemq-error to its outcome.
+// extendNack applies a NACK's headers oncemq-bypass-caller, oncemq-release and oncemq-error to its outcome.
 func extendNack(d command.Disposition, f *stomp.Frame) command.Disposition {
 	switch text := strings.Clone(gateway.CutReason(f.Get("oncemq-error"))); {
+	case f.Is("oncemq-bypass-caller"):
+		return command.Disposition{Outcome: command.Modified, Annotations: stomp.BypassCaller()}
 	case f.Is("oncemq-release"):
 		return command.Disposition{Outcome: command.Released}
 	case text == "":
