@@ -1,34 +1,57 @@
 package oncemq
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"regexp"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/client/received"
+	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // docs/messaging/request-reply.md has the rule for a full reply address. Python and Node.js use the same times.
 const (
-	// replyWait is how long one attempt waits for a temporary reply address that holds its senders.
+	// replyWait is how long one attempt waits for a reply address that holds its senders.
 	replyWait = 2 * time.Second
-	// stalledAfter is how long attempts must have failed before a caller's requests are rejected, for stalledFor.
+	// stalledAfter is how long attempts must have failed before a caller counts as stalled.
 	stalledAfter = 5 * time.Second
-	stalledFor   = 10 * time.Second
-	// forgottenAfter is the longest pause between attempts that count together.
+	// Each stalled caller adds retryEvery to the pause between attempts, so that those leave time for other callers.
+	retryEvery    = 10 * time.Second
+	maxRetryPause = 5 * time.Minute
+	// forgottenAfter is how much longer than that pause attempts may be apart, and still count together.
 	forgottenAfter = time.Minute
 )
 
-// Only a refusal's text tells a full address from a full cluster or a quota.
-var fullTemporary = regexp.MustCompile(`(temp-(?:queue|topic):[^"@]+).*" is full`)
+var (
+	// Only a refusal's text tells a full address from a full cluster or a quota.
+	fullAddress = regexp.MustCompile(`("(?:[^"\\]|\\.)*") is full`)
+	temporaryID = regexp.MustCompile(`temp-(?:queue|topic):[^@]+`)
+)
 
 func errFull(address string) error {
 	return fmt.Errorf("oncemq: the reply address %q is full", address)
 }
 
-// stalledCallers finds the temporary reply addresses that stay full. Only its caller can empty such an address, so
-// waiting for it would let that caller stop a service.
+// saysFull reports whether err says that the address is full.
+func saysFull(err error, address string) bool {
+	match := fullAddress.FindStringSubmatch(err.Error())
+	if match == nil {
+		return false
+	}
+	name, _ := strconv.Unquote(match[1]) // an empty name matches nothing
+	if id := temporaryID.FindString(name); id != "" {
+		return strings.Contains(address, id)
+	}
+	return received.NameOf(name) == received.NameOf(address)
+}
+
+// stalledCallers finds the reply addresses that stay full. Waiting for one would let its caller stop a service.
 type stalledCallers struct {
 	mu   sync.Mutex
 	full map[string]failedReplies
@@ -36,18 +59,20 @@ type stalledCallers struct {
 
 type failedReplies struct{ first, last time.Time }
 
-// check returns an error from Reject if requests with that ReplyTo must not be handled now.
-func (s *stalledCallers) check(replyTo string) error {
-	if replyTo == "" {
-		return nil
-	}
+func (f failedReplies) isStalled() bool { return f.last.Sub(f.first) >= stalledAfter }
+
+// has reports whether requests with that ReplyTo must not be handled now.
+func (s *stalledCallers) has(replyTo string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	maps.DeleteFunc(s.full, func(_ string, f failedReplies) bool { return time.Since(f.last) > forgottenAfter })
-	if f := s.full[replyTo]; f.last.Sub(f.first) >= stalledAfter && time.Since(f.last) < stalledFor {
-		return Reject(fmt.Errorf("oncemq: the caller reads no replies: %s stays full", replyTo))
+	var wait time.Duration
+	for _, f := range s.full {
+		if f.isStalled() {
+			wait = min(wait+retryEvery, maxRetryPause)
+		}
 	}
-	return nil
+	maps.DeleteFunc(s.full, func(_ string, f failedReplies) bool { return time.Since(f.last) > wait+forgottenAfter })
+	return s.full[replyTo].isStalled() && time.Since(s.full[replyTo].last) < wait
 }
 
 // note records how an attempt has ended.
@@ -58,7 +83,7 @@ func (s *stalledCallers) note(replyTo string, err error) {
 		delete(s.full, replyTo)
 		return
 	}
-	if name := fullTemporary.FindStringSubmatch(err.Error()); name == nil || !strings.Contains(replyTo, name[1]) {
+	if !saysFull(err, replyTo) {
 		return
 	}
 	if s.full == nil {
@@ -72,9 +97,23 @@ func (s *stalledCallers) note(replyTo string, err error) {
 	s.full[replyTo] = f
 }
 
+// mayLeaveCaller reports whether the pool can go on without the caller of d, if that stalls. The requests of a
+// temporary address are then rejected, and others are bypassed.
+func (p *pool) mayLeaveCaller(d *Delivery) bool {
+	return d.replyTo != "" && (p.unordered || p.opts.Workers > 1 || temporaryID.MatchString(d.replyTo))
+}
+
+// bypass returns a stalled caller's request to its queue, and asks for those of other callers.
+func (w *worker) bypass(ctx context.Context, d *Delivery) {
+	w.c.d.do(w.receiver.inner.Shed)
+	pause(ctx, minBackoff) // an exclusive queue or an older broker sends the same request again
+	ask := message.Map{{Key: amqp.AnnotationBypassCaller, Value: true}}
+	w.c.d.do(func() { d.inner.Settle(&amqp.Modified{MessageAnnotations: ask}) })
+}
+
 // noteReply tells the pool's callers how the attempt for d has ended.
 func (w *worker) noteReply(d *Delivery, err error) {
-	if d.replyTo == "" {
+	if !w.mayLeaveCaller(d) {
 		return
 	}
 	if IsRetryLater(err) && w.isReplyHeld(d) { // a handler's own time-out does not say what it waited for

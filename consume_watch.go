@@ -149,7 +149,7 @@ func (x *watch) keepAlive(handling context.Context) {
 	if !starved {
 		x.starved = 0
 	}
-	if x.starved >= replyWait && x.w.isReplyHeld(x.j.d) {
+	if x.starved >= replyWait && x.w.mayLeaveCaller(x.j.d) && x.w.isReplyHeld(x.j.d) {
 		x.cancel(RetryLater(errFull(x.j.d.replyTo)))
 		return
 	}

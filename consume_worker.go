@@ -3,6 +3,7 @@ package oncemq
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -105,6 +106,11 @@ func (w *worker) next(ctx context.Context) error {
 		return err
 	}
 	w.receiverFailures = 0
+	isStalled := d.replyTo != "" && w.callers.has(d.replyTo)
+	if isStalled && !temporaryID.MatchString(d.replyTo) {
+		w.bypass(ctx, d)
+		return nil
+	}
 	if wait := w.retries.remaining(d); wait > 0 {
 		w.hold(ctx, d, wait)
 		return nil
@@ -115,7 +121,9 @@ func (w *worker) next(ctx context.Context) error {
 	}
 	j := newJob(tx, d)
 	began := time.Now()
-	if err = w.callers.check(d.replyTo); err == nil {
+	if isStalled {
+		err = Reject(fmt.Errorf("oncemq: the caller reads no replies: %s stays full", d.replyTo))
+	} else {
 		err = w.supervise(ctx, j)
 	}
 	quick := time.Since(began) < slowHandler

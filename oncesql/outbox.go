@@ -91,7 +91,7 @@ const maxMessage = 64 << 20
 // Add arranges for m to be sent to m.To if tx commits. It neither modifies nor retains m. If m has no DuplicateID, the
 // sent message gets a new one. So does a received message whose ID is used up, as by an inbox. In an inbox's function,
 // or after tx has recorded a delivery, that ID follows from the handled message and the content of m. Elsewhere, and
-// for a redelivered message, it is random.
+// for a redelivered message or the replayed copy of one, it is random.
 //
 // The TTL and DeliveryDelay count from this call. A message that expires in the table expires on its arrival at
 // the broker.

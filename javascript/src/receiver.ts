@@ -135,6 +135,11 @@ export class Receiver {
     });
   }
 
+  /** Returns a request to its queue, and asks for none with its reply address for a few seconds. */
+  bypassCaller({ ack }: Record<string, string>): void {
+    if (!this.connection.ended.passed) this.connection.stomp.nack(ack, this.#id, { "oncemq-bypass-caller": "true" });
+  }
+
   /** Ends the subscription, and waits for up to ms until its messages are back. It never throws. */
   async close(ms: number): Promise<void> {
     const { connection } = this;

@@ -1,41 +1,52 @@
-// Temporary reply addresses that stay full. docs/messaging/request-reply.md has the rule.
-// Only its caller can empty such an address, so waiting for it would let that caller stop a service.
-import { describe, Reject } from "./errors.js";
+// Reply addresses that stay full. Waiting for one would let its caller stop a service.
+// docs/messaging/request-reply.md has the rule.
+import { describe } from "./errors.js";
+import { nameOf } from "./identity.js";
 import type { Result } from "./session.js";
 
-/** How long attempts must have failed before a caller's requests are rejected, and for how long they are. */
+export const TEMPORARY_ID = /temp-(?:queue|topic):[^@]+/;
+/** How long attempts must have failed before a caller counts as stalled. */
 const STALLED_AFTER_MS = 5000;
-const STALLED_FOR_MS = 10_000;
-/** The longest pause between attempts that count together. */
+/** Each stalled caller adds this to the pause between attempts, so that those leave time for other callers. */
+const RETRY_EVERY_MS = 10_000;
+const LONGEST_PAUSE_MS = 300_000;
+/** How much longer than that pause attempts may be apart, and still count together. */
 const FORGOTTEN_AFTER_MS = 60_000;
 /** Only a refusal's text tells a full address from a full cluster or a quota. */
-const FULL_TEMPORARY = /(temp-(?:queue|topic):[^"@]+).*" is full/;
+const FULL_ADDRESS = /"((?:[^"\\]|\\.)*)" is full/;
+const ESCAPE = /\\(u[0-9a-f]{4}|U00[0-9a-f]{6}|.)/g;
 
 /** What one worker knows of them. */
 export class StalledCallers {
   /** The times of the failed attempts. */
   readonly #full = new Map<string, { first: number; last: number }>();
 
-  /** Throws Reject if requests with that reply address must not be handled now. */
-  check(replyTo: string): void {
-    for (const [address, { first, last }] of this.#full) {
-      const age = performance.now() - last;
-      if (age > FORGOTTEN_AFTER_MS) this.#full.delete(address);
-      if (address === replyTo && last - first >= STALLED_AFTER_MS && age < STALLED_FOR_MS) {
-        throw new Reject(`the caller reads no replies: ${replyTo} stays full`);
-      }
+  /** Returns whether requests with that reply address must not be handled now. */
+  has(replyTo: string): boolean {
+    const now = performance.now();
+    const stalled = [...this.#full].filter(([, { first, last }]) => last - first >= STALLED_AFTER_MS);
+    const pause = Math.min(RETRY_EVERY_MS * stalled.length, LONGEST_PAUSE_MS);
+    for (const [address, { last }] of this.#full) {
+      if (now - last > pause + FORGOTTEN_AFTER_MS) this.#full.delete(address);
     }
+    return stalled.some(([address, { last }]) => address === replyTo && now - last < pause);
   }
 
   /** Records how an attempt has ended. */
   note(replyTo: string, result: Result): void {
     if (result === "committed") {
       this.#full.delete(replyTo);
-      return;
+    } else if (saysFull(result, replyTo)) {
+      const last = performance.now();
+      this.#full.set(replyTo, { first: this.#full.get(replyTo)?.first ?? last, last });
     }
-    const name = FULL_TEMPORARY.exec(describe(result))?.[1];
-    if (!name || !replyTo.includes(name)) return;
-    const last = performance.now();
-    this.#full.set(replyTo, { first: this.#full.get(replyTo)?.first ?? last, last });
   }
+}
+
+function saysFull(error: Error, address: string): boolean {
+  const name = FULL_ADDRESS.exec(describe(error))?.[1].replace(ESCAPE, (_, code: string) =>
+    code.length > 1 ? String.fromCodePoint(parseInt(code.slice(1), 16)) : code);
+  if (!name) return false;
+  const id = TEMPORARY_ID.exec(name)?.[0];
+  return id ? address.includes(id) : nameOf(name) === nameOf(address);
 }

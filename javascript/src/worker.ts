@@ -3,15 +3,17 @@ import type { Handler } from "./client.js";
 import { backOff, type Deadline } from "./deadline.js";
 import {
   BadHandler, checkResult, describe, ENVIRONMENTAL, FULL, isBlameless, lost, OutcomeExpired, OutcomeUnknown, Refused,
-  RetryLater, UNAUTHORIZED, Unavailable,
+  Reject, RetryLater, UNAUTHORIZED, Unavailable,
 } from "./errors.js";
 import type { Pool } from "./pool.js";
 import { type Delivery, Receiver, type Source } from "./receiver.js";
 import type { Session } from "./session.js";
-import { StalledCallers } from "./stalled.js";
+import { StalledCallers, TEMPORARY_ID } from "./stalled.js";
 import { Work } from "./transaction.js";
 
 const LONGEST_PAUSE_MS = 5000;
+/** An exclusive queue or an older broker sends the same request again. */
+const BYPASS_PAUSE_MS = 100;
 const REMEMBERED_RETRIES = 1000;
 
 /** What the workers of one call of consume share. */
@@ -101,7 +103,9 @@ export class Worker {
   }
 
   async #take(delivery: Delivery): Promise<void> {
-    const { receiver, headers } = delivery;
+    const { receiver, headers, message } = delivery;
+    const replyTo = typeof message.replyTo === "string" ? message.replyTo : "";
+    if (replyTo && this.#callers.has(replyTo)) return this.#leaveCaller(delivery, replyTo);
     const key = headers["oncemq-position"];
     const { attempts = 0, due = 0 } = this.#retries.get(key) ?? {};
     const early = due - performance.now();
@@ -111,7 +115,7 @@ export class Worker {
       return;
     }
     this.#retries.delete(key);
-    if (!await this.#handle(delivery)) {
+    if (!await this.#handle(delivery, replyTo)) {
       this.#setbacks = 0;
       return;
     }
@@ -121,14 +125,25 @@ export class Worker {
     if (attempts === 0) await this.#noteSetback(); // if every message fails, do not run through the whole queue
   }
 
+  /** Rejects or bypasses a request whose reply address stays full. */
+  async #leaveCaller({ receiver, headers }: Delivery, replyTo: string): Promise<void> {
+    this.#setbacks = 0;
+    if (TEMPORARY_ID.test(replyTo)) {
+      const rejection = new Reject(`the caller reads no replies: ${replyTo} stays full`);
+      receiver.giveBack(headers, rejection);
+      this.#report(rejection);
+    } else {
+      await this.task.stopping.sleep(Math.min(BYPASS_PAUSE_MS, receiver.settleTimeout / 4));
+      receiver.bypassCaller(headers);
+    }
+  }
+
   /** Runs the handler, and ends its transaction. Returns whether the message must be retried after a pause. */
-  async #handle(subject: Delivery): Promise<boolean> {
+  async #handle(subject: Delivery, replyTo: string): Promise<boolean> {
     const { handler, stopping } = this.task;
     const tx = new Work(this.pool, { session: this.#session, subject, stopping });
-    const replyTo = typeof subject.message.replyTo === "string" ? subject.message.replyTo : "";
     let failure: Error | undefined;
     try {
-      this.#callers.check(replyTo);
       checkResult(await handler(tx, subject.message));
       tx.checkComplete();
     } catch (error) {
@@ -143,7 +158,7 @@ export class Worker {
       await stopping.sleep(1000);
       result = await tx.askAgain({}, stopping);
     }
-    this.#callers.note(replyTo, result);
+    if (this.task.concurrency > 1 || TEMPORARY_ID.test(replyTo)) this.#callers.note(replyTo, result);
     if (result === "committed" || tx.declined) return false;
     if (!failure) this.#report(result);
     return !tx.replyRefused && isBlameless(failure ?? result);

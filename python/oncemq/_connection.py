@@ -1,6 +1,7 @@
 """The links and transactions of one connection to one node."""
 
 import contextlib
+import json
 import logging
 import math
 import time
@@ -42,7 +43,7 @@ _CACHED_SENDERS = 64
 _LONGEST_ADDRESS = 4096  # characters; no valid one comes near, and an attach above the frame size ends the connection
 _KEY = 16  # the bytes at the start of a delivery-tag that name the queue and the message
 _REPORT_FULL = 1.0  # seconds after which a wait for a full address is logged
-_REPLY_WAIT = 2.0  # seconds for which a worker waits for a full temporary reply address
+_REPLY_WAIT = 2.0  # seconds for which a worker waits for a full reply address
 _SETTLE_MARGIN = 2.0  # seconds before a settle-timeout at which that wait ends
 
 _ON_ROLLBACK = symbol("x-opt-oncemq-on-rollback")
@@ -105,7 +106,7 @@ class Received:
     """The seconds that the message had left on arrival. It is set only for one that was received ahead."""
     reply_to: str | None = None
     is_served: bool = False
-    """Whether it is a request that a worker handles, so that other callers wait behind it."""
+    """Whether it is a request whose worker would go on to other callers if its reply address stayed full."""
 
     def due_back(self) -> bool:
         """Return whether the settle-timeout is near, which would count a failure."""
@@ -413,7 +414,7 @@ class Connection(Channel):
             self._log(logging.WARNING, f"a commit has to wait: {full}")
         if await granted(patience):
             return link.ended
-        return Condition(FULL, f'"{link.address}" is full' if link.held else full)
+        return Condition(FULL, f"{json.dumps(link.address, ensure_ascii=False)} is full" if link.held else full)
 
     async def roll_back(self, handle: bytes) -> None:
         """Discard a staged transaction, and count no failure for its messages."""

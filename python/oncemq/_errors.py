@@ -103,6 +103,8 @@ class Failure(NamedTuple):
     """An address that was refused. If messages have asked for a reply there, the failure counts only for them."""
     only_requests: bool = False
     """Whether it counts for no other message in any case."""
+    bypass: bool = False
+    """Whether it counts for no message, but asks the broker for the requests of other callers."""
 
     @staticmethod
     def of(error: BaseException) -> "Failure | None":

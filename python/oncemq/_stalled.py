@@ -1,18 +1,22 @@
-"""Temporary reply addresses that stay full. docs/messaging/request-reply.md has the rule.
+"""Reply addresses that stay full. Waiting for one would let its caller stop a service.
 
-Only its caller can empty such an address, so waiting for it would let that caller stop a service.
+docs/messaging/request-reply.md has the rule.
 """
 
 import re
 import time
 
-from ._errors import Reject
+from ._identity import name_of
 
+TEMPORARY_ID = re.compile(r"temp-(?:queue|topic):[^@]+")
 _STALLED_AFTER = 5.0  # seconds of failed attempts
-_STALLED_FOR = 10.0  # seconds for which the caller's requests are then rejected
-_FORGOTTEN_AFTER = 60.0  # the most seconds between attempts that count together
+# Each stalled caller adds _RETRY_EVERY seconds to the pause between attempts, so that those leave time for others.
+_RETRY_EVERY = 10.0
+_LONGEST_PAUSE = 300.0
+_FORGOTTEN_AFTER = 60.0  # how many seconds more than that pause attempts may be apart, and still count together
 # Only a refusal's text tells a full address from a full cluster or a quota.
-_FULL_TEMPORARY = re.compile(r'(temp-(?:queue|topic):[^"@]+).*" is full')
+_FULL_ADDRESS = re.compile(r'"((?:[^"\\]|\\.)*)" is full')
+_ESCAPE = re.compile(r"\\(u[0-9a-f]{4}|U00[0-9a-f]{6}|.)")
 
 
 class StalledCallers:
@@ -21,20 +25,37 @@ class StalledCallers:
     def __init__(self) -> None:
         self._full: dict[str, tuple[float, float]] = {}  # the times of the first and the last failed attempt
 
-    def rejection(self, reply_to: str) -> Reject | None:
-        """Return the reason if requests with that reply address must not be handled now."""
+    def has(self, reply_to: str) -> bool:
+        """Return whether requests with that reply address must not be handled now."""
         now = time.monotonic()
-        self._full = {address: times for address, times in self._full.items() if now - times[1] <= _FORGOTTEN_AFTER}
-        first, last = self._full.get(reply_to, (0, 0))
-        if last - first >= _STALLED_AFTER and now - last < _STALLED_FOR:
-            return Reject(f"the caller reads no replies: {reply_to} stays full")
-        return None
+        stalled = {address: last for address, (first, last) in self._full.items() if last - first >= _STALLED_AFTER}
+        pause = min(_RETRY_EVERY * len(stalled), _LONGEST_PAUSE)
+        oldest = now - pause - _FORGOTTEN_AFTER
+        self._full = {address: times for address, times in self._full.items() if times[1] >= oldest}
+        return reply_to in stalled and now - stalled[reply_to] < pause
 
     def note(self, reply_to: str, committed: bool, error: Exception | None) -> None:
         """Record how an attempt has ended."""
         if committed:
             self._full.pop(reply_to, None)
-        elif (name := _FULL_TEMPORARY.search(repr(error))) and name[1] in reply_to:
+        elif error and _says_full(error, reply_to):
             now = time.monotonic()
             first, _ = self._full.get(reply_to, (now, now))
             self._full[reply_to] = (first, now)
+
+
+def _says_full(error: Exception, address: str) -> bool:
+    if isinstance(error, ExceptionGroup):
+        return any(_says_full(each, address) for each in error.exceptions)
+    quoted = _FULL_ADDRESS.search(str(error))
+    if not quoted:
+        return False
+    name = _ESCAPE.sub(_unescape, quoted[1])
+    if id := TEMPORARY_ID.search(name):
+        return id[0] in address
+    return name_of(name) == name_of(address)
+
+
+def _unescape(escape: re.Match[str]) -> str:
+    digits = escape[1][1:]
+    return chr(int(digits, 16)) if digits else escape[1]

@@ -5,7 +5,7 @@ import time
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from ._connection import Source
+from ._connection import Received, Source
 from ._deadline import Deadline, back_off
 from ._errors import (
     ENVIRONMENTAL,
@@ -25,7 +25,7 @@ from ._handler import Fatal, check_result
 from ._message import Message
 from ._pool import BorrowedSession, Job, log
 from ._session import Outcome
-from ._stalled import StalledCallers
+from ._stalled import TEMPORARY_ID, StalledCallers
 from ._transaction import TransactionCore
 from ._transaction_state import TransactionState
 
@@ -34,6 +34,7 @@ Bind = Callable[[TransactionCore, Message], Callable[[], Any]]
 Stopping = Callable[[], bool]
 
 _LONGEST_PAUSE = 5.0
+_BYPASS_PAUSE = 0.1  # an exclusive queue or an older broker sends the same request again
 _REMEMBERED_RETRIES = 1000
 
 
@@ -99,6 +100,8 @@ class Worker:
         tx = TransactionCore(self._borrowed, state)
         if not message or not state.subject or self._stopping():
             return
+        if state.subject.reply_to and await self._leave_if_stalled(tx, state.subject, state.subject.reply_to):
+            return
         key = state.subject.key
         wait = self._retries.get(key, _FIRST_TRY).due - time.monotonic()
         if wait > 0:
@@ -112,7 +115,7 @@ class Worker:
             await tx.abort(None)
             raise
         error = await self._await_own_outcome(state) or error
-        if state.subject.reply_to:
+        if state.subject.reply_to and state.subject.is_served:
             self._callers.note(state.subject.reply_to, state.result is Outcome.COMMITTED, error)
         attempts = self._retries.pop(key, _FIRST_TRY).attempts
         if error is not None:
@@ -121,6 +124,21 @@ class Worker:
             await self._retry_later(key, attempts + 1)
         else:
             self._setbacks = 0
+
+    async def _leave_if_stalled(self, tx: TransactionCore, request: Received, reply_to: str) -> bool:
+        """Reject or bypass a request whose reply address stays full. Return whether it did."""
+        is_temporary = bool(TEMPORARY_ID.search(reply_to))
+        request.is_served = is_temporary or self._source.shared
+        if not self._callers.has(reply_to):
+            return False
+        why = f"the caller reads no replies: {reply_to} stays full"
+        if is_temporary:
+            log.warning("a request in %r is rejected: %s", self._source.address, why)
+        else:
+            await self._sleep(min(_BYPASS_PAUSE, request.settle_timeout / 4))
+        await tx.abort(Failure(why, final=is_temporary, bypass=not is_temporary))
+        self._setbacks = 0
+        return True
 
     async def _subscribe(self, job: Job) -> None:
         await job.session.subscribe(self._source, job.deadline(None, self._stopping), request=1)
@@ -138,12 +156,6 @@ class Worker:
         """Run the handler and end its transaction. Return the handler's error if the message is not to blame."""
         awaited = not self._borrowed.waiter.threads
         tx.consumes(message)
-        if (request := tx.state.subject) and request.reply_to:
-            request.is_served = True
-            if rejection := self._callers.rejection(request.reply_to):
-                await tx.abort(Failure.of(rejection))
-                log.warning("a request in %r is rejected: %s", self._source.address, rejection)
-                return None
         handler = self._bind(tx, message)
         try:
             result = await handler() if awaited else handler()

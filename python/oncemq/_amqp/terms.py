@@ -40,6 +40,8 @@ def returned(failure: Failure | None) -> bytes:
     """Return the outcome that puts a message back into its queue, or makes it a dead letter."""
     if failure is None:
         return RELEASED
+    if failure.bypass:
+        return composite(frames.MODIFIED, NULL, NULL, symbol_map({"x-opt-oncemq-bypass-caller": True}))
     text = failure.text.encode(errors="replace")[:1000].decode(errors="ignore")
     if failure.final:
         return composite(frames.REJECTED, composite(frames.ERROR, name("oncemq:rejected"), string(text)))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -15,16 +16,16 @@ import (
 )
 
 // startService answers the requests of a queue in that language, until the test ends.
-func startService(t *testing.T, c *cluster.Cluster, language, queue string) {
+func startService(t *testing.T, c *cluster.Cluster, language, queue string, workers int) {
 	var cmd *exec.Cmd
 	switch language {
 	case "node":
-		cmd = stomp.Node(t, "service.js", c.URLs(), queue)
+		cmd = stomp.Node(t, "service.js", c.URLs(), queue, strconv.Itoa(workers))
 	case "python":
-		cmd = cluster.Python(t, "-B", "service.py", c.URLs(), queue)
+		cmd = cluster.Python(t, "-B", "service.py", c.URLs(), queue, strconv.Itoa(workers))
 	default:
 		client, done := c.Dial(c.URLs(), nil), make(chan error)
-		go func() { done <- oncemq.Consume(t.Context(), client, queue, 1, answer) }()
+		go func() { done <- oncemq.Consume(t.Context(), client, queue, workers, answer) }()
 		t.Cleanup(func() { <-done })
 		return
 	}
@@ -44,7 +45,7 @@ func answer(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
 	return tx.Send(ctx, out, oncemq.NewText("answer"))
 }
 
-func TestServicesGiveUpOnlyOnAFullTemporaryQueue(t *testing.T) {
+func TestServicesGoOnWhileAReplyQueueIsFull(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []string{"refuse", "hold"} {
 		t.Run(policy, func(t *testing.T) {
@@ -60,7 +61,7 @@ func TestServicesGiveUpOnlyOnAFullTemporaryQueue(t *testing.T) {
 func serveFullQueues(t *testing.T, policy string) {
 	const requests = 20
 	c := cluster.Start(t, 1)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
 	cluster.CLI(t, c.Nodes[0].Admin, "", "policy", "set", "#", "max-messages=1", "when-full="+policy)
 	cluster.CLI(t, c.Nodes[0].Admin, "", "policy", "set", "in.#", "max-messages=1000", "max-failures=1")
@@ -73,6 +74,10 @@ func serveFullQueues(t *testing.T, policy string) {
 		for range n {
 			c.Check(must(in.Receive(ctx)).Accept(ctx))
 		}
+	}
+	stalled := []string{"queue://stalled.é."}
+	if testkit.Long() {
+		stalled = append(stalled, "stalled.b.", "stalled.c.")
 	}
 	languages := []string{"go", "python", "node"}
 	for _, name := range languages {
@@ -87,8 +92,17 @@ func serveFullQueues(t *testing.T, policy string) {
 		send("in.shared."+name, "abandoned."+name)
 		send("abandoned."+name, "")
 		send("in.shared."+name, "last."+name)
-		startService(t, c, name, "in.shared."+name)
-		startService(t, c, name, "in."+name)
+		startService(t, c, name, "in.shared."+name, 1)
+		startService(t, c, name, "in."+name, 1)
+
+		for _, caller := range stalled {
+			send(caller+name, "")
+			for range requests {
+				send("in.many."+name, caller+name)
+			}
+		}
+		send("in.many."+name, "served."+name)
+		startService(t, c, name, "in.many."+name, 2)
 	}
 	for _, name := range languages {
 		take("other."+name, 1)
@@ -99,7 +113,14 @@ func serveFullQueues(t *testing.T, policy string) {
 		wantEqual(t, "the dead letters of "+name, explained, requests)
 	}
 	for _, name := range languages {
+		take("served."+name, 1)
 		take("shared."+name, 2)
+	}
+	cluster.CLI(t, c.Nodes[0].Admin, "", "policy", "set", "stalled.#", "max-messages=1000")
+	for _, name := range languages {
+		for _, caller := range stalled {
+			take(caller+name, 1+requests)
+		}
 	}
 	// An operator chooses whether a full queue holds up its senders, and the other choice loses no reply either.
 	cluster.CLI(t, c.Nodes[0].Admin, "", "policy", "set", "abandoned.*", "when-full=dead-letter")
