@@ -11,9 +11,9 @@ import (
 // they left. It is not listed by name, so no send, consumer, route or bridge can reach it. It exists for as long as it
 // has records, even if its origin is deleted.
 type history struct {
-	address *address
-	origin  string
-	earlier earlierRecords
+	address    *address
+	origin     string
+	succession succession
 
 	// The historian derives the other fields.
 	first                uint64 // position of the oldest record
@@ -24,26 +24,6 @@ type history struct {
 	changed              bool // it is in historian.changed
 }
 
-// earlierRecords exempts the records of a deleted address from history-bytes once another address has taken its name.
-// Otherwise the users of the new one could push out records that they may neither read nor erase.
-type earlierRecords struct {
-	// successor is the incarnation of the newest address with the name, or 0 if there is none to exempt records from.
-	successor uint64
-	// The records before the position end are known to be exempt, and their messages have that many bytes.
-	end, bytes uint64
-}
-
-// limitedBytes returns the size that counts against history-bytes.
-func (h *history) limitedBytes() uint64 { return h.address.bytes - h.earlier.bytes }
-
-// noteSuccessor must be called when a is created, or the history of its name.
-func (ad *addressTable) noteSuccessor(a *address) {
-	if h := ad.histories.byOrigin[a.name]; h != nil {
-		h.earlier.successor = uint64(a.inc)
-		ad.markAddress(h.address)
-	}
-}
-
 // historyIndex finds the histories that have not been deleted.
 type historyIndex struct {
 	byOrigin map[string]*history
@@ -51,6 +31,8 @@ type historyIndex struct {
 	// count includes deleted histories until their records are gone.
 	count int
 	gap   sharedGap
+	// exempted has those whose records the current entry has made exempt, for the historian to review.
+	exempted []*history
 }
 
 // Compare orders histories by origin.
@@ -58,17 +40,16 @@ func (h *history) Compare(other *history) int { return strings.Compare(h.origin,
 
 func (h *history) addressName() string { return h.origin }
 
-// historyOf returns the history of the address with that name, which it creates if necessary.
-func (ad *addressTable) historyOf(origin string) *history {
+// historyOf returns the history of an address, which it creates if necessary.
+func (ad *addressTable) historyOf(from *address) *history {
+	origin := from.name
 	if h := ad.histories.byOrigin[origin]; h != nil {
 		return h
 	}
 	a := newAddress(ad.autoIncarnation(), command.HistoryName(origin), command.Anycast)
 	a.gapEnd = ad.gapEnd(origin)
 	ad.registerAddress(a)
-	if current := ad.byName[origin]; current != nil {
-		ad.noteSuccessor(current)
-	}
+	a.history.succession = ad.firstSuccession(from)
 	ad.markAddress(a)
 	ad.markAddressPosition(a)
 	return a.history

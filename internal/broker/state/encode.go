@@ -107,15 +107,14 @@ func (r *results) encode(dst []byte) []byte {
 
 func (a *address) encode(dst []byte) []byte {
 	recorded := a.gapEnd != 0 || a.deletedIn != 0
-	succeeded := a.history != nil && a.history.earlier.successor != 0
-	dst = putBools(dst, a.deleting, a.topic, a.temporary != nil, a.creator != nil, a.isSchedule, recorded, succeeded)
+	dst = putBools(dst, a.deleting, a.topic, a.temporary != nil, a.creator != nil, a.isSchedule, recorded,
+		a.history != nil)
 	dst = putString(dst, a.name)
 	if recorded {
 		dst = putUint(putInt(dst, a.gapEnd), a.deletedIn)
 	}
-	if succeeded {
-		e := &a.history.earlier
-		dst = putUint(putUint(putUint(dst, e.successor), e.end), e.bytes)
+	if a.history != nil {
+		dst = a.history.succession.encode(dst)
 	}
 	if a.creator != nil {
 		dst = putString(dst, a.creator.name)

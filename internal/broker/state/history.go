@@ -93,13 +93,21 @@ func (hs *historian) record(s *subscription, mi uint32, reason forward.Reason, t
 		hs.addresses.extendGapToNow(hs.addresses.gapHolder(s.address.name))
 		return
 	}
+	h := hs.addresses.historyOf(s.address)
+	isLate := h.succession.isLate(s.address)
+	if limit := hs.policies.rulesOf(h.address).historyBytes; isLate && limit != 0 && h.succession.lateBytes >= limit {
+		hs.addresses.extendGapToNow(h.address)
+		return
+	}
 	r := hs.describe(s, mi)
 	r.Reason, r.To = reason, to
 	hs.note = r.Append(hs.note[:0])
 	hs.head = hs.store.head(hs.head[:0], mi)
-	h := hs.addresses.historyOf(s.address.name)
 	hs.putRecord(h.address, s, mi, hs.head, hs.note)
 	hs.addresses.countRecord(h)
+	if isLate {
+		hs.addresses.noteLate(h, s.address, uint64(hs.store.messages.At(mi).size&sizeMask))
+	}
 	hs.markChanged(h)
 	hs.written++
 	if s.ofTopic() {

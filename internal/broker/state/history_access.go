@@ -50,26 +50,31 @@ func (v *View) RecordAccess(r *Reader, name string) RecordAccess {
 // need manage, except for its own user. If the address has been deleted, the permissions must be older than the record:
 // later ones were meant for another address with that name.
 func (x *RecordAccess) Allows(r *forward.Record) bool {
-	left, exists := leftFrom(r, x.current)
+	left, exists := x.originOf(r)
 	browses := x.browses && (exists || x.browsesSince < left)
 	manages := x.manages && (exists || x.managesSince < left)
 	owns := r.Owner == x.user && x.userSince < left
 	return browses && (r.SubscriptionID == 0 || owns || manages)
 }
 
-// leftFrom returns the log index at which a record's message left, and whether its address has the incarnation current.
-func leftFrom(r *forward.Record, current uint64) (left uint64, exists bool) {
+// originOf returns the log index at which a record's message left, and whether its address still exists.
+func (x *RecordAccess) originOf(r *forward.Record) (left uint64, exists bool) {
 	committed, _ := command.SplitIndexPosition(r.Commit)
-	created, _ := command.SplitIndexPosition(current)
+	created, _ := command.SplitIndexPosition(x.current)
 	left = max(r.Index, committed)
 	// A topic's schedule has an incarnation of its own.
-	return left, current != 0 && (r.Incarnation == current || r.Scheduled && left > created)
+	return left, x.current != 0 && (r.Incarnation == x.current || r.Scheduled && left > created)
 }
 
 // MayErase reports whether a user who manages a name may erase the records at some positions of its history, or with
 // no positions all of them. As for reading, that permission must be older than the records of a deleted address. It
 // returns false if the records cannot be read from disk.
 func (v *View) MayErase(r *Reader, name string, positions []uint64) bool {
+	x := v.RecordAccess(r, name)
+	isPending := func(a *address) bool { return a.name == name && x.managesSince >= a.deletedIn }
+	if len(positions) == 0 && slices.ContainsFunc(v.recordedDeletions(), isPending) {
+		return false
+	}
 	h := v.addresses.histories.byOrigin[name]
 	if h == nil {
 		return true
@@ -78,27 +83,47 @@ func (v *View) MayErase(r *Reader, name string, positions []uint64) bool {
 		return false
 	}
 	defer catchPageFault(&v.store.pager.failed)
-	x := v.RecordAccess(r, name)
 	isProtected := func(position uint64) bool {
 		mi := v.store.find(h.address, position)
 		if mi == 0 {
 			return false
 		}
 		record := v.store.recordOf(mi)
-		left, exists := leftFrom(&record, x.current)
+		left, exists := x.originOf(&record)
 		return !exists && x.managesSince >= left
 	}
 	if len(positions) == 0 {
-		return !isProtected(h.first) // the records of earlier addresses come first
+		// The records of earlier addresses come first, unless they were late.
+		late := h.succession.firstLate
+		return !isProtected(h.first) && (late == 0 || x.managesSince < late)
 	}
 	return !slices.ContainsFunc(positions, isProtected)
+}
+
+// recordedDeletions returns the deleted addresses whose messages have yet to be recorded.
+func (v *View) recordedDeletions() (deleted []*address) {
+	for _, s := range v.addresses.cleanups {
+		if s.address.deletedIn != 0 {
+			deleted = append(deleted, s.address)
+		}
+	}
+	return deleted
 }
 
 // HistoriesShortenedBy returns the names whose histories may get a lower limit if a policy had these values.
 func (v *View) HistoriesShortenedBy(pattern string, values []command.PolicyValue) (names []string) {
 	_, exists := v.Policy(pattern)
+	var reached []string
 	for _, h := range reachedBy(pattern, v.cluster.level.number, &v.addresses.histories.order) {
-		was, next := v.policies.rulesOf(h.address), v.policies.rulesWith(h.origin, pattern, values)
+		reached = append(reached, h.origin)
+	}
+	for _, a := range v.recordedDeletions() {
+		if command.PolicyApplies(v.cluster.level.number, pattern, a.name) {
+			reached = append(reached, a.name)
+		}
+	}
+	for _, name := range reached {
+		was, next := v.policies.rulesFor(name), v.policies.rulesWith(name, pattern, values)
 		if !exists { // a more specific policy may override it, so this errs on the safe side
 			for i := range values {
 				next.set(&values[i])
@@ -106,7 +131,7 @@ func (v *View) HistoriesShortenedBy(pattern string, values []command.PolicyValue
 		}
 		isSmaller := next.historyBytes != 0 && (was.historyBytes == 0 || next.historyBytes < was.historyBytes)
 		if next.history < was.history || isSmaller {
-			names = append(names, h.origin)
+			names = append(names, name)
 		}
 	}
 	return names

@@ -106,4 +106,49 @@ func TestNewQueuePushesOutNoRecordOfADeletedOne(t *testing.T) {
 	b.tick(hour/2 + 1000)
 	b.stockHistory("q", 200)
 	b.wantReadable("q", map[string]int{"alice": 60, "bob": 60, "carol": 30})
+
+	b.policy("#", number(command.History, hour), number(command.HistoryBytes, 10))
+	b.stockHistory("q", 200)
+	b.wantReadable("q", map[string]int{"bob": 20, "carol": 10})
+}
+
+func TestDeletionThatOutlastsItsNameKeepsBothQueuesRecords(t *testing.T) {
+	b := newBroker(t)
+	b.policy("q", number(command.History, hour), number(command.HistoryBytes, 30))
+	b.giveAccess("alice", command.AllPerms)
+	p := b.connect(1, "p")
+	b.stock("first", 200)
+	b.stock("q", 200)
+	b.m.LimitSteps(4)
+	b.do(1, &command.QueueDelete{Name: "first"}, &command.QueueDelete{Name: "q"})
+	b.giveAccess("late", command.AllPerms)
+	late := &Reader{"late", b.m.Permit("late")}
+	if len(b.m.HistoriesShortenedBy("q", nil)) == 0 || b.m.MayErase(late, "q", nil) {
+		t.Error("a later user may turn the history off before the records are written")
+	}
+	p.receiver(1, "q", 1)
+	p.send("q", "x")
+	p.settle(1, command.Accepted, b.refs()...)
+	b.wantReadable("q", map[string]int{"alice": 1})
+	b.tick(0)
+	b.wantReadable("q", map[string]int{"alice": 31, "late": 1})
+	if b.m.MayErase(late, "q", nil) || !b.m.MayErase(&Reader{"alice", b.m.Permit("alice")}, "q", nil) {
+		t.Error("only the earlier user may erase the history")
+	}
+}
+
+func TestAutoDeleteQueueStaysWithinHistoryBytes(t *testing.T) {
+	b := newBroker(t)
+	b.policy("q", number(command.AutoDelete, 1), number(command.History, hour), number(command.HistoryBytes, 3))
+	for range 9 {
+		p := b.connect(1, "p")
+		p.receiver(1, "q", 1)
+		p.send("q", "x")
+		p.settle(1, command.Accepted, b.refs()...)
+		b.do(1, &command.ConnEnd{Conn: p.id})
+		b.tick(0)
+	}
+	if n := b.m.History("q").Records; n != 3 || b.m.addresses.byName["q"] != nil {
+		t.Errorf("%d records, want 3 of a deleted queue", n)
+	}
 }

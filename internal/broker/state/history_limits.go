@@ -19,9 +19,6 @@ const (
 	historyBySize
 )
 
-// dueBySize is the due time of a history that exceeds history-bytes.
-const dueBySize = 1
-
 // recordSize is roughly the disk space of a record without its message, in bytes.
 const recordSize = 128
 
@@ -49,6 +46,9 @@ func (hs *historian) markChanged(h *history) {
 
 // reviewChanged reviews the histories that the current entry has changed, and returns how many records it has written.
 func (hs *historian) reviewChanged() (written int) {
+	for _, h := range hs.addresses.takeExempted() {
+		hs.markChanged(h)
+	}
 	for _, h := range hs.changed {
 		h.changed = false
 		hs.review(h)
@@ -73,9 +73,9 @@ func (hs *historian) review(h *history) {
 		h.bytes = a.bytes + a.depth*recordSize
 		r := hs.policies.rulesOf(a)
 		// Whole seconds let an idle cluster drop records with one tick a second.
-		h.due = max(dueBySize+1, (h.oldestSteady+int64(r.history)+999)/1000*1000)
-		if r.historyBytes != 0 && h.limitedBytes() > r.historyBytes {
-			h.due = dueBySize
+		h.due = max(1, (h.oldestSteady+int64(r.history)+999)/1000*1000)
+		if h.exceedsLimit(r.historyBytes) || h.succession.exceedsLowered(r.historyBytes) {
+			h.due = 1
 		}
 	}
 	hs.bytes += h.bytes
@@ -152,22 +152,12 @@ func (hs *historian) nextToShrink() (h *history, shed bool) {
 	return nil, false
 }
 
-// nextToDrop returns the record that h must lose. It returns 0 if it has exempted one from history-bytes instead.
-func (hs *historian) nextToDrop(h *history) (mi uint32) {
-	e := &h.earlier
-	if h.due != dueBySize || e.successor == 0 {
-		return hs.store.find(h.address, h.first)
+// nextToDrop returns the position of the record that h must lose.
+func (hs *historian) nextToDrop(h *history) uint64 {
+	if h.first < h.succession.end && h.exceedsLimit(hs.policies.rulesOf(h.address).historyBytes) {
+		return hs.recordFrom(h.address, h.succession.end)
 	}
-	position := hs.recordFrom(h.address, e.end)
-	mi = hs.store.find(h.address, position)
-	record := hs.store.recordOf(mi)
-	if _, isOwn := leftFrom(&record, e.successor); isOwn {
-		return mi
-	}
-	e.end = position + 1
-	e.bytes += uint64(hs.store.messages.At(mi).size & sizeMask)
-	hs.addresses.markAddress(h.address)
-	return 0
+	return h.first
 }
 
 // noteLoss must be called before the record mi of h is dropped or erased.
@@ -175,10 +165,7 @@ func (hs *historian) noteLoss(h *history, mi uint32) {
 	_, note := hs.store.headAndNote(mi)
 	_, left := forward.Times(note)
 	hs.addresses.extendGap(h.address, left+1)
-	if msg := hs.store.messages.At(mi); msg.seq < h.earlier.end {
-		h.earlier.bytes -= uint64(msg.size & sizeMask)
-		hs.addresses.markAddress(h.address)
-	}
+	hs.addresses.uncountExempt(h, hs.store.messages.At(mi))
 }
 
 // countDropped accounts for a dropped record whose message has size bytes.

@@ -14,11 +14,10 @@ func (jb *jobs) trimHistories(budget int) {
 		if h == nil {
 			return
 		}
-		if mi := jb.history.nextToDrop(h); mi != 0 {
-			jb.history.countDropped(jb.store.messages.At(mi).size&sizeMask, shed)
-			jb.history.noteLoss(h, mi)
-			jb.backlog.removeWaiting(h.address.queue, mi)
-		}
+		mi := jb.store.find(h.address, jb.history.nextToDrop(h))
+		jb.history.countDropped(jb.store.messages.At(mi).size&sizeMask, shed)
+		jb.history.noteLoss(h, mi)
+		jb.backlog.removeWaiting(h.address.queue, mi)
 		jb.reviewHistory(h)
 	}
 }
