@@ -159,6 +159,25 @@ func TestBackupsOfAnUnknownClusterArePrunedOnlyOnRequest(t *testing.T) {
 	d.wantAfterPrune("9", 2, 5)
 }
 
+func TestEmptyEncryptedFileDisplacesNoBackup(t *testing.T) {
+	t.Parallel()
+	key, err := age.GenerateX25519Identity()
+	testkit.Must(t, err)
+	d := newBackupDir(t, false)
+	for day, size := range map[int]int{1: 999, 2: 999, 3: 0, 4: 999} {
+		var file bytes.Buffer
+		w, err := age.Encrypt(&file, key.Recipient())
+		testkit.Must(t, err)
+		_, err = w.Write(make([]byte, size))
+		testkit.Must(t, err)
+		testkit.Must(t, w.Close())
+		testkit.Must(t, os.WriteFile(d.file(day), file.Bytes(), 0o600))
+	}
+	testkit.Must(t, os.Truncate(d.file(4), 60))
+	execute(t, exitOK, "backup", "prune", d.path, "--keep", "1", "--one-cluster")
+	d.wantAfterPrune("9", 2, 4)
+}
+
 func TestOnlyAStoredAndVerifiedBackupIsRecorded(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, t.TempDir())

@@ -20,8 +20,7 @@ func historyLines(h *admin.QueueHistory) []string {
 	if h.CompleteSince.IsZero() {
 		return []string{line + "; complete"}
 	}
-	roundedUp := h.CompleteSince.Add(time.Second - time.Millisecond)
-	return []string{line + "; complete since " + cell("oldest", roundedUp.UTC().Format(time.RFC3339))}
+	return []string{line + "; complete since " + cell("complete_since", h.CompleteSince.UTC().Format(time.RFC3339Nano))}
 }
 
 // warnIfKept tells an operator who removes messages from q, which may be nil, that they are not erased.

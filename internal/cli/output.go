@@ -172,6 +172,9 @@ func cell(name string, v any) string {
 			if t, err := time.Parse(time.RFC3339, v); err == nil && t.IsZero() {
 				return "-"
 			} else if err == nil {
+				if name == "complete_since" { // an earlier time would lie in the gap
+					t = t.Add(time.Second - time.Millisecond)
+				}
 				return t.Local().Format(time.DateTime)
 			}
 		}

@@ -117,12 +117,14 @@ func Check(ctx context.Context, path string) error {
 		}
 	}
 	if _, isTruncated := readLabel(f); isTruncated {
-		return fmt.Errorf("%w: it is shorter than its header says", ErrCorrupt)
+		return fmt.Errorf("%w: it is truncated", ErrCorrupt)
 	}
 	stream, encrypted, err := Decrypt(f, nil)
 	switch {
 	case encrypted && want != "":
 		return fmt.Errorf("%w: it does not match %s", ErrCorrupt, checksumPath(path))
+	case encrypted && lacksContent(f):
+		return fmt.Errorf("%w: it is empty, or its header is damaged", ErrCorrupt)
 	case encrypted:
 		return fmt.Errorf("%w, because it is encrypted and has no checksum", ErrUnchecked)
 	case err != nil:

@@ -78,3 +78,14 @@ func readLabel(f io.ReaderAt) (origin string, isTruncated bool) {
 	n, _ := f.ReadAt(make([]byte, 1), size-1)
 	return string(found[1]), n == 0
 }
+
+// lacksContent reports whether an encrypted file has a damaged header, or too little after it to be a backup.
+func lacksContent(f io.ReaderAt) bool {
+	const maxRead, minPayload = 1 << 20, 128
+	start, _ := io.ReadAll(io.NewSectionReader(f, 0, maxRead)) // after an error, too little is there
+	if bytes.HasPrefix(start, []byte(armor.Header)) {
+		start, _ = io.ReadAll(armor.NewReader(bytes.NewReader(start))) // it fails where maxRead has cut the file
+	}
+	header, err := age.ExtractHeader(bytes.NewReader(start))
+	return err != nil || len(start) < len(header)+minPayload
+}
