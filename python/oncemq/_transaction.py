@@ -108,6 +108,7 @@ class TransactionCore:
                 await self.abort(None, gap)
                 self._topics.forget_gap(topic)
                 raise copy.copy(gap)
+            self.state.topic_readers.setdefault(source, False)
             self._sources.setdefault(topic, source)
         return self._sources[topic]
 

@@ -48,6 +48,8 @@ class TransactionState:
         self.reply_address = ""
         """If set, the transaction commits only on the connection that has this queue for replies."""
         self.before_receive: Callable[[Job], Awaitable[None]] | None = None
+        self.topic_readers: dict[Source, bool] = {}
+        """The sources that keep no messages through a failover, and whether each has been subscribed."""
         self.seen_sends = TransactionSends()
         self._timeout = timeout
         self._members: list[TransactionState] = []  # the absorbed transactions, which share its ID and result
@@ -133,8 +135,7 @@ class TransactionState:
         while True:
             connection = session.connection
             if not connection or not connection.reads(source):
-                request = 0 if self._received else limit
-                connection = await session.subscribe(source, job.deadline(self._timeout, self._stopping), request)
+                connection = await self._subscribe(job, source, 0 if self._received else limit)
             if not connection.holds(self._received):
                 await self._end(session, rolled_back(_DELIVERIES_LOST))
                 raise rolled_back(_DELIVERIES_LOST)
@@ -160,6 +161,16 @@ class TransactionState:
                         arrival[0].expires_in = expires_in(arrival[1])
             if messages or not arrivals:
                 return messages
+
+    async def _subscribe(self, job: Job, source: Source, request: int) -> Connection:
+        if self.topic_readers.get(source):
+            why = f"the connection was lost, so messages of {source.address!r} may have been missed"
+            await self._end(job.session, rolled_back(why))
+            raise rolled_back(why)
+        connection = await job.session.subscribe(source, job.deadline(self._timeout, self._stopping), request)
+        if source in self.topic_readers:
+            self.topic_readers[source] = True
+        return connection
 
     async def undo_receive(self, job: Job, ticket: object) -> None:
         """Take back a receive, if it happened."""

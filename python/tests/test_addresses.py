@@ -10,6 +10,7 @@ from unittest import mock
 import nodes
 import oncemq.aio
 from oncemq._connection import Connection
+from oncemq._errors import ConnectionLost
 
 WAIT = 120
 PASSWORD = "a long password"
@@ -101,6 +102,14 @@ class BlockingTest(unittest.TestCase):
                 self.finish(tx.commit())
         self.observer.send(self.name, "next")
         self.assertEqual(self.take(), ["next"])
+
+    def test_open_transaction_does_not_read_across_a_gap(self):
+        self.subscribe()
+        tx = self.client.transaction()
+        self.receive(tx)
+        lost = mock.patch.object(Connection, "receive", side_effect=[ConnectionLost("reset"), []])
+        with lost, self.assertRaisesRegex(oncemq.RolledBack, "may have been missed"):
+            self.receive(tx)
 
     def ask(self, *addresses):
         for number, address in enumerate(addresses):
