@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -40,15 +41,13 @@ func errFull(address string) error {
 
 // saysFull reports whether err says that the address is full.
 func saysFull(err error, address string) bool {
-	match := fullAddress.FindStringSubmatch(err.Error())
-	if match == nil {
-		return false
-	}
-	name, _ := strconv.Unquote(match[1]) // an empty name matches nothing
-	if id := temporaryID.FindString(name); id != "" {
-		return strings.Contains(address, id)
-	}
-	return received.NameOf(name) == received.NameOf(address)
+	return slices.ContainsFunc(fullAddress.FindAllStringSubmatch(err.Error(), -1), func(match []string) bool {
+		name, _ := strconv.Unquote(match[1]) // an empty name matches nothing
+		if id := temporaryID.FindString(name); id != "" {
+			return strings.Contains(address, id)
+		}
+		return received.NameOf(name) == received.NameOf(address)
+	})
 }
 
 // stalledCallers finds the reply addresses that stay full. Waiting for one would let its caller stop a service.
@@ -72,6 +71,9 @@ func (s *stalledCallers) has(replyTo string) bool {
 		}
 	}
 	maps.DeleteFunc(s.full, func(_ string, f failedReplies) bool { return time.Since(f.last) > wait+forgottenAfter })
+	if wait > retryEvery && temporaryID.MatchString(replyTo) {
+		wait = retryEvery // other callers must not cost this one more dead letters
+	}
 	return s.full[replyTo].isStalled() && time.Since(s.full[replyTo].last) < wait
 }
 
@@ -106,7 +108,10 @@ func (p *pool) mayLeaveCaller(d *Delivery) bool {
 // bypass returns a stalled caller's request to its queue, and asks for those of other callers.
 func (w *worker) bypass(ctx context.Context, d *Delivery) {
 	w.c.d.do(w.receiver.inner.Shed)
-	pause(ctx, minBackoff) // an exclusive queue or an older broker sends the same request again
+	if d.replyTo == w.lastBypassed { // as from an exclusive queue or an older broker
+		pause(ctx, minBackoff)
+	}
+	w.lastBypassed = d.replyTo
 	ask := message.Map{{Key: amqp.AnnotationBypassCaller, Value: true}}
 	w.c.d.do(func() { d.inner.Settle(&amqp.Modified{MessageAnnotations: ask}) })
 }

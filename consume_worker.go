@@ -22,6 +22,7 @@ type worker struct {
 	// must be retried later.
 	receiverFailures, blocked int
 	parked                    atomic.Int32 // messages that an unordered pool holds until they are due
+	lastBypassed              string       // a reply address
 	// leaveBy is when a worker that is shutting down stops waiting for the broker. It is zero until a handler sets it.
 	leaveBy time.Time
 }

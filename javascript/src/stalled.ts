@@ -13,7 +13,7 @@ const LONGEST_PAUSE_MS = 300_000;
 /** How much longer than that pause attempts may be apart, and still count together. */
 const FORGOTTEN_AFTER_MS = 60_000;
 /** Only a refusal's text tells a full address from a full cluster or a quota. */
-const FULL_ADDRESS = /"((?:[^"\\]|\\.)*)" is full/;
+const FULL_ADDRESS = /"((?:[^"\\]|\\.)*)" is full/g;
 const ESCAPE = /\\(u[0-9a-f]{4}|U00[0-9a-f]{6}|.)/g;
 
 /** What one worker knows of them. */
@@ -29,7 +29,9 @@ export class StalledCallers {
     for (const [address, { last }] of this.#full) {
       if (now - last > pause + FORGOTTEN_AFTER_MS) this.#full.delete(address);
     }
-    return stalled.some(([address, { last }]) => address === replyTo && now - last < pause);
+    // Other callers must not cost a temporary one more dead letters.
+    const ownPause = TEMPORARY_ID.test(replyTo) ? RETRY_EVERY_MS : pause;
+    return stalled.some(([address, { last }]) => address === replyTo && now - last < ownPause);
   }
 
   /** Records how an attempt has ended. */
@@ -44,9 +46,12 @@ export class StalledCallers {
 }
 
 function saysFull(error: Error, address: string): boolean {
-  const name = FULL_ADDRESS.exec(describe(error))?.[1].replace(ESCAPE, (_, code: string) =>
+  return [...describe(error).matchAll(FULL_ADDRESS)].some(([, quoted]) => names(quoted, address));
+}
+
+function names(quoted: string, address: string): boolean {
+  const name = quoted.replace(ESCAPE, (_, code: string) =>
     code.length > 1 ? String.fromCodePoint(parseInt(code.slice(1), 16)) : code);
-  if (!name) return false;
   const id = TEMPORARY_ID.exec(name)?.[0];
   return id ? address.includes(id) : nameOf(name) === nameOf(address);
 }

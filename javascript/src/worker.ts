@@ -41,6 +41,7 @@ export class Worker {
   /** Refusals, and different messages to retry, in a row. */
   #setbacks = 0;
   #hasSubscribed = false;
+  #lastBypassed = "";
 
   constructor(readonly pool: Pool, readonly task: Task) {
     this.#session = pool.take();
@@ -133,7 +134,9 @@ export class Worker {
       receiver.giveBack(headers, rejection);
       this.#report(rejection);
     } else {
-      await this.task.stopping.sleep(Math.min(BYPASS_PAUSE_MS, receiver.settleTimeout / 4));
+      const pause = Math.min(BYPASS_PAUSE_MS, receiver.settleTimeout / 4);
+      if (replyTo === this.#lastBypassed) await this.task.stopping.sleep(pause);
+      this.#lastBypassed = replyTo;
       receiver.bypassCaller(headers);
     }
   }

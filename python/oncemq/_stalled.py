@@ -32,6 +32,8 @@ class StalledCallers:
         pause = min(_RETRY_EVERY * len(stalled), _LONGEST_PAUSE)
         oldest = now - pause - _FORGOTTEN_AFTER
         self._full = {address: times for address, times in self._full.items() if times[1] >= oldest}
+        if TEMPORARY_ID.search(reply_to):
+            pause = _RETRY_EVERY  # other callers must not cost this one more dead letters
         return reply_to in stalled and now - stalled[reply_to] < pause
 
     def note(self, reply_to: str, committed: bool, error: Exception | None) -> None:
@@ -47,10 +49,11 @@ class StalledCallers:
 def _says_full(error: Exception, address: str) -> bool:
     if isinstance(error, ExceptionGroup):
         return any(_says_full(each, address) for each in error.exceptions)
-    quoted = _FULL_ADDRESS.search(str(error))
-    if not quoted:
-        return False
-    name = _ESCAPE.sub(_unescape, quoted[1])
+    return any(_names(quoted, address) for quoted in _FULL_ADDRESS.findall(str(error)))
+
+
+def _names(quoted: str, address: str) -> bool:
+    name = _ESCAPE.sub(_unescape, quoted)
     if id := TEMPORARY_ID.search(name):
         return id[0] in address
     return name_of(name) == name_of(address)

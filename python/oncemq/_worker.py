@@ -66,6 +66,7 @@ class Worker:
         self._passing = {FULL}  # the refusals to wait out
         self._retries: dict[bytes, _Retry] = {}
         self._callers = StalledCallers()
+        self._last_bypassed = ""
         self._setbacks = 0  # refusals, and different messages to retry, in a row
         self._ahead: tuple[TransactionState, Message | None] | None = None  # what the last commit's job has received
 
@@ -135,7 +136,9 @@ class Worker:
         if is_temporary:
             log.warning("a request in %r is rejected: %s", self._source.address, why)
         else:
-            await self._sleep(min(_BYPASS_PAUSE, request.settle_timeout / 4))
+            pause = _BYPASS_PAUSE if reply_to == self._last_bypassed else 0
+            self._last_bypassed = reply_to
+            await self._sleep(min(pause, request.settle_timeout / 4))
         await tx.abort(Failure(why, final=is_temporary, bypass=not is_temporary))
         self._setbacks = 0
         return True

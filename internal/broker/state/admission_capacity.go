@@ -17,6 +17,8 @@ type demand struct {
 	// source is the address of the last send that routes have brought here, or nil. sentTo is how that send named it.
 	source *address
 	sentTo sendTarget
+	// entrance is the address of the last send, also if a wildcard has brought it here.
+	entrance *address
 }
 
 // sendTarget is how a send names its address: by incarnation or, if that is 0, by name.
@@ -201,6 +203,7 @@ func (am *admission) addDemands(ds *demands, a *address, target sendTarget, s se
 			in.read(s.message, &am.cluster.wall)
 			d := ds.at(to)
 			am.addDemand(d, &in)
+			d.entrance = a
 			if a.routed && to != a {
 				d.source, d.sentTo = a, target
 			}
@@ -211,10 +214,10 @@ func (am *admission) addDemands(ds *demands, a *address, target sendTarget, s se
 func (am *admission) checkDemands(p *plan, ds *demands, credited bool) *command.Refusal {
 	for _, d := range ds.all {
 		if refused := am.checkDemand(d, credited); refused != nil {
-			return refused
+			return am.nameEntrance(refused, d)
 		}
 		if refused := am.checkRoutedDemand(p, d); refused != nil {
-			return refused
+			return am.nameEntrance(refused, d)
 		}
 	}
 	return nil
@@ -243,4 +246,14 @@ func (rs reservations) remove(sends []command.TxSend) {
 			delete(rs, name)
 		}
 	}
+}
+
+// nameEntrance adds the address that the sender knows to the refusal of a full one. A service recognizes a reply
+// address by it.
+func (am *admission) nameEntrance(refused *command.Refusal, d *demand) *command.Refusal {
+	if d.entrance == nil || d.entrance == d.address || refused.Condition != command.CondLimit ||
+		!am.cluster.has(command.BypassesCallers) {
+		return refused
+	}
+	return refusal(command.CondLimit, "%s; until then, %+.300q is full too", refused.Description, d.entrance.name)
 }

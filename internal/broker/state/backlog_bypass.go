@@ -20,11 +20,12 @@ func (bl *backlog) bypasses(l *link, mi uint32) bool {
 	if b == nil {
 		return false
 	}
-	group := uint64(bl.store.groupCode(mi) >> 1)
+	group := bl.store.groupCode(mi) >> 1
 	if caller, ok := bl.callerOf(mi); !ok || !b.callers.has(caller) {
-		return group != 0 && (b.groups.has(group) || len(b.groups) == maxBypassed)
+		return group != 0 && b.hasGroup(group)
 	}
-	if group != 0 && b.groups.add(group) {
+	if group != 0 && !b.hasGroup(group) {
+		b.addGroup(group)
 		bl.links.markBypass(l)
 	}
 	return true

@@ -86,20 +86,20 @@ func TestExclusiveConsumerBypassesNothing(t *testing.T) {
 	b.wantDispatched("1:1", "1:2")
 }
 
-func TestBypassKeepsTheOrderOfMoreGroupsThanItStores(t *testing.T) {
+func TestBypassOfManyGroupsHoldsUpNoOther(t *testing.T) {
 	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 1)
 	var requests []string
-	for group := range maxBypassed + 1 {
+	for group := range 2000 {
 		requests = append(requests, fmt.Sprintf("full/%d/first", group))
 	}
-	p.call(append(requests, fmt.Sprintf("other/%d/second", maxBypassed), "other//free")...)
+	p.call(append(requests, "other/1999/second", "other/own/free")...)
 	p.bypassDelivered()
 	p.allow(1, 9)
 	got := b.dispatched()
 	b.tick(0)
 	if got = append(got, b.dispatched()...); !slices.Equal(got, []string{"1:free"}) {
-		t.Errorf("delivered %q, want only the message without a group", got)
+		t.Errorf("delivered %q, want only the message of the other group", got)
 	}
 }

@@ -1,7 +1,10 @@
 package state
 
 import (
+	"encoding/binary"
 	"slices"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/varint"
@@ -15,8 +18,9 @@ const (
 	// A bypass lasts bypassTime ms, and long enough beyond that to scan the backlog at scannedPerMs.
 	bypassTime   = 5_000
 	scannedPerMs = 20
-	maxBypassed  = 1024 // callers, and groups
-	bypassCost   = 128 + 2*8*maxBypassed
+	maxBypassed  = 1024 // callers
+	groupBits    = 1 << 16
+	bypassCost   = 128 + 8*maxBypassed + groupBits/8
 )
 
 // bypass is what one live link leaves out.
@@ -24,8 +28,9 @@ type bypass struct {
 	link    *link
 	end     int64  // cluster uptime in ms
 	callers hashes // of the reply addresses
-	// groups have a message that was left out, which their later ones must not pass. If it is full, it stands for all.
-	groups hashes
+	// groups is empty, or has a bit for each group with a message that was left out. Later ones must not pass that.
+	groups []byte
+	salt   uint64 // lets groups that share a bit have different ones next time
 	timer  int
 }
 
@@ -37,6 +42,27 @@ func (b *bypass) Before(other *bypass) bool { return b.link.id < other.link.id }
 
 // HeapIndex implements timers.Item.
 func (b *bypass) HeapIndex(int) *int { return &b.timer }
+
+// bitOf returns the place of a group in b.groups.
+func (b *bypass) bitOf(group uint32) (at int, mask byte) {
+	var key [8]byte
+	binary.BigEndian.PutUint64(key[:], b.salt<<32|uint64(group))
+	bit := xxhash.Sum64(key[:]) % groupBits
+	return int(bit / 8), 1 << (bit % 8)
+}
+
+func (b *bypass) hasGroup(group uint32) bool {
+	at, mask := b.bitOf(group)
+	return at < len(b.groups) && b.groups[at]&mask != 0
+}
+
+func (b *bypass) addGroup(group uint32) {
+	if len(b.groups) == 0 {
+		b.groups = make([]byte, groupBits/8)
+	}
+	at, mask := b.bitOf(group)
+	b.groups[at] |= mask
+}
 
 // hashes is a sorted set with at most maxBypassed members.
 type hashes []uint64
@@ -57,7 +83,7 @@ func (h *hashes) add(hash uint64) bool {
 }
 
 func (lt *linkTable) startBypass(l *link) {
-	l.bypass = &bypass{link: l}
+	l.bypass = &bypass{link: l, salt: uint64(lt.cluster.uptime)}
 	lt.totals.filterBytes += bypassCost
 	if l.filter == nil {
 		l.filter = new(filter)
@@ -96,13 +122,12 @@ func (lt *linkTable) flushBypasses() {
 
 func (b *bypass) encode(dst []byte) []byte {
 	dst = putInt(dst, b.end)
-	for _, set := range [...]hashes{b.callers, b.groups} {
-		dst = putUint(dst, uint64(len(set)))
-		for _, hash := range set {
-			dst = putUint(dst, hash)
-		}
+	dst = putUint(dst, b.salt)
+	dst = putUint(dst, uint64(len(b.callers)))
+	for _, hash := range b.callers {
+		dst = putUint(dst, hash)
 	}
-	return dst
+	return append(dst, b.groups...)
 }
 
 func (m *loader) bypass(k, v *varint.Reader) error {
@@ -113,11 +138,14 @@ func (m *loader) bypass(k, v *varint.Reader) error {
 	m.links.startBypass(l)
 	l.bypassRecord.stored = true
 	l.bypass.end = v.Int()
-	for _, set := range [...]*hashes{&l.bypass.callers, &l.bypass.groups} {
-		for range min(v.Uint(), maxBypassed) {
-			set.add(v.Uint())
-		}
+	l.bypass.salt = v.Uint()
+	for range min(v.Uint(), maxBypassed) {
+		l.bypass.callers.add(v.Uint())
 	}
+	if v.Len() != 0 && v.Len() != groupBits/8 {
+		return missing("a part of the groups")
+	}
+	l.bypass.groups = append(l.bypass.groups, v.Rest()...)
 	m.links.bypasses.Update(l.bypass, false)
 	return nil
 }

@@ -77,7 +77,7 @@ func serveFullQueues(t *testing.T, policy string) {
 	}
 	stalled := []string{"queue://stalled.é."}
 	if testkit.Long() {
-		stalled = append(stalled, "stalled.b.", "stalled.c.")
+		stalled = append(stalled, "stalled.b.", "in.routed.")
 	}
 	languages := []string{"go", "python", "node"}
 	for _, name := range languages {
@@ -95,6 +95,10 @@ func serveFullQueues(t *testing.T, policy string) {
 		startService(t, c, name, "in.shared."+name, 1)
 		startService(t, c, name, "in."+name, 1)
 
+		cluster.CLI(t, c.Nodes[0].Admin, "", "queue", "create", "stalled.copy."+name)
+		cluster.CLI(t, c.Nodes[0].Admin, "", "queue", "create", "in.routed."+name)
+		cluster.CLI(t, c.Nodes[0].Admin, "", "route", "add", name, "--copy",
+			"--from", "in.routed."+name, "--to", "stalled.copy."+name)
 		for _, caller := range stalled {
 			send(caller+name, "")
 			for range requests {
