@@ -192,7 +192,6 @@ func (ad *addressTable) addAddress(inc command.Incarnation, name string, routing
 	a := newAddress(inc, name, routing)
 	ad.registerAddress(a)
 	ad.list(a)
-	ad.noteSuccessor(a)
 	if ad.policies.rulesOf(a).history != 0 { // also fills the cache, which jobs.changeRules compares with the new rules
 		ad.beginRecording(a)
 	}

@@ -31,8 +31,6 @@ type historyIndex struct {
 	// count includes deleted histories until their records are gone.
 	count int
 	gap   sharedGap
-	// exempted has those whose records the current entry has made exempt, for the historian to review.
-	exempted []*history
 }
 
 // Compare orders histories by origin.
@@ -40,16 +38,14 @@ func (h *history) Compare(other *history) int { return strings.Compare(h.origin,
 
 func (h *history) addressName() string { return h.origin }
 
-// historyOf returns the history of an address, which it creates if necessary.
-func (ad *addressTable) historyOf(from *address) *history {
-	origin := from.name
+// historyOf returns the history of the address with that name, which it creates if necessary.
+func (ad *addressTable) historyOf(origin string) *history {
 	if h := ad.histories.byOrigin[origin]; h != nil {
 		return h
 	}
 	a := newAddress(ad.autoIncarnation(), command.HistoryName(origin), command.Anycast)
 	a.gapEnd = ad.gapEnd(origin)
 	ad.registerAddress(a)
-	a.history.succession = ad.firstSuccession(from)
 	ad.markAddress(a)
 	ad.markAddressPosition(a)
 	return a.history

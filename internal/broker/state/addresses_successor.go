@@ -2,18 +2,20 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
-// When a new address takes the name of a deleted one, the records so far become exempt from history-bytes. Otherwise
-// its users could push out records that they may neither read nor erase. An auto-delete address is the exception,
-// because it comes and goes in normal use, and would escape the limit.
+// When an address with the name of a deleted one gets its first record, those so far become exempt from history-bytes.
+// Otherwise its users could push out records that they may neither read nor erase. That does not apply if both are
+// auto-delete, because such an address comes and goes in normal use, and would escape the limit.
 //
-// A deletion can take many entries. A record is late if its message is dropped after the name has been taken.
+// A deletion can take many entries. A record is late if a newer address has had one before it.
 
 // succession is what a history knows of the addresses that have had its name.
 type succession struct {
-	since    uint64 // index of the entry that created the newest one
-	isVacant bool   // that one has been deleted, and was not auto-delete
-	// The records before the position end are exempt. Their messages have that many bytes, and limit was history-bytes
-	// when the last one was added.
+	// since and until are the indexes of the entries that created and deleted the newest one with a record. until is 0
+	// while it exists.
+	since, until  uint64
+	wasAutoDelete bool
+	// The records before the position end are exempt. Their messages have that many bytes, and limit is the highest
+	// history-bytes since the last one was added.
 	end, bytes, limit uint64
 	lateBytes         uint64 // of the late records since the entry since
 	firstLate         uint64 // index of the first deletion with a late record among the exempt ones, or 0
@@ -33,44 +35,47 @@ func (x *succession) exceedsLowered(limit uint64) bool {
 func (x *succession) isLate(a *address) bool { return a.deleting && a.deletedIn <= x.since }
 
 func (x *succession) encode(dst []byte) []byte {
-	dst = putBools(putUint(dst, x.since), x.isVacant)
-	for _, n := range [...]uint64{x.end, x.bytes, x.limit, x.lateBytes, x.firstLate} {
+	dst = putBools(dst, x.wasAutoDelete)
+	for _, n := range [...]uint64{x.since, x.until, x.end, x.bytes, x.limit, x.lateBytes, x.firstLate} {
 		dst = putUint(dst, n)
 	}
 	return dst
 }
 
-// firstSuccession returns that of a new history, whose first record is from a.
-func (ad *addressTable) firstSuccession(a *address) succession {
-	if current := ad.byName[a.name]; current != nil {
-		a = current
-	}
-	since, _ := command.SplitIndexPosition(uint64(a.inc))
-	return succession{since: min(since, ad.entry.index), isVacant: a.deleting && a.temporary == nil}
-}
-
 // noteVacancy must be called when a is deleted.
 func (ad *addressTable) noteVacancy(a *address) {
-	if h := ad.histories.byOrigin[a.name]; h != nil && a.temporary == nil && !a.isSchedule {
-		h.succession.isVacant = true
+	if h := ad.histories.byOrigin[a.name]; h != nil && h.succession.until == 0 && !a.isSchedule {
+		h.succession.until = ad.entry.index
+		h.succession.wasAutoDelete = a.temporary != nil
 		ad.markAddress(h.address)
 	}
 }
 
-// noteSuccessor must be called when a is created.
-func (ad *addressTable) noteSuccessor(a *address) {
-	h := ad.histories.byOrigin[a.name]
-	if h == nil {
+// noteOrigin must be called before a record of a is added to h.
+func (ad *addressTable) noteOrigin(h *history, a *address) {
+	x := &h.succession
+	isSuccessor := x.until != 0 && (!a.deleting || a.deletedIn > x.until)
+	if x.since != 0 && !isSuccessor {
 		return
 	}
-	x := &h.succession
-	if x.isVacant {
+	if isSuccessor && (!x.wasAutoDelete || a.temporary == nil) {
 		ad.exemptAll(h)
-		x.lateBytes = 0
 	}
-	x.since = ad.entry.index
-	x.isVacant = false
+	created, _ := command.SplitIndexPosition(uint64(a.inc))
+	x.since = min(created, ad.entry.index) // an extra incarnation lies beyond every index
+	x.until = a.deletedIn
+	x.wasAutoDelete = false
+	x.lateBytes = 0
 	ad.markAddress(h.address)
+}
+
+// noteLimit must be called when history-bytes may have changed for h.
+func (ad *addressTable) noteLimit(h *history) {
+	x, limit := &h.succession, ad.policies.rulesOf(h.address).historyBytes
+	if x.limit != 0 && (limit == 0 || limit > x.limit) {
+		x.limit = limit
+		ad.markAddress(h.address)
+	}
 }
 
 // noteLate must be called when a late record of a has been added to h.
@@ -89,7 +94,6 @@ func (ad *addressTable) exemptAll(h *history) {
 	x.bytes = h.address.bytes
 	x.limit = ad.policies.rulesOf(h.address).historyBytes
 	ad.markAddress(h.address)
-	ad.histories.exempted = append(ad.histories.exempted, h)
 }
 
 // uncountExempt must be called before h loses a record.
@@ -102,11 +106,4 @@ func (ad *addressTable) uncountExempt(h *history, record *message) {
 		x.firstLate = 0
 	}
 	ad.markAddress(h.address)
-}
-
-// takeExempted empties historyIndex.exempted, and returns it.
-func (ad *addressTable) takeExempted() []*history {
-	all := ad.histories.exempted
-	ad.histories.exempted = nil
-	return all
 }

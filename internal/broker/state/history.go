@@ -93,7 +93,8 @@ func (hs *historian) record(s *subscription, mi uint32, reason forward.Reason, t
 		hs.addresses.extendGapToNow(hs.addresses.gapHolder(s.address.name))
 		return
 	}
-	h := hs.addresses.historyOf(s.address)
+	h := hs.addresses.historyOf(s.address.name)
+	hs.addresses.noteOrigin(h, s.address)
 	isLate := h.succession.isLate(s.address)
 	if limit := hs.policies.rulesOf(h.address).historyBytes; isLate && limit != 0 && h.succession.lateBytes >= limit {
 		hs.addresses.extendGapToNow(h.address)

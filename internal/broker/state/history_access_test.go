@@ -151,4 +151,30 @@ func TestAutoDeleteQueueStaysWithinHistoryBytes(t *testing.T) {
 	if n := b.m.History("q").Records; n != 3 || b.m.addresses.byName["q"] != nil {
 		t.Errorf("%d records, want 3 of a deleted queue", n)
 	}
+	b.stockHistory("q", 9)
+	if n := b.m.History("q").Records; n != 6 {
+		t.Errorf("%d records, want 3 more of the permanent queue", n)
+	}
+}
+
+func TestEachWaitingDeletionOfANameKeepsItsRecords(t *testing.T) {
+	b := newBroker(t)
+	limit := func(n uint64) { b.policy("q", number(command.History, hour), number(command.HistoryBytes, n)) }
+	limit(5)
+	b.giveAccess("alice", command.AllPerms)
+	b.stock("first", 400)
+	b.m.LimitSteps(4)
+	b.do(1, &command.QueueDelete{Name: "first"})
+	for range 3 {
+		b.stock("q", 5)
+		b.do(1, &command.QueueDelete{Name: "q"})
+	}
+	b.wantReadable("q", map[string]int{"alice": 0})
+	b.tick(0)
+	b.wantReadable("q", map[string]int{"alice": 15})
+
+	limit(99)
+	limit(7)
+	b.tick(0)
+	b.wantReadable("q", map[string]int{"alice": 7 + 5})
 }

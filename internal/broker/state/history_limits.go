@@ -46,9 +46,6 @@ func (hs *historian) markChanged(h *history) {
 
 // reviewChanged reviews the histories that the current entry has changed, and returns how many records it has written.
 func (hs *historian) reviewChanged() (written int) {
-	for _, h := range hs.addresses.takeExempted() {
-		hs.markChanged(h)
-	}
 	for _, h := range hs.changed {
 		h.changed = false
 		hs.review(h)

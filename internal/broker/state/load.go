@@ -366,7 +366,10 @@ func (m *loader) queueRecord(kind byte, k, v *varint.Reader) error {
 			a.gapEnd, a.deletedIn = v.Int(), v.Uint()
 		}
 		if flags&64 != 0 && a.history != nil {
-			a.history.succession = succession{v.Uint(), v.Byte() != 0, v.Uint(), v.Uint(), v.Uint(), v.Uint(), v.Uint()}
+			a.history.succession = succession{
+				wasAutoDelete: v.Byte() != 0, since: v.Uint(), until: v.Uint(),
+				end: v.Uint(), bytes: v.Uint(), limit: v.Uint(), lateBytes: v.Uint(), firstLate: v.Uint(),
+			}
 		}
 		if flags&8 != 0 {
 			a.setCreator(m.access.accounts.of(v.Text()))
