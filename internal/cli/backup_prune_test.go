@@ -161,7 +161,7 @@ func TestBackupsOfAnUnknownClusterArePrunedOnlyOnRequest(t *testing.T) {
 
 func TestEmptyEncryptedFileDisplacesNoBackup(t *testing.T) {
 	t.Parallel()
-	key, err := age.GenerateX25519Identity()
+	key, err := age.GenerateHybridIdentity()
 	testkit.Must(t, err)
 	d := newBackupDir(t, false)
 	for day, size := range map[int]int{1: 999, 2: 999, 3: 0, 4: 999} {
