@@ -64,7 +64,6 @@ func (ad *addressTable) noteDeletion(a *address) {
 	if !ad.cluster.has(command.KeepsHistory) || command.IsTemporary(a.name) {
 		return
 	}
-	ad.noteVacancy(a)
 	if ad.policies.rulesOf(a).history != 0 {
 		a.deletedIn = ad.entry.index
 	} else if a.everStored() > 0 {

@@ -94,7 +94,7 @@ func (hs *historian) record(s *subscription, mi uint32, reason forward.Reason, t
 		return
 	}
 	h := hs.addresses.historyOf(s.address.name)
-	hs.addresses.noteOrigin(h, s.address)
+	hs.noteOrigin(h, s.address)
 	isLate := h.succession.isLate(s.address)
 	if limit := hs.policies.rulesOf(h.address).historyBytes; isLate && limit != 0 && h.succession.lateBytes >= limit {
 		hs.addresses.extendGapToNow(h.address)
@@ -107,7 +107,7 @@ func (hs *historian) record(s *subscription, mi uint32, reason forward.Reason, t
 	hs.putRecord(h.address, s, mi, hs.head, hs.note)
 	hs.addresses.countRecord(h)
 	if isLate {
-		hs.addresses.noteLate(h, s.address, uint64(hs.store.messages.At(mi).size&sizeMask))
+		hs.noteLate(h, s.address, uint64(hs.store.messages.At(mi).size&sizeMask))
 	}
 	hs.markChanged(h)
 	hs.written++

@@ -162,7 +162,7 @@ func (hs *historian) noteLoss(h *history, mi uint32) {
 	_, note := hs.store.headAndNote(mi)
 	_, left := forward.Times(note)
 	hs.addresses.extendGap(h.address, left+1)
-	hs.addresses.uncountExempt(h, hs.store.messages.At(mi))
+	hs.uncountExempt(h, hs.store.messages.At(mi))
 }
 
 // countDropped accounts for a dropped record whose message has size bytes.

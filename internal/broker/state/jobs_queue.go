@@ -40,6 +40,7 @@ func (jb *jobs) removeAddress(a *address, notify func(c *conn, link uint32) bool
 	}
 	a.startDeletion()
 	jb.addresses.noteDeletion(a)
+	jb.history.noteVacancy(a)
 	jb.removeSchedule(a)
 	jb.access.accounts.forgetQueues(a)
 	jb.addresses.setPaused(a, false)

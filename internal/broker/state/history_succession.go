@@ -43,61 +43,61 @@ func (x *succession) encode(dst []byte) []byte {
 }
 
 // noteVacancy must be called when a is deleted.
-func (ad *addressTable) noteVacancy(a *address) {
-	if h := ad.histories.byOrigin[a.name]; h != nil && h.succession.until == 0 && !a.isSchedule {
-		h.succession.until = ad.entry.index
+func (hs *historian) noteVacancy(a *address) {
+	if h := hs.addresses.histories.byOrigin[a.name]; h != nil && h.succession.until == 0 && !a.isSchedule {
+		h.succession.until = hs.entry.index
 		h.succession.wasAutoDelete = a.temporary != nil
-		ad.markAddress(h.address)
+		hs.addresses.markAddress(h.address)
 	}
 }
 
 // noteOrigin must be called before a record of a is added to h.
-func (ad *addressTable) noteOrigin(h *history, a *address) {
+func (hs *historian) noteOrigin(h *history, a *address) {
 	x := &h.succession
 	isSuccessor := x.until != 0 && (!a.deleting || a.deletedIn > x.until)
 	if x.since != 0 && !isSuccessor {
 		return
 	}
 	if isSuccessor && (!x.wasAutoDelete || a.temporary == nil) {
-		ad.exemptAll(h)
+		hs.exemptAll(h)
 	}
 	created, _ := command.SplitIndexPosition(uint64(a.inc))
-	x.since = min(created, ad.entry.index) // an extra incarnation lies beyond every index
+	x.since = min(created, hs.entry.index) // an extra incarnation lies beyond every index
 	x.until = a.deletedIn
 	x.wasAutoDelete = false
 	x.lateBytes = 0
-	ad.markAddress(h.address)
+	hs.addresses.markAddress(h.address)
 }
 
 // noteLimit must be called when history-bytes may have changed for h.
-func (ad *addressTable) noteLimit(h *history) {
-	x, limit := &h.succession, ad.policies.rulesOf(h.address).historyBytes
+func (hs *historian) noteLimit(h *history) {
+	x, limit := &h.succession, hs.policies.rulesOf(h.address).historyBytes
 	if x.limit != 0 && (limit == 0 || limit > x.limit) {
 		x.limit = limit
-		ad.markAddress(h.address)
+		hs.addresses.markAddress(h.address)
 	}
 }
 
 // noteLate must be called when a late record of a has been added to h.
-func (ad *addressTable) noteLate(h *history, a *address, size uint64) {
+func (hs *historian) noteLate(h *history, a *address, size uint64) {
 	x := &h.succession
 	if x.firstLate == 0 || a.deletedIn < x.firstLate {
 		x.firstLate = a.deletedIn
 	}
 	x.lateBytes += size
-	ad.exemptAll(h)
+	hs.exemptAll(h)
 }
 
-func (ad *addressTable) exemptAll(h *history) {
+func (hs *historian) exemptAll(h *history) {
 	x := &h.succession
 	x.end = h.address.nextSeq[0]
 	x.bytes = h.address.bytes
-	x.limit = ad.policies.rulesOf(h.address).historyBytes
-	ad.markAddress(h.address)
+	x.limit = hs.policies.rulesOf(h.address).historyBytes
+	hs.addresses.markAddress(h.address)
 }
 
 // uncountExempt must be called before h loses a record.
-func (ad *addressTable) uncountExempt(h *history, record *message) {
+func (hs *historian) uncountExempt(h *history, record *message) {
 	x := &h.succession
 	if record.seq >= x.end {
 		return
@@ -105,5 +105,5 @@ func (ad *addressTable) uncountExempt(h *history, record *message) {
 	if x.bytes -= uint64(record.size & sizeMask); x.bytes == 0 {
 		x.firstLate = 0
 	}
-	ad.markAddress(h.address)
+	hs.addresses.markAddress(h.address)
 }
