@@ -56,7 +56,8 @@ type HoldPort interface {
 
 func (p *Producer) announceHold() {
 	port, ok := p.port.(HoldPort)
-	if held := !p.anonymous() && p.HeldByPolicy(); ok && held != p.pacing.announced {
+	mayReply := command.IsTemporary(p.address) || !p.anonymous() && len(p.s.consumers) > 0
+	if held := mayReply && p.HeldByPolicy(); ok && held != p.pacing.announced {
 		p.pacing.announced = held
 		port.SetHeld(held)
 	}
