@@ -63,11 +63,7 @@ func (l labeller) WrapWithLabels(fileKey []byte) (stanzas []*age.Stanza, kinds [
 // readLabel returns the origin in the header of an encrypted file, or "", and whether the file is shorter than the
 // binary form of that backup.
 func readLabel(f io.ReaderAt) (origin string, isTruncated bool) {
-	const maxHeader = 1 << 20
-	header, err := age.ExtractHeader(io.NewSectionReader(f, 0, maxHeader))
-	if err != nil {
-		header, _ = age.ExtractHeader(armor.NewReader(io.NewSectionReader(f, 0, maxHeader))) // nil if it is damaged
-	}
+	header, _ := readHeader(f)
 	found := labelPattern.FindSubmatch(header)
 	if found == nil {
 		return "", false
@@ -81,11 +77,23 @@ func readLabel(f io.ReaderAt) (origin string, isTruncated bool) {
 
 // lacksContent reports whether an encrypted file has a damaged header, or too little after it to be a backup.
 func lacksContent(f io.ReaderAt) bool {
-	const maxRead, minPayload = 1 << 20, 128
+	const minPayload = 128
+	_, following := readHeader(f)
+	return following < minPayload
+}
+
+// readHeader returns the header of an encrypted file in binary form, and how many bytes follow it in the file's first
+// MiB. It returns nil and 0 if the header is damaged.
+func readHeader(f io.ReaderAt) (header []byte, following int) {
+	const maxRead = 1 << 20
 	start, _ := io.ReadAll(io.NewSectionReader(f, 0, maxRead)) // after an error, too little is there
-	if bytes.HasPrefix(start, []byte(armor.Header)) {
-		start, _ = io.ReadAll(armor.NewReader(bytes.NewReader(start))) // it fails where maxRead has cut the file
-	}
 	header, err := age.ExtractHeader(bytes.NewReader(start))
-	return err != nil || len(start) < len(header)+minPayload
+	if err != nil {
+		start, _ = io.ReadAll(armor.NewReader(bytes.NewReader(start))) // it fails where maxRead has cut the file
+		header, err = age.ExtractHeader(bytes.NewReader(start))
+	}
+	if err != nil {
+		return nil, 0
+	}
+	return header, len(start) - len(header)
 }
