@@ -47,12 +47,14 @@ func dispatch(verb string, args []string) error {
 	if err != nil {
 		return err
 	}
-	failure := part(c, args)
+	var failure error
+	disk := &diskWatch{dir: os.TempDir()}
+	disk.during(func() { failure = part(c, args) })
 	results, err := c.results()
 	if err != nil {
 		return err
 	}
-	summarize(os.Stdout, results, c.elapsed(), failure != nil)
+	summarize(os.Stdout, results, disk, c.elapsed(), failure != nil)
 	return failure
 }
 

@@ -115,8 +115,29 @@ func TestParallelSubtestsCountTowardsTheirTest(t *testing.T) {
 		testkit.Must(t, g.handle(e))
 	}
 	var out strings.Builder
-	summarize(&out, g.running[module+"/a"].results, time.Second, false)
+	summarize(&out, g.running[module+"/a"].results, &diskWatch{}, time.Second, false)
 	if want := "tests:\n    4.0 s  a TestA\n\n"; !strings.Contains(out.String(), want) {
 		t.Errorf("got\n%s\nwant\n%s", &out, want)
+	}
+}
+
+func TestFailedCheckSaysThatTheDiskWasNearlyFull(t *testing.T) {
+	for name, c := range map[string]struct {
+		least          uint64
+		broken, warned bool
+	}{
+		"failed on a full disk": {gibibyte / 2, true, true},
+		"failed with room":      {enoughFree, true, false},
+		"passed on a full disk": {gibibyte / 2, false, false},
+	} {
+		disk := &diskWatch{dir: "/scratch"}
+		for _, free := range []uint64{12 * gibibyte, c.least, 9 * gibibyte} {
+			disk.note(free)
+		}
+		var out strings.Builder
+		summarize(&out, nil, disk, time.Second, c.broken)
+		if strings.Contains(out.String(), "/scratch had 12.0 GiB free at the start") != c.warned {
+			t.Errorf("%s:%s", name, &out)
+		}
 	}
 }

@@ -19,7 +19,7 @@ const (
 
 // summarize prints the slowest tests, why tests were skipped, the first failures, their commands, and the counts.
 // broken says that the check has failed, which it can do without a result that says so.
-func summarize(w io.Writer, results []result, took time.Duration, broken bool) {
+func summarize(w io.Writer, results []result, disk *diskWatch, took time.Duration, broken bool) {
 	printSlowest(w, results)
 	printSkips(w, results)
 	printFailures(w, results)
@@ -40,6 +40,9 @@ func summarize(w io.Writer, results []result, took time.Duration, broken bool) {
 	} else if broken {
 		fmt.Fprintln(w, "\nThe check failed outside any test. The reason is in its output above.")
 		failures = 1
+	}
+	if failures > 0 {
+		disk.warn(w)
 	}
 	fmt.Fprintf(w, "\nThat took %s. The time of each test is in %s/%s.\n", clock(took), outputDir, resultsFile)
 	fmt.Fprintf(w, "%d passed, %d failed, %d skipped\n", count[passed], failures, count[skipped])
