@@ -22,6 +22,7 @@ CONCURRENT = $(patsubst %/,%,$(sort $(dir $(shell grep -lE '^\s*go [a-z]|\.Go\b|
 HEAVY       := $(addprefix ./internal/,broker/state cli cli/bench cli/demo cluster/fsck storage/datadir storage/wal)
 HEAVY_TESTS := \
 	TestAClusterWithoutTheSecretIsNotCreatedAgain TestBackupRestoresIntoClustersOfOtherSizes \
+	TestBackupWithAFlippedBitIsRejected TestBackupWithReorderedBlocksIsRejected TestInterruptedRestoreIsNeverUsed \
 	TestBodiesAreWrittenOnce TestBufferAndPebbleMatchTheModel \
 	TestClusterFormsAgainIfItsCreatorIsLostBeforeOthersVote TestClusterFormsReplacesALostVolumeAndGrows \
 	TestConsumerThatDoesNotReadKeepsItsConnection TestDeletedRangesFreeTheDisk TestDevNodeAcceptsAnyNameAndPassword \
@@ -32,9 +33,9 @@ HEAVY_TESTS := \
 	TestRecoverWithoutLeader TestRefusalsAreLogged TestRunsMatchTheModel TestScatteredChangesShareWritesOfRuns \
 	TestSchedulerKeepsEachConnectionsOrderAndAnswersEveryBody TestScrubState \
 	TestSlowConsumerGetsWhatWasConsumedBeforeTheEnd TestSmallDiskAlwaysAcceptsSendsAgain TestStepperIsDeterministic \
-	TestStrayNodeHaltsAndJoinsOnceItIsEmpty TestUsersAreRefused
+	TestStrayNodeHaltsAndJoinsOnceItIsEmpty TestTruncatedBackupIsRejected TestUsersAreRefused
 HEAVY_NAMES := '^($(subst $() ,|,$(HEAVY_TESTS)))$$'
-HEAVY_WHERE := $(addprefix ./internal/,cluster/replica storage/kv admin/events node server)
+HEAVY_WHERE := $(addprefix ./internal/,cluster/backup cluster/replica storage/kv admin/events node server)
 RACED        = $(filter-out $(HEAVY),$(CONCURRENT))
 # These read frames of AMQP on one goroutine.
 FRAMES       = $(filter $(addprefix ./internal/,client gateway% protocol/amqp% sim bridge),$(PACKAGES))
@@ -50,7 +51,8 @@ quick: ## Start here: test the product in a few minutes; needs only Go
 
 define TEST_PLAN
 "make test" runs every test in its fast form. On two cores that takes about 12 minutes, and about
-20 more the first time. "make quick" runs most unit tests, and installs nothing.
+20 more the first time. It needs 20 GiB of free disk space, besides its tools.
+"make quick" runs most unit tests, and installs nothing.
 
 It first installs what is missing of these:
 $(if $(AS_ROOT),  with apt-get   a JDK and Maven; Python; Node.js; Chromium; PostgreSQL; OpenLDAP; strace and other small tools,  no system packages, because you are not root; the summary lists the tests that this skips)
@@ -128,7 +130,9 @@ test-package-short: test-packaging test-deb
 test-seeds-short:
 	$(MAKE) sim SEEDS=1000 SEED=1
 
-# Exit code 2 says that the demo has found losses or duplicates.
+# Exit code 2 says that the demo has found losses or duplicates. It then keeps its data.
 test-demo: build ## Parts of the check: run a short demo, and one with safety off, which must find losses or duplicates
 	bin/oncemq demo --duration 15s --rate 200 --seed 1 --json
-	bin/oncemq demo --duration 20s --seed 7 --safety off --json; test $$? = 2
+	dir=$$(mktemp -d) || exit; \
+		bin/oncemq demo --duration 20s --seed 7 --safety off --json --dir "$$dir"; \
+		test $$? = 2 && rm -r "$$dir"
