@@ -174,7 +174,10 @@ func TestEachWaitingDeletionOfANameKeepsItsRecords(t *testing.T) {
 	b.wantReadable("q", map[string]int{"alice": 15})
 
 	limit(99)
-	limit(7)
+	limit(5)
 	b.tick(0)
-	b.wantReadable("q", map[string]int{"alice": 7 + 5})
+	b.wantReadable("q", map[string]int{"alice": 15})
+	limit(3)
+	b.tick(0)
+	b.wantReadable("q", map[string]int{"alice": 3 + 3})
 }

@@ -14,8 +14,8 @@ type succession struct {
 	// while it exists.
 	since, until  uint64
 	wasAutoDelete bool
-	// The records before the position end are exempt. Their messages have that many bytes, and limit is the highest
-	// history-bytes since the last one was added.
+	// The records before the position end are exempt. Their messages have that many bytes, and limit is what
+	// history-bytes was when the last one became exempt.
 	end, bytes, limit uint64
 	lateBytes         uint64 // of the late records since the entry since
 	firstLate         uint64 // index of the first deletion with a late record among the exempt ones, or 0
@@ -26,7 +26,7 @@ func (h *history) exceedsLimit(limit uint64) bool {
 	return limit != 0 && h.address.bytes-h.succession.bytes > limit
 }
 
-// exceedsLowered reports whether limit has been lowered, and to less than the size of the exempt records.
+// exceedsLowered reports whether limit is below both the size of the exempt records and the limit that they had.
 func (x *succession) exceedsLowered(limit uint64) bool {
 	return limit != 0 && (x.limit == 0 || limit < x.limit) && x.bytes > limit
 }
@@ -67,15 +67,6 @@ func (hs *historian) noteOrigin(h *history, a *address) {
 	x.wasAutoDelete = false
 	x.lateBytes = 0
 	hs.addresses.markAddress(h.address)
-}
-
-// noteLimit must be called when history-bytes may have changed for h.
-func (hs *historian) noteLimit(h *history) {
-	x, limit := &h.succession, hs.policies.rulesOf(h.address).historyBytes
-	if x.limit != 0 && (limit == 0 || limit > x.limit) {
-		x.limit = limit
-		hs.addresses.markAddress(h.address)
-	}
 }
 
 // noteLate must be called when a late record of a has been added to h.

@@ -92,7 +92,6 @@ func (op *operator) applyPolicy(pattern string, held bool) {
 		op.followRules(a)
 	}
 	for _, h := range reachedBy(pattern, op.cluster.level.number, &op.addresses.histories.order) {
-		op.history.noteLimit(h)
 		op.jobs.reviewHistory(h)
 	}
 	op.duplicates.changeRules(reachedBy(pattern, op.cluster.level.number, &op.duplicates.order))
