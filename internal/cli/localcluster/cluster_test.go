@@ -186,6 +186,17 @@ func TestNodeThatCannotRunIsReported(t *testing.T) {
 	}
 }
 
+func TestFailedStartQuotesTheNodesLastLine(t *testing.T) {
+	c, err := Start(Config{Binary: "/bin/echo", Dir: t.TempDir(), Nodes: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = c.Close() }()
+	if err := c.WaitReady(t.Context()); err == nil || !strings.Contains(err.Error(), "ends with: serve") {
+		t.Error(err)
+	}
+}
+
 // Otherwise an outgoing connection could take the port of a node that is down.
 func TestPortsAreOutOfTheKernelsRange(t *testing.T) {
 	addrs, err := FreeAddrs(9)

@@ -212,11 +212,18 @@ func (n *Node) WaitReady(ctx context.Context) error {
 			return fmt.Errorf("waiting for node %d to be ready: %w (last answer: %w); its log is %s", n.ID, ctx.Err(), last,
 				n.LogPath)
 		case <-p.done:
-			return fmt.Errorf("node %d exited before it was ready (%v); its log is %s",
-				n.ID, p.cmd.ProcessState, n.LogPath)
+			return fmt.Errorf("node %d exited before it was ready (%v); its log is %s, and ends with: %s",
+				n.ID, p.cmd.ProcessState, n.LogPath, lastLine(n.LogPath))
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
+}
+
+// lastLine returns the last line of a file, or "" if it cannot be read.
+func lastLine(path string) string {
+	content, _ := os.ReadFile(path)
+	text := strings.TrimSpace(string(content))
+	return text[strings.LastIndexByte(text, '\n')+1:]
 }
 
 // Status returns the node's /api/v1/status.
