@@ -124,8 +124,8 @@ func (x *replayRun) checkComplete() error {
 	if x.request.Partial {
 		return nil
 	}
-	return failure(http.StatusConflict, "nothing was sent, because the history of %.300q is complete only since %s; "+
-		"choose a later --since, or add --partial to replay what it has", source,
+	return failure(http.StatusConflict, "nothing was sent, because the history of %.300q is known to be "+
+		"complete only since %s; choose a later --since, or add --partial to replay what it has", source,
 		x.report.HistorySince.Format(time.RFC3339Nano))
 }
 

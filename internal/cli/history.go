@@ -28,6 +28,6 @@ func (c *call) warnIfKept(q *admin.Queue) {
 	if q == nil || q.History == nil || q.History.Name == q.Name || q.Depth+q.History.Records == 0 {
 		return
 	}
-	c.PrintErrf("warning: the messages stay in %s, for those who may browse %s; "+
+	c.PrintErrf("warning: the messages stay in %s, within its limits, for those who may browse %s; "+
 		"erase them there with msg rm or queue purge\n", quoteIfUnsafe(q.History.Name), quoteIfUnsafe(q.Name))
 }

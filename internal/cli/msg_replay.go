@@ -241,7 +241,7 @@ func (x *replayer) explain(r *admin.ReplayReport) {
 	}
 	if !r.HistorySince.IsZero() {
 		roundedUp := r.HistorySince.Add(time.Second - time.Millisecond)
-		x.PrintErrf("warning: the history is complete only since %s\n", withZone(roundedUp))
+		x.PrintErrf("warning: the history is known to be complete only since %s\n", withZone(roundedUp))
 		if !x.is("partial") {
 			x.PrintErrln("warning: without --dry-run, this needs a later --since, or --partial")
 		}

@@ -51,8 +51,8 @@ func traceMessage(c *call) error {
 		if result.Inconclusive || result.Truncated {
 			return fmt.Errorf("the search could not tell whether there is a message %q", q.ID)
 		}
-		return fmt.Errorf("no queue has a message %q: it was consumed, expired or removed and is in no history, "+
-			"its transaction isn't committed, or it never arrived", q.ID)
+		return fmt.Errorf("no queue has a message %q: it was consumed, expired or removed and is in no history "+
+			"that you may read, its transaction isn't committed, or it never arrived", q.ID)
 	}
 	return show(c.Command, result, func(out io.Writer) error {
 		_, err := io.WriteString(out, chainText(result.Steps))

@@ -129,8 +129,8 @@ export function drawChain(chain, { links }) {
     return empty("The search could not tell", "Try again.", "search");
   }
   if (chain.steps.length === 0) {
-    return empty("No message found", "It has left its queue and is in no history, its transaction is not " +
-      "committed, or it never arrived.", "search");
+    return empty("No message found", "It has left its queue and is in no history that you may read, " +
+      "its transaction is not committed, or it never arrived.", "search");
   }
   return h("ul", { class: "chain" }, subtrees(chain.steps).map((steps) => tree(steps, links)));
 }
