@@ -52,7 +52,8 @@ type Status struct {
 	Scrub  Scrub    `json:"scrub"`
 	// Warnings has a sentence for each choice of an operator that exposes passwords. They fail no check.
 	Warnings []string `json:"warnings,omitempty"`
-	// PeerAlarms has a sentence for each other node that is slow. They fail no check of this node.
+	// PeerAlarms has a sentence for each other node that is slow, and for one whose disk has no room for history.
+	// They fail no check of this node.
 	PeerAlarms []string `json:"peer_alarms,omitempty"`
 	// MemoryUsed and MemoryLimit are as in [Resources]. The API adds them; [Node.Status] does not.
 	MemoryUsed  uint64 `json:"memory_used_bytes,omitempty"`

@@ -60,6 +60,8 @@ func (a *adminNode) Status() admin.Status {
 	all := append([]string{}, alarms(capacity, st.Lag, scrub)...)
 	slow, slowPeers := slowAlarms(st)
 	all = append(all, slow...)
+	tight, tightPeers := historyAlarms(capacity, st.Node)
+	all = append(all, tight...)
 	all = append(all, a.service.node.memberAlarms()...)
 	all = append(all, clockAlarms(st.Clock)...)
 	if peers := a.service.node.peerTLS.peers; peers != nil && st.Leader == 0 {
@@ -78,7 +80,7 @@ func (a *adminNode) Status() admin.Status {
 		PID: a.pid, Version: a.version, Safety: safety, Recovering: st.Recovering, Certificates: certificates,
 		LagMillis: st.Lag.Milliseconds(), Capacity: showCapacity(capacity), Alarms: all, Warnings: security.warnings,
 		Scrub:      admin.Scrub{Passes: scrub.Passes, Bytes: scrub.Bytes, Corruption: scrub.Corruption},
-		PeerAlarms: slowPeers,
+		PeerAlarms: append(slowPeers, tightPeers...),
 	}
 }
 

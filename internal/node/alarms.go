@@ -98,6 +98,19 @@ func slowAlarms(st replica.Status) (own, peers []string) {
 	return own, peers
 }
 
+// historyAlarms names a node whose disk makes the cluster drop history.
+func historyAlarms(r replica.CapacityStatus, self command.NodeID) (own, peers []string) {
+	const alarm = "history is being dropped early, because the disk of node %d has little free space: " +
+		"free some, enlarge the disk, or lower history-bytes"
+	if r.ShedsHistory {
+		own = append(own, fmt.Sprintf(alarm, self))
+	}
+	if node := r.Cluster.SheddingFor; node != 0 && node != self {
+		peers = append(peers, fmt.Sprintf(alarm, node))
+	}
+	return own, peers
+}
+
 // clockAlarms describes what is wrong with this node's clock, and with the cluster's time.
 func clockAlarms(c replica.ClockStatus) (list []string) {
 	if c.Skew != 0 {

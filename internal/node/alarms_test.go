@@ -1,6 +1,7 @@
 package node
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -60,5 +61,20 @@ func TestEachProblemRaisesItsOwnAlarm(t *testing.T) {
 		replica.ScrubStatus{Corruption: "a table"}); len(got) != 1 || !strings.Contains(got[0],
 		"this node's data is corrupt: a table") {
 		t.Errorf("%q", got)
+	}
+}
+
+func TestEveryNodeNamesTheDiskThatCostsHistory(t *testing.T) {
+	for self, isTight := range map[command.NodeID]bool{1: false, 2: true, 3: true} {
+		status := replica.CapacityStatus{Cluster: state.CapacityInfo{SheddingFor: 2}, ShedsHistory: isTight}
+		own, peers := historyAlarms(status, self)
+		namesItself := strings.Contains(fmt.Sprint(own), fmt.Sprint("disk of node ", self))
+		namesPeer := strings.Contains(fmt.Sprint(peers), "disk of node 2")
+		if namesItself != isTight || namesPeer != (self != 2) {
+			t.Errorf("node %d has the alarms %q, and for its peers %q", self, own, peers)
+		}
+	}
+	if own, peers := historyAlarms(replica.CapacityStatus{}, 1); own != nil || peers != nil {
+		t.Errorf("alarms although there is room: %q, %q", own, peers)
 	}
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -113,6 +114,7 @@ type observation struct {
 	dead     uint64
 	branches []state.BranchInfo
 	history  state.HistoryTotals
+	tight    command.NodeID // whose disk makes history give way, or 0
 }
 
 // poll logs new dead letters, dropped history and newly overdue prepared transactions since last, which may be nil.
@@ -122,7 +124,10 @@ func (n *Node) poll(ctx context.Context, last *observation) *observation {
 		return nil
 	}
 	now, _ := admin.Ask(ctx, n.replica.ReadStale, func(v *state.View) *observation {
-		return &observation{n.replica.ClusterTime(time.Now()), v.Counters().DeadLettered, v.Branches(), v.HistoryTotals()}
+		return &observation{
+			at: n.replica.ClusterTime(time.Now()), dead: v.Counters().DeadLettered, branches: v.Branches(),
+			history: v.HistoryTotals(), tight: v.CapacityInfo().SheddingFor,
+		}
 	})
 	if now == nil || last == nil {
 		return now
@@ -134,7 +139,8 @@ func (n *Node) poll(ctx context.Context, last *observation) *observation {
 	disk, memory := now.history.ShedForDisk-last.history.ShedForDisk, now.history.ShedForMemory-last.history.ShedForMemory
 	if disk+memory > 0 {
 		log.Warn("history was dropped early to make room; lower history or history-bytes, or add disk space or memory",
-			"event", "queue.history-dropped", "for_disk", disk, "for_memory", memory)
+			"event", "queue.history-dropped", "for_disk", disk, "for_memory", memory,
+			"disk_of", uint64(cmp.Or(now.tight, last.tight)))
 	}
 	for _, b := range now.branches {
 		switch since := time.UnixMilli(b.Prepared); {

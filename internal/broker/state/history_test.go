@@ -253,6 +253,9 @@ func TestHistoryIsCutStepwiseWhileADiskIsTight(t *testing.T) {
 		}
 	}
 	b.system(&command.NodeRoom{Node: 3, Tight: true})
+	if node := b.m.CapacityInfo().SheddingFor; node != 3 {
+		t.Errorf("history gives way for node %d, want 3", node)
+	}
 	wantCuts(0, 1)
 	wantCuts(cutEvery, 2)
 	b.system(&command.NodeRoom{Node: 3})

@@ -135,19 +135,28 @@ func (mb *membership) liveNodes() []command.NodeID {
 	return slices.DeleteFunc(slices.Clone(mb.nodeIDs), func(id command.NodeID) bool { return mb.nodes[id].epoch == 0 })
 }
 
+// firstTight returns the first node that is up and whose disk is tight or worse, or 0.
+func (mb *membership) firstTight() command.NodeID {
+	for _, id := range mb.nodeIDs {
+		if n := mb.nodes[id]; n.epoch != 0 && (n.tight || n.disk != command.CapacityOK) {
+			return id
+		}
+	}
+	return 0
+}
+
 // updateCapacity combines the nodes' reports into the cluster's capacity. An entry commits once a majority of
 // the voters has stored it, so the disk status is the best one that a majority of live voters has. The memory
 // budget is the smallest of all nodes, including those that are down, because they must hold the state when
 // they return. Standbys do not count.
 func (mb *membership) updateCapacity() {
-	r := capacity{}
+	r := capacity{tight: mb.firstTight() != 0}
 	worst := command.CapacityOK
 	for _, id := range mb.nodeIDs {
 		n := mb.nodes[id]
 		if n.memory > 0 && (r.budget == 0 || n.memory < r.budget) && !mb.standby(id) {
 			r.budget = n.memory
 		}
-		r.tight = r.tight || n.epoch != 0 && (n.tight || n.disk != command.CapacityOK)
 		if role := mb.configuration.Role(id); role == RoleVoter || role == RoleOutgoing {
 			worst = max(worst, n.disk)
 		}

@@ -139,8 +139,8 @@ type CapacityInfo struct {
 	Used, Budget uint64
 	// Leftovers is set while memory is short, if they are a cause of that.
 	Leftovers LeftoverCause
-	// Shedding is true while histories must give way, because the disk of some node is tight.
-	Shedding bool
+	// SheddingFor is the first node whose tight disk makes histories give way, or 0.
+	SheddingFor command.NodeID
 }
 
 // NodeCapacity returns a node's last report of its disk space and memory. ok is false if the node has never
@@ -157,7 +157,10 @@ func (v *View) NodeCapacity(id command.NodeID) (r command.NodeRoom, ok bool) {
 func (v *View) CapacityInfo() CapacityInfo {
 	info := CapacityInfo{
 		Overall: v.Capacity(), Disk: v.totals.capacity.disk, Memory: v.totals.memoryStatus(), Used: v.meter.memoryUsed(),
-		Budget: v.totals.capacity.budget, Shedding: v.totals.capacity.tight && v.policies.keeping > 0,
+		Budget: v.totals.capacity.budget,
+	}
+	if v.totals.capacity.tight && v.policies.keeping > 0 {
+		info.SheddingFor = v.members.firstTight()
 	}
 	if info.Memory != command.CapacityOK {
 		info.Leftovers = v.totals.leftoverCause()

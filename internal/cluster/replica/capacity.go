@@ -200,6 +200,8 @@ type CapacityStatus struct {
 	Held bool
 	// Waiting reports whether a write is waiting for disk space.
 	Waiting bool
+	// ShedsHistory reports whether the cluster drops history because of this node's disk.
+	ShedsHistory bool
 }
 
 // sharedCapacity holds values that are read from several goroutines, including those of connections. All but
@@ -264,7 +266,7 @@ func (s *steps) diskIsTight() bool { return s.meter != nil && s.meter.Status().T
 // shedsHistory reports whether history is being dropped for this node, which must then free the space quickly.
 func (s *steps) shedsHistory() bool {
 	info := s.capacity.detail.Load()
-	return info != nil && info.Shedding && s.diskIsTight()
+	return info != nil && info.SheddingFor != 0 && s.diskIsTight()
 }
 
 // publishShortage updates the results of RoomAt.
@@ -416,7 +418,8 @@ func (r *Replica) CapacityStatus() CapacityStatus {
 	m := r.meter.Status()
 	status := CapacityStatus{
 		Disk: m.Level, Total: m.Total, Free: m.Free, Reserve: m.Reserve, Held: m.Held,
-		Waiting: m.Waiting,
+		Waiting:      m.Waiting,
+		ShedsHistory: r.shedsHistory(),
 	}
 	if r.files != nil {
 		status.Reclaimable = uint64(r.files.ReclaimableBytes())

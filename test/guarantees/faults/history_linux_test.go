@@ -1,6 +1,8 @@
 package faults
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/testkit"
@@ -34,5 +36,31 @@ func TestHistoryGivesWayBeforeADiskIsLow(t *testing.T) {
 		if reports == 0 {
 			t.Error("no node has reported that history was dropped")
 		}
+	})
+}
+
+func TestAllNodesNameTheFollowerWithoutRoomForHistory(t *testing.T) {
+	testkit.LongOnly(t)
+	Need(t, "mount")
+	sc := New(t, Options{Disks: NewTinyDisk(600 << 20), Rate: 20})
+	sc.Run(func() {
+		cluster.CLI(t, sc.Leader().Admin, "", "policy", "set", "#", "history=1d")
+		tight := sc.Follower(0)
+		awaitAlarms := func(want bool) {
+			for _, n := range sc.Nodes {
+				testkit.AwaitWithin(t, testkit.Patience, fmt.Sprintf("node %d has the alarm: %v", n.ID, want), func() bool {
+					alarms := sc.status(n).PeerAlarms
+					if n == tight {
+						alarms = sc.status(n).Alarms
+					}
+					return strings.Contains(fmt.Sprint(alarms), fmt.Sprint("disk of node ", tight.ID)) == want
+				})
+			}
+		}
+		empty := sc.Fill(tight, 130<<20)
+		awaitAlarms(true)
+		sc.Commits(5, failover)
+		empty()
+		awaitAlarms(false)
 	})
 }
