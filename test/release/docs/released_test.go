@@ -1,6 +1,7 @@
 package docs
 
 import (
+	"maps"
 	"os"
 	"os/exec"
 	"path"
@@ -8,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oncemq/oncemq/test/harness/manual"
 	"github.com/oncemq/oncemq/test/harness/oldversions"
 )
 
@@ -57,5 +59,35 @@ func TestPagesThatReleasedProgramsAndAlertsNameLeadSomewhere(t *testing.T) {
 			shipped.WriteString(code)
 		}
 		requirePages(t, commit, shipped.String())
+	}
+}
+
+// anchorsAt returns the anchors of a page, or if it has moved, those of the pages that it links to.
+func anchorsAt(name string) map[string]bool {
+	page := must(manual.Read(root, name))
+	anchors := page.Anchors()
+	if page.Moved() {
+		for _, link := range page.Links() {
+			target, _, _ := strings.Cut(link, "#")
+			maps.Copy(anchors, anchorsAt(path.Join(path.Dir(name), target)))
+		}
+	}
+	return anchors
+}
+
+func TestHeadingsOfTheLastReleaseKeepTheirAnchors(t *testing.T) {
+	t.Parallel()
+	commit := oldversions.Commits[len(oldversions.Commits)-1]
+	for name := range strings.FieldsSeq(git(t, "ls-tree", "-r", "--name-only", commit, "docs")) {
+		if path.Ext(name) != ".md" {
+			continue
+		}
+		anchors := anchorsAt(name)
+		_, belowTitle, _ := strings.Cut(git(t, "show", commit+":"+name), "\n")
+		for anchor := range manual.Parse(name, belowTitle).Anchors() {
+			if !anchors[anchor] {
+				t.Errorf("release %s has %s#%s: put <a id=%[3]q></a> where its subject is now", commit, name, anchor)
+			}
+		}
 	}
 }
