@@ -65,6 +65,7 @@ func (c *Conn) Force(reason string) { c.force(reason, false) }
 
 func (c *Conn) force(reason string, moved bool) {
 	if c.phase == phaseOver {
+		c.closeWait.end()
 		return
 	}
 	c.proposeEnd(command.EndForced)
@@ -110,6 +111,7 @@ func (c *Conn) finish(why Ending) {
 		c.ending = why
 	}
 	c.phase = phaseOver
+	c.closeWait.end()
 	c.xa.leave(false)
 	c.count()
 	for _, k := range inOrder(c.out.consumers) {

@@ -57,6 +57,7 @@ type Conn struct {
 	moving   bool
 	// closeExpected is set while the end of the socket is a clean close.
 	closeExpected bool
+	closeWait     closeWait
 	ending        Ending
 }
 

@@ -173,6 +173,7 @@ func (s *Session) FindSubscription(name string, sub command.Subscription, port C
 func (s *Session) newConsumer(name string, port ConsumerPort) *Consumer {
 	k := &Consumer{c: s.c, s: s, port: port, name: name, link: s.c.nextLink()}
 	s.c.out.consumers[k.link] = k
+	s.c.out.hadConsumer = true
 	s.consumers[k.link] = k
 	return k
 }

@@ -19,6 +19,8 @@ type outflow struct {
 	c         *Conn
 	consumers map[uint32]*Consumer
 	suspended map[string]*Consumer // by name; their deliveries can still be settled
+	// hadConsumer stays set after the last one has ended.
+	hadConsumer bool
 
 	dirty []*Consumer // the next Flush reviews their replicated credit and drain
 	ready []*Consumer // they have queued messages

@@ -99,6 +99,7 @@ func (e *Endpoint) Effects(effects []command.Effect, now time.Time) {
 	for i := range effects {
 		if c.phase == phaseOver {
 			c.node.EndOrphan(&effects[i])
+			c.closeWait.onEffect(&effects[i])
 			continue
 		}
 		c.onEffect(&effects[i])
@@ -188,7 +189,7 @@ func (e *Endpoint) WriteStuck(since time.Time) {
 }
 
 // Done reports whether the connection is over. Write what TakeOutput still returns, then close the socket.
-func (e *Endpoint) Done() bool { return e.c.Done() }
+func (e *Endpoint) Done() bool { return e.c.Done() && !e.Closing() }
 
 // Ending returns why a connection that is Done has ended.
 func (e *Endpoint) Ending() Ending { return e.c.ending }

@@ -62,6 +62,9 @@ func (c *Conn) hasLease() bool { return c.log.LeaseUntil().After(c.now) }
 
 func (c *Conn) tick() (next time.Time) {
 	now := c.now
+	if c.closeWait.active() {
+		return earliest(c.heartbeat(), c.closeWait.tick(now))
+	}
 	c.excuseSilence()
 	next = earliest(now.Add(idleTick), c.codec.Tick(now))
 	if c.phase == phaseOpening {

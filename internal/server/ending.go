@@ -60,6 +60,7 @@ func isTimeout(err error) bool {
 // socketFailed ends the connection after an error of the reader or the writer.
 func (c *conn) socketFailed(err error, now time.Time) {
 	switch {
+	case errors.Is(err, io.EOF) && c.driver.Closing(): // a client may shut its half down, and still read the answer
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		c.lose(command.EndSilent, errNotOpened, now)
 	case isTimeout(err), errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):

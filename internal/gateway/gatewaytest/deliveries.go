@@ -24,6 +24,17 @@ func closeReturnsInOrder(n *node) {
 	n.consumer("q", 5).expect("1 3 4")
 }
 
+// Otherwise a crash after the answer would count failures, or keep the messages reserved (C6, C8).
+func closeWaitsForTheLog(n *node) {
+	n.fill("q", "1", "2")
+	c := n.consumer("q", 2)
+	c.expect("1 2")
+	n.log.stalled = true
+	n.fails(c.Close(), ErrNoAnswer)
+	n.log.stalled = false
+	n.consumer("q", 2).expect("1 2")
+}
+
 // stuckConsumer returns a consumer whose socket has taken message 1, and takes nothing more. The state has also
 // dispatched message 2 to it.
 func (n *node) stuckConsumer() client {

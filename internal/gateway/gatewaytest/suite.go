@@ -19,6 +19,7 @@ var cases = map[string]func(*node){
 	"outcomes/rolled back is final":                 rolledBackIsFinal,
 	"redelivery/only failures count":                onlyFailuresCount,
 	"redelivery/close returns in order":             closeReturnsInOrder,
+	"redelivery/close waits for the log":            closeWaitsForTheLog,
 	"redelivery/unwritten is not a failure":         unwrittenIsNotAFailure,
 	"redelivery/stuck socket gives way":             stuckSocketGivesWay,
 	"reading/drain waits for the log":               drainWaitsForTheLog,

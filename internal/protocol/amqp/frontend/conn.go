@@ -151,13 +151,12 @@ func onLinkEvent(l linkHandler, ev *engine.Event) {
 
 // onClosed ends the connection because the client closed it, was silent for too long, or violated the protocol.
 func (c *conn) onClosed(err *engine.Error) {
+	answer := func() { _ = c.eng.Close(nil) }
 	switch {
 	case err == nil:
-		c.gw.Close(command.EndClosed, gateway.ByPeer)
-		_ = c.eng.Close(nil)
+		c.gw.CloseAndAnswer(command.EndClosed, answer)
 	case err.Remote:
-		c.gw.Close(command.EndFailed, gateway.ByPeer)
-		_ = c.eng.Close(nil)
+		c.gw.CloseAndAnswer(command.EndFailed, answer)
 	case errors.Is(err, engine.ErrIdle):
 		c.gw.Close(command.EndSilent, fmt.Sprintf("the client was silent for %v (idle-timeout)", c.cfg.IdleTimeout))
 	default:

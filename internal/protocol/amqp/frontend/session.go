@@ -107,14 +107,21 @@ func (s *session) Refused(r *gateway.Refusal) {
 
 func (s *session) Channel() uint16 { return s.eng.Channel() }
 
+// onEnd ends a session. For a resumable one with consumers, the answer waits for the log, as in receiver.detached.
 func (c *conn) onEnd(eng *engine.Session, err *engine.Error) {
 	eng.Links(c.forgetName)
+	wait := false
 	if s, ok := eng.Data.(*session); ok {
+		wait = s.gw.Resumable() && len(s.gw.Consumers()) > 0
 		s.ended = true
 		s.gw.End(gateway.SessionEnding{
 			Aborted:      err != nil && !err.Remote,
 			KeepOutcomes: err != nil && err.AMQP.Condition == amqp.ErrCondOutcomesUnknown,
 		})
+	}
+	if wait {
+		c.gw.Sync(func() { _ = eng.End(nil) })
+		return
 	}
 	_ = eng.End(nil)
 }
