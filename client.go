@@ -113,6 +113,9 @@ func (c *Client) IsConnected() bool { return c.Addr() != "" }
 // closes the socket without the closing handshake. If ctx has already ended, as in a deferred call after a shutdown
 // signal, the handshake gets 250 ms: without it, the broker would count a failure for messages that the client held.
 //
+// Close does not reconnect, and a lost node is no error. The messages that the client held then return to their queues
+// after 60 s. [Session.Close] does reconnect, so call it first if they must return sooner.
+//
 // Operations in flight fail with ErrClosed, or with ErrOutcomeUnknown if they may have taken effect. Close must not be
 // called from OnEvent.
 func (c *Client) Close(ctx context.Context) error {

@@ -218,7 +218,7 @@ func (e *Endpoint) TakeProbe() bool {
 	return true
 }
 
-// Stop ends the connection once the decisions in flight are answered. A second call ends it at once.
+// Stop ends the connection once the decisions or the close in flight are answered. A second call ends it at once.
 func (e *Endpoint) Stop(reason string, now time.Time) { e.at(now).stop(reason) }
 
 // Move is Stop for a connection that another node should take. The protocol may redirect the client.

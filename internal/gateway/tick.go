@@ -62,11 +62,12 @@ func (c *Conn) hasLease() bool { return c.log.LeaseUntil().After(c.now) }
 
 func (c *Conn) tick() (next time.Time) {
 	now := c.now
-	if c.closeWait.active() {
-		return earliest(c.heartbeat(), c.closeWait.tick(now))
-	}
 	c.excuseSilence()
 	next = earliest(now.Add(idleTick), c.codec.Tick(now))
+	if c.closeWait.active() {
+		next = earliest(next, c.heartbeat())
+		return earliest(next, c.closeWait.tick(now))
+	}
 	if c.phase == phaseOpening {
 		if !c.timers.openBy.After(now) {
 			c.refuseOpen(nil)

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
@@ -44,6 +46,8 @@ func TestCloseOfAConsumerWaitsButAlwaysEnds(t *testing.T) {
 			_ = c.p.cl.Close(nil)
 			r.pump()
 			r.wait(4 * time.Second)
+			c.p.fe.Stop("test", r.now) // only a second one is urgent
+			r.pump()
 			c.p.none(engine.Closed)
 			release(r, c.p)
 			r.pump()
@@ -63,4 +67,21 @@ func TestCloseOfASenderDoesNotWaitForTheLog(t *testing.T) {
 	_ = p.cl.Close(nil)
 	r.pump()
 	p.find(engine.Closed)
+}
+
+// Proton's close hangs if its idle time-out passes meanwhile.
+func TestHeartbeatsContinueWhileACloseWaits(t *testing.T) {
+	r := newRig(t)
+	p := r.open("c", func(o *amqp.Open) { o.IdleTimeout = message.Some[uint32](1000) })
+	p.receiver(p.begin(), "q", 1)
+	r.log.held = true
+	_ = p.cl.Close(nil)
+	r.pump()
+	for range 8 {
+		r.now = r.now.Add(500 * time.Millisecond)
+		next := p.fe.Tick(r.now).Sub(r.now)
+		if out := p.fe.TakeOutput(nil, r.now); len(out) == 0 || next > 500*time.Millisecond || p.fe.Done() {
+			t.Fatalf("the output is %x, and the next tick is in %v", out, next)
+		}
+	}
 }
