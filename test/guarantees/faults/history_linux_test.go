@@ -39,6 +39,7 @@ func TestHistoryGivesWayBeforeADiskIsLow(t *testing.T) {
 	})
 }
 
+// Row 49. The disk still has room for work.
 func TestAllNodesNameTheFollowerWithoutRoomForHistory(t *testing.T) {
 	testkit.LongOnly(t)
 	Need(t, "mount")

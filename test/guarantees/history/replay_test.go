@@ -147,7 +147,7 @@ func needsACompleteHistory(s *site) {
 	s.fails("msg replay --same-work late --since "+since, "--partial")
 	s.wantWaiting("late")
 	s.run("msg replay --same-work late --since 1h --partial",
-		"warning: the history is complete only.*^2 messages were")
+		"warning: the history is known to be complete only.*^2 messages were")
 	s.wantWaiting("late", 2, 4)
 }
 
