@@ -20,11 +20,17 @@ func (c *Conn) Catalog() Catalog { return Catalog{c} }
 // Sync calls done once all earlier commands of the connection are applied, unless the connection ends first.
 func (c *Conn) Sync(done func()) {
 	if c.phase == phaseOpen {
-		c.records.add(&command.Settle{
-			Conn: c.id, Disposition: command.Disposition{Outcome: command.Accepted},
-			Request: c.expectFunc(command.EffectSettled, func(*command.Effect) { done() }),
-		})
+		c.settleNothing(done)
 	}
+}
+
+// settleNothing adds a command whose only effect is its answer, and returns the ID of that request.
+func (c *Conn) settleNothing(done func()) uint64 {
+	request := c.expectFunc(command.EffectSettled, func(*command.Effect) { done() })
+	c.records.add(&command.Settle{
+		Conn: c.id, Disposition: command.Disposition{Outcome: command.Accepted}, Request: request,
+	})
+	return request
 }
 
 // usable refuses any request of a connection that is not open, or of a cluster below level 3.

@@ -22,17 +22,16 @@ type closeWait struct {
 // consumer, answer is called once the end is applied, or after 5 s, or when the host ends the wait. Otherwise it is
 // called at once.
 func (c *Conn) CloseAndAnswer(cause command.EndCause, answer func()) {
-	c.records.propose() // so that the two commands below fit into one record
+	if c.out.hadConsumer {
+		c.records.propose() // so that the two commands below fit into one record
+	}
 	if c.phase != phaseOpen || c.records.closed || !c.out.hadConsumer {
 		c.Close(cause, ByPeer)
 		answer()
 		return
 	}
 	// The end has no effect of its own, so an empty settlement in its record stands in.
-	request := c.expectFunc(command.EffectSettled, func(*command.Effect) {})
-	c.records.add(&command.Settle{
-		Conn: c.id, Disposition: command.Disposition{Outcome: command.Accepted}, Request: request,
-	})
+	request := c.settleNothing(func() {})
 	c.Close(cause, ByPeer)
 	c.closeWait = closeWait{answer: answer, request: request, until: c.now.Add(maxCloseWait)}
 	c.wakeBy(c.closeWait.until)
