@@ -10,7 +10,7 @@ import (
 // message, so it is far above what a busy machine needs. No test asserts that something happens within it.
 const Patience = 2 * time.Minute
 
-// Long reports whether tests run in their long form, with all repeats, sizes, client releases and servers.
+// Long reports whether tests run in their long form, which adds slow tests, client releases and servers.
 // The parts of "make long" select it by setting ONCEMQ_LONG.
 func Long() bool { return os.Getenv("ONCEMQ_LONG") != "" }
 
@@ -28,4 +28,21 @@ func ByForm[T any](fast, long T) T {
 		return long
 	}
 	return fast
+}
+
+// Nightly reports whether the long form runs with large counts and whole matrices. No test runs only then.
+// "make long NIGHTLY=1" selects it by setting ONCEMQ_NIGHTLY.
+func Nightly() bool { return Long() && os.Getenv("ONCEMQ_NIGHTLY") != "" }
+
+// Count returns the count, size or duration for the fast form, for the long form, or for a nightly run of it.
+func Count[T any](fast, long, nightly T) T {
+	return ByNight(ByForm(fast, long), nightly)
+}
+
+// ByNight returns nightly in a nightly run of the long form, and usual in every other run.
+func ByNight[T any](usual, nightly T) T {
+	if Nightly() {
+		return nightly
+	}
+	return usual
 }
