@@ -12,6 +12,10 @@ SEED    := $(shell shuf -i 1000000-2000000000 -n 1)
 endif
 JOBS    ?= 0
 IMAGES  ?= 100000
+DISKS   ?= 500
+REAL_DISKS ?= 10
+HISTORIES  ?= 20000
+ISOLATIONS ?= 10000
 SKIP    ?=
 FOR     ?= 0
 MUTANT  ?=
@@ -107,9 +111,9 @@ examples/spring/target/ready: test/harness/jms/target/ready examples/spring/pom.
 	cd examples/spring && mvn -q -B compile dependency:copy-dependencies -DoutputDirectory=target/lib -DincludeScope=runtime
 	touch $@
 
-test-model: ## Faults and random tests: run 20,000 histories against the reference model, and 10,000 of user isolation
-	$(LONG) $(GO) test ./internal/broker/state/reference -count=1 -timeout 0 -model.seed=$(SEED) -model.seeds=20000
-	$(LONG) $(GO) test ./internal/admin ./internal/protocol/*/frontend -count=1 -timeout 0 -run StayWithinTheirGrants -isolation.seed=$(SEED) -isolation.seeds=10000
+test-model: ## Faults and random tests: run HISTORIES against the reference model, and ISOLATIONS seeds of user isolation
+	$(LONG) $(GO) test ./internal/broker/state/reference -count=1 -timeout 0 -model.seed=$(SEED) -model.seeds=$(HISTORIES)
+	$(LONG) $(GO) test ./internal/admin ./internal/protocol/*/frontend -count=1 -timeout 0 -run StayWithinTheirGrants -isolation.seed=$(SEED) -isolation.seeds=$(ISOLATIONS)
 
 test-faults: ## Faults and random tests: run every fault scenario on real processes, disks and sockets; most need root
 	cd test && ONCEMQ_LONG=1 ONCEMQ_SOAK_MINUTES=1 $(GO) test -v -count=1 -parallel 1 -timeout 90m ./guarantees/faults
@@ -165,12 +169,12 @@ ARM     := $(if $(filter arm64 aarch64,$(shell uname -m)),,-exec qemu-aarch64-st
 AMD     := $(if $(filter x86_64 amd64,$(shell uname -m)),,-exec "qemu-x86_64-static -cpu max")
 
 record-replay-logs: ## Release: record the two replay logs of release VERSION
-	@test -n "$(VERSION)" || { echo "make record-replay-logs VERSION=v0.6.0"; exit 2; }
+	@test -n "$(VERSION)" || { echo "make record-replay-logs VERSION=v0.7.0"; exit 2; }
 	@test ! -e internal/broker/state/testdata/logs/$(VERSION).log.gz || { echo "$(VERSION) is recorded already"; exit 2; }
 	ONCEMQ_LONG=1 $(GO) test ./internal/broker/state -skip TestReleasedLogs -count=1 -timeout 0 -record testdata/logs/$(VERSION).log.gz -scenarios testdata/logs/$(VERSION)-scenarios.log.gz
 
 record-fixtures: ## Release: write the data fixtures of release VERSION with the binary of its COMMIT
-	@test -n "$(VERSION)" -a -n "$(COMMIT)" || { echo "make record-fixtures VERSION=v0.6.0 COMMIT=abc1234"; exit 2; }
+	@test -n "$(VERSION)" -a -n "$(COMMIT)" || { echo "make record-fixtures VERSION=v0.7.0 COMMIT=abc1234"; exit 2; }
 	cd test && $(GO) test ./release/fixtures -run TestGenerate -count=1 -version $(VERSION) -commit $(COMMIT)
 
 test-replay: setup-qemu test-nextlevel ## Tests of one subject: check that recorded logs give the same digests on amd64, amd64 v3 and arm64
@@ -189,9 +193,9 @@ setup-qemu: ## Set-up: install QEMU, which runs other architectures' tests
 test-crash-images: ## Faults and random tests: reopen a data directory after IMAGES simulated power losses
 	$(GO) test ./internal/storage/datadir -run 'TestCrashImages$$' -count=1 -timeout 0 -v -images $(IMAGES) -seed $(SEED)
 
-test-small-disk: ## Faults and random tests: fill and free a small simulated disk: 500 seeds, then 10 at the smallest real size
-	$(GO) test ./internal/cluster/replica -run TestSmallDiskAlwaysAcceptsSendsAgain -count=1 -timeout 0 -disk.seed $(SEED) -disk.seeds 500
-	$(GO) test ./internal/cluster/replica -run TestSmallDiskAlwaysAcceptsSendsAgain -count=1 -timeout 0 -disk.seed $(SEED) -disk.seeds 10 -disk.mib 240
+test-small-disk: ## Faults and random tests: fill and free a small simulated disk: DISKS seeds, then REAL_DISKS at the smallest real size
+	$(GO) test ./internal/cluster/replica -run TestSmallDiskAlwaysAcceptsSendsAgain -count=1 -timeout 0 -disk.seed $(SEED) -disk.seeds $(DISKS)
+	$(GO) test ./internal/cluster/replica -run TestSmallDiskAlwaysAcceptsSendsAgain -count=1 -timeout 0 -disk.seed $(SEED) -disk.seeds $(REAL_DISKS) -disk.mib 240
 
 test-amqp: setup-long ## Tests of one subject: run the tests of each row of docs/internals/testing/conformance.md
 	cd test && $(GO) run ./clients/conformance
@@ -214,7 +218,7 @@ bench-outbox: setup-databases $(PROTON)/libraries ## Benchmarks: an outbox relay
 bench-round-trips: build-jms setup-long-clients $(PROTON)/ready ## Benchmarks: count each client's round trips, and check docs/reference/costs.md
 	cd test && ONCEMQ_SETUP=1 $(GO) test -v -count=1 -run TestRoundTripsAreAsDocumented ./bench/distance -round-trip 200ms
 
-AGAINST ?= 78410a60
+AGAINST ?= 55c2d196
 CPU     :=
 
 $(CACHE)/against/%:
@@ -304,6 +308,7 @@ include test/operations/logins/logins.mk
 include test/operations/kubernetes/kubernetes.mk
 include packaging/site/site.mk
 include test/long.mk
+include test/bench.mk
 include test/aliases.mk
 
 # No target without a slash in its name is a file.

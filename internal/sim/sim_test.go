@@ -22,7 +22,7 @@ func TestRealDisksLeaveNoGoroutine(t *testing.T) {
 	}
 }
 
-var same = flag.Int("same", testkit.ByForm(1, 10), "how many seeds TestSameSeedSameBytes runs twice")
+var same = flag.Int("same", testkit.ByNight(1, 10), "how many seeds TestSameSeedSameBytes runs twice")
 
 // A seed gives the same transcript and the same network traffic each time.
 func TestSameSeedSameBytes(t *testing.T) {

@@ -22,6 +22,16 @@ func LongOnly(tb testing.TB) {
 	}
 }
 
+// Lacks ends a test for which the machine lacks a permission, a kernel feature or a tool. It skips the test, but fails
+// it in "make long", which must run every test.
+func Lacks(tb testing.TB, format string, args ...any) {
+	tb.Helper()
+	if Long() && os.Getenv("ONCEMQ_SETUP") != "" {
+		tb.Fatalf(format, args...)
+	}
+	tb.Skipf(format, args...)
+}
+
 // ByForm returns fast in the fast form of the tests, and long in the long form.
 func ByForm[T any](fast, long T) T {
 	if Long() {

@@ -9,6 +9,7 @@ from unittest import mock
 from oncemq.testing import Cluster
 
 LONG = bool(os.environ.get("ONCEMQ_LONG"))
+NIGHTLY = LONG and bool(os.environ.get("ONCEMQ_NIGHTLY"))
 long_only = unittest.skipUnless(LONG, "runs only in the long form: set ONCEMQ_LONG=1")
 
 

@@ -235,7 +235,7 @@ def damage(chance, data):
 
 
 class FuzzTest(unittest.TestCase):
-    ROUNDS = 100_000 if nodes.LONG else 1000
+    ROUNDS = 100_000 if nodes.NIGHTLY else 1000
 
     def test_pieces_of_any_size_give_the_same_result(self):
         recording = record()

@@ -102,7 +102,7 @@ class Sweep(unittest.TestCase):
         self.addCleanup(faulthandler.cancel_dump_traceback_later)
 
     def sweep(self, scenario, kinds=KINDS, depth=None):
-        for turns in [[kind] for kind in kinds] if nodes.LONG else [kinds]:
+        for turns in [[kind] for kind in kinds] if nodes.NIGHTLY else [kinds]:
             visited = set()
             for kind in itertools.cycle(turns):
                 faulthandler.dump_traceback_later(2 * WAIT, exit=True)  # shows where a deadlock is
@@ -199,7 +199,7 @@ class ApplicationThreadTest(Sweep):
             interrupted = self.interrupt(self.client.send, self.queue, "x")
             self.expect(["x"], [] if interrupted else ["x"])
 
-        self.sweep(scenario, depth=None if nodes.LONG else 2)
+        self.sweep(scenario, depth=None if nodes.NIGHTLY else 2)
 
     @nodes.long_only
     def test_send_adds_nothing(self):
@@ -281,7 +281,7 @@ class ApplicationThreadTest(Sweep):
             interrupted = self.interrupt(block)
             self.expect(["copy", "copy"], ["original"] if interrupted else ["copy", "copy"])
 
-        self.sweep(scenario, depth=None if nodes.LONG else 2)
+        self.sweep(scenario, depth=None if nodes.NIGHTLY else 2)
 
     @nodes.long_only
     def test_block_that_raises(self):
@@ -334,7 +334,7 @@ class ApplicationThreadTest(Sweep):
 
         # The end of consume would let the broker forget the outcomes that this compares.
         self.enterContext(mock.patch("oncemq._connection.Connection.close_token", return_value=False))
-        self.sweep(scenario, depth=None if nodes.LONG else 2)
+        self.sweep(scenario, depth=None if nodes.NIGHTLY else 2)
 
     def test_broker_keeps_the_outcome_of_a_workers_interrupted_commit(self):
         async def interrupted(state, job, *rest):
@@ -416,7 +416,7 @@ class ConnectionThreadTest(Sweep):
 
         late = []
         self.enterContext(mock.patch.object(Wire, "write", watch))
-        self.sweep(scenario, [MemoryError, KeyboardInterrupt], depth=3 if nodes.LONG else 1)
+        self.sweep(scenario, [MemoryError, KeyboardInterrupt], depth=3 if nodes.NIGHTLY else 1)
 
 
 @nodes.long_only

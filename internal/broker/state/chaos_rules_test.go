@@ -10,7 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 
-var ruleSeeds = flag.Int("rules", testkit.ByForm(4, 16), "how many seeds TestChaosOfQueueRules runs")
+var ruleSeeds = flag.Int("rules", testkit.ByNight(4, 16), "how many seeds TestChaosOfQueueRules runs")
 
 // ruleQueues are the queues of TestChaosOfQueueRules. Link i+1 reads the i-th; the links after them read the topic.
 var ruleQueues = []string{"a", "b", "DLQ.a"}

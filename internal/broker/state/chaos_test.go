@@ -730,7 +730,7 @@ func runRecorded(t testing.TB, data []byte, rec *recording) {
 }
 
 var (
-	chaosSeeds = flag.Int("chaos", testkit.ByForm(10, 40), "how many seeds TestChaos runs")
+	chaosSeeds = flag.Int("chaos", testkit.ByNight(10, 40), "how many seeds TestChaos runs")
 	chaosFrom  = flag.Int("chaosfrom", 0, "the first of them")
 )
 

@@ -355,7 +355,7 @@ func (g *rig) compare() {
 }
 
 // Eighteen seeds have each combination of selectors, priorities and groups.
-var modelSeeds = flag.Int("model", testkit.ByForm(18, 72), "seeds of TestAgainstModel")
+var modelSeeds = flag.Int("model", testkit.ByNight(18, 72), "seeds of TestAgainstModel")
 
 // The queue delivers the same messages as the naive model, in the same order, and each message is in exactly
 // one place (C11, C13).

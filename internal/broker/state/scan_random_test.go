@@ -16,9 +16,9 @@ import (
 // to deliver the same messages to the same links.
 func TestIndexedSelectorsDeliverWhatScansDeliver(t *testing.T) {
 	const operations = 250
-	for seed := range testkit.ByForm(9, 40) {
+	for seed := range testkit.ByNight(9, 40) {
 		scanned, indexed := newSelectorRun(t, seed), newSelectorRun(t, seed)
-		indexed.noTwin = seed >= testkit.ByForm(1, 2)
+		indexed.noTwin = seed >= testkit.ByNight(1, 2)
 		for n := range operations {
 			if n == seed%3*operations/3 {
 				indexed.finalize()

@@ -18,7 +18,7 @@ import (
 
 var (
 	diskSeed  = flag.Uint64("disk.seed", 1, "the first seed of TestSmallDiskAlwaysAcceptsSendsAgain")
-	diskSeeds = flag.Uint64("disk.seeds", testkit.ByForm[uint64](1, 3), "how many seeds it runs")
+	diskSeeds = flag.Uint64("disk.seeds", testkit.ByNight[uint64](1, 3), "how many seeds it runs")
 	diskMiB   = flag.Int64("disk.mib", 32, "the size of its disk")
 )
 

@@ -22,7 +22,8 @@ func TestOutcomesAreTrueOnNodesThatListenOnAllInterfaces(t *testing.T) {
 	if rerunInOwnNetwork(t) {
 		return
 	}
-	const password, kills = "the-password-of-the-shop", 30
+	const password = "the-password-of-the-shop"
+	kills := testkit.ByNight(4, 30)
 	eachClient(t, func(t *testing.T, client string) {
 		dir := t.TempDir()
 		first := startOn(t, dir, "127.0.0.1")

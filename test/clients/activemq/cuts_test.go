@@ -77,8 +77,8 @@ func cutsOf(kind string) []cut {
 	return append(cuts, lostAck, cutAt("lost reply to end", frame.IsEnd, replyLost))
 }
 
-// fullRounds gives 112 cut commits of local transactions, and 168 of XA branches.
-const fullRounds = 7
+// fullRounds is how often each cut is made. A round cuts 16 commits of local transactions, and 24 of XA branches.
+var fullRounds = testkit.ByNight(1, 7)
 
 // cutEverywhere takes one connection through all cuts of a kind of work.
 func (a application) cutEverywhere(options, kind string, rounds int) faults {
@@ -94,29 +94,31 @@ func (a application) cutEverywhere(options, kind string, rounds int) faults {
 }
 
 func eachClient(t *testing.T, test func(t *testing.T, client string)) {
-	for _, client := range clients.Pick(clients.ActiveMQ) {
+	for _, client := range clients.PickFew(clients.ActiveMQ) {
 		t.Run(client, func(t *testing.T) { test(t, client) })
 	}
 }
 
 func wantTrueOutcomes(t *testing.T, s *site, rounds int) {
-	eachClient(t, func(t *testing.T, client string) {
-		a := s.start(t, client)
-		for _, kind := range testkit.ByForm([]string{plainSend, transfer, twoPhase}, kinds) {
-			found := a.cutEverywhere(inOrder, kind, rounds)
-			if kind == onePhase {
-				found.UnknownRollbacks = 0 // the client reports its own rollback as XAER_RMFAIL
+	for _, client := range clients.Pick(clients.ActiveMQ) {
+		t.Run(client, func(t *testing.T) {
+			a := s.start(t, client)
+			for _, kind := range testkit.ByForm([]string{plainSend, transfer, twoPhase}, kinds) {
+				found := a.cutEverywhere(inOrder, kind, rounds)
+				if kind == onePhase {
+					found.UnknownRollbacks = 0 // the client reports its own rollback as XAER_RMFAIL
+				}
+				if found != (faults{}) {
+					t.Errorf("%s: %+v", kind, found)
+				}
 			}
-			if found != (faults{}) {
-				t.Errorf("%s: %+v", kind, found)
-			}
-		}
-	})
+		})
+	}
 }
 
 func TestOutcomesAreTrueWhereverTheConnectionIsCut(t *testing.T) {
 	t.Parallel()
-	t.Run("TLS", func(t *testing.T) { wantTrueOutcomes(t, startNodesWithTLS(t, 3), testkit.ByForm(1, fullRounds)) })
+	t.Run("TLS", func(t *testing.T) { wantTrueOutcomes(t, startNodesWithTLS(t, 3), fullRounds) })
 	if long {
 		t.Run("single node", func(t *testing.T) { wantTrueOutcomes(t, startNodes(t, 1), 1) })
 		t.Run("TCP", func(t *testing.T) { wantTrueOutcomes(t, startNodes(t, 3), fullRounds) })
@@ -138,7 +140,7 @@ func TestAnyURLCommitsWhollyAndReportsFalseRollbacks(t *testing.T) {
 		for _, options := range testkit.ByForm(all[:1], all) {
 			t.Run(options, func(t *testing.T) {
 				a := s.start(t, client)
-				for _, kind := range testkit.ByForm([]string{send}, kinds) {
+				for _, kind := range testkit.Count([]string{send}, []string{send, transfer, onePhase}, kinds) {
 					a.wantOnlyFalseRollbacks(options, kind)
 				}
 			})

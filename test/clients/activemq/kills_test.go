@@ -17,7 +17,7 @@ func TestOutcomesAreTrueUnderKills(t *testing.T) {
 	eachClient(t, func(t *testing.T, client string) {
 		a := startNodes(t, 3).start(t, client)
 		a.open(inOrder, plainSend, send, send, transfer, transfer, twoPhase)
-		kills := 50
+		kills := testkit.ByNight(6, 50)
 		for i := range kills {
 			a.killDuringCommit(i)
 		}

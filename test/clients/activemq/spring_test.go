@@ -14,7 +14,8 @@ import (
 	"github.com/oncemq/oncemq/test/harness/manual"
 )
 
-var springRounds = flag.Int("spring.rounds", 5, "how often to kill six nodes and then the second program")
+var springRounds = flag.Int("spring.rounds", testkit.ByNight(1, 5),
+	"how often to kill six nodes and then the second program")
 
 // failoverURL returns the URL that the manual recommends.
 func failoverURL(addrs ...string) string {

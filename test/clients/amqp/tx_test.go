@@ -23,7 +23,7 @@ func TestCoordinatorReportsCapabilitiesAndKeepsCredit(t *testing.T) {
 		t.Errorf("capabilities %s, want %s", got, want)
 	}
 	_ = c.declare()
-	for i := range testkit.ByForm(500, 10_000) {
+	for i := range testkit.ByNight(500, 10_000) {
 		if i%100 == 0 {
 			_ = p.nc.SetDeadline(deadline())
 		}

@@ -60,11 +60,11 @@ func TestBatchJobsFit(t *testing.T) {
 	})
 }
 
-// partnersOf returns the other clients that a client is paired with. In the long form, at least one of a pair is its
-// family's newest. In the fast form the clients form a ring, so that each is once the first and once the second.
+// partnersOf returns the other clients that a client is paired with. In a nightly run, at least one of a pair is its
+// family's newest. Otherwise the clients form a ring, so that each is once the first and once the second.
 func partnersOf(first string) []string {
 	all := allClients()
-	if !testkit.Long() {
+	if !testkit.Nightly() {
 		return []string{all[(slices.Index(all, first)+1)%len(all)]}
 	}
 	return slices.DeleteFunc(all, func(second string) bool {

@@ -16,7 +16,7 @@ import (
 func TestEveryOutcomeIsTrueThroughKills(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
-	const kills = 30
+	kills := testkit.ByNight(4, 30)
 	c, url := cluster.Start(t, 3), startPostgres(t)
 	var output strings.Builder
 	shop := stomp.Node(t, "shop.js", c.URLs(), url)

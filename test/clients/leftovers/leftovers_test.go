@@ -114,7 +114,7 @@ func connectWithGo(ctx context.Context, url, how string) (err error) {
 
 func TestCleanConnectionsLeaveNothing(t *testing.T) {
 	t.Parallel()
-	connections := testkit.ByForm(3, 500)
+	connections := testkit.Count(3, 20, 500)
 	for _, c := range []struct {
 		client, how string
 		fast        bool // the fast form has the others in interop and in python/tests

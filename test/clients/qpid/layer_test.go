@@ -26,7 +26,7 @@ func countConnections(broker *cluster.Cluster) (n int) {
 // the checks, and varies what the application does next.
 func TestLayerKeepsOrderAndFlagsUnderKills(t *testing.T) {
 	t.Parallel()
-	kills := testkit.ByForm(3, 50)
+	kills := testkit.Count(3, 6, 50)
 	broker := startCluster(t)
 	r := layered(t, proxyURI(broker, broker.Leader(), longIdleTimeout))
 	r.await("established", 1)

@@ -164,7 +164,7 @@ func TestCoreCallsWithALostReplyAreAnsweredLateOrUnknown(t *testing.T) {
 			commits, normal := 0, 0
 			least := 1
 			if answersLate {
-				least = testkit.ByForm(1, 40)
+				least = testkit.ByNight(1, 40)
 			}
 			// A client's thread that wakes too late reports an unknown outcome, so the share depends on the machine.
 			testkit.AwaitWithin(t, 5*testkit.Patience, "a commit is answered late", func() bool {

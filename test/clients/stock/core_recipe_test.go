@@ -20,9 +20,9 @@ func TestCoreRecipeLosesAndDuplicatesNothingUnderKills(t *testing.T) {
 	for _, client := range coreClients(clients.NewestHornetQ) {
 		t.Run(client, func(t *testing.T) {
 			t.Parallel()
-			kills := 10
+			kills := testkit.ByNight(1, 10)
 			if client == clients.NewestHornetQ || client == clients.NewestArtemis {
-				kills = 55
+				kills = testkit.ByNight(4, 55)
 			}
 			failovers := followRecipe(t, client, kills)
 			median := failovers[len(failovers)/2]

@@ -86,7 +86,7 @@ func compileSamples(t *testing.T) (classes string) {
 func TestOpenMQSamplesSurviveTheirNode(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
-	const leastKills, duration = 30, 18 * time.Minute
+	leastKills, duration := testkit.ByNight(3, 30), testkit.ByNight(0, 18*time.Minute)
 	classes, c := compileSamples(t), cluster.Start(t, 3)
 	receiver := startSample(t, classes, "FailoverQReceiver", c.Leader().AMQP)
 	sender := startSample(t, classes, "FailoverQSender", c.Leader().AMQP)

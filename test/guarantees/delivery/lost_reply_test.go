@@ -156,12 +156,12 @@ func TestLostReplyAtEachByte(t *testing.T) {
 	}
 }
 
-// The client's node is killed at byte offsets spread over a commit: 4 times, or 200 with ONCEMQ_LONG.
+// The client's node is killed at byte offsets spread over a commit.
 //
 // Row 87.
 func TestNodeKilledDuringCommitLeavesNoDoubt(t *testing.T) {
 	t.Parallel()
-	kills := testkit.ByForm(4, 200)
+	kills := testkit.Count(4, 12, 200)
 	s := newLostReply(t)
 	s.commit(faultproxy.ToServer, 1<<30, nil)
 	requestSpan, replySpan := max(s.maxRequest, 20), max(s.maxReply, 20)

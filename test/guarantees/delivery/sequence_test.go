@@ -36,7 +36,7 @@ func checkPair(t *testing.T, c *cluster.Cluster, stopSender, stopReceiver func()
 		n.StartAndWait()
 	}
 	if testkit.Long() {
-		disrupted, stop := context.WithTimeout(t.Context(), 5*time.Minute)
+		disrupted, stop := context.WithTimeout(t.Context(), testkit.ByNight(15*time.Second, 5*time.Minute))
 		defer stop()
 		var counts cluster.Disruptions
 		c.Disrupt(disrupted, 1, &counts)

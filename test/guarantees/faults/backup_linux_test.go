@@ -37,7 +37,7 @@ func TestBackupsUnderLoadAreConsistent(t *testing.T) {
 // Row 80.
 func TestManyBackupsUnderLoadAreConsistent(t *testing.T) {
 	testkit.LongOnly(t)
-	backupUnderLedger(t, 30)
+	backupUnderLedger(t, testkit.ByNight(4, 30))
 }
 
 func backupUnderLedger(t *testing.T, backups int) {

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
@@ -60,7 +61,7 @@ func NewLoopDisk(sc *Scenario, node int) Disk {
 	sc.run("mkfs.ext4", "-q", "-F", "-m", "0", d.image) // no blocks reserved for root, as which the tests run
 	d.path = sc.mountPoint(node)
 	if out, err := d.mount(); err != nil {
-		sc.tb.Skipf("needs loop devices and ext4: %v: %s", err, out)
+		testkit.Lacks(sc.tb, "needs loop devices and ext4: %v: %s", err, out)
 	}
 	return d
 }
@@ -120,7 +121,7 @@ func (sc *Scenario) FailDisk(n *cluster.Node) {
 	}
 	trigger := filepath.Join("/sys/fs/ext4", filepath.Base(strings.TrimSpace(string(out))), "trigger_fs_error")
 	if err := os.WriteFile(trigger, []byte("by a test"), 0); err != nil {
-		sc.tb.Skipf("needs %s: %v", trigger, err)
+		testkit.Lacks(sc.tb, "needs %s: %v", trigger, err)
 	}
 	sc.Note("the disk of node %d is read-only", n.ID)
 }

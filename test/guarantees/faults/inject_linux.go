@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -25,7 +26,7 @@ const inNamespacesEnv = "ONCEMQ_FAULTS_PRIVATE"
 func Need(tb testing.TB, programs ...string) {
 	tb.Helper()
 	if os.Getenv(inNamespacesEnv) == "" {
-		tb.Skip("needs Linux, and root for namespaces of its own")
+		testkit.Lacks(tb, "needs Linux, and root for namespaces of its own")
 	}
 	for _, p := range programs {
 		if _, err := exec.LookPath(p); err == nil {
@@ -105,7 +106,7 @@ func (sc *Scenario) NewFreezer() *Freezer {
 		sc.tb.Fatal(err)
 	}
 	if err := unix.Mount("none", mount, "cgroup2", 0, ""); err != nil {
-		sc.tb.Skipf("needs control groups, version 2: %v", err)
+		testkit.Lacks(sc.tb, "needs control groups, version 2: %v", err)
 	}
 	f := &Freezer{sc: sc, root: filepath.Join(mount, filepath.Base(sc.dir))}
 	sc.tb.Cleanup(func() {
@@ -190,7 +191,7 @@ func (sc *Scenario) Trace(n *cluster.Node, calls, inject string) (end func()) {
 		attached = traced(n.PID())
 	}
 	if !attached {
-		sc.tb.Skipf("needs strace to attach to a process: %v: %s", <-ended, output.String())
+		testkit.Lacks(sc.tb, "needs strace to attach to a process: %v: %s", <-ended, output.String())
 	}
 	sc.Note("node %d: %s: %s", n.ID, calls, inject)
 	return func() {

@@ -35,7 +35,7 @@ func TestFullDisksRecoverRoundAfterRound(t *testing.T) {
 	sc := New(t, Options{Disks: NewTinyDisk(refillDiskBytes), Rate: 20, CallTimeout: 3 * reclaimTime})
 	rng := rand.New(rand.NewPCG(1, 2))
 	sc.Run(func() {
-		for round := range 20 {
+		for round := range testkit.ByNight(4, 20) {
 			victims := []*cluster.Node{sc.Nodes[rng.IntN(len(sc.Nodes))]}
 			if round%5 == 4 {
 				victims = sc.Nodes

@@ -33,7 +33,7 @@ func timeLimit(d time.Duration) time.Duration { return testkit.ByForm(max(d, tes
 var progress = testkit.ByForm(20, 100)
 
 // rounds is how often a short scenario injects its fault.
-var rounds = testkit.ByForm(1, 2)
+var rounds = testkit.ByNight(1, 2)
 
 // Options configure the cluster and the workload of a Scenario.
 type Options struct {

@@ -31,7 +31,7 @@ const (
 )
 
 var (
-	chains    = flag.Uint64("forward.chains", testkit.ByForm[uint64](pairs, 3*pairs), "how many chains to run")
+	chains    = flag.Uint64("forward.chains", testkit.ByNight[uint64](pairs, 3*pairs), "how many chains to run")
 	firstSeed = flag.Uint64("forward.seed", 0, "the seed of the first chain")
 )
 

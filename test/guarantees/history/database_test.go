@@ -94,7 +94,7 @@ func payment(n int) *oncemq.Message {
 }
 
 func restoreAndRedo(b *books, book worker) {
-	payments := testkit.ByForm(30, 2000)
+	payments := testkit.Count(30, 100, 2000)
 	dump := filepath.Join(b.t.TempDir(), "books.dump")
 	b.send(b.name, 1, payments/2, payment)
 	b.drain(b.name, book)

@@ -22,7 +22,7 @@ func (s *site) start(command, zone string) *exec.Cmd {
 // Two operators run the same command at once. One's command must survive all kills of nodes, and the other's is
 // killed and started again. The queue's limit rises step by step, so the replay is unfinished at every kill.
 func TestReplayArrivesOnceAndInOrderThroughKills(t *testing.T) {
-	orders, kills := testkit.ByForm(1500, 50_000), testkit.ByForm(2, 20)
+	orders, kills := testkit.Count(1500, 5000, 50_000), testkit.Count(2, 4, 20)
 	s := newSite(t, 3)
 	s.pass("orders", 1, orders)
 	s.run("policy set orders max-messages=1", "")

@@ -62,7 +62,7 @@ func (l *ledger) work(ctx context.Context, client *oncemq.Client, allowed <-chan
 }
 
 func TestEachOrderHasOneRecordAndItsChainThroughKills(t *testing.T) {
-	orders, kills := testkit.ByForm(400, 100_000), testkit.ByForm(1, 20)
+	orders, kills := testkit.Count(400, 4000, 100_000), testkit.Count(1, 4, 20)
 	s := newSite(t, 3)
 	s.send("orders", 1, orders, order)
 
@@ -104,7 +104,7 @@ func TestEachOrderHasOneRecordAndItsChainThroughKills(t *testing.T) {
 		commits[r.Commit] = true
 	}
 	traced := 0
-	for n := 1; n <= orders; n += orders / testkit.ByForm(2, 20) {
+	for n := 1; n <= orders; n += orders / testkit.ByNight(2, 20) {
 		s.wantChain(fmt.Sprint("order-", n), n, l.bookingOf(n))
 		s.wantChain(fmt.Sprint("receipt-", n), n, l.bookingOf(n))
 		traced++

@@ -67,16 +67,16 @@ func (r *run) restart(nodes ...*cluster.Node) {
 	}
 }
 
-// times returns a number of faults. In the fast form, only the Go client meets more than one. The long form has fewer
+// times returns a number of faults. Usually only the Go client meets more than one. A nightly run has fewer
 // for stock clients, which take seconds for each failover.
-func (r *run) times(fast, long int) int {
+func (r *run) times(usual, nightly int) int {
 	if r.client != goClient {
-		fast = 1
+		usual = 1
 	}
 	if !r.client.ours {
-		long /= 4
+		nightly /= 4
 	}
-	return testkit.ByForm(fast, long)
+	return testkit.ByNight(usual, nightly)
 }
 
 func losesCommits(r *run) {

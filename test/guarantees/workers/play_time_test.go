@@ -57,19 +57,19 @@ func outlastsIdleTimeout(r *run) {
 	r.order(2)
 	w := r.start()
 	a := w.next(1).send().sync()
-	r.pass(testkit.ByForm(16_000, 180_000))
+	r.pass(testkit.ByNight(16_000, 180_000))
 	a.succeed()
 	w.next(2).succeed()
 	w.wantNoErrors()
 }
 
-// worksSlowly has a backlog that is larger than the sockets' buffers. In the long form it lasts for longer than the
+// worksSlowly has a backlog that is larger than the sockets' buffers. In a nightly run it lasts for longer than the
 // node's default time-outs.
 func worksSlowly(r *run) {
-	r.orderLike(testkit.ByForm(100, 500), oncemq.Message{}, 64<<10)
+	r.orderLike(testkit.ByNight(100, 500), oncemq.Message{}, 64<<10)
 	w := r.start("prefetch=1000")
-	w.next(1).send().do("block", testkit.ByForm(16_000, 7000)).succeed()
-	for order := 2; order <= testkit.ByForm(2, 70); order++ {
+	w.next(1).send().do("block", testkit.ByNight(16_000, 7000)).succeed()
+	for order := 2; order <= testkit.ByNight(2, 70); order++ {
 		w.next(order).do("block", 1000).succeed()
 	}
 	w.drain()

@@ -164,11 +164,11 @@ var scenarios = []scenario{
 	},
 	{
 		name: "long-handler", play: outlastsIdleTimeout, needs: keepAlive,
-		flags:   testkit.ByForm([]string{"--tx-idle-timeout", "15s"}, nil),
+		flags:   testkit.ByNight([]string{"--tx-idle-timeout", "15s"}, nil),
 		promise: "A running handler outlasts `tx-idle-timeout`.",
 	},
 	{
-		name: "slow-backlog", play: worksSlowly, flags: testkit.ByForm([]string{"--idle-timeout", "15s"}, []string{}),
+		name: "slow-backlog", play: worksSlowly, flags: testkit.ByNight([]string{"--idle-timeout", "15s"}, []string{}),
 		promise: "A handler that blocks its thread on a backlog keeps its connection.",
 	},
 

@@ -42,10 +42,15 @@ func WithoutGreeting() []string {
 }
 
 // Pick returns all clients of the given families in the long form, and otherwise the newest of each.
-func Pick(families ...[]string) []string {
+func Pick(families ...[]string) []string { return pick(testkit.Long(), families) }
+
+// PickFew is Pick for slow tests: it returns all clients only in a nightly run.
+func PickFew(families ...[]string) []string { return pick(testkit.Nightly(), families) }
+
+func pick(all bool, families [][]string) []string {
 	var names []string
 	for _, family := range families {
-		if !testkit.Long() {
+		if !all {
 			family = family[len(family)-1:]
 		}
 		names = append(names, family...)

@@ -4,6 +4,7 @@
 //	report run COMMAND...      run a whole check, and summarize the results that its parts record
 //	report test ARGUMENT...    run "go test"; a flag and its value must be joined by "="
 //	report make TARGET...      run "make", and show its output only if it fails
+//	report parts PART...       make the steps that have not passed yet; each PART is "NAME STEP..."
 //
 // The results and the output of the last check stay in .cache/check. The exit code is 1 if anything failed.
 package main
@@ -17,7 +18,7 @@ import (
 
 func main() {
 	if len(os.Args) < 3 {
-		fmt.Fprintln(os.Stderr, "usage: report run|test|make ARGUMENT...")
+		fmt.Fprintln(os.Stderr, "usage: report run|test|make|parts ARGUMENT...")
 		os.Exit(2)
 	}
 	err := dispatch(os.Args[1], os.Args[2:])
@@ -31,10 +32,12 @@ func main() {
 }
 
 func dispatch(verb string, args []string) error {
-	parts := map[string]func(*check, []string) error{"run": runCommand, "test": runGoTest, "make": runMake}
+	parts := map[string]func(*check, []string) error{
+		"run": runCommand, "test": runGoTest, "make": runMake, "parts": runParts,
+	}
 	part, ok := parts[verb]
 	if !ok {
-		return fmt.Errorf("unknown command %q; use run, test or make", verb)
+		return fmt.Errorf("unknown command %q; use run, test, make or parts", verb)
 	}
 	c, err := joinCheck()
 	if err != nil {

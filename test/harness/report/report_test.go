@@ -50,7 +50,7 @@ func shell(t *testing.T, dir, script string) (output string, ok bool) {
 	cmd := exec.Command("sh", "-c", script)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), asCommand+"=1", "REPORT="+self, checkVariable+"=", "MAKEFLAGS=", "ONCEMQ_SETUP=",
-		"ONCEMQ_LONG=", "CGO_ENABLED=0", "THIRD_PARTY_TESTS=", "SEED=7")
+		"ONCEMQ_LONG=", "ONCEMQ_NIGHTLY=", "CGO_ENABLED=0", "THIRD_PARTY_TESTS=", "SEED=7")
 	out, err := cmd.CombinedOutput()
 	return string(out), err == nil
 }

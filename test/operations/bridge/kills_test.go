@@ -26,7 +26,9 @@ func TestMessagesCrossOnceAndInOrderThroughKills(t *testing.T) {
 	testkit.LongOnly(t)
 	for _, direction := range []string{"push", "pull"} {
 		t.Run(direction, func(t *testing.T) {
-			const messages, kills, others = 100_000, 50, 1_000_000
+			kills := testkit.ByNight(5, 50)
+			messages := 2000 * kills
+			others := testkit.ByNight(30_000, 1_000_000) // a queue remembers 20,000 duplicate IDs
 			source, target := startSite(t, 3, "out"), startSite(t, 3, "in")
 			home, away := source, target
 			if direction == "pull" {

@@ -245,7 +245,7 @@ func TestSnapshotUnderLoad(t *testing.T) {
 	}
 	installed(n, before)
 
-	for i := range testkit.ByForm(2, 8) {
+	for i := range testkit.ByNight(2, 8) {
 		n = c.Follower(0)
 		before = generationOf(n)
 		fallBehind(n, n.Kill)

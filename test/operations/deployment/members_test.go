@@ -252,13 +252,13 @@ func total(c *admin.Cluster) (n uint64) {
 func TestClusterOffLoopback(t *testing.T) {
 	t.Parallel()
 	if os.Getuid() != 0 {
-		t.Skip("a network namespace needs root")
+		testkit.Lacks(t, "a network namespace needs root")
 	}
 	ns := "oncemq-members-" + strconv.Itoa(os.Getpid())
 	ip := func(args ...string) {
 		t.Helper()
 		if out, err := exec.Command("ip", args...).CombinedOutput(); err != nil {
-			t.Skipf("ip %s: %v: %s", strings.Join(args, " "), err, out)
+			testkit.Lacks(t, "ip %s: %v: %s", strings.Join(args, " "), err, out)
 		}
 	}
 	ip("netns", "add", ns)

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // systemd's watchdog sends SIGABRT. The node must not end with a status that the unit takes for invalid settings.
@@ -45,7 +46,7 @@ func TestParentDirectoryIsNotReadable(t *testing.T) {
 	dep := newDeployment(t)
 	if os.Geteuid() == 0 {
 		if _, err := exec.LookPath("setpriv"); err != nil {
-			t.Skip("root can read every directory, and there is no setpriv to drop that")
+			testkit.Lacks(t, "root can read every directory, and there is no setpriv to drop that")
 		}
 		dep.wrap = []string{"setpriv", "--bounding-set=-dac_override,-dac_read_search"}
 	}

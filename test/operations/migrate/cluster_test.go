@@ -28,7 +28,7 @@ import (
 const realBrokers = "differential-1"
 
 var (
-	configurations = flag.Int("configurations", 0, "how many to generate (with ONCEMQ_LONG: 2000, or 300 moves)")
+	configurations = flag.Int("configurations", 0, "how many to generate (0 leaves it to the form of the tests)")
 	firstSeed      = flag.Uint64("seed", 1, "the seed of the first configuration")
 )
 
@@ -41,7 +41,7 @@ func needsOldBroker(t *testing.T) {
 }
 
 func seeds() (all []uint64) {
-	for i := range cmp.Or(*configurations, 2000) {
+	for i := range cmp.Or(*configurations, testkit.ByNight(100, 2000)) {
 		all = append(all, *firstSeed+uint64(i))
 	}
 	return all

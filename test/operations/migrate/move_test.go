@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/clients"
 )
 
@@ -32,7 +33,7 @@ func compareMoves(t *testing.T, generate func(seed uint64) *move, reasons []reas
 	if javaAddr == "" {
 		javaAddr = clients.Start(t, "moves-1", "-Xmx1g", "-Xmn256m", "Moves").Expect("ready")
 	}
-	counts := make([]map[string]int, cmp.Or(*configurations, 300))
+	counts := make([]map[string]int, cmp.Or(*configurations, testkit.ByNight(20, 300)))
 	slots := make(chan struct{}, movesAtOnce)
 	var running sync.WaitGroup
 	for i := range counts {

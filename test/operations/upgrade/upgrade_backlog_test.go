@@ -19,11 +19,11 @@ import (
 // backlogBatch is how many messages of a backlog go into one transaction.
 const backlogBatch = 1000
 
-// TestUpgradeKeepsDelayedAndReturnedBacklog has the last release store a backlog, of a million messages with
-// ONCEMQ_LONG=1. Other queues must commit after each step of the upgrade, and the backlog must then arrive in order.
+// TestUpgradeKeepsDelayedAndReturnedBacklog has the last release store a backlog, of a million messages in
+// a nightly run. Other queues must commit after each step of the upgrade, and the backlog must then arrive in order.
 func TestUpgradeKeepsDelayedAndReturnedBacklog(t *testing.T) {
 	t.Parallel()
-	each := testkit.ByForm(2*backlogBatch, 500_000)
+	each := testkit.ByNight(2*backlogBatch, 500_000)
 	former := oldversions.Binary(t, oldversions.Commits[len(oldversions.Commits)-1])
 	c := cluster.StartWith(t, localcluster.Config{Binary: former, Dir: t.TempDir(), Nodes: 1})
 	n := c.Nodes[0]

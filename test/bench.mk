@@ -1,0 +1,35 @@
+# Benchmarks that need the tools of the long check. The top-level Makefile includes this file.
+
+CONNECTIONS ?= 100000
+bench-leftovers: setup-long ## Benchmarks: the state that CONNECTIONS clean connections of each of our clients leave
+	$(LONG_TEST) ./clients/leftovers -v -run '^$$' -bench . -benchtime 1x -connections $(CONNECTIONS)
+
+bench-activemq: setup-long-clients ## Benchmarks: commit rates of one and of three nodes, beside ActiveMQ Classic with a synced KahaDB
+	$(LONG_TEST) ./clients/activemq -v -run '^$$' -bench . -benchtime 1x -speed.nodes 1
+	$(LONG_TEST) ./clients/activemq -v -run '^$$' -bench . -benchtime 1x -speed.nodes 3
+
+bench-catchup: ## Benchmarks: how fast a node that has fallen behind catches up
+	$(LONG_TEST) ./operations/catchup -v -run '^$$' -bench CatchUp -benchtime 1x
+
+bench-bridges: setup-long ## Benchmarks: the rates of bridges
+	$(LONG_TEST) ./operations/bridge -v -run '^$$' -bench . -benchtime 1x
+
+compare-part = $(MAKE) compare COMPARE="-out $(CACHE)/benchmarks -parts $(1)"
+
+long-bench-%: ## Benchmarks: one part of "make compare", into .cache/benchmarks.md
+	$(call compare-part,$*)
+
+long-bench-peers:
+	$(call compare-part,peers)
+
+long-bench-distance:
+	$(call compare-part,distance)
+
+long-bench-round-trips: bench-round-trips
+
+long-bench-memory:
+	$(LONG_TEST) ./bench/commands -run '^$$' -bench PeakMemory -benchtime 1x
+
+long-bench-leftovers: bench-leftovers
+
+long-bench-own: $(addprefix long-bench-,storage overload curves backlog cliffs memory)
