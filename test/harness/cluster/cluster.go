@@ -41,6 +41,9 @@ func StartWith(tb testing.TB, cfg localcluster.Config) *Cluster {
 	tb.Helper()
 	if cfg.Binary == "" {
 		cfg.Binary = Binary(tb)
+		if cfg.Data == nil { // otherwise the test has disks of its own
+			cfg.Flags = append(DiskFlags(tb), cfg.Flags...)
+		}
 	}
 	inner, err := localcluster.Start(cfg)
 	c := &Cluster{Cluster: inner, tb: tb}
@@ -53,6 +56,15 @@ func StartWith(tb testing.TB, cfg localcluster.Config) *Cluster {
 		node.WaitReady()
 	}
 	return c
+}
+
+// DiskFlags returns the flags that make an empty node take about a quarter of its usual 400 MiB, because the fast
+// form runs dozens of nodes at once. The long form and benchmarks get none, and so run with the defaults.
+func DiskFlags(tb testing.TB) []string {
+	if _, benchmark := tb.(*testing.B); benchmark || testkit.Long() {
+		return nil
+	}
+	return []string{"--disk-reserve=16MiB"}
 }
 
 // finish stops all nodes, and fails the test if one exited unexpectedly or does not stop cleanly.

@@ -124,7 +124,7 @@ func (m *machine) serve() {
 	line := append(slices.Clone(m.deployment.wrap), cluster.Binary(m.deployment.t), "serve", "--data", m.data(),
 		"--name", fmt.Sprint("mq", m.number),
 		"--peer-listen", m.peer, "--listen", m.amqp, "--listen-ws", m.web, "--admin", m.adminAddr)
-	line = append(line, m.deployment.flags...)
+	line = slices.Concat(line, cluster.DiskFlags(m.deployment.t), m.deployment.flags)
 	m.cmd = exec.Command(line[0], line[1:]...)
 	m.cmd.Stdout, m.cmd.Stderr = log, log
 	m.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
