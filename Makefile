@@ -68,23 +68,43 @@ demo: ## Start here: run 60 s of transactions under kill -9, and check the resul
 
 setup: setup-tests setup-databases ## Set-up: install everything that the tests and the linters need
 
-setup-tests: build-jms $(PROTON)/ready $(RHEA)/ready setup-tools setup-postgres setup-pgbouncer $(BIN)/promtool ## Set-up: install only what the tests need: Java, Python and Node.js clients, databases and tools
-	cd test && $(GO) mod download
+setup-tests: setup-unit setup-modules build-jms $(PROTON)/ready $(RHEA)/ready setup-tools setup-pgbouncer $(BIN)/promtool ## Set-up: install only what the tests need: Java, Python and Node.js clients, databases and tools
 
-$(PROTON)/ready:
-	@command -v python3 >/dev/null && python3 -c 'import venv, ensurepip' 2>/dev/null || $(APT) install python3 python3-venv python3-pip python3-dev build-essential
+# The race detector needs a C compiler, and the examples of oncesql need a database.
+setup-unit: setup-compiler setup-postgres
+
+# Some tests build programs without a network. The two modules need different versions of some dependencies.
+setup-modules:
+	$(GO) mod download
+	$(GO) -C test mod download
+
+setup-compiler:
+	@echo '#include <stdlib.h>' | cc -E - >/dev/null 2>&1 || $(APT) install gcc libc6-dev
+
+setup-python:
+	@python3 -c 'import venv, ensurepip' 2>/dev/null || $(APT) install python3 python3-venv
+
+setup-node:
+	@command -v node >/dev/null && command -v npm >/dev/null || $(APT) install nodejs npm
+
+setup-java:
+	@command -v mvn >/dev/null && command -v javac >/dev/null || $(APT) install openjdk-17-jdk-headless maven
+
+# pip compiles Proton, and silently leaves out TLS unless pkg-config finds OpenSSL.
+$(PROTON)/ready: | setup-python setup-compiler
+	@test -e "$$(python3 -c 'import sysconfig; print(sysconfig.get_path("include"))')/Python.h" || $(APT) install python3-dev
+	@pkg-config --exists openssl 2>/dev/null || $(APT) install pkg-config libssl-dev
 	python3 -m venv "$$(realpath $(PROTON))"
 	$(PROTON)/bin/python -m pip install -q --disable-pip-version-check "python-qpid-proton==$(PROTON_VERSION)"
 	touch $@
 
-$(RHEA)/ready: test/harness/rhea/package.json
-	@command -v node >/dev/null && command -v npm >/dev/null || $(APT) install nodejs npm
+$(RHEA)/ready: test/harness/rhea/package.json | setup-node
 	mkdir -p $(RHEA) && cp test/harness/rhea/package.json $(RHEA)/
 	npm install --prefix "$$(realpath $(RHEA))" --silent --no-audit --no-fund
 	touch $@
 
 setup-tools: ## Set-up: install the programs that the fault tests and the guides use
-	@PATH=$$PATH:/usr/sbin:/sbin; for p in strace mkfs.ext4 ip ss openssl curl; do command -v $$p; done | wc -l | grep -q 6 || $(APT) install strace e2fsprogs iproute2 openssl curl
+	@PATH=$$PATH:/usr/sbin:/sbin; for p in strace mkfs.ext4 ip ss openssl curl git; do command -v $$p; done | wc -l | grep -q 7 || $(APT) install strace e2fsprogs iproute2 openssl curl git
 
 setup-postgres:
 	@ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || $(APT) install postgresql
@@ -97,8 +117,7 @@ setup-databases: setup-postgres setup-pgbouncer ## Set-up: install PostgreSQL an
 
 build-jms: test/harness/jms/target/ready ## Build and run: build the JMS layer and the Java programs of test/harness/jms
 
-test/harness/jms/target/ready: test/harness/jms/pom.xml $(wildcard test/harness/jms/src/main/java/oncemq/*.java jms/pom.xml jms/*/pom.xml jms/src/main/java/io/github/oncemq/jms/*.java)
-	@command -v mvn >/dev/null && command -v javac >/dev/null || $(APT) install openjdk-17-jdk-headless maven
+test/harness/jms/target/ready: test/harness/jms/pom.xml $(wildcard test/harness/jms/src/main/java/oncemq/*.java jms/pom.xml jms/*/pom.xml jms/src/main/java/io/github/oncemq/jms/*.java) | setup-java
 	cd jms && mvn -q -B package dependency:copy-dependencies
 	cd test/harness/jms && mvn -q -B package
 	touch $@
@@ -299,6 +318,7 @@ clean: ## Build and run: delete all build output, and the tools that all your ch
 include test/check.mk
 include test/release/lint/lint.mk
 include test/release/compat/compat.mk
+include test/release/newmachine/newmachine.mk
 include test/operations/console/console.mk
 include test/harness/clients/clients.mk
 include test/clients/stomp/stomp.mk

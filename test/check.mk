@@ -55,25 +55,34 @@ define TEST_PLAN
 "make quick" runs most unit tests, and installs nothing.
 
 It first installs what is missing of these:
-$(if $(AS_ROOT),  with apt-get   a JDK and Maven; Python; Node.js; Chromium; PostgreSQL; OpenLDAP; strace and other small tools,  no system packages, because you are not root; the summary lists the tests that this skips)
+$(if $(AS_ROOT),  with apt-get   gcc; git; a JDK and Maven; Python; Node.js; Chromium; PostgreSQL; OpenLDAP; strace and other small tools,  no system packages, because you are not root; the summary lists the tests that this skips)
   in your home   Go modules and Maven artifacts; in .cache/oncemq, JMS clients, Python and npm packages, and promtool
 
 endef
 
 test: $(REPORT) ## Start here: install the tests' tools, and run all tests in their fast form
 	$(info $(TEST_PLAN))
-	@$(REPORT) run $(MAKE) --no-print-directory -s -j2 -k test-after-setup test-unit
+	@$(REPORT) run $(MAKE) --no-print-directory -s -j2 -k test-after-setup test-unit-after-setup
 
 # Without root, the set-up cannot install system packages. The tests that need one, or root itself, then skip
 # themselves. With root, ONCEMQ_SETUP makes a missing tool a failure.
-test-after-setup: $(REPORT)
 ifdef AS_ROOT
-	@$(ONE_SETUP) $(REPORT) make setup-tests
+set_up = $(ONE_SETUP) $(REPORT) make $(1)
 else
-	@echo 'Setting up what needs no root; the output is in $(CACHE)/setup.log.'
-	@$(ONE_SETUP) env MAKEFLAGS= $(MAKE) -k setup-tests >$(CACHE)/setup.log 2>&1 || \
-		sed -nE 's/.*\*\*\* \[.*: (.*)\] Error.*/skipped: set-up of \1/p' $(CACHE)/setup.log
+set_up = echo 'Setting up what needs no root; the output is in $(CACHE)/$(1).log.'; \
+	$(ONE_SETUP) env MAKEFLAGS= $(MAKE) -k $(1) >$(CACHE)/$(1).log 2>&1 || \
+	sed -nE 's/.*\*\*\* \[.*: (.*)\] Error.*/skipped: set-up of \1/p' $(CACHE)/$(1).log
 endif
+
+# The unit tests wait only for their own tools, and run beside the rest of the set-up.
+test-first-setup: $(REPORT)
+	@$(call set_up,setup-unit)
+
+test-unit-after-setup: test-first-setup
+	@$(MAKE) test-unit
+
+test-after-setup: test-first-setup
+	@$(call set_up,setup-tests)
 	@$(MAKE) test-processes
 
 test-processes: export JDK_JAVA_OPTIONS ?= $(QUICK_JVM)

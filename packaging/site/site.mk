@@ -2,13 +2,13 @@
 SITE       ?= $(CACHE)/site
 SITE_TOOLS := $(CACHE)/site-tools
 
-docs: $(SITE_TOOLS)/ready ## Documentation: build the manual as a site with search in SITE; needs Python 3.11 and npm, but no root
+docs: $(SITE_TOOLS)/ready ## Documentation: build the manual as a site with search in SITE; needs Python 3.11 and npm, which it installs as root
 	SITE_ASSETS="$(abspath $(SITE_TOOLS))/assets" $(SITE_TOOLS)/bin/python -m mkdocs build \
 		-f packaging/site/mkdocs.yml -d "$(abspath $(SITE))"
 	@echo "Open file://$(abspath $(SITE))/index.html"
 
 # The theme would fetch the scripts for diagrams and for search from a CDN, so the site gets its own copies.
-$(SITE_TOOLS)/ready: packaging/site/requirements.txt packaging/site/package.json
+$(SITE_TOOLS)/ready: packaging/site/requirements.txt packaging/site/package.json | setup-python setup-node
 	python3 -m venv "$$(realpath $(SITE_TOOLS))"
 	$(SITE_TOOLS)/bin/python -m pip install -q --disable-pip-version-check --no-compile -r $<
 	cp packaging/site/package.json $(SITE_TOOLS)/
