@@ -42,6 +42,9 @@ create_debian() {
 create_home() {
 	install -d -m 700 "$dir/root"
 	copy_present "$HOME" "$dir/root" .npmrc .config/pip/pip.conf .m2/settings.xml
+	# Java ignores HOME, so Maven would find the repository in the real home.
+	# shellcheck disable=SC2016 # mvn expands these
+	echo 'MAVEN_OPTS="$MAVEN_OPTS -Duser.home=$HOME"' >"$dir/root/.mavenrc"
 	git clone --quiet --no-local "$checkout" "$dir/root/oncemq"
 }
 
