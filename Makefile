@@ -171,10 +171,10 @@ test-mutants: test-mutants-scripted test-mutants-seeds ## Faults and random test
 
 test-mutants-scripted: export ONCEMQ_LONG := 1
 test-mutants-scripted:
-	$(GO) test -tags mutants ./internal/sim/... -run 'TestScenariosFind|TestFormingFindsMutants|TestStandbyFindsMutants|TestBridgeSimulationFinds' -count=1
-	$(GO) test -tags mutants ./internal/cluster/replica -run 'TestMembersFindMutants|TestSmallDiskTestFindsMissingHeadroom' -count=1
-	$(GO) test -tags mutants ./internal/storage/repair -run 'TestRepairTestsFindMutants' -count=1
-	$(GO) test -tags mutants ./internal/storage/kv -run 'TestValueFileTestsFindMutants' -count=1
+	$(GO) test -tags mutants ./internal/sim/... -run 'TestScenariosFind|TestFormingFindsMutants|TestStandbyFindsMutants|TestBridgeSimulationFinds' -count=1 -timeout 1h
+	$(GO) test -tags mutants ./internal/cluster/replica -run 'TestMembersFindMutants|TestSmallDiskTestFindsMissingHeadroom' -count=1 -timeout 1h
+	$(GO) test -tags mutants ./internal/storage/repair -run 'TestRepairTestsFindMutants' -count=1 -timeout 1h
+	$(GO) test -tags mutants ./internal/storage/kv -run 'TestValueFileTestsFindMutants' -count=1 -timeout 1h
 	$(GO) test -tags mutants ./internal/storage/datadir -run 'TestCrashImagesFind' -count=1 -timeout 0 -v
 
 test-mutants-seeds:
