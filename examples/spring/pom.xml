@@ -30,7 +30,7 @@
     <dependency>
       <groupId>io.github.oncemq</groupId>
       <artifactId>oncemq-jms</artifactId>
-      <version>0.6.0</version>
+      <version>0.7.0</version>
     </dependency>
   </dependencies>
 </project>

@@ -14,14 +14,15 @@ const (
 	Level3 = 3 // v0.3.0: other protocols, XA, quotas, five voters, and bodies that stay in the log
 	Level4 = 4 // v0.4.0: STOMP, bridges, standby sites, external users, and commits in one round trip
 	Level5 = 5 // v0.5.0: OpenWire, routes, indexed selectors, large transactions, and workers in a full cluster
-	Level6 = 6 // not released yet: every change of what an entry does belongs here
+	Level6 = 6 // v0.6.0: history and replay, queues of an address, topic schedules, and limits on leftovers
+	Level7 = 7 // not released yet: every change of what an entry does belongs here
 
 	// ReleasedLevel is the highest level that is frozen: its behaviour and its stored bytes never change again.
-	ReleasedLevel = Level5
+	ReleasedLevel = Level6
 	// Level is the highest level that this binary knows. New clusters start at it.
 	Level = newestLevel + nextLevels
 
-	newestLevel = Level6
+	newestLevel = Level7
 )
 
 // MaxVersion is the longest version string in a command, in bytes.
@@ -55,8 +56,10 @@ func (s Setting) level() uint32 {
 		return Level1
 	case s <= StampSender:
 		return Level5
+	case s <= HistoryBytes:
+		return Level6
 	}
-	return Level6
+	return Level7
 }
 
 func level3If(usesNewField bool) uint32 {

@@ -21,12 +21,14 @@ var releasedLogs = map[string]struct {
 	"v0.3.0.log.gz": {3, "dfb86fe7782a74b8422011614107296b235bdf4eda88d11baf66b7279918932d"},
 	"v0.4.0.log.gz": {4, "e890ada97ee0d0841f989a8d69d7dab559fdb825fff8f9d3eae86915fe127c69"},
 	"v0.5.0.log.gz": {5, "ef198020af7da6b63a1f144c3c7ae867f7bd4ffce233f1dfaf2d753e036fdc22"},
+	"v0.6.0.log.gz": {6, "32e7dc1c0a5aaffe65e4e70ff2ba77b3435c1c6fee9372d328da982b5fe2831f"},
 
 	"v0.1.0-scenarios.log.gz": {1, "c69dfdfcafec6e0f0b2fd0bd1ba56ec8edcb3292b719660c88a75acc0858cdbb"},
 	"v0.2.0-scenarios.log.gz": {2, "802dca2b65214f7c53203793e2cf836eca65edfd656b18c73a121bc01e02927b"},
 	"v0.3.0-scenarios.log.gz": {3, "138e431e8ae44102d30b6e7c4427b5694129977575d1b0b352bb46a7ea695e99"},
 	"v0.4.0-scenarios.log.gz": {4, "3c54c8813b6a4dc75f6dad4ca0a4407a81316054f2c954b299700d167ed0a174"},
 	"v0.5.0-scenarios.log.gz": {5, "af2747df7252b55bda67dc25c800d516be21cb5632e318c0b904a56d0ad78ff0"},
+	"v0.6.0-scenarios.log.gz": {6, "0d514340b1c35d2f1688eacab8021d5e993ad0b2ca3b4dbf48af8128e0b9df0f"},
 }
 
 func TestReleasedLogsAreUnchanged(t *testing.T) {

@@ -26,6 +26,7 @@ var Commits = []string{
 	"5258348",  // v0.3.0
 	"69d8b9a3", // v0.4.0
 	"78410a60", // v0.5.0
+	"55c2d196", // v0.6.0
 }
 
 // Export returns a directory with the files of commit. Callers share it and must not change it.

@@ -30,6 +30,7 @@ func TestPackagingKeepsItsFileNames(t *testing.T) {
 			"oncemq_*_ARCH.deb oncemq-jms-VERSION.jar oncemq-jms-javax-VERSION.jar oncemq-*-py3-none-any.whl",
 		"v0.5.0": "oncemq-jms-parent-VERSION.pom oncemq-jms-VERSION.pom oncemq-jms-javax-VERSION.pom " +
 			"oncemq-jms-VERSION-sources.jar oncemq-jms-javax-VERSION-sources.jar",
+		"v0.6.0": "oncemq-npm-VERSION.tgz",
 	} {
 		for pattern := range strings.FieldsSeq(names.Replace(patterns)) {
 			if found := glob(t, dist, pattern); len(found) != 1 {
