@@ -327,6 +327,7 @@ include test/clients/javascript/javascript.mk
 include test/operations/logins/logins.mk
 include test/operations/kubernetes/kubernetes.mk
 include packaging/site/site.mk
+include test/toolchains.mk
 include test/long.mk
 include test/bench.mk
 include test/aliases.mk

@@ -35,3 +35,4 @@ link released test/harness/oldversions/*.go test/release/compat/*.go
 link java test/release/lint/pom.xml
 link site-tools packaging/site/requirements.txt packaging/site/package.json
 link containers
+link toolchains

@@ -1,5 +1,4 @@
 # The Python package's checks. The top-level Makefile includes this file.
-NEWEST_PYTHON := $(CACHE)/python-newest
 
 setup-tests setup-lint: $(PROTON)/libraries
 
@@ -14,20 +13,10 @@ $(PROTON)/drivers: test/guarantees/database/requirements.txt $(PROTON)/libraries
 	$(PROTON)/bin/python -m pip install -q --disable-pip-version-check --no-compile -r $<
 	touch $@
 
-$(NEWEST_PYTHON)/ready: python/tests/requirements.txt
-	test -d $(@D) || micromamba create -q -y -p $(abspath $(@D)) -c conda-forge python=3.15 pip
-	$(@D)/bin/python -m pip install -q --disable-pip-version-check --no-compile -r $< python-qpid-proton==$(PROTON_VERSION)
-	touch $@
-
 test-python: setup-long ## Tests of one subject: run all tests of the Python package in their long form, with ONCEMQ_PYTHON if it is set
 	$(LONG_TEST) -v ./clients/python
 	$(LONG_TEST) -v ./guarantees/database -run Python
 	$(LONG_TEST) -v ./guarantees/workers -run 'Promises/(python|asyncio)'
-
-long-python: $(NEWEST_PYTHON)/ready ## Long checks: test-python on the newest Python, and the ways to install the package; needs micromamba
-	ONCEMQ_PYTHON=$(abspath $(NEWEST_PYTHON))/bin/python $(MAKE) test-python
-	$(MAKE) build
-	ONCEMQ=$(CURDIR)/bin/oncemq bash test/clients/python/install.sh
 
 $(PEERS)/rabbit:
 	$(MAKE) $(PEERS)/versions

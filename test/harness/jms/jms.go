@@ -4,6 +4,7 @@ package jms
 
 import (
 	"bytes"
+	"cmp"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,10 +14,12 @@ import (
 )
 
 // Classpath returns the class path of the programs, as built for jakarta.jms. It needs "make setup".
+// $ONCEMQ_JMS_CLASSES can name a directory into which another JDK has compiled them.
 func Classpath(tb testing.TB) string {
 	tb.Helper()
 	cluster.NeedSetup(tb, "../../harness/jms/target/lib")
-	return "../../harness/jms/target/classes:../../harness/jms/target/lib/*"
+	classes := cmp.Or(os.Getenv("ONCEMQ_JMS_CLASSES"), "../../harness/jms/target/classes")
+	return classes + ":../../harness/jms/target/lib/*"
 }
 
 // CompileForJavax compiles the named source files for javax.jms, and returns their class path.

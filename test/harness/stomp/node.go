@@ -1,6 +1,7 @@
 package stomp
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"io/fs"
@@ -17,11 +18,12 @@ import (
 const root = "../../../"
 
 // Node returns an unstarted command that runs an ES module. It can import the files beside it, this checkout's package
-// oncemq, and the packages of test/clients/javascript/package.json.
+// oncemq, and the packages of test/clients/javascript/package.json. $ONCEMQ_NODE_PACKAGES can name another
+// installation of those.
 func Node(t testing.TB, file string, args ...string) *exec.Cmd {
 	t.Helper()
 	cluster.NeedSetup(t, tools+"/node_modules/typescript")
-	installed, err := filepath.Abs(tools)
+	installed, err := filepath.Abs(cmp.Or(os.Getenv("ONCEMQ_NODE_PACKAGES"), tools))
 	testkit.Must(t, err)
 	// Node.js looks for packages beside the file and above it, so it runs a copy.
 	dir := t.TempDir()
