@@ -10,7 +10,7 @@ permissions:
 
 jobs:
   list:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 10
     outputs:
       parts: ${{ steps.parts.outputs.list }}
@@ -19,7 +19,8 @@ jobs:
         with:
           persist-credentials: false
       - id: parts
-        run: echo "list=$(make -s long-parts | jq -Rnc '[inputs]')" >>"$GITHUB_OUTPUT"
+        shell: bash # with pipefail
+        run: make -s long-parts | jq -Rnr '"list=\([inputs])"' >>"$GITHUB_OUTPUT"
 
   part:
     needs: list
@@ -28,24 +29,7 @@ jobs:
       fail-fast: false
       matrix:
         part: ${{ fromJSON(needs.list.outputs.parts) }}
-    runs-on: ubuntu-latest
-    timeout-minutes: 60 # with the set-up, on a new machine
-    container:
-      # The set-up installs Debian 12's packages. The fault tests create namespaces and mount loop devices.
-      image: golang:1.26-bookworm
-      options: --privileged --init
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          fetch-depth: 0 # the compatibility checks build every release
-          persist-credentials: false
-      - uses: actions/setup-node@v5
-        with:
-          node-version: 22
-      - name: Install the compilers and headers that Proton needs
-        run: apt-get update -qq && apt-get install -y -qq python3-dev libssl-dev libsasl2-dev
-      - run: git config --global --add safe.directory '*'
-      - uses: mamba-org/setup-micromamba@v2 # Helm, RabbitMQ and the newest Python come from conda-forge
-      - run: make "$PART"
-        env:
-          PART: ${{ matrix.part }}
+    uses: ./.github/workflows/run.yml
+    with:
+      command: make ${{ matrix.part }} NIGHTLY=1
+      minutes: 360 # the most that a hosted runner allows

@@ -1,0 +1,86 @@
+# The job that CI and each nightly part use: one command, as root in Debian 12, whose packages the set-up installs.
+name: Run a check
+
+on:
+  workflow_call:
+    inputs:
+      command:
+        description: The shell command, which installs its own tools
+        type: string
+        required: true
+      minutes:
+        description: The time limit, including a set-up without a cache
+        type: number
+        required: true
+
+permissions:
+  contents: read
+
+jobs:
+  run:
+    runs-on: ubuntu-24.04
+    timeout-minutes: ${{ inputs.minutes }}
+    container:
+      image: golang:1.26-bookworm
+      # The fault tests create namespaces and mount loop devices.
+      options: --privileged --init
+      volumes:
+        # A container's own /dev lacks the loop devices that are added later, and its /dev/shm has only 64 MiB.
+        - /dev:/dev
+        - /usr/local/lib/android:/unused/android
+        - /usr/local/.ghcup:/unused/haskell
+        - /usr/share/dotnet:/unused/dotnet
+    env:
+      # Maven takes root's home from /etc/passwd, and the other tools take HOME, which the runner changes.
+      CACHED: |
+        /go/pkg/mod
+        /root/.m2/repository
+        ~/.cache/go-build
+        ~/.cache/oncemq
+    steps:
+      # GitHub promises 14 GB. The image, the linters and the long tests need space beyond that of "make test".
+      - name: Delete the runner's unused SDKs
+        run: find /unused -mindepth 2 -delete && df -h /tmp
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # the compatibility checks build every release
+          persist-credentials: false
+      # The checkout belongs to the runner's user, so git would refuse to read it as root.
+      - run: git config --system --add safe.directory '*'
+      - name: Install zstd for the cache, and systemd-analyze for the checks of the units
+        run: test/harness/apt/apt.sh install zstd systemd
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 22
+          package-manager-cache: false
+      - uses: mamba-org/setup-micromamba@v2 # Helm, RabbitMQ and other toolchains come from conda-forge
+        with:
+          init-shell: none
+
+      # A saved cache never changes, so a new Go or a new list of tools gives it a new name.
+      - name: Name the cache
+        id: name
+        run: echo "key=$(go env GOVERSION)-$TOOLS" >>"$GITHUB_OUTPUT"
+        env:
+          TOOLS: >-
+            ${{ hashFiles('Makefile', 'test/*/*/*.mk', '**/go.sum', '**/pom.xml', '**/package.json',
+            '**/requirements.txt', 'test/harness/clients/clients.txt') }}
+      - uses: actions/cache/restore@v5
+        id: cache
+        with:
+          path: ${{ env.CACHED }}
+          key: ${{ steps.name.outputs.key }}
+      - name: Install Helm, without which the chart's checks are skipped
+        run: make setup-helm && .cache/containers/bin/helm version
+
+      - name: ${{ inputs.command }}
+        run: sh -c "$COMMAND"
+        env:
+          COMMAND: ${{ inputs.command }}
+
+      # A repository has 10 GB for caches, so pull requests and the nightly parts only read that of the main branch.
+      - if: github.event_name == 'push' && steps.cache.outputs.cache-hit != 'true'
+        uses: actions/cache/save@v5
+        with:
+          path: ${{ env.CACHED }}
+          key: ${{ steps.name.outputs.key }}
