@@ -36,6 +36,7 @@ func TestValuesCrossToGoPythonAndJMS(t *testing.T) {
 	client := c.Dial(c.URLs(), nil)
 	var others sync.WaitGroup
 	defer others.Wait()
+	stomp.BuildPackage(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	values := map[string]any{

@@ -60,6 +60,7 @@ func TestServicesGoOnWhileAReplyQueueIsFull(t *testing.T) {
 
 func serveFullQueues(t *testing.T, policy string) {
 	const requests = 20
+	stomp.BuildPackage(t)
 	c := cluster.Start(t, 1)
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()

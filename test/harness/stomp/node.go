@@ -22,14 +22,13 @@ const root = "../../../"
 // installation of those.
 func Node(t testing.TB, file string, args ...string) *exec.Cmd {
 	t.Helper()
-	cluster.NeedSetup(t, tools+"/node_modules/typescript")
-	installed, err := filepath.Abs(cmp.Or(os.Getenv("ONCEMQ_NODE_PACKAGES"), tools))
-	testkit.Must(t, err)
+	built := BuildPackage(t)
+	installed := filepath.Dir(built)
 	// Node.js looks for packages beside the file and above it, so it runs a copy.
 	dir := t.TempDir()
 	testkit.Must(t, os.MkdirAll(dir+"/program/node_modules", 0o700))
 	testkit.Must(t, os.Symlink(installed+"/node_modules", dir+"/node_modules"))
-	testkit.Must(t, os.Symlink(buildPackage(t, installed), dir+"/program/node_modules/oncemq"))
+	testkit.Must(t, os.Symlink(built, dir+"/program/node_modules/oncemq"))
 	files := read(t, filepath.Dir(file), "*.js", filepath.Base(file))
 	files["package.json"] = `{"type": "module"}`
 	write(t, dir+"/program", files)
@@ -38,8 +37,13 @@ func Node(t testing.TB, file string, args ...string) *exec.Cmd {
 
 var building sync.Mutex
 
-// buildPackage compiles the package below installed, once for each state of its source, and returns its directory.
-func buildPackage(t testing.TB, installed string) string {
+// BuildPackage compiles the package oncemq, once for each state of its source, and returns its directory. Node calls
+// it too. A test calls it before it starts a time limit, because compiling can take minutes on a busy machine.
+func BuildPackage(t testing.TB) string {
+	t.Helper()
+	cluster.NeedSetup(t, tools+"/node_modules/typescript")
+	installed, err := filepath.Abs(cmp.Or(os.Getenv("ONCEMQ_NODE_PACKAGES"), tools))
+	testkit.Must(t, err)
 	building.Lock()
 	defer building.Unlock()
 	source := read(t, root, "package.json", "javascript/tsconfig.json", "javascript/src/*.ts")
