@@ -43,7 +43,8 @@ func startSecuredNode(t *testing.T) *securedNode {
 		"127.0.0.1:0",
 		"--admin", "127.0.0.1:0", "--listen-tls", "127.0.0.1:0", "--tls-cert", cert, "--tls-key", key, "--tls-client-ca",
 		secured.ca.File, "--sasl-plain",
-		"--listen-ws", "127.0.0.1:0", "--listen-wss", "127.0.0.1:0")
+		"--listen-ws", "127.0.0.1:0", "--listen-wss", "127.0.0.1:0", "--log-level", "debug")
+	cmd.Args = append(cmd.Args, cluster.DiskFlags(t)...)
 	var log bytes.Buffer
 	cmd.Stderr = &log
 	out, err := cmd.StdoutPipe()
@@ -57,7 +58,10 @@ func startSecuredNode(t *testing.T) *securedNode {
 	t.Cleanup(func() {
 		_ = cmd.Process.Signal(syscall.SIGTERM)
 		if err := cmd.Wait(); err != nil {
-			t.Errorf("the node ended with %v\n%s", err, &log)
+			t.Errorf("the node ended with %v", err)
+		}
+		if t.Failed() { // a client cannot tell why the node closed its connection
+			t.Logf("the node's log:\n%s", &log)
 		}
 		if strings.Contains(log.String(), password) {
 			t.Error("the node's log has the password")
