@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
 	"github.com/oncemq/oncemq/test/harness/cluster"
@@ -37,15 +38,19 @@ var moreArguments = map[string]string{
 	"msg rm": "--limit 1", "msg send": "text", "user add": "--password-file password",
 	"user passwd": "--password-file password", "msg export": "-", "backup create": "-",
 	"check cert": "--days 0", "check disk": "--min-free 0",
+	"bridge add": "--from idle --to prices", "bridge set": "--to prices",
+	"route add": "--from idle --to prices", "route set": "--to prices",
 }
 
 // notReads are the commands that have --admin, but need more than the admin API or do not ask a node.
 var notReads = regexp.MustCompile(
 	`^(bench|context|serve|config (check|show|diff)|msg (import|recv)|check probe|backup verify)`)
 
-// laterFeatures are the commands for features that the first releases lack.
-var laterFeatures = regexp.MustCompile(
-	`^(bridge|route|leftover|check (standby|production)|cluster promote|msg replays|queue histories)`)
+// needCluster are the commands that fail with a single node.
+var needCluster = regexp.MustCompile(`^(check (standby|production)|cluster promote)`)
+
+// firstLevels has the commands that the first releases lack, with the feature level of the release that added each.
+var firstLevels = map[string]uint32{"bridge": 4, "route": 5, "leftover": 6, "msg replays": 6, "queue histories": 6}
 
 // TestTodaysReadCommandsWorkWithReleasedNodes finds the read commands by trying all commands on today's node: they
 // are those that send no request that changes something. During an upgrade, each must work with a released node too.
@@ -67,6 +72,9 @@ func TestTodaysReadCommandsWorkWithReleasedNodes(t *testing.T) {
 	for _, commit := range releases() {
 		old := populatedNode(t, version(commit), client)
 		for _, command := range reads {
+			if old.lacks(strings.Join(command, " ")) {
+				continue
+			}
 			if out, _, err := old.try(command); err != nil {
 				t.Errorf("oncemq %s with a node of %s: %v: %s", command, commit, err, out)
 			}
@@ -83,7 +91,7 @@ func allCommands(t *testing.T) (all [][]string) {
 	reference := string(readFile(t, filepath.Join(today.tree(t), "docs", "reference", "commands.md")))
 	for _, heading := range commandHeading.FindAllStringSubmatch(reference, -1) {
 		name, usage := heading[1], heading[2]
-		if notReads.MatchString(name) || laterFeatures.MatchString(name) ||
+		if notReads.MatchString(name) || needCluster.MatchString(name) ||
 			regexp.MustCompile("# `"+name+" [a-z]").MatchString(reference) {
 			continue // the latter only groups other commands
 		}
@@ -114,7 +122,18 @@ type readOnlyNode struct {
 	dir        string
 	proxy      string
 	connection string // the ID of the client's connection
+	level      uint32
 	asked      atomic.Int32
+}
+
+// lacks reports whether a command line is for a feature that is newer than the node.
+func (n *readOnlyNode) lacks(line string) bool {
+	for command, level := range firstLevels {
+		if strings.HasPrefix(line, command) && n.level < level {
+			return true
+		}
+	}
+	return false
 }
 
 // populatedNode starts a node with one of everything that the commands can show.
@@ -124,6 +143,9 @@ func populatedNode(t *testing.T, v version, client string) *readOnlyNode {
 		"--admin-tls", "127.0.0.1:0", "--tls-cert", cert, "--tls-key", key,
 	}})
 	n, address := &readOnlyNode{t: t, dir: t.TempDir()}, c.Nodes[0].Admin
+	var status admin.Cluster
+	check(t, admin.Call(t.Context(), address, http.MethodGet, admin.Path("cluster"), nil, &status))
+	n.level = status.Level
 	own := func(line string) []byte {
 		return run(t, n.dir, v.binary(t), append(strings.Fields(line), "--admin", address)...)
 	}
@@ -133,8 +155,11 @@ func populatedNode(t *testing.T, v version, client string) *readOnlyNode {
 		"policy set orders.# max-messages=1000", "topic create prices", "queue create orders",
 		"grant set shop orders.#=send",
 		"msg send orders pears --id order-17", "msg send orders figs --duplicate-id order-18",
+		"queue create idle", "bridge add till --from idle --to orders", "route add till --from idle --to orders",
 	} {
-		own(line)
+		if !n.lacks(line) {
+			own(line)
+		}
 	}
 	populate := exec.CommandContext(t.Context(), client, "populate", c.URLs())
 	said, err := populate.StdoutPipe()
