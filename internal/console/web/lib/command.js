@@ -5,12 +5,20 @@ import { visible } from "./dom.js";
 /** The value of --admin for a command that acts on one node, which must be the one that serves this page. */
 export const thisNode = () => (location.protocol === "https:" ? location.origin : location.host);
 
+/**
+ * Writes an invisible character as its UTF-8 bytes, because bash expands a Unicode escape only in a locale that has it.
+ * @param {string} character
+ */
+function escapeInvisible(character) {
+  return visible(character) === character ? character : encodeURIComponent(character).replaceAll("%", "\\x");
+}
+
 /** @param {string} word */
 function quote(word) {
   if (/^[\w@%+:,./-][\w@%+=:,./-]*$/.test(word)) return word;
   if (visible(word) === word && !/[\n\r\t]/.test(word)) return `'${word.replaceAll("'", "'\\''")}'`;
   const escaped = word.replace(/['\\]/g, "\\$&").replaceAll("\n", "\\n").replaceAll("\r", "\\r");
-  return `$'${visible(escaped.replaceAll("\t", "\\t"))}'`;
+  return `$'${Array.from(escaped.replaceAll("\t", "\\t"), escapeInvisible).join("")}'`;
 }
 
 /**

@@ -198,7 +198,7 @@ export async function fill(page, values) {
  */
 export async function shell(line, flags = "", input = "") {
   const script = `oncemq() { "$ONCEMQ" "$1" "$2" -c "$CONFIG" ${flags} "\${@:3}"; }; ${line}`;
-  const env = { ...process.env, CONFIG: fixture.nodes[0].Config };
+  const env = { ...process.env, CONFIG: fixture.nodes[0].Config, LC_ALL: "C" }; // as in a minimal container
   const running = promisify(execFile)("bash", ["-c", script], { env, cwd: process.env.TMPDIR });
   running.child.stdin?.end(input || undefined);
   return (await running).stdout;
