@@ -2,16 +2,29 @@ package oncemq
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
+	"strings"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/client/received"
 	"github.com/oncemq/oncemq/internal/message"
 )
 
-// This file has the client's part of the rule in docs/messaging/identity.md.
+// This file collects the facts for received.Decide, and writes its result into a message.
+
+// KeepID makes the IDs that m has from a received message the program's own. A send or an outbox then leaves them as
+// they are, where it might otherwise derive others; see docs/messaging/identity.md. So an address or an inbox that has
+// seen the ID takes m for a repeat. Call it on a copy of the received message, or after assigning a received ID to m.
+// Other copies are not affected.
+func (m *Message) KeepID() {
+	m.DuplicateID = strings.Clone(m.DuplicateID)
+	m.ID = received.Value(m.ID, received.Origin{})
+	if other := m.Properties[propDuplicateID]; other != nil {
+		m.Properties = maps.Clone(m.Properties)
+		m.Properties[propDuplicateID] = received.Value(other, received.Origin{})
+	}
+}
 
 func init() {
 	received.Of = func(delivery any) *received.Uses {
@@ -47,7 +60,7 @@ func (d *Delivery) identify() {
 		return
 	}
 	d.uses = d.newUses()
-	from := received.Origin{Address: d.r.Address(), Uses: d.uses}
+	from := received.Origin{Uses: d.uses}
 	m.ID = received.Value(m.ID, from)
 	if other != nil { // its itinerary stays among the annotations
 		m.Properties[propDuplicateID] = received.Value(other, from)
@@ -135,26 +148,24 @@ func (m *Message) encodeFor(to *Sender, tx any) (payload []byte, undo received.U
 	if err != nil {
 		return nil, nil, err
 	}
-	address := cmp.Or(to.Address(), m.To)
-	onward, undo, err := uses.Send(id, address, content, tx)
-	part := *m
-	switch loose := errors.Is(err, received.ErrLoosePart); {
-	case loose && checked && !uses.ComesFrom(address):
+	sending := received.Sending{ID: id, Checked: checked, To: cmp.Or(to.Address(), m.To), Named: m.To}
+	onward, undo, err := uses.Send(sending, content, tx)
+	if err != nil {
 		return nil, nil, Reject(err)
-	case loose: // the broker stores it, so only an inbox has to refuse it
-		part.setInboxID("")
-	case err != nil:
-		return nil, nil, err
-	case onward.ID != id && checked:
+	}
+	part := *m
+	switch {
+	case onward.ID == id:
+	case checked && onward.ID != "":
 		part.setDuplicateID(onward.ID)
-	case onward.ID != id:
+	default:
 		part.setInboxID(onward.ID)
 	}
 	if onward.Notes != "" {
 		part.setAnnotation(received.NotesAnnotation, string(onward.Notes))
 	}
-	if to.Address() != "" && uses.IsStale(m.To, address) { // an inbox would take it for the address of this send
-		part.To = address
+	if onward.Readdress {
+		part.To = sending.To
 	}
 	if payload, err = part.encode(); err != nil {
 		undo.Do()

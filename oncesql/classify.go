@@ -173,6 +173,7 @@ var transientMariaDB = []int64{
 	3, 1021, 1024, 1026, 1030, 1114, 1180, 1598, 1712, 1932, // disk and storage engine
 	1041, 1135, 1203, 1226, 1461, 1637, // resources
 	1044, 1049, 1142, 1143, 1227, 1370, // permission, missing database
+	3024, 3100, 3101, 3572, 4031, // MySQL's statement timeout, group replication, NOWAIT and idle connection
 }
 
 // transientSQLite are SQLite's primary result codes for locks (5, 6, 15), permissions (3, 8, 23), memory (7),

@@ -3,7 +3,6 @@ package oncesql
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"maps"
 	"sync/atomic"
 
@@ -23,16 +22,24 @@ type storedRow struct {
 	undone       *atomic.Bool // only in InTx
 }
 
-// forOutbox returns a copy of m with the notes and the ID that received.ForOutbox gives it, and its row.
+// forOutbox returns a copy of m with the notes and the ID that received.Decide gives it, and its row or nil.
 func forOutbox(m *oncemq.Message) (oncemq.Message, *received.Row, error) {
 	own := *m
-	onward, row, err := received.ForOutbox(m.DuplicateID, m.To, func() ([]byte, error) { return received.ContentOf(m) })
-	if errors.Is(err, received.ErrLoosePart) {
-		err = oncemq.Reject(err)
+	uses := received.OriginOf(m.DuplicateID).Uses
+	if uses == nil {
+		return own, nil, nil
+	}
+	content, err := received.ContentOf(m)
+	if err != nil {
+		return own, nil, err
+	}
+	onward, row, err := uses.AddToOutbox(m.DuplicateID, m.To, content)
+	if err != nil {
+		return own, nil, oncemq.Reject(err)
 	}
 	own.DuplicateID = onward.ID
 	setNotes(&own, onward.Notes)
-	return own, row, err
+	return own, row, nil
 }
 
 // setNotes changes a copy of a message, without changing the original. It ignores empty notes.

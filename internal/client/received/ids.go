@@ -3,7 +3,6 @@ package received
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"fmt"
 	"strings"
 )
 
@@ -23,30 +22,6 @@ func InboxID(id string, annotations map[string]any) string {
 
 // onwardMark is followed by the hash of an address or a queue that a message came from before a program passed it on.
 const onwardMark = "#from-"
-
-// suffix returns what keeps an ID apart, at the next address, from those of the other sources of this queue.
-func (p Place) suffix(id string) string {
-	var suffix string
-	noted, wasHere := p.Notes.cut(suffixPrefix(id, p.Here))
-	switch {
-	case p.Address == "" && isWildcard(p.First): // the message does not name its topic
-		return onwardMark + HashName(fmt.Sprint(p.First, " ", p.Position))
-	case p.Address != "" && p.Address != NameOf(p.First) && p.Address != NameOf(p.Here): // a wildcard or a route
-		suffix = onwardMark + HashName(p.Address)
-	case wasHere:
-		return noted
-	}
-	switch {
-	case p.First == p.Here, p.Here == "DLQ."+p.First, p.Address == p.Here:
-		return suffix
-	case p.Expired:
-		return suffix + p.expiryMark() + HashName(p.First)
-	}
-	return suffix + onwardMark + HashName(p.First)
-}
-
-// expiryMark starts the suffix for a queue whose messages expire into this one.
-func (p Place) expiryMark() string { return onwardMark + HashName(p.Here) + "-" }
 
 // CutOnward takes the last suffix off the ID of a message that a program has passed on. It returns the earlier ID, and
 // the HashName of the address or the queue that the message came from.

@@ -16,32 +16,18 @@ type Row struct {
 	content digest
 }
 
-// ForOutbox returns how a message with that duplicate ID is added to an outbox for the address. The ID is empty if it
-// needs a new one: a received ID is used up if an inbox has recorded it, or if the message goes back.
-//
-// content is called only for a received ID that is not used up. The caller must then check the rivals of row, and
-// forget row unless it is inserted. Otherwise row is nil. The error is that of content, or ErrLoosePart.
-func ForOutbox(id, address string, content func() ([]byte, error)) (onward Onward, row *Row, err error) {
-	from := OriginOf(id)
-	u := from.Uses
-	if u == nil {
-		return Onward{ID: id}, nil, nil
-	}
+// AddToOutbox is Send for a message with that duplicate ID that is added to an outbox for the address. row is nil if the
+// message needs a new ID. Otherwise the caller must check the rivals of row, and forget row unless it is inserted.
+func (u *Uses) AddToOutbox(id, address string, content []byte) (onward Onward, row *Row, err error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.working != "" || len(u.recorded) > 0 || from.Is(address) {
-		return Onward{}, nil, nil
-	}
-	encoded, err := content()
-	if err != nil {
-		return Onward{}, nil, err
-	}
-	row = &Row{uses: u, address: NameOf(address), content: sha256.Sum256(encoded)}
-	if sent := u.sent[row.address]; len(sent) > 0 && sent[0] != row.content {
-		return Onward{}, nil, ErrLoosePart
+	row = &Row{uses: u, address: NameOf(address), content: sha256.Sum256(content)}
+	onward, err = u.decide(Sending{ID: id, To: address, Outbox: true, Loose: u.sentOther(row.address, 0, row.content)})
+	if onward.ID == "" {
+		return onward, nil, err
 	}
 	u.rows = append(u.rows, row)
-	return u.part(id, address, 0), row, nil
+	return onward, row, nil
 }
 
 // Rivals returns the rows with the same ID and address, and other content.

@@ -125,3 +125,17 @@ func queueOf(source string) string {
 	}
 	return strings.ToValidUTF8(name[:min(len(name), maxName)], "")
 }
+
+// prefixes are those with which an address can state its kind.
+var prefixes = []string{"queue://", "topic://", "/queue/", "/topic/", "jms.queue.", "jms.topic."}
+
+// NameOf returns the name of an address without its prefix and its subscription.
+func NameOf(address string) string {
+	address, _, _ = strings.Cut(address, "::")
+	for _, prefix := range prefixes {
+		if name, ok := strings.CutPrefix(address, prefix); ok {
+			return name
+		}
+	}
+	return address
+}

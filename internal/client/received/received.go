@@ -1,5 +1,5 @@
 // Package received tells an ID that a program took from a received message from one that it made itself. It
-// also has what else the rule in docs/messaging/identity.md needs to know about a delivery.
+// records in Uses what the program does with that ID. From those facts, Decide gives a message its next ID.
 //
 // A program that sends a received message back to its address wants it stored, although the address remembers the
 // ID. A program that repeats its own send wants the opposite, and both IDs have the same text. The public Message has
@@ -10,16 +10,13 @@ package received
 import (
 	"reflect"
 	"runtime"
-	"strings"
 	"sync"
 	"unsafe"
 	"weak"
 )
 
-// Origin says where a message was received.
+// Origin is what is known about the delivery that an ID comes from.
 type Origin struct {
-	// Address is the receiver's address.
-	Address string
 	// Via is the broker's list of the addresses that the message has been in, or empty.
 	Via string
 	// Uses is what the program has done with the ID.
@@ -107,24 +104,4 @@ func recall(data *byte, length int) Origin {
 		return Origin{}
 	}
 	return entry.Origin
-}
-
-// Is reports whether the message was received from the address or its default dead-letter queue, in any spelling.
-func (o Origin) Is(address string) bool {
-	source, target := NameOf(o.Address), NameOf(address)
-	return source == target || source == "DLQ."+target
-}
-
-// prefixes are those with which an address can state its kind.
-var prefixes = []string{"queue://", "topic://", "/queue/", "/topic/", "jms.queue.", "jms.topic."}
-
-// NameOf returns the name of an address without its prefix and its subscription.
-func NameOf(address string) string {
-	address, _, _ = strings.Cut(address, "::")
-	for _, prefix := range prefixes {
-		if name, ok := strings.CutPrefix(address, prefix); ok {
-			return name
-		}
-	}
-	return address
 }

@@ -4,9 +4,6 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"errors"
-	"fmt"
-	"slices"
-	"strings"
 	"sync"
 )
 
@@ -41,14 +38,6 @@ type digest = [sha256.Size]byte
 type batch struct {
 	tx      any
 	address string
-}
-
-// Onward says how a received message goes on.
-type Onward struct {
-	// ID is its ID at the next address.
-	ID string
-	// Notes replace those that it has, unless they are empty.
-	Notes Notes
 }
 
 // NewUses returns the Uses of a delivery from that place.
@@ -127,17 +116,6 @@ func (u *Uses) Work() (running, recorded *Work) {
 	return u.running, u.lastRecorded
 }
 
-// ComesFrom reports whether the message was sent to the address, or has been in it.
-func (u *Uses) ComesFrom(address string) bool {
-	p := u.place
-	return slices.Contains([]string{p.Address, NameOf(p.First), NameOf(p.Here)}, NameOf(address))
-}
-
-// IsStale reports whether to is the field To as it was received, although the message now goes on to another address.
-func (u *Uses) IsStale(to, address string) bool {
-	return to != "" && NameOf(to) == u.place.Address && !u.ComesFrom(address)
-}
-
 // Undo takes back a call of Send.
 type Undo func()
 
@@ -148,39 +126,63 @@ func (undo Undo) Do() {
 	}
 }
 
-// Send notes that the message goes on to the address with that content, and returns how it does. tx is
-// the ID of the send's transaction, or nil. Call undo if the message turns out not to be stored. The error is
-// ErrLoosePart.
+// Send completes s with what the program has done so far, and notes that the message goes on with that content. It
+// returns the result of Decide, with the message's lineage. tx is the ID of the send's transaction, or nil. Call undo if
+// the message turns out not to be stored.
 //
 // The parts of a transaction are numbered. So a repeat of that transaction has the same IDs, in whatever order it sends
 // the parts.
-func (u *Uses) Send(id, address string, content []byte, tx any) (onward Onward, undo Undo, err error) {
+func (u *Uses) Send(s Sending, content []byte, tx any) (onward Onward, undo Undo, err error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	b, sum := batch{tx, NameOf(s.To)}, sha256.Sum256(content)
+	s.Part = u.counts[b]
+	inOutbox := s.Part == 0 && len(u.rivals(b.address, sum)) > 0
+	s.Loose = inOutbox || u.sentOther(b.address, s.Part, sum)
+	if onward, err = u.decide(s); s.Loose {
+		return onward, nil, err
+	}
+	notes := cmp.Or(onward.Notes, u.place.Notes)
+	switch {
+	case onward.ID == s.ID:
+	case tx != nil && u.txSend:
+		onward.Notes = u.running.Sends(onward.ID, false, notes)
+	case u.running != nil:
+		// The message outlives a failed attempt. So it is never skipped, and only this queue may refuse it.
+		onward.Notes = u.running.sendsAs("", onward.ID, true, notes)
+	}
+	return onward, u.countPart(b, sum), nil
+}
+
+// decide is called with mu held.
+func (u *Uses) decide(s Sending) (Onward, error) {
+	s.Place = u.place
+	s.Working = u.working
+	s.Recorded = u.recorded
+	return Decide(s)
+}
+
+// sentOther reports whether that part has gone to the address with other content. Called with mu held.
+func (u *Uses) sentOther(address string, part int, content digest) bool {
+	sent := u.sent[address]
+	return part < len(sent) && sent[part] != content
+}
+
+// countPart is called with mu held.
+func (u *Uses) countPart(b batch, content digest) Undo {
 	if u.sent == nil {
 		u.sent = map[string][]digest{}
 		u.counts = map[batch]int{}
 	}
-	b, sum := batch{tx, NameOf(address)}, sha256.Sum256(content)
 	n := u.counts[b]
 	isNew := n >= len(u.sent[b.address])
-	if !isNew && u.sent[b.address][n] != sum || n == 0 && len(u.rivals(b.address, sum)) > 0 {
-		return Onward{}, nil, ErrLoosePart
-	}
 	if isNew {
-		u.sent[b.address] = append(u.sent[b.address], sum)
+		u.sent[b.address] = append(u.sent[b.address], content)
 	}
-	if tx != nil {
+	if b.tx != nil {
 		u.counts[b]++
 	}
-	onward = u.part(id, address, n)
-	if tx != nil && u.txSend && onward.ID != id {
-		onward.Notes = u.running.Sends(onward.ID, false, cmp.Or(onward.Notes, u.place.Notes))
-	} else if u.running != nil && onward.ID != id {
-		// The message outlives a failed attempt. So it is never skipped, and only this queue may refuse it.
-		onward.Notes = u.running.sendsAs("", onward.ID, true, cmp.Or(onward.Notes, u.place.Notes))
-	}
-	return onward, func() { u.undo(b, n, isNew) }, nil
+	return func() { u.undo(b, n, isNew) }
 }
 
 func (u *Uses) undo(b batch, n int, wasNew bool) {
@@ -192,32 +194,10 @@ func (u *Uses) undo(b batch, n int, wasNew bool) {
 	}
 }
 
-// part returns how part n goes on to the address. Called with mu held.
-func (u *Uses) part(id, address string, n int) Onward {
-	p := u.place
-	suffix := p.suffix(id)
-	switch {
-	case u.working != "" && (n > 0 || !u.ComesFrom(address)):
-		// This is new work. It must get the same ID after any client has put the message off, so neither the position
-		// nor a retry queue counts. If two queues expire one ID into this one, the inbox refuses the second.
-		own, _, _ := strings.Cut(id+suffix, p.expiryMark())
-		return Onward{ID: Hash(fmt.Sprintf("%s %s %d", own, p.Here, n), 32)}
-	case n > 0: // the position keeps apart the parts of a message that came back
-		return Onward{ID: Hash(fmt.Sprintf("%s %s %d %d", id, p.First, p.Position, n), 32)}
-	case u.ComesFrom(address):
-		return Onward{ID: id, Notes: u.notesFor(id)}
-	}
-	return Onward{ID: id + suffix, Notes: p.Notes.with([]string{suffixPrefix(id+suffix, p.Here)})}
-}
-
 // NotesFor returns the notes for a message to which the program itself has given this delivery's ID.
 func (u *Uses) NotesFor(id string) Notes {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return u.notesFor(id)
-}
-
-func (u *Uses) notesFor(id string) Notes {
-	suffix := suffixPrefix(id, u.place.Here) + u.place.suffix(id)
-	return u.place.Notes.with(slices.Concat(u.recorded, strings.Fields(u.working), []string{suffix}))
+	onward, _ := u.decide(Sending{ID: id, Kept: true}) // a kept ID is never refused
+	return onward.Notes
 }
