@@ -1,7 +1,7 @@
 """The chain of work that has led to a message. Go's package received finds the same values.
 
 A database restore undoes work, but not the messages that it has sent. If such a message comes back to the inbox, as
-when it was put off, it must count only if the work sends it again. So it carries its lineage in a note, which
+when it was postponed, it must count only if the work sends it again. So it carries its lineage in a note, which
 docs/reference/amqp-extensions.md describes.
 """
 
@@ -11,12 +11,14 @@ import secrets
 import time
 from dataclasses import replace
 
-from ._identity import ONWARD, TransactionSends, Uses, _with_notes, digest, hash_name, inbox_id, is_subscribed, name_of
+from ._delivery import TransactionSends, delivery_of
+from ._identity import ONWARD, digest, hash_name, name_of, with_notes
 from ._message import _DEFAULT_ID, Message, new_id
+from ._received import inbox_id, is_subscribed
 from ._sections import _needs_id
 
 _PREFIX = "work:"
-_MAX_STEPS = 32
+_MAX_STEPS = 31  # v0.6.0 also writes 32, and rejects such a message if it lacks the rows of its steps
 _DIGITS = 16
 _NEW_WORK = re.compile("#replay-[0-9a-f]{12}")
 _FORM = re.compile(r"(\w*):(\w+):(own|new):(\d{1,18}):((?:\w{16}[#\w-]{0,20}\.\w{16},){1,32})", re.ASCII)
@@ -30,9 +32,10 @@ class Work:
 
     def __init__(self, message: Message, inbox: str | None, call: int, watched: bool = True) -> None:
         """Unless the inbox watches the transaction until its end, all messages of the work share a random key."""
-        assert message._place and isinstance(message._uses, Uses)
+        delivery = delivery_of(message)
+        assert message._place and delivery
         address, first, here, _ = message._place
-        if message._uses.expired:  # a retry queue does not count
+        if delivery.arrival.expired:  # a retry queue does not count
             address = first = here
         self._id = inbox_id(message)
         mark = "".join(_NEW_WORK.findall(self._id)[:1])
@@ -41,22 +44,21 @@ class Work:
         self._watched = watched
         self.name = digest(f"{_NEW_WORK.sub('', self._id)} {address} {first} {call}", _DIGITS) + mark
         """Is equal in all attempts, also for a replayed copy."""
-        self.is_first_record = not watched and not message._uses.random_key
+        self.is_first_record = not watched and not delivery.random_key
         if self.is_first_record:
-            message._uses.random_key = secrets.token_hex(_DIGITS // 2)
-        self.steps = [] if watched else [f"{self.name}.{message._uses.random_key}"]
+            delivery.random_key = secrets.token_hex(_DIGITS // 2)
+        self.steps = [] if watched else [f"{self.name}.{delivery.random_key}"]
         """Has the name, a dot and a key for each message that the work has sent."""
         self.lineage: list[str] = []
         """The steps that led to the message, oldest first. It is empty unless they were in this inbox or queue."""
         self.sent = 0  # the time of the last, in ms since 1970
         self.own_id = False  # the program chose the message's ID or an earlier one, so other work could send it too
         self.is_cut = False  # steps after the first may be missing
-        self.had_rows = False  # besides, this inbox has had rows for the others
         self._read_lineage(message._inbox_notes)
         self.root = self.lineage[0].partition(".")[0] if self.lineage else self.name
-        self._shares_name = message._uses.likely_retries > 0  # perhaps with the work in another database
+        self._shares_name = delivery.likely_retries > 0  # perhaps with the work in another database
         self.is_replayed = bool(replay_of(message))
-        self.may_repeat = bool(self.is_replayed or message.redelivered or message._uses.expired or self.lineage)
+        self.may_repeat = bool(self.is_replayed or message.redelivered or delivery.arrival.expired or self.lineage)
         """Whether a restore may have undone an earlier attempt."""
 
     def _read_lineage(self, notes: str) -> None:
@@ -70,8 +72,7 @@ class Work:
         self.lineage = [_shift_mark(step, _mark_of(self._id)) for step in steps.split(",")[:-1]]
         self.sent = int(sent)
         self.own_id = kind == "own"
-        self.is_cut = len(self.lineage) >= _MAX_STEPS - 1
-        self.had_rows = len(self.lineage) == _MAX_STEPS and (inbox, queue) == (self._inbox, self._queue)
+        self.is_cut = len(self.lineage) >= _MAX_STEPS
 
     def keyed_by(self, id: str) -> "Work":
         """Return a copy of unwatched work for one message, with the key of its ID in place of the random one."""
@@ -85,16 +86,14 @@ class Work:
             return message
         if self._watched:
             self.steps.append(f"{self.name}.{digest(id, _DIGITS)}")
-        # Other work may leave no rows, so their absence must prove nothing.
-        limit = _MAX_STEPS if self._watched and self._inbox else _MAX_STEPS - 1
         steps = [*self.lineage, self.steps[-1]]
-        del steps[1 : 1 + max(0, len(steps) - limit)]
+        del steps[1 : 1 + max(0, len(steps) - _MAX_STEPS)]
         steps = [_shift_mark(step, -_mark_of(id)) for step in steps]
         kind = "own" if own_id or self.own_id or self._shares_name else "new"
         inbox = "" if only_here else self._inbox
         note = f"{_start(id)}{inbox}:{self._queue}:{kind}:{time.time_ns() // 1_000_000}:{','.join(steps)}"
         others = [each for each in message._inbox_notes.split() if not each.startswith(_PREFIX)]
-        return _with_notes(replace(message, _inbox_notes=""), [*others, note])
+        return replace(message, _inbox_notes=with_notes("", [*others, note]))
 
 
 def replay_of(message: Message) -> str:
@@ -125,23 +124,25 @@ def in_transaction(
 ) -> Message:
     """Return a message as a transaction sends it. own_id is false if its ID is derived from a received one."""
     needs_id = not (duplicate_id or message.duplicate_id) and _needs_id(address, message)
-    if isinstance(tx.work, Work):
+    if tx.work:
         if needs_id:
             message = replace(message, id=new_id(), _source="")
         return tx.work.sends(message, duplicate_id or inbox_id(message), own_id and not needs_id)
-    uses = message._uses
-    if isinstance(uses, Uses) and isinstance(uses.tx_sends.work, Work) and (needs_id or not own_id):
+    delivery = delivery_of(message)
+    if delivery and delivery.tx_sends.work and (needs_id or not own_id):
         # The message outlives a failed attempt. So it is never skipped, and only its queue may refuse it.
         if needs_id:
             message = replace(message, id=new_id(), _source="")
-        return uses.tx_sends.work.sends(message, inbox_id(message), own_id=True, only_here=True)
-    if not needs_id or not isinstance(uses, Uses) or uses.tx_sends is not tx or uses.taken or message.id != uses:
+        return delivery.tx_sends.work.sends(message, inbox_id(message), own_id=True, only_here=True)
+    if not needs_id or not delivery or delivery.tx_sends is not tx or delivery.taken:
+        return message
+    if message.id != delivery.arrival.id:
         return message
     if is_subscribed(message):  # other subscribers would derive the same IDs
         return message
-    # It may be put off instead of being handled. Unlike any other ID, a default one does not stay to show that.
-    if not isinstance(uses.early_work, Work):
-        uses.early_work = Work(message, None, 1)
-    early = uses.early_work
+    # It may be postponed instead of being handled. Unlike any other ID, a default one does not stay to show that.
+    if not delivery.early_work:
+        delivery.early_work = Work(message, None, 1)
+    early = delivery.early_work
     id = _DEFAULT_ID + digest(f"{early.name} {name_of(message._source)} {name_of(address)} {len(early.steps)}")
     return early.sends(replace(message, id=id, _source=""), id, False)

@@ -7,6 +7,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 from uuid import UUID
 
+from ._delivery import Arrival, hold_delivery, new_key
 from ._values import time_of, unix_millis
 
 _DEFAULT_ID = "ID:py-"  # JMS shows an ID unchanged only if it starts with "ID:"
@@ -28,14 +29,16 @@ def _rebuildable(cls: _Class) -> _Class:
     names = {each.name for each in fields(cls) if not each.init} | {"timestamp", "dead_letter", "__orig_class__"}
 
     @functools.wraps(init)
-    def rebuild(self: object, *arguments: object, **options: object) -> None:
-        if not options or names.isdisjoint(options):
-            init(self, *arguments, **options)
+    def rebuild(self: Any, *arguments: object, **options: object) -> None:
+        if not options:
+            init(self, *arguments)
             return
         later = {name: options.pop(name) for name in names.intersection(options)}
         init(self, *arguments, **options)
         for name, value in later.items():
             setattr(self, name, value)
+        if isinstance(self._uses, tuple):  # it is a copy of a received message
+            hold_delivery(self, Arrival(*self._uses))
 
     cls.__init__ = rebuild
     return cls
@@ -110,11 +113,21 @@ class Message(Generic[_Body]):
     """Its ID, a space, and another ID for inboxes. Unlike a duplicate ID, that never makes the broker skip it."""
     _inbox_notes: str = field(default="", repr=False, compare=False)
     """What inboxes need to know if it comes back, as words that _identity makes."""
-    _uses: str | None = field(default=None, repr=False, compare=False)
-    """What the program has done with its ID. It is an _identity.Uses, which all copies share."""
+    _uses: tuple[Any, ...] | None = field(default=None, repr=False, compare=False)
+    """The fields of its _delivery.Arrival."""
     # Times are kept as ms since 1970, because programs pass the result of dataclasses.asdict to json.dumps.
     _created: int | None = field(default=None, repr=False, compare=False)
     _death: tuple[str, str, str, int, int] | None = field(default=None, repr=False, compare=False)
+
+    def __setstate__(self, state: Any) -> None:
+        for attributes in state if isinstance(state, tuple) else [state]:  # a subclass may have slots
+            for name, value in (attributes or {}).items():
+                object.__setattr__(self, name, value)
+        uses: Any = self._uses
+        if isinstance(uses, tuple):
+            hold_delivery(self, Arrival(*uses))
+        elif old := getattr(uses, "__dict__", None):  # pickled by v0.6.0
+            hold_delivery(self, Arrival(new_key(), str(uses), old["message_id"], old.get("expired", False), ""))
 
     def body_as(self, kind: type[_T]) -> _T:
         """Return the body, or raise TypeError if it is not of that class, such as str, bytes or dict."""

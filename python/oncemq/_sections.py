@@ -9,8 +9,9 @@ from functools import lru_cache
 from typing import Any
 from uuid import UUID
 
-from ._identity import DUPLICATE_ID, id_of, inbox_id, is_wildcard, locate, name_of
+from ._identity import is_wildcard, name_of
 from ._message import Message, is_default_id, new_id
+from ._received import DUPLICATE_ID, id_of, inbox_id, locate
 from ._values import NULL, Reader, Writer, binary, fields, string
 from .types import symbol
 

@@ -7,10 +7,11 @@ from dataclasses import replace
 
 from ._connection import Connection, Send, Source
 from ._deadline import Deadline
-from ._errors import Error, Failure, IsTopic, RolledBack, TransactionEnded
-from ._identity import Parts, Uses, field_to, with_same_id
+from ._delivery import delivery_of
+from ._errors import Error, Failure, IsTopic, Reject, RolledBack, TransactionEnded
 from ._lineage import Work, in_transaction
 from ._message import Message, as_message
+from ._onward import Parts, field_to, with_same_id
 from ._pool import BorrowedSession, Job, too_late
 from ._sections import check_target, encode, encode_body
 from ._session import Outcome
@@ -30,16 +31,24 @@ class TransactionCore:
         self._topics = topics
         self._sources: dict[Source, Source] = {}  # what it reads in place of each topic
         self._reported = False  # whether commit or rollback has given the application a result
-        self._parts = Parts(encode)
+        self._parts = Parts()
         self._sends = state.seen_sends
         self._consumed: dict[str, Message] = {}  # by duplicate ID
 
     def consumes(self, message: Message) -> None:
         """Let an inbox see what the work for the message sends in this transaction."""
-        if isinstance(message._uses, Uses):
-            message._uses.tx_sends = self._sends
+        if delivery := delivery_of(message):
+            delivery.consumed = True
+            delivery.tx_sends = self._sends
         if message.duplicate_id:
             self._consumed[message.duplicate_id] = message
+
+    async def check_answered(self) -> None:
+        """Roll back and raise Reject if an inbox has found that sends were lost, and none has followed."""
+        if self._sends.unanswered and not self.state.ending:
+            error = Reject(self._sends.unanswered)
+            await self.abort(Failure.of(error))
+            raise error
 
     def send(self, address: str, message: Message | str | bytes, duplicate_id: str | None) -> None:
         """Encode and add a message."""
@@ -133,6 +142,7 @@ class TransactionCore:
         """Commit, or ask for the outcome again, and raise unless it is committed."""
         state = self.state
         try:
+            await self.check_answered()
             await self._commit(timeout)
         except BaseException as error:
             await self.abort(None, rolled_back(f"its commit was interrupted by {type(error).__name__}"))

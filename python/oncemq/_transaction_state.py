@@ -6,6 +6,7 @@ from collections.abc import Awaitable, Callable
 
 from ._connection import Arrival, Connection, FollowUp, Received, Send, Source
 from ._deadline import Deadline
+from ._delivery import TransactionSends
 from ._errors import (
     FORCED,
     ConnectionLost,
@@ -17,7 +18,6 @@ from ._errors import (
     Unavailable,
     without_frames,
 )
-from ._identity import TransactionSends
 from ._message import Message
 from ._pool import Job
 from ._sections import decode, expires_in

@@ -162,6 +162,7 @@ class Worker:
         handler = self._bind(tx, message)
         try:
             result = await handler() if awaited else handler()
+            await tx.check_answered()
         except Exception as error:
             if isinstance(error, Fatal) or self._borrowed.inherited():
                 raise

@@ -1,4 +1,4 @@
-"""One attempt to do a message's work in an inbox's transaction, for both interfaces."""
+"""One attempt to do a message's work: claim its rows, call the function, and look at the marker."""
 
 import contextlib
 from collections.abc import Awaitable, Callable
@@ -6,16 +6,18 @@ from typing import Any
 
 from .._errors import Reject, RetryLater
 from .._handler import NOT_ASYNC, Fatal, check_result
-from .._identity import work_has_sent, working
 from .._message import Message
 from .._pool import log
-from ._classify import excuse, is_transient
+from ._classify import excuse, has_sqlstate, is_forbidden, is_transient
 from ._connections import is_closed
-from ._database import Database, Dialect, NoTransaction
-from ._ledger import Entry, Flag
+from ._database import Asyncpg, Database, Dialect, Django, NoTransaction, SQLAlchemy
+from ._hooks.asyncpg import follow_asyncpg
+from ._hooks.drivers import follow_driver, postpone_close
+from ._hooks.frameworks import follow_django, follow_sqlalchemy, keep_session
+from ._hooks.methods import Hooks
+from ._ledger import Entry
 from ._outbox_id import ids_for
-from ._scope import Scope, ScopeChanges, enter, scope_of
-from ._watch import Watch
+from ._watch import Fate, Watch, is_idle, rolled_back
 
 Borrow = Callable[[], contextlib.AbstractAsyncContextManager[Database]]
 """Lends a connection for one transaction."""
@@ -24,168 +26,135 @@ Borrow = Callable[[], contextlib.AbstractAsyncContextManager[Database]]
 class Attempt:
     """Runs the work, and decides what its end means for the message."""
 
-    def __init__(
-        self, entry: Entry, message: Message, work: Callable[[Any, Message], object], awaited: bool, seen: ScopeChanges
-    ) -> None:
-        self.watch = Watch(entry)
+    def __init__(self, entry: Entry, message: Message, work: Callable[[Any, Message], object], awaited: bool) -> None:
+        self.watch = Watch(entry.has_marker)
+        self.lost_sends = False
+        """Whether the message is a repeat, and the sends of its work were rolled back."""
         self._entry = entry
         self._message = message
         self._work = work
         self._awaited = awaited
-        self._changes = seen
-        self._scope: Scope = ()  # as it was before the work
         self._claimed = False
         self._returned = False
+        self._ended = False  # the function has left no transaction open
         self._finished = False  # the marker is replaced, so the commit decides
         self._lost = False  # the connection was lost
-        self._keeps_flag = False  # only Flag.ROUTINE keeps the message from being tried again
-
-    async def run_flagged(self, borrow: Borrow) -> bool:
-        """Do what run does, for work that may call risky routines."""
-        try:
-            async with borrow() as database, database.transaction():
-                await self._changes.check(database)
-                self._keeps_flag = await self._entry.set_flag(database, Flag.ROUTINE)
-        except (RetryLater, Fatal):
-            raise
-        except Exception as error:
-            raise excuse(error, "cannot use the inbox") from error
-        self.watch.flagged = True
-        try:
-            return await self.run(borrow)
-        finally:
-            if not self._keeps_flag:
-                # If this fails, the flag makes a dead letter of the next attempt, unless the message is handled.
-                with contextlib.suppress(Exception):
-                    async with borrow() as database, database.transaction():
-                        await self._entry.clear_flag(database, Flag.ROUTINE)
 
     async def run(self, borrow: Borrow) -> bool:
         """Return whether the message was new. Raises Reject, RetryLater, Fatal, or the error of the work."""
-        try:
-            async with borrow() as database:
-                return await self._transact(database)
-        except BaseException as error:
-            if self.watch.changed_session:
-                self._changes.note(self._scope, None)
-            if isinstance(error, Exception) and await self._finish_later(borrow, error):
-                return True
-            if self.watch.strayed and not self._finished:
-                await self._block(borrow)
-                if isinstance(error, Exception) and not isinstance(error, Fatal):
+        with Hooks() as lasting:
+            try:
+                async with borrow() as database, database.transaction():
+                    keep_session(lasting, database)
+                    return await self._transact(database)
+            except Exception as error:
+                if self.watch.fate is Fate.ESCAPED:
+                    await self._block(borrow)
                     raise self._entry.in_part() from error
-            elif isinstance(error, Exception) and (excused := self._excuse(error)):
-                raise excused from error
-            raise
-        finally:
-            self.watch.release()
+                if await self._finish_later(borrow):
+                    return True
+                if excused := self._excuse(error):
+                    raise excused from error
+                raise
 
     async def _transact(self, database: Database) -> bool:
-        async with database.transaction():
-            self._scope = await self._changes.check(database)
-            if not await self._entry.claim(database):
-                await self._check_sends(database)
-                return False
-            if self._keeps_flag:  # a crash has interrupted an earlier attempt
-                self.watch.strayed = True
-                raise _rolled_back()
-            if database.dialect is Dialect.MARIADB:
-                self._entry.pin(self._scope[1])
-            self._claimed = True
-            driver = await database.driver()
-            try:
-                if not self._entry.obsolete:
-                    await self._call(database)
-                if self.watch.refused:  # the work has ignored it
-                    raise _rolled_back()
-                await database.flush()
-                self._returned = True
-                self._finished = await self._finish(database)
-            except Exception:
-                self._lost = is_closed(driver) and not self.watch.ended
-                if self.watch.changed_session:
-                    await self._changes.check_failed(database, self._scope)
-                raise
-            finally:
-                self._changes.lasting |= self.watch.changed_session
-            if not self._finished:
-                raise _rolled_back()
-        return not self._entry.obsolete
+        entry, watch = self._entry, self.watch
+        if not await entry.claim(database):
+            self.lost_sends = await entry.has_lost_sends(database)
+            return False
+        self._claimed = True
+        driver = await database.driver()
+        try:
+            if not entry.obsolete:
+                await self._call(database, driver)
+            watch.check()  # the work may have ignored a refusal
+            await database.flush()
+            self._returned = True
+            await self._finish(database)
+        except Exception:
+            self._lost = is_closed(driver) and not self._ended
+            if database.dialect is Dialect.MYSQL and not watch.may_have_ended:
+                watch.outage = watch.outage or "probably a deadlock"
+            raise
+        return not entry.obsolete
 
-    async def _check_sends(self, database: Database) -> None:
-        if not work_has_sent(self._message) and await self._entry.has_flag(database, Flag.SENT):
-            raise Reject(
-                f"the work for the ID {self._entry.id!r} is committed, but its sends were rolled back with the "
-                "broker's transaction: send them by hand, and make the function use an outbox"
-            )
-
-    async def _finish(self, database: Database) -> bool:
-        scope = await scope_of(database)
-        if self.watch.changed_session and self.watch.ended:  # this may be another connection than the work's
-            self._changes.note(self._scope, None)
-        if scope != self._scope:
-            self._changes.note(self._scope, scope)
-            await enter(database, self._scope)
-        finished = await self._entry.finish(database)
-        if finished:
-            await self._entry.close_work(database, self.watch.may_have_committed())
-        if finished and work_has_sent(self._message):
-            await self._entry.set_flag(database, Flag.SENT)
-        if scope != self._scope:
-            await enter(database, scope)  # for deferred triggers
-        return finished
-
-    async def _call(self, database: Database) -> None:
+    async def _call(self, database: Database, driver: object) -> None:
         entry = self._entry
-        with working(self._message, entry.note(), entry.work), ids_for(entry.work_name, entry.work):
-            async with self.watch.over(database):
-                result = self._work(database.db, self._message)
+        with Hooks() as hooks, ids_for(entry.work_name, entry.work):
+            if entry.delivery:
+                hooks.enter_context(entry.delivery.in_function(entry.note(), entry.work))
+            db = await self._follow(hooks, database, driver)
+            try:
+                result = self._work(db, self._message)
                 if self._awaited:
                     result = await result if isinstance(result, Awaitable) else NOT_ASYNC
+            finally:
+                await self.watch.settle(database)
+                # A Session that has ended its transaction has also given up its connection.
+                released = isinstance(database, SQLAlchemy) and not database.blocking_db().in_transaction()
+                self._ended = released or is_idle(driver)
+                self.watch.may_have_ended |= self._ended
         try:
             check_result(result, self._awaited)
         except TypeError as error:
             raise Fatal(str(error)) from None
 
-    async def _finish_later(self, borrow: Borrow, error: Exception) -> bool:
+    async def _follow(self, hooks: Hooks, database: Database, driver: object) -> object:
+        """Let the watch see the function's statements, and return what the function gets as db."""
+        if isinstance(database, Asyncpg):
+            return follow_asyncpg(hooks, self.watch, database)
+        if isinstance(database, SQLAlchemy):
+            await follow_sqlalchemy(hooks, self.watch, database)
+        elif isinstance(database, Django):
+            follow_django(hooks, self.watch, database)
+        else:
+            follow_driver(hooks, self.watch, driver, database.dialect)
+            postpone_close(hooks, self.watch, database, driver)
+        return database.db
+
+    async def _finish(self, database: Database) -> None:
+        self._finished = await self._entry.finish(database, self.watch.may_have_ended)
+        if not self._finished:
+            # If the function has worked past all hooks, nobody knows what has followed the rollback.
+            self.watch.fate = Fate.ROLLED_BACK if self.watch.has_seen_statements else Fate.ESCAPED
+            self.watch.check()
+
+    async def _finish_later(self, borrow: Borrow) -> bool:
         """Finish on another connection if the work has committed, and has left its own unusable."""
-        if not self._returned or not self.watch.ended or self._finished or isinstance(error, NoTransaction):
+        if not self._has_left_its_transaction() or self.watch.fate is Fate.ROLLED_BACK:
             return False
         try:
             async with borrow() as database, database.transaction():
-                return await self._finish(database)
-        except Exception as second:
-            log.warning("cannot record that the message %r is handled: %s", self._entry.id, second)
+                await self._finish(database)
+        except Exception as error:
+            log.warning("cannot record that the message %r is handled: %s", self._entry.id, error)
             return False
+        return True
+
+    def _has_left_its_transaction(self) -> bool:
+        return self._returned and self._ended and not self._finished
 
     async def _block(self, borrow: Borrow) -> None:
         """Keep the message from being tried again even if it comes back, as from a retry queue."""
-        self._keeps_flag = True
         try:
             async with borrow() as database, database.transaction():
                 await self._entry.block(database)
-            self._keeps_flag = False
         except Exception as error:
             log.error("cannot record that the message %r must not be tried again: %s", self._entry.id, error)
 
     def _excuse(self, error: Exception) -> Exception | None:
         """Return the error to raise instead, if any."""
-        if self.watch.needs_flag:  # whatever the work has made of the refusal
-            return RetryLater("the routine could commit after a rollback, so the inbox must first record the attempt")
+        watch = self.watch
         if isinstance(error, Reject | RetryLater | Fatal):
             return None
-        if self.watch.outage and (self.watch.refused or isinstance(error, NoTransaction)):
-            return RetryLater(f"the database transaction was rolled back, and cannot go on now: {self.watch.outage}")
-        if self.watch.refused:  # error may look transient, as SQLite's refusal does
-            return NoTransaction("the work went on after a rollback, so none of it is committed: use a savepoint")
         if not self._claimed:
-            return excuse(error, "cannot use the inbox")
-        if self._returned and self.watch.ended and not self._finished:  # it may have closed its connection too
-            return None if isinstance(error, NoTransaction) else _rolled_back()
+            hidden = is_forbidden(error) or has_sqlstate(error, "42P01")
+            hint = " (if a SET of the role or search path hides its table, use SET LOCAL)" if hidden else ""
+            return excuse(error, "cannot use the inbox" + hint)
+        if watch.fate is Fate.ROLLED_BACK and watch.outage:
+            return RetryLater(f"the database transaction was rolled back, and cannot go on now: {watch.outage}")
+        if watch.fate is Fate.ROLLED_BACK or self._has_left_its_transaction():
+            return None if isinstance(error, NoTransaction) else rolled_back()  # SQLite's refusal looks transient
         if self._lost or is_transient(error):
             return RetryLater(f"the database cannot do the work now: {error}")
         return None
-
-
-def _rolled_back() -> NoTransaction:
-    return NoTransaction("the database transaction was rolled back during the work: let its errors propagate")

@@ -1,4 +1,4 @@
-"""Which database errors are not the fault of the message being handled. Go's oncesql.Classify has the same rules."""
+"""Which database errors are not the fault of the message being handled. testdata/sql-errors.json has examples."""
 
 import sys
 
@@ -17,15 +17,15 @@ _POSTGRES = (
     *("XX001", "XX002"),  # corruption
 )
 # Error numbers, because not every driver gives the SQLSTATE.
-_MARIADB = {
-    *(1020, 1205, 1206, 1213, 1412, 1615),  # conflicts
+_MYSQL = {
+    *(1020, 1205, 1206, 1213, 1412, 1615, 3100, 3101, 3572),  # conflicts
     *(1036, 1290, 1792, 1836),  # read-only
     *(3, 1021, 1024, 1026, 1030, 1114, 1180, 1598, 1712, 1932),  # disk and storage engine
     *(1037, 1038, 1040, 1041, 1135, 1203, 1226, 1461, 1637),  # resources
     *(1044, 1045, 1142, 1143, 1227, 1370),  # permission
     *(1046, 1049, 1054, 1146),  # missing database, column or table
-    *(1047, 1053, 1317, 1927, 1969),  # shutdown, killed statement, timeout
-    *(0, 1152, *range(1154, 1162), 2002, 2003, 2006, 2013, 2026, 2055),  # connection
+    *(1047, 1053, 1317, 1927, 1969, 3024),  # shutdown, killed statement, timeout
+    *(0, 1152, *range(1154, 1162), 2002, 2003, 2006, 2013, 2026, 2055, 4031),  # connection
 }
 # Primary result codes for locks, permissions, memory, interruptions and files.
 _SQLITE = {3, 5, 6, 7, 8, 9, 10, 11, 13, 14, 15, 23, 26}
@@ -52,15 +52,13 @@ def is_transient(error: BaseException) -> bool:
             return False
         if getattr(cause, "connection_invalidated", False):  # SQLAlchemy
             return True
-        if (number := mariadb_number(cause)) is not None:
+        if (number := mysql_number(cause)) is not None:
             # MySQL's connector has no number for a lost connection that it notices by itself.
-            return number in _MARIADB or number == -1 and type(cause).__name__ == "OperationalError"
+            return number in _MYSQL or (number == -1 and type(cause).__name__ == "OperationalError")
         if code := getattr(cause, "sqlite_errorcode", 0):
-            return code & 0xFF in _SQLITE or code == 1 and any(text in str(cause) for text in _SQLITE_TEXTS)
-        if state := getattr(cause, "sqlstate", None) or getattr(cause, "pgcode", None):
-            return str(state).startswith(_POSTGRES)
-        if "pg8000" in packages_of(cause) and cause.args and isinstance(cause.args[0], dict):
-            return str(cause.args[0].get("C")).startswith(_POSTGRES)
+            return code & 0xFF in _SQLITE or (code == 1 and any(text in str(cause) for text in _SQLITE_TEXTS))
+        if state := _sqlstate(cause):
+            return state.startswith(_POSTGRES)
         if "asyncpg" in packages_of(cause):  # its InterfaceError also stands for wrong arguments
             return "connection is closed" in str(cause) or "released back to the pool" in str(cause)
         if _is_from(cause, Dialect.POSTGRES):  # without a SQLSTATE, the server has not answered
@@ -82,11 +80,18 @@ def transient_in_hand() -> BaseException | None:
 
 def is_forbidden(error: BaseException) -> bool:
     """Return whether the database has refused a statement for lack of a right."""
-    return any(
-        mariadb_number(cause) in (1142, 1143)
-        or "42501" in (getattr(cause, "sqlstate", None), getattr(cause, "pgcode", None))
-        for cause in _causes(error)
-    )
+    return has_sqlstate(error, "42501") or any(mysql_number(cause) in (1142, 1143) for cause in _causes(error))
+
+
+def has_sqlstate(error: BaseException, state: str) -> bool:
+    """Return whether PostgreSQL has caused the error with that code."""
+    return state in map(_sqlstate, _causes(error))
+
+
+def _sqlstate(error: BaseException) -> str:
+    if "pg8000" in packages_of(error) and error.args and isinstance(error.args[0], dict):
+        return str(error.args[0].get("C"))
+    return str(getattr(error, "sqlstate", None) or getattr(error, "pgcode", None) or "")
 
 
 def excuse(error: Exception, problem: str) -> Fatal | RetryLater:
@@ -102,9 +107,9 @@ def excuse(error: Exception, problem: str) -> Fatal | RetryLater:
     return RetryLater(f"{problem}: {error}")
 
 
-def mariadb_number(error: BaseException) -> int | None:
-    """Return the number of a MariaDB driver's own error."""
-    if not _is_from(error, Dialect.MARIADB):
+def mysql_number(error: BaseException) -> int | None:
+    """Return the number of an error from a driver of MySQL or MariaDB."""
+    if not _is_from(error, Dialect.MYSQL):
         return None
     number = getattr(error, "errno", None) or next(iter(error.args), None)
     return number if isinstance(number, int) else None

@@ -2,10 +2,8 @@
 
 import asyncio
 import contextlib
-import functools
 import inspect
 import os
-import sys
 import threading
 import weakref
 from collections.abc import AsyncIterator, Callable
@@ -14,10 +12,11 @@ from typing import Any
 from .._handler import Fatal
 from ._classify import excuse
 from ._database import Database, adapt, is_connection, packages_of, resolved
+from ._hooks.private import pool_of
+from ._hooks.psycopg2 import free_place, note_pools
 from ._sharing import Shared
 
 _closed: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()  # by id, from close_connection
-_pools: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()  # by id, those of psycopg2
 
 
 class Connections:
@@ -47,6 +46,7 @@ class Connections:
                 database = adapt(await slot.open(self._connect, self._awaited), self._awaited)
             except Exception as error:
                 raise excuse(error, "cannot connect to the database") from error
+            database.source = self._connect
             yield database
         except Shared:
             slot.forget()
@@ -105,7 +105,7 @@ def _is_disconnected(db: Any) -> bool:
     """Ask the drivers that is_closed does not know."""
     if hasattr(db, "is_connected"):  # MySQL's connector, which asks the server
         return not db.is_connected()
-    return "pg8000" in packages_of(db) and db._sock is None
+    return "pg8000" in packages_of(db)  # which cannot open a connection again
 
 
 class _Slot:
@@ -121,8 +121,7 @@ class _Slot:
     async def open(self, connect: Callable[[], Any], awaited: bool) -> Any:
         if self._db is not None:
             return self._db
-        if "psycopg2.pool" in sys.modules:
-            _patch_psycopg2_pools()
+        note_pools()
         made = connect()
         enter, leave = ("__aenter__", "__aexit__") if awaited else ("__enter__", "__exit__")
         if hasattr(made, enter) and not is_connection(made):
@@ -132,7 +131,7 @@ class _Slot:
         elif awaited:
             self._db = await resolved(made)
             self._give_back = _way_back(connect, self._db)
-        elif inspect.isawaitable(made) or hasattr(made, "__aenter__"):
+        elif not is_connection(made) and (inspect.isawaitable(made) or hasattr(made, "__aenter__")):
             if inspect.iscoroutine(made):
                 made.close()  # or Python would warn that it was never awaited
             raise TypeError(f"connect is asynchronous, and returned a {type(made).__name__}: use oncemq.sql.aio")
@@ -153,7 +152,7 @@ class _Slot:
                 await resolved(give_back(error))
         elif db is not None:
             await close_connection(db)
-            _free_place(db)
+            free_place(db)
 
     def drop(self) -> None:
         """Close the connection without waiting."""
@@ -166,7 +165,7 @@ class _Slot:
                 db.pgconn.finish()
             elif db is not None:
                 db.close()
-                _free_place(db)
+                free_place(db)
 
     def __del__(self) -> None:
         # Django's connection is the thread's own, and may be in use by other code.
@@ -178,38 +177,11 @@ def _details(error: BaseException | None) -> tuple[object, object, object]:
     return (None, None, None) if error is None else (type(error), error, error.__traceback__)
 
 
-@functools.cache
-def _patch_psycopg2_pools() -> None:
-    """Hook all pools, once. Unlike those of psycopg, their connections do not know them."""
-    from psycopg2 import pool  # type: ignore[import-untyped]
-
-    for kind in (pool.SimpleConnectionPool, pool.ThreadedConnectionPool):
-        kind.getconn = _noting(kind.getconn)
-
-
-def _noting(getconn: Callable[..., object]) -> Callable[..., object]:
-    @functools.wraps(getconn)
-    def hooked(pool: object, key: object = None) -> object:
-        _pools[id(pool)] = pool
-        return getconn(pool, key)
-
-    return hooked
-
-
-def _free_place(db: Any) -> None:
-    """Let a pool of psycopg2 replace a closed connection. While that was open, connect may have kept it for reuse."""
-    for reference in _pools.valuerefs():
-        if pool := reference():
-            with contextlib.suppress(Exception):  # it is from another pool
-                pool.putconn(db)
-
-
 def _way_back(connect: Callable[[], Any], db: Any) -> Callable[[object], object] | None:
     """Return the function that gives db back to the pool that it is from, if any."""
-    if holder := getattr(db, "_holder", None):  # asyncpg
-        return lambda _: holder._pool.release(db)
-    # psycopg's connections know their pool. For those of psycopg2, only the method getconn does.
-    for pool in (getattr(db, "_pool", None), getattr(connect, "__self__", None)):
+    if "asyncpg" in packages_of(lender := pool_of(db)):
+        return lambda _: lender.release(db)
+    for pool in (lender, getattr(connect, "__self__", None)):
         if putconn := getattr(pool, "putconn", None):
             return lambda _: putconn(db)
     return None

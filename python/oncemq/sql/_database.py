@@ -15,7 +15,10 @@ from typing import Any, NamedTuple
 
 from .._errors import Error
 from .._handler import Fatal
+from ._hooks.private import behind_asyncpg_proxy, stop_asyncpg_cache
 from ._sharing import exclusive
+
+IDLE = 0  # libpq's PQTRANS_IDLE
 
 
 class NoTransaction(Error):
@@ -23,10 +26,10 @@ class NoTransaction(Error):
 
 
 class Dialect(enum.Enum):
-    """A kind of database, with the names that drivers and frameworks have for it."""
+    """A kind of database, with the names that drivers and frameworks have for it. MYSQL includes MariaDB."""
 
     POSTGRES = ("postgresql", "psycopg", "psycopg2", "asyncpg", "pg8000")
-    MARIADB = ("mysql", "mariadb", "pymysql", "MySQLdb")
+    MYSQL = ("mysql", "mariadb", "pymysql", "MySQLdb")
     SQLITE = ("sqlite", "sqlite3")
 
     @staticmethod
@@ -35,7 +38,7 @@ class Dialect(enum.Enum):
         for dialect in Dialect:
             if set(names) & set(dialect.value):
                 return dialect
-        raise TypeError(f"the database or driver {names[0]!r} is not supported: want PostgreSQL, MariaDB or SQLite")
+        raise TypeError(f"the database or driver {names[0]!r} is unknown: want postgresql, mariadb, mysql or sqlite")
 
 
 class Result(NamedTuple):
@@ -43,6 +46,29 @@ class Result(NamedTuple):
 
     rows: list[tuple[Any, ...]]
     changed: int
+
+
+class Statement(NamedTuple):
+    """A text with a ? for each of its arguments."""
+
+    text: str
+    arguments: list[str | int]
+
+    def inline(self) -> str:
+        """Return the text with PostgreSQL's literals for its arguments."""
+        return _numbered(self.text, lambda number: _literal(self.arguments[number]))
+
+
+def _literal(value: str | int) -> str:
+    """Escape all punctuation, because each driver takes some for placeholders."""
+    if isinstance(value, int):
+        return str(value)
+    return "E'" + re.sub(r"[^\w.\x80-\U0010ffff]", lambda found: f"\\x{ord(found[0]):02x}", value) + "'"
+
+
+def text_of(column: str | bytes) -> str:
+    """Return a text that was read from a column. MySQL's keys are binary."""
+    return column if isinstance(column, str) else bytes(column).decode()
 
 
 def packages_of(value: object) -> list[str]:
@@ -79,10 +105,10 @@ def adapt(db: Any, awaited: bool = False) -> "Database":
     elif awaited:
         raise TypeError(f"{name} would block the event loop: use an asynchronous connection, or oncemq.sql")
     if hasattr(db, "in_atomic_block"):
-        return _Django(db)
+        return Django(db)
     if not hasattr(db, "cursor"):
         return SQLAlchemy(db)
-    return _Asyncpg(db) if "asyncpg" in packages_of(db) else Database(db)
+    return Asyncpg(db) if "asyncpg" in packages_of(db) else Database(db)
 
 
 _examined: weakref.WeakSet[Any] = weakref.WeakSet()  # the connections that suit_pooler has seen
@@ -96,9 +122,11 @@ class Database:
     explicit = False
     """Whether the last transaction had to be begun by a statement, because the connection is in autocommit mode."""
 
-    def __init__(self, db: Any) -> None:
+    def __init__(self, db: Any, dialect: Dialect | None = None) -> None:
         self.db = db
-        self.dialect = self._find_dialect()
+        self.dialect = dialect or self._find_dialect()
+        self.source: object = None
+        """The application's function that has returned db, if any."""
 
     def _find_dialect(self) -> Dialect:
         return Dialect.named(*packages_of(self._driver_of(self.db)), *self._packages_of_cursor())
@@ -115,7 +143,8 @@ class Database:
 
     @staticmethod
     def _driver_of(connection: Any) -> Any:
-        return getattr(connection, "driver_connection", connection)  # SQLAlchemy's pools wrap it
+        connection = getattr(connection, "driver_connection", connection)  # SQLAlchemy's pools wrap it
+        return inspect.unwrap(connection)  # and so do tracers
 
     def blocking_db(self) -> Any:
         """Return the application's object, without any wrapper that stands for several."""
@@ -131,30 +160,70 @@ class Database:
 
     async def execute(self, statement: str, *arguments: object) -> Result:
         """Run a statement, whose columns must have different names."""
-        cursor = self.db.cursor()
+        cursor = self._cursor()
         try:
             await resolved(cursor.execute(statement.replace("?", self._placeholder()), arguments))
-            rows = await resolved(cursor.fetchall()) if cursor.description else []
+            has_rows = cursor.description or statement.startswith("SELECT")  # psycopg's pipeline describes them late
+            rows = await resolved(cursor.fetchall()) if has_rows else []
             return Result([tuple(row.values() if isinstance(row, Mapping) else row) for row in rows], cursor.rowcount)
         finally:
             await resolved(cursor.close())
 
+    def _cursor(self) -> Any:
+        """Return a cursor without the application's row factory."""
+        cursor = self.db.cursor()
+        if "psycopg" in packages_of(cursor):
+            cursor.row_factory = lambda _: tuple
+        elif "sqlite3" in packages_of(cursor):
+            cursor.row_factory = None
+        return cursor
+
+    async def execute_together(self, *statements: Statement) -> None:
+        """Run statements on PostgreSQL, in one round trip if the driver can."""
+        if await self._prepares_all():
+            for text, arguments in statements:
+                await self.execute(text, *arguments)
+        else:
+            await self._execute_script("; ".join(each.inline() for each in statements))
+
+    async def _prepares_all(self) -> bool:
+        return getattr(await self.driver(), "prepare_threshold", None) == 0
+
+    async def _execute_script(self, script: str) -> None:
+        await self.execute(script)
+
     async def autocommits(self) -> bool:
-        """Return whether the next statement would commit by itself."""
-        if self.dialect is Dialect.MARIADB:
-            return bool((await self.execute("SELECT @@autocommit AND NOT @@in_transaction")).rows[0][0])
+        """Return whether the next statement may commit by itself. _is_in_transaction knows better, but costs more."""
+        if self.dialect is Dialect.MYSQL:
+            return bool((await self.execute("SELECT @@autocommit /*M! AND NOT @@in_transaction */")).rows[0][0])
         connection = await self._dbapi()
         if self.dialect is Dialect.SQLITE:
             implicit = connection.isolation_level is not None and getattr(connection, "autocommit", None) is not True
             return not (implicit or connection.in_transaction)
         if getattr(connection, "autocommit", None) is False:
             return False
-        await self.execute("SELECT set_config('oncemq.open', 'yes', true)")  # lasts as long as the transaction
-        return bool((await self.execute("SELECT current_setting('oncemq.open', true)")).rows[0][0] != "yes")
+        if hasattr(getattr(connection, "info", None), "transaction_status"):
+            return bool(connection.info.transaction_status == IDLE)
+        return not await self._is_in_transaction()
+
+    async def _is_in_transaction(self) -> bool:
+        """Ask the server, by leaving something that lasts as long as the transaction."""
+        if self.dialect is Dialect.POSTGRES:
+            await self.execute("SELECT set_config('oncemq.open', 'yes', true)")
+            return bool((await self.execute("SELECT current_setting('oncemq.open', true)")).rows[0][0] == "yes")
+        if self.dialect is Dialect.SQLITE:
+            return False
+        await self.execute("SAVEPOINT oncemq_open")
+        try:
+            await self.execute("RELEASE SAVEPOINT oncemq_open")
+        except Exception:
+            await self.execute("DO 0")  # which raises if the cause is a lost connection
+            return False
+        return True
 
     async def require_transaction(self) -> None:
         """Raise NoTransaction if the next statement would commit by itself."""
-        if await self.autocommits():
+        if await self.autocommits() and not await self._is_in_transaction():
             raise NoTransaction("the database connection is in autocommit mode: begin a transaction first")
 
     async def flush(self) -> None:
@@ -173,7 +242,7 @@ class Database:
         try:
             await self.suit_pooler()
             self.explicit = await self.autocommits()
-            if self.explicit and self.dialect is Dialect.MARIADB:
+            if self.explicit and self.dialect is Dialect.MYSQL:
                 # After a deadlock has ended a transaction from BEGIN, each further statement would commit by itself.
                 await self.execute("SET autocommit = 0")
             elif self.explicit:
@@ -193,9 +262,9 @@ class Database:
         """End a transaction in autocommit mode, in which the commit and rollback of some drivers do nothing."""
         if not self.explicit and getattr(await self._dbapi(), "autocommit", None) is not True:
             return
-        if statement == "ROLLBACK" or not await self.autocommits():
+        if statement == "ROLLBACK" or self.dialect is Dialect.MYSQL or not await self.autocommits():
             await self.execute(statement)
-        if self.dialect is Dialect.MARIADB:
+        if self.dialect is Dialect.MYSQL:
             await self.execute("SET autocommit = 1")
 
     async def suit_pooler(self) -> None:
@@ -211,12 +280,17 @@ class Database:
         _examined.add(connection)
 
 
-class _Asyncpg(Database):
+class Asyncpg(Database):
+    """A connection of asyncpg, or its pool's proxy for one."""
+
     def _find_dialect(self) -> Dialect:
         return Dialect.POSTGRES
 
     async def driver(self) -> Any:
-        return getattr(self.db, "_con", self.db)  # behind a pool's proxy
+        return behind_asyncpg_proxy(self.db)
+
+    async def _execute_script(self, script: str) -> None:
+        await self.db.execute(script)
 
     async def execute(self, statement: str, *arguments: object) -> Result:
         statement = _numbered(statement, lambda number: f"${number + 1}")
@@ -245,16 +319,12 @@ class _Asyncpg(Database):
         await transaction.commit()
 
     async def suit_pooler(self) -> None:
-        """Have the effect of statement_cache_size=0 behind a pooler. asyncpg has no public way to set that later."""
         connection = await self.driver()
-        if not getattr(connection, "_stmt_cache_enabled", False) or connection in _examined:
+        if connection in _examined:
             return
-        size = connection._stmt_cache.get_max_size()
-        connection._stmt_cache.set_max_size(0)
-        connection._stmt_cache_enabled = False
-        if await self.db.fetchval("SELECT pg_backend_pid()") == connection.get_server_pid():
-            connection._stmt_cache.set_max_size(size)
-            connection._stmt_cache_enabled = True
+        # Without arguments, execute prepares nothing.
+        if await self.db.execute(f"SELECT WHERE pg_backend_pid() = {self.db.get_server_pid():d}") == "SELECT 0":
+            stop_asyncpg_cache(connection)
         _examined.add(connection)
 
 
@@ -294,12 +364,20 @@ class SQLAlchemy(Database):
         result = await resolved((await self._connection()).execute(named, values))
         return Result([tuple(row) for row in result] if result.returns_rows else [], result.rowcount)
 
+    async def _prepares_all(self) -> bool:
+        return "asyncpg" in packages_of(await self.driver()) or await super()._prepares_all()
+
+    async def _execute_script(self, script: str) -> None:
+        (await resolved((await self._connection()).exec_driver_sql(script))).close()
+
     async def flush(self) -> None:
         if hasattr(self.db, "flush"):
             await resolved(self.db.flush())
 
 
-class _Django(Database):
+class Django(Database):
+    """A connection of Django, or its proxy for those of all threads."""
+
     def _find_dialect(self) -> Dialect:
         return Dialect.named(self.db.vendor)
 

@@ -7,9 +7,9 @@ from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from datetime import datetime
 from typing import Any, TypeVar, overload
 
-from .._errors import RetryLater
+from .._delivery import delivery_of
+from .._errors import Reject
 from .._handler import check_handler
-from .._identity import Uses, note_recorded, work_has_sent
 from .._lineage import Work
 from .._message import Message
 from .._pool import log
@@ -21,7 +21,6 @@ from ._database import Database, Dialect, adapt
 from ._late_sends import LateSends
 from ._ledger import Entry, consumer_keys
 from ._outbox_recorded import note_record
-from ._scope import ScopeChanges
 from ._table import Table
 
 _DB = TypeVar("_DB")
@@ -34,12 +33,23 @@ _AsyncHandler = Callable[[object, Message], Awaitable[None]]
 
 def _note_caller(message: Message, caller: object) -> None:
     """Give a repeated call the number of the last, so that work has one name however often the program tries it."""
-    if isinstance(message._uses, Uses):
-        if caller is not None and caller == message._uses.retry_by:
-            message._uses.inbox_calls -= 1
-        elif isinstance(caller, tuple) and isinstance(last := message._uses.retry_by, tuple) and caller[0] == last[0]:
-            message._uses.likely_retries += 1
-        message._uses.retry_by = caller
+    if delivery := delivery_of(message):
+        if caller is not None and caller == delivery.retry_by:
+            delivery.inbox_calls -= 1
+        elif isinstance(caller, tuple) and isinstance(last := delivery.retry_by, tuple) and caller[0] == last[0]:
+            delivery.likely_retries += 1
+        delivery.retry_by = caller
+
+
+def _demand_sends(entry: Entry, may_answer: bool) -> None:
+    """Reject a repeat whose sends were lost: now, or at its commit if the handler can still make up for them."""
+    problem = (
+        f"the work for the ID {entry.id!r} is committed, but its sends were rolled back with the "
+        "broker's transaction: send them by hand, and make the function use an outbox"
+    )
+    if not may_answer or not entry.delivery or not entry.delivery.consumed:
+        raise Reject(problem)
+    entry.delivery.tx_sends.unanswered = problem
 
 
 class _Core:
@@ -54,8 +64,6 @@ class _Core:
         Work.has_inboxes = True
         self._consumer = consumer
         self._table = Table(table)
-        self._scope_changes = ScopeChanges(self._table)
-        self._calls_risky = False  # the work has called a risky routine
         self._late_sends = LateSends(consumer)
 
     async def _create_table(self, db: Any) -> None:
@@ -89,43 +97,37 @@ class _Core:
         return new
 
     async def _run(self, borrow: Borrow, message: Message, work: _Work[Any], callers_db: Any = None) -> bool:
-        entry = Entry(self._table, self._consumer, message)
-        attempt = Attempt(entry, message, work, self._awaited, self._scope_changes)
+        entry = Entry(self._table, self._consumer, message, marks=True)
+        attempt = Attempt(entry, message, work, self._awaited)
         try:
-            new = await (attempt.run_flagged if self._calls_risky else attempt.run)(borrow)
-        except RetryLater:
-            self._calls_risky |= attempt.watch.needs_flag
-            if not attempt.watch.needs_flag or work_has_sent(message):  # it would send again in the same transaction
-                raise
-            attempt = Attempt(entry, message, work, self._awaited, self._scope_changes)
-            new = await attempt.run_flagged(borrow)
+            new = await attempt.run(borrow)
         finally:
             if attempt.watch.wants_close and callers_db is not None:
                 await close_connection(callers_db)
-        entry.note_taken()
-        if not new:
-            self._report_skip(entry, message)
+        if attempt.lost_sends:
+            _demand_sends(entry, may_answer=callers_db is not None)
+        self._conclude(entry, message, new)
         return new
 
     async def _record(self, db: Any, message: Message) -> bool:
         database = adapt(db, self._awaited)
         await database.require_transaction()
         _note_caller(message, self._consumer)
-        entry = Entry(self._table, self._consumer, message)
-        new = await entry.claim(database, finished=True)
-        if new:
-            await entry.close_work(database)
-            new = not entry.obsolete
-        entry.note_taken()
-        note_record(db, entry, message, new)
-        if new:
-            note_recorded(message, entry.note(), entry.work)
-        else:
-            self._report_skip(entry, message)
+        entry = Entry(self._table, self._consumer, message, marks=False)
+        new = await entry.claim(database) and not entry.obsolete
+        note_record(db, entry, new)
+        if new and entry.delivery:
+            entry.delivery.recorded.append(entry.note())
+            entry.delivery.recorded_work = entry.work
+        self._conclude(entry, message, new)
         self._late_sends.watch(message)
         return new
 
-    def _report_skip(self, entry: Entry, message: Message) -> None:
+    def _conclude(self, entry: Entry, message: Message, new: bool) -> None:
+        if entry.delivery:
+            entry.delivery.taken = True
+        if new:
+            return
         level = logging.INFO if message.redelivered else logging.WARNING
         why = "it was handled before" if message.redelivered else "its ID was sent twice"
         if entry.obsolete:
@@ -142,7 +144,7 @@ class _Core:
     async def _delete_old(self, database: Database, consumer: str, before: datetime) -> int:
         old = " FROM {table} WHERE consumer = ? AND handled_at < ? ORDER BY handled_at LIMIT 1000"
         delete = "DELETE FROM {table} WHERE (consumer, id) IN (SELECT consumer, id" + old + ")"
-        if database.dialect is Dialect.MARIADB:
+        if database.dialect is Dialect.MYSQL:
             delete = "DELETE" + old
         total = 0
         while True:
@@ -186,14 +188,12 @@ class Inbox(_Core):
         """Call work(db, message) and commit db, unless the message was handled before. Return whether it was new.
 
         If it raises, let the message come again: that is safe whether or not the commit happened. An error that is not
-        the message's fault, such as a deadlock or a lost connection, becomes RetryLater. The statements that follow a
-        rollback are refused, and the attempt fails. If work fails after a commit, every later attempt raises Reject.
+        the message's fault, such as a deadlock or a lost connection, becomes RetryLater. work must leave the transaction
+        to the inbox. If it rolls back, the attempt fails. If it fails after a commit, later attempts raise Reject.
 
-        work should send through an outbox. If it sends in the transaction that consumes the message, and that fails
-        after the database's commit, the next attempt raises Reject.
-
-        On MariaDB, the first call of a routine that could commit after a rollback is refused, and work is called again.
-        From then on each attempt is recorded beforehand, and one that a crash has interrupted leads to Reject.
+        work should send through an outbox. If it sends in the transaction that consumes the message, that can fail
+        after the database's commit. The next attempt then returns False, and its commit raises Reject unless the
+        handler has sent something in place of the lost messages.
         """
         return block(self._handle, db, message, work)
 

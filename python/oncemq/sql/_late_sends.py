@@ -1,6 +1,6 @@
 """The warning for a handler whose sends may depend on whether its message was new."""
 
-from .._identity import Uses
+from .._delivery import delivery_of
 from .._message import Message
 from .._pool import log
 
@@ -17,8 +17,8 @@ class LateSends:
 
     def watch(self, message: Message) -> None:
         """Note that the handler of the message is about to learn the result."""
-        if isinstance(message._uses, Uses):
-            message._uses.tx_sends.on_send = self._warn
+        if delivery := delivery_of(message):
+            delivery.tx_sends.on_send = self._warn
 
     def _warn(self) -> None:
         if self._warned:

@@ -1,9 +1,9 @@
 """The locks that keep an outbox's groups in commit order, and make relays take turns. Go's oncesql takes the same."""
 
 from .._errors import RetryLater
-from ._classify import mariadb_number
+from ._classify import mysql_number
 from ._database import Database, Dialect
-from ._table import IN_MARIADB_SCHEMA, Table
+from ._table import IN_MYSQL_SCHEMA, Table
 
 # These keys are locked like groups. No order key is negative.
 _RELAY = -1
@@ -37,7 +37,7 @@ _HAZARDS = {
         "SELECT 1 FROM pg_extension WHERE extname IN ('bdr', 'pgactive', 'spock')": "the database is multi-primary",
         "SELECT 1 FROM pg_subscription_rel WHERE srrelid = to_regclass('{table}')": "the table is a logical replica",
     },
-    Dialect.MARIADB: {
+    Dialect.MYSQL: {
         "SHOW GLOBAL VARIABLES WHERE Variable_name = 'wsrep_on' AND Value = 'ON'": "the server is a Galera node",
         "SELECT 1 FROM DUAL WHERE @@read_only NOT IN ('0', 'OFF')": "the server is read-only",
         "SHOW GLOBAL STATUS WHERE Variable_name = 'Slaves_running' AND Value <> '0'": "the server is a replica",
@@ -46,7 +46,7 @@ _HAZARDS = {
     Dialect.SQLITE: {},
 }
 _WITHOUT_TRANSACTIONS = (
-    f"SELECT 1 FROM information_schema.tables WHERE {IN_MARIADB_SCHEMA} AND table_name = '{{base}}' "
+    f"SELECT 1 FROM information_schema.tables WHERE {IN_MYSQL_SCHEMA} AND table_name = '{{base}}' "
     "AND engine IN (SELECT engine FROM information_schema.engines WHERE transactions <> 'YES')"
 )
 
@@ -63,7 +63,7 @@ async def lock(database: Database, table: Table, key: int) -> None:
     """Lock a key until the transaction ends. SQLite needs no lock, because it has one writer at a time."""
     if database.dialect is Dialect.POSTGRES:
         await table.run(database, "SELECT pg_advisory_xact_lock(?)", key ^ order_key(table.name))
-    elif database.dialect is Dialect.MARIADB:
+    elif database.dialect is Dialect.MYSQL:
         slot = key if key < 0 else key % 2**16
         await table.run(database, "INSERT INTO {table}_locks VALUES (?) ON DUPLICATE KEY UPDATE slot = slot", slot)
 
@@ -92,7 +92,7 @@ async def lock_group(database: Database, table: Table, key: int) -> None:
 
 async def check_locks(database: Database, table: Table, single_writer: bool) -> None:
     """Raise RetryLater unless every process sees the locks on the table."""
-    if database.dialect is Dialect.MARIADB and (await table.run(database, _WITHOUT_TRANSACTIONS)).rows:
+    if database.dialect is Dialect.MYSQL and (await table.run(database, _WITHOUT_TRANSACTIONS)).rows:
         raise RetryLater(f"the table {table.name} has no transactions: run ALTER TABLE {table.name} ENGINE=InnoDB")
     if single_writer:
         return
@@ -100,7 +100,7 @@ async def check_locks(database: Database, table: Table, single_writer: bool) -> 
         try:
             found = (await table.run(database, query)).rows
         except Exception as error:
-            if mariadb_number(error.__cause__ or error) == _NEEDS_PRIVILEGE:
+            if mysql_number(error.__cause__ or error) == _NEEDS_PRIVILEGE:
                 continue
             raise
         if found:

@@ -4,8 +4,9 @@ from collections.abc import Callable
 from typing import Any
 
 from .._client import Client
-from .._identity import Row, for_outbox
+from .._delivery import Row
 from .._message import Message, as_message
+from .._onward import for_outbox
 from .._sections import check_target, encode
 from .._sigterm import StopOnSigterm
 from .._waiting import block
@@ -42,7 +43,7 @@ class OutboxCore:
     ) -> None:
         check_target(address)
         given = as_message(message)
-        message, row = for_outbox(address, given, duplicate_id, encode, default_id)
+        message, row = for_outbox(address, given, duplicate_id, default_id)
         own_id = bool(row) or message.duplicate_id in (duplicate_id, given.duplicate_id)
         message = with_lineage(message, own_id)
         try:
@@ -131,7 +132,7 @@ class Outbox(OutboxCore):
 
 async def _check_size(database: Database, size: int) -> None:
     """Refuse a message that MariaDB would answer by closing the connection. Escaping can double its size."""
-    if database.dialect is Dialect.MARIADB and size > _SMALL:
+    if database.dialect is Dialect.MYSQL and size > _SMALL:
         packet = (await database.execute("SELECT @@max_allowed_packet")).rows[0][0]
         if (needed := 2 * size + _STATEMENT) > packet:
             raise ValueError(

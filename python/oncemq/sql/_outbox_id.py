@@ -11,10 +11,11 @@ from collections.abc import Iterator
 from contextvars import ContextVar
 from dataclasses import replace
 
-from .._identity import Uses, content_of, digest
+from .._delivery import delivery_of
+from .._identity import digest
 from .._lineage import Work
 from .._message import Message, is_default_id
-from .._sections import encode
+from .._onward import content_of
 
 # The name of the work that is running, how often it has added each content, and its lineage.
 _running: ContextVar[tuple[str, Counter[str], Work | None] | None] = ContextVar("oncemq_inbox_work", default=None)
@@ -26,13 +27,14 @@ def name_work(table: str, consumer: str, id: str, message: Message) -> str:
     No two deliveries of a message get the same name, except through a replay. An earlier one may have committed equal
     messages in another database, or after a rollback, and those are no repeats.
     """
-    if not isinstance(message._uses, Uses) or not message._place:
+    delivery = delivery_of(message)
+    if not delivery or not message._place:
         return ""
-    message._uses.inbox_calls += 1  # one handler may make several, as for two databases
-    if message.redelivered or message._uses.unfinished:
+    delivery.inbox_calls += 1  # one handler may make several, as for two databases
+    if message.redelivered or delivery.unfinished:
         return secrets.token_hex(16)
     _, first, _, position = message._place
-    return repr((table, consumer, id, first, position, message._uses.inbox_calls, message._uses.deaths))
+    return repr((table, consumer, id, first, position, delivery.inbox_calls, delivery.arrival.deaths))
 
 
 @contextlib.contextmanager
@@ -47,10 +49,11 @@ def ids_for(name: str, work: Work | None) -> Iterator[None]:
 
 def with_lineage(message: Message, own_id: bool) -> Message:
     """Return a message that has its duplicate ID, with the lineage of the inbox's work that adds it, if any."""
-    work = message._uses.recorded_work if isinstance(message._uses, Uses) else None
+    delivery = delivery_of(message)
+    work = delivery.recorded_work if delivery else None
     if running := _running.get():
         work = running[2]
-    return work.sends(message, message.duplicate_id or "", own_id) if isinstance(work, Work) else message
+    return work.sends(message, message.duplicate_id or "", own_id) if work else message
 
 
 def default_id(address: str, message: Message) -> str:
@@ -73,6 +76,6 @@ def derive_id(work: str, added: Counter[str], address: str, message: Message) ->
     properties = {key: each for key, each in message.properties.items() if key != "oncemq_replay"}
     bare = replace(message, properties=properties, ttl=None, _via=None, _inbox_notes="")
     own_id = None if is_default_id(message.id) else message.id
-    content = f"{content_of(address, bare, encode)} {own_id!r}"
+    content = f"{content_of(address, bare)} {own_id!r}"
     added[content] += 1
     return digest(f"{work} {content} {added[content]}")

@@ -3,7 +3,8 @@
 Both add other content under the same ID. The repeat may have that ID, and the broker would skip the part.
 """
 
-from .._identity import Row, loose_part
+from .._delivery import Row
+from .._identity import loose_part
 from ._database import Database, Dialect
 
 _SERVER = "CAST(extract(epoch FROM pg_postmaster_start_time()) AS BIGINT)"  # another has other transaction IDs

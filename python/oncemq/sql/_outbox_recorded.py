@@ -5,8 +5,7 @@ from contextvars import ContextVar
 from dataclasses import replace
 from typing import NamedTuple
 
-from .._identity import Uses
-from .._lineage import Work
+from .._delivery import Delivery, delivery_of
 from .._message import Message
 from ._database import Database, Dialect
 from ._ledger import Entry
@@ -16,21 +15,21 @@ from ._outbox_id import derive_id, is_in_function
 class _Record(NamedTuple):
     db_id: int  # a reference would keep the connection from its pool
     entry: Entry
-    uses: Uses
+    delivery: Delivery
     added: Counter[str]
 
 
 _latest: ContextVar[_Record | None] = ContextVar("oncemq_inbox_record", default=None)
 
 
-def note_record(db: object, entry: Entry, message: Message, is_new: bool) -> None:
+def note_record(db: object, entry: Entry, is_new: bool) -> None:
     """Let outboxes derive IDs from a new message, until the transaction that consumes it ends.
 
     That holds only for a message's first record. A later one may be a retry or be for another database, whose equal
     messages must not pass for repeats.
     """
-    if is_new and entry.work and entry.work.is_first_record and isinstance(message._uses, Uses):
-        _latest.set(_Record(id(db), entry, message._uses, Counter()))
+    if is_new and entry.work and entry.work.is_first_record and entry.delivery:
+        _latest.set(_Record(id(db), entry, entry.delivery, Counter()))
     else:
         _latest.set(None)
 
@@ -38,14 +37,15 @@ def note_record(db: object, entry: Entry, message: Message, is_new: bool) -> Non
 async def identify_after_record(db: object, database: Database, address: str, message: Message) -> Message | None:
     """Return the message with a derived ID and its lineage, or None unless it belongs to recorded work."""
     record = _latest.get()
-    if not record or record.db_id != id(db) or record.uses.tx_sends.ended or is_in_function():
+    if not record or record.db_id != id(db) or record.delivery.tx_sends.ended or is_in_function():
         return None
-    copied = message._uses.recorded_work if isinstance(message._uses, Uses) else None
+    delivery = delivery_of(message)
+    copied = delivery.recorded_work if delivery else None
     if copied not in (None, record.entry.work):
         return None
     duplicate_id = derive_id(record.entry.work_name, record.added, address, message)
     message = replace(message, duplicate_id=duplicate_id, _via=None)
-    if not isinstance(copied, Work):
+    if not copied:
         return message
     # The copy may come back. The broker would then skip the new one as a repeat, so the old one must count.
     keyed = copied.keyed_by(duplicate_id)

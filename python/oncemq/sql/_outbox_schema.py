@@ -1,8 +1,8 @@
 """The outbox's table, and its upgrade from the form of v0.5.0. Go's oncesql has the same statements."""
 
 from .._pool import log
-from ._database import Database, Dialect, Result
-from ._table import IN_MARIADB_SCHEMA, Table
+from ._database import Database, Dialect
+from ._table import IN_MYSQL_SCHEMA, Table
 
 # They name the indexes, because a table's statistics are wrong as soon as many rows become blocked.
 _WORDS = {
@@ -12,7 +12,7 @@ _WORDS = {
         "{by_seq}": "",
         "{now}": "CAST(extract(epoch FROM statement_timestamp()) * 1000 AS BIGINT)",
     },
-    Dialect.MARIADB: {
+    Dialect.MYSQL: {
         "{by_address}": "FORCE INDEX ({base}_blocked)",
         "{by_group}": "FORCE INDEX ({base}_groups)",
         "{by_seq}": "FORCE INDEX (PRIMARY)",
@@ -36,7 +36,7 @@ _UPGRADES = {
         "CREATE INDEX {base}_blocked ON {table} (blocked_address, seq)",
         "CREATE INDEX {base}_groups ON {table} (blocked_group, seq) WHERE blocked_group IS NOT NULL",
     ],
-    Dialect.MARIADB: [
+    Dialect.MYSQL: [
         "ALTER TABLE {table} WAIT 2 ADD IF NOT EXISTS added_at BIGINT NOT NULL DEFAULT {now}, "
         "ADD IF NOT EXISTS blocked_address {key} NOT NULL DEFAULT '', "
         "ADD IF NOT EXISTS blocked_reason {key} NOT NULL DEFAULT '', ADD IF NOT EXISTS blocked_group BIGINT, "
@@ -58,20 +58,20 @@ _UPGRADES = {
 # These make concurrent upgrades take turns. MariaDB's single statement needs no lock.
 _UPGRADE_LOCKS = {
     Dialect.POSTGRES: "SELECT pg_advisory_xact_lock(hashtext('oncesql {table}'))",
-    Dialect.MARIADB: "SELECT 1",
+    Dialect.MYSQL: "SELECT 1",
     Dialect.SQLITE: "DELETE FROM {table} WHERE seq IS NULL",
 }
 _UPGRADED = {
     Dialect.POSTGRES: "SELECT 1 FROM pg_attribute WHERE attrelid = to_regclass('{table}') "
     "AND attname = 'blocked_group'",
-    Dialect.MARIADB: f"SELECT 1 FROM information_schema.columns WHERE {IN_MARIADB_SCHEMA} "
+    Dialect.MYSQL: f"SELECT 1 FROM information_schema.columns WHERE {IN_MYSQL_SCHEMA} "
     "AND table_name = '{base}' AND column_name = 'blocked_group'",
     Dialect.SQLITE: "SELECT 1 FROM {prefix}sqlite_master WHERE name = '{base}_groups'",
 }
 # A relay of v0.5.0 did not need this permission.
 _MAY_UPDATE = {
     Dialect.POSTGRES: " AND has_column_privilege(attrelid, attnum, 'UPDATE')",
-    Dialect.MARIADB: " AND INSTR(privileges, 'update') > 0",
+    Dialect.MYSQL: " AND INSTR(privileges, 'update') > 0",
     Dialect.SQLITE: "",
 }
 
@@ -79,16 +79,16 @@ _MAY_UPDATE = {
 class OutboxTable(Table):
     """An outbox's table. Its templates may also contain the outbox's own words."""
 
-    async def run(self, database: Database, template: str, *arguments: object) -> Result:
-        for word, meaning in _WORDS[database.dialect].items():
+    def fill(self, dialect: Dialect, template: str) -> str:
+        for word, meaning in _WORDS[dialect].items():
             template = template.replace(word, meaning)
-        return await super().run(database, template, *arguments)
+        return super().fill(dialect, template)
 
     async def set_up(self, database: Database) -> None:
         """Create or upgrade the table if necessary, and commit."""
         columns = "(seq {serial}, order_key BIGINT NOT NULL, message {bytes} NOT NULL)"
         definitions = {"{base}": "CREATE TABLE IF NOT EXISTS {table} " + columns + " {engine}"}
-        if database.dialect is Dialect.MARIADB:
+        if database.dialect is Dialect.MYSQL:
             # It gets all its rows now: transactions that wait for a row whose insert is rolled back would deadlock.
             definitions["{base}_locks"] = (
                 "CREATE TABLE IF NOT EXISTS {table}_locks (slot INT PRIMARY KEY) {engine} "
@@ -108,7 +108,7 @@ class OutboxTable(Table):
         return bool((await self.run(database, _UPGRADED[database.dialect] + _MAY_UPDATE[database.dialect])).rows)
 
     async def _try_upgrade(self, database: Database) -> None:
-        undoable = database.dialect is not Dialect.MARIADB  # there, DDL ends the transaction
+        undoable = database.dialect is not Dialect.MYSQL  # there, DDL ends the transaction
         if undoable:
             await database.execute("SAVEPOINT oncemq_upgrade")
         try:

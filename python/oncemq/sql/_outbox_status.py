@@ -3,9 +3,8 @@
 from dataclasses import dataclass
 
 from .._errors import Error
-from ._database import Database
+from ._database import Database, text_of
 from ._outbox_schema import OutboxTable
-from ._relay_rows import text_of
 
 _TOTALS = """SELECT count(*) AS total, count(blocked_group) AS blocked, COALESCE({now} - MIN(added_at), 0) AS age
 FROM {table}"""

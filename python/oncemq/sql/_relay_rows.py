@@ -6,7 +6,7 @@ import re
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from ._database import Database, Dialect
+from ._database import Database, Dialect, text_of
 from ._outbox_schema import OutboxTable
 
 BATCH_ROWS = 256
@@ -128,7 +128,7 @@ async def settle(database: Database, table: OutboxTable, selection: Selection, r
     for (address, reason), numbers in marks.items():
         await table.run(database, _MARK + _numbers(numbers), label(address), label(reason), label(reason))
     # On MariaDB, a list can cause a table scan, which waits for uncommitted rows.
-    step = 1 if database.dialect is Dialect.MARIADB else BATCH_ROWS
+    step = 1 if database.dialect is Dialect.MYSQL else BATCH_ROWS
     for at in range(0, len(done), step):
         await table.run(database, "DELETE FROM {table} WHERE seq IN " + _numbers(done[at : at + step]))
 
@@ -137,11 +137,6 @@ def label(text: str) -> str:
     """Return the text in a form that a column can hold in any character set. Go's relay must get the same."""
     escaped = re.sub(rb"[^ -~]", lambda byte: b"%%%02X" % ord(byte[0]), text.encode(errors="replace"))
     return escaped[:_MAX_LABEL].decode()
-
-
-def text_of(column: str | bytes) -> str:
-    """Return a label that was read from a column. MariaDB's are binary."""
-    return column if isinstance(column, str) else bytes(column).decode()
 
 
 def _numbers(numbers: list[int]) -> str:

@@ -3,7 +3,7 @@
 import re
 
 from .._errors import Error
-from ._classify import mariadb_number
+from ._classify import mysql_number
 from ._database import Database, Dialect, Result
 
 # Keys compare byte by byte. MariaDB's text types would treat "a", "A" and "a " as equal.
@@ -16,7 +16,7 @@ _WORDS = {
         "ignore": "",
         "if_new": "ON CONFLICT DO NOTHING",
     },
-    Dialect.MARIADB: {
+    Dialect.MYSQL: {
         "key": "VARBINARY(255)",
         "bytes": "LONGBLOB",
         "serial": "BIGINT AUTO_INCREMENT PRIMARY KEY",
@@ -34,7 +34,7 @@ _WORDS = {
     },
 }
 _DUPLICATE_KEY = 1062
-IN_MARIADB_SCHEMA = "table_schema = COALESCE(NULLIF('{schema}', ''), DATABASE())"
+IN_MYSQL_SCHEMA = "table_schema = COALESCE(NULLIF('{schema}', ''), DATABASE())"
 
 
 class Table:
@@ -52,11 +52,6 @@ class Table:
         index = name.replace(".", "_")
         self._names = {"table": name, "index": index, "schema": schema, "prefix": schema + dot, "base": base}
 
-    @property
-    def sql(self) -> str:
-        """The name as statements have it."""
-        return self._names["table"]
-
     def pinned_to(self, schema: str) -> "Table":
         """Return a table that MariaDB looks for in that database, unless its name has one."""
         if "." in self.name or re.search("[`?%:]", schema):  # drivers would take these for placeholders or quotes
@@ -65,13 +60,17 @@ class Table:
         pinned._names["table"] = f"`{schema}`.{self.name}"
         return pinned
 
+    def fill(self, dialect: Dialect, template: str) -> str:
+        """Return the statement of a template."""
+        return template.format(**self._names, **_WORDS[dialect]).rstrip()
+
     async def run(self, database: Database, template: str, *arguments: object) -> Result:
         """Run a template."""
         try:
-            return await database.execute(template.format(**self._names, **_WORDS[database.dialect]), *arguments)
+            return await database.execute(self.fill(database.dialect, template), *arguments)
         except Exception as error:
             # With raise_on_warnings, MySQL's connector raises the error that the server has ignored.
-            if "{ignore}" in template and mariadb_number(error.__cause__ or error) == _DUPLICATE_KEY:
+            if "{ignore}" in template and mysql_number(error.__cause__ or error) == _DUPLICATE_KEY:
                 return Result([], 0)
             raise
 
@@ -85,7 +84,7 @@ class Table:
 
         It asks the catalogue first, because IF NOT EXISTS still needs a permission, and waits for a table lock.
         """
-        if database.dialect is Dialect.MARIADB:
+        if database.dialect is Dialect.MYSQL:
             version = (await database.execute("SELECT version()")).rows[0][0]
             if "MariaDB" not in version:
                 raise Error(f"the database is MySQL {version}: want PostgreSQL, MariaDB or SQLite")
@@ -102,8 +101,8 @@ class Table:
         elif database.dialect is Dialect.SQLITE:
             query = f"SELECT 1 FROM {{prefix}}sqlite_master WHERE name = '{name}'"
         elif name.startswith("{index}"):
-            query = f"SELECT 1 FROM information_schema.statistics WHERE {IN_MARIADB_SCHEMA} "
+            query = f"SELECT 1 FROM information_schema.statistics WHERE {IN_MYSQL_SCHEMA} "
             query += f"AND table_name = '{{base}}' AND index_name = '{name}'"
         else:
-            query = f"SELECT 1 FROM information_schema.tables WHERE {IN_MARIADB_SCHEMA} AND table_name = '{name}'"
+            query = f"SELECT 1 FROM information_schema.tables WHERE {IN_MYSQL_SCHEMA} AND table_name = '{name}'"
         return bool((await self.run(database, query)).rows)

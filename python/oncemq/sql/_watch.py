@@ -1,288 +1,162 @@
-"""Refusing the statements of an inbox's function that could commit work without the inbox's row.
+"""What an inbox knows of its transaction while the function runs.
 
-The function may commit, because that also commits the marker, which keeps the message from being tried again. Once the
-transaction has ended in any other way, nothing more reaches the database. So not even a crash can repeat work. Go's
-oncesql has the same rule in its guard.
+The function may commit, because that also commits the marker, which keeps the message from being tried again. After a
+rollback it could commit work without the marker, so its further statements are refused. Only the database can say which
+of the two has happened. It is asked only if the driver, or a statement's first word, shows that there is a question.
 """
 
 import contextlib
-import inspect
-from collections.abc import AsyncIterator, Callable, Iterator
-from typing import Any
+import enum
+import re
+from collections.abc import Awaitable, Callable
 
-from .._handler import Fatal
-from .._waiting import block
 from ._classify import transient_in_hand
 from ._connections import is_closed
-from ._database import Database, Dialect, NoTransaction, SQLAlchemy, packages_of, resolved
-from ._effect import Effect, effect_of
-from ._hooks import Ask, Hooks, is_idle
-from ._ledger import Entry
-from ._routine import MAY_COMMIT, MAY_ROLL_BACK, count_commits, has_committed, with_callees
-from ._scope import CHANGES_SESSION
-from ._scoped import keep_scoped
+from ._database import IDLE, Database, Dialect, NoTransaction
+
+_START = 80  # the characters of a statement that hold its first words
+_WORD = re.compile("[A-Z]+")
+# MySQL's drivers do not show that a deadlock has ended a transaction. These would commit what has followed it.
+_MYSQL_ROUTINES = {"CALL", "EXECUTE", "BEGIN"}
+_MYSQL_COMMITS = {"COMMIT", "START", "LOCK", "ALTER", "CREATE", "DROP", "RENAME", "TRUNCATE", *_MYSQL_ROUTINES}
+_COUNT_COMMITS = """SHOW SESSION STATUS WHERE Variable_name NOT RLIKE 'temporary'
+    AND Variable_name RLIKE '^Com_(commit|begin|lock|alter|create|drop|rename|truncate)'"""
+
+
+class Fate(enum.Enum):
+    """What has become of the inbox's transaction."""
+
+    OPEN = enum.auto()
+    """It is not known to have ended."""
+    COMMITTED = enum.auto()
+    ROLLED_BACK = enum.auto()
+    ESCAPED = enum.auto()
+    """It was rolled back by a text or routine that may then have committed other work."""
 
 
 class Watch:
-    """What one call of a function has done to its connection."""
+    """Follows one call of a function. has_marker asks whether the transaction is still open or was committed."""
 
-    def __init__(self, entry: Entry) -> None:
-        self.refused = False
-        """Whether a statement was refused."""
+    def __init__(self, has_marker: Callable[[Database], Awaitable[bool]]) -> None:
+        self.fate = Fate.OPEN
+        self.may_have_ended = False
+        """Whether the function may have ended the transaction. A lost connection does not count."""
+        self.has_seen_statements = False
+        self.sees_rollbacks = True
+        """Whether the hooks report the driver's method rollback."""
+        self.wants_close = False
+        """Whether the function has called close, which was postponed."""
         self.outage = ""
         """Why the transaction has ended, if the message is not to blame."""
-        self.strayed = False
-        """Whether a stored routine may have committed work without the marker."""
-        self.flagged = False
-        """Whether Flag.ROUTINE is set."""
-        self.needs_flag = False
-        """Whether a risky routine was refused for lack of it."""
-        self.ended = False
-        """Whether it left no transaction open. A lost connection does not count."""
-        self.changed_session = False
-        """Whether it ran USE, or a plain SET of the role or the search path."""
-        self.wants_close = False
-        """Whether it called close, which was put off."""
-        self.release: Callable[[], None] = lambda: None
-        """Must be called when the attempt is over."""
-        self._entry = entry
-        self._dialect = Dialect.POSTGRES
-        self._doubtful = False  # the transaction may have ended, even if another is open now
-        self._checked = False  # it was doubtful before
-        self._last = ""  # the previous statement
-        self._rolled_back = False  # the function has asked for that
-        self._routine: Ask | None = None  # set if the last statement has called a risky one
-        self._called = False  # a statement has called a routine
-        self._counted = False  # count_commits has run
-        self._has_committed = False  # on MariaDB, the marker is committed
-        self._resting = False  # the marker is committed, the statement is the Watch's own, or the function has ended
+        self._has_marker = has_marker
+        self._must_ask = False
+        self._asking = False
+        self._in_script = False  # the last text may have had several statements
+        self._commits: object = None  # MySQL's counters, if a routine has run since they were read
 
-    @contextlib.asynccontextmanager
-    async def over(self, database: Database) -> AsyncIterator[None]:
-        """Watch during the block, in which a transaction is open at first."""
-        driver = await database.driver()
-        self._dialect = database.dialect
-        with self._new_hooks() as hooks:
-            if isinstance(database, SQLAlchemy):
-                connection = await database.blocking_connection()
-                self._follow_sqlalchemy(hooks, database.blocking_db(), connection)
-                if database.explicit and hasattr(database.db, "get_bind"):
-                    self._end_with_session(hooks, connection, driver)
-            else:
-                hooks.add_driver(driver)
-                self._put_off_close(hooks, database, driver)
-                if hasattr(database.db, "in_atomic_block"):
-                    self._follow_django(hooks, database.db.cursor.__self__)
-            try:
-                yield
-            finally:
-                await self._check_routine()
-                self._resting = True
-                # A Session that has ended its transaction has also given up its connection.
-                released = isinstance(database, SQLAlchemy) and not database.blocking_db().in_transaction()
-                self.ended = released or is_idle(driver)
+    async def before(self, database: Database, statement: str) -> None:
+        """Raise NoTransaction if the statement, which is about to run on the database, must not."""
+        if self._asking or self.fate is Fate.COMMITTED:
+            return
+        self.has_seen_statements = True
+        verb, *words = _WORD.findall(statement[:_START].upper()) or [""]
+        is_script = ";" in statement.rstrip("; \r\n\t")
+        rolls_back = verb in ("ROLLBACK", "ABORT") and "TO" not in words[:2]
+        if rolls_back:
+            await self.settle(database)
+            self.note_end()
+            if not is_script:
+                return
+        elif is_idle(await database.driver()):
+            self.note_end()
+        is_postgres = database.dialect is Dialect.POSTGRES
+        if database.dialect is Dialect.MYSQL:
+            await self._before_on_mysql(database, "CALL" if rolls_back else verb)
+        elif is_postgres and verb in ("BEGIN", "START", "SET") and not (is_script or self._in_script):
+            return  # it writes nothing, and may have to be the first of its transaction
+        elif self._must_ask:
+            await self._ask(database)
+        self.check()
+        self._in_script = is_script and (rolls_back or self.sees_rollbacks) and is_postgres
+        if rolls_back or verb in ("COMMIT", "END"):
+            self.note_end()
 
-    def doubt(self) -> None:
-        """Note that the transaction may have ended."""
-        self._doubtful = True
-        self._find_outage()
+    async def _before_on_mysql(self, database: Database, verb: str) -> None:
+        # Locked tables or unread results make a question fail, but not always the function's own statement.
+        with contextlib.suppress(Exception):
+            if self._must_ask or verb in _MYSQL_COMMITS:
+                await self._ask(database)
+                self.may_have_ended |= self.fate is Fate.OPEN
+            if verb in _MYSQL_ROUTINES:
+                self._commits = (await database.execute(_COUNT_COMMITS)).rows
 
-    def may_have_committed(self) -> bool:
-        """Return False if the function has certainly stayed in the inbox's transaction."""
-        return self.ended or self._doubtful or self._checked
+    def check(self) -> None:
+        """Raise NoTransaction if the transaction is known to be rolled back."""
+        if self.fate in (Fate.ROLLED_BACK, Fate.ESCAPED):
+            raise rolled_back()
 
-    def _new_hooks(self) -> Hooks:
-        return Hooks(self._before, self.doubt, lambda: self._resting or not (self._doubtful or self.refused))
-
-    def _find_outage(self) -> None:
-        """Programs mostly roll back while they handle the cause. After a refusal, errors may be due to that."""
-        if not self.refused and (error := transient_in_hand()):
+    def note_end(self) -> None:
+        """Note that the transaction may end. Programs mostly roll back while they handle the cause."""
+        self.may_have_ended = True
+        self._must_ask = True
+        if self.fate is Fate.OPEN and (error := transient_in_hand()):
             self.outage = repr(error)
 
-    def _lose_connection(self) -> None:
+    def note_lost_connection(self) -> None:
+        """Note that the next statement may run on another connection."""
+        if self.fate is Fate.OPEN and not self.may_have_ended:  # the server may not have noticed yet
+            self.fate = Fate.ROLLED_BACK
+        self._must_ask = True
+        self._in_script = False
+        self._commits = None
         self.outage = "the connection was lost"
 
-    async def _before(self, driver: Any, statement: str, ask: Ask) -> None:
-        """Raise NoTransaction if the statement must not run."""
-        self.changed_session |= bool(CHANGES_SESSION.search(statement))
-        # pg8000's commit runs a statement of its own. A second check would fail in a tenant's scope.
-        echo = self._last == "COMMIT" and statement == "commit" and "pg8000" in packages_of(driver)
-        self._last = statement
-        if self._resting or echo and not self.refused:
-            return
-        idle = is_idle(driver)
-        self._doubtful |= idle
-        effect = effect_of(self._dialect, statement)
-        if effect is Effect.ROLLS_BACK:
-            await self._check_routine()
-            self.doubt()
-            self._rolled_back = True
-            return
-        if effect is Effect.BEGINS:
-            return
-        # On MariaDB a deadlock ends the transaction, and not every driver shows that.
-        may_commit = self._dialect is Dialect.MARIADB and effect is not Effect.STAYS_INSIDE
-        if effect is Effect.GOES_ON:
-            self._rolled_back = True
-            self._refuse()
-        elif not self.refused and (self._doubtful or may_commit):
-            # After a read, SQLite fails a write at once if another connection has written meanwhile.
-            joins = not idle or getattr(driver, "isolation_level", "") is None  # a write would begin no transaction
-            await self._check(ask, writes=self._dialect is Dialect.SQLITE and joins)
-            self._resting = idle and not self.refused
-        if effect is Effect.CALLS_ROUTINE and not self.refused and not self._resting:
-            with self._own_statements():
-                await self._admit_routine(statement, ask)
-        if self.refused:
-            raise NoTransaction("a statement is refused if it may follow a rollback of the inbox's transaction")
-        self._doubtful = effect is not Effect.STAYS_INSIDE
-        self._has_committed |= effect is Effect.COMMITS and "autocommit" not in statement.lower()
+    async def settle(self, database: Database) -> None:
+        """Find out what the last script or routine has done. After a rollback, nobody could tell."""
+        with contextlib.suppress(Exception):  # the connection may be lost
+            ended_in_script = self._in_script and (self._must_ask or is_idle(await database.driver()))
+            if self._commits or ended_in_script:
+                await self._ask(database)
+        self._in_script = False
+        self._commits = None
 
-    @contextlib.contextmanager
-    def _own_statements(self) -> Iterator[None]:
-        self._resting = True
+    async def _ask(self, database: Database) -> None:
+        if self.fate is not Fate.OPEN:
+            return
+        self._asking = True
         try:
-            yield
+            self.fate = await self._find_fate(database)
         finally:
-            self._resting = False
+            self._asking = False
+        self._must_ask = False
+        self._commits = None
 
-    async def _admit_routine(self, statement: str, ask: Ask) -> None:
-        """Prepare for a statement that calls a routine, or refuse it. The marker has just been found."""
-        self._called = True
-        code = await with_callees(ask, statement, "", set())
-        if not MAY_COMMIT.search(code):
-            return
-        risky = MAY_ROLL_BACK.search(code)
-        if self._has_committed or self._counted and await has_committed(ask):
-            self._has_committed = True
-        elif risky and not self.flagged:
-            self.needs_flag = self.refused = True
-        else:
-            await count_commits(ask)
-            self._counted = True
-            self._routine = ask if risky else None
-            self.strayed = bool(risky)  # until a check shows otherwise
+    async def _find_fate(self, database: Database) -> Fate:
+        idle = is_idle(await database.driver())
+        if await self._has_marker(database):
+            return Fate.COMMITTED if idle else Fate.OPEN
+        if database.dialect is not Dialect.MYSQL:
+            return Fate.ESCAPED if self._in_script else Fate.ROLLED_BACK
+        await database.execute("ROLLBACK")  # SQLAlchemy does not, after a refused commit
+        if self._commits and self._commits != (await database.execute(_COUNT_COMMITS)).rows:
+            return Fate.ESCAPED
+        return Fate.ROLLED_BACK
 
-    async def _check(self, ask: Ask, writes: bool = False) -> None:
-        """Refuse all further statements, unless the transaction is still the same or has committed its marker."""
-        self._checked = True
-        with self._own_statements():
-            found = await ask(*self._entry.marker_query(self._dialect, writes))
-            if not found:
-                self._refuse()
-            if self._routine:
-                self.strayed = not found and await has_committed(ask)
-        self._routine = None
 
-    async def _check_routine(self) -> None:
-        if self._routine:
-            with contextlib.suppress(Exception):  # strayed stays set
-                await self._check(self._routine)
-            self._routine = None  # after a rollback, a check would prove nothing
+def rolled_back() -> NoTransaction:
+    """Return the error for a function that has lost the inbox's transaction."""
+    return NoTransaction(
+        "the inbox's transaction was rolled back, and work must not go on after a rollback: "
+        "let its errors propagate, or use a savepoint"
+    )
 
-    def _refuse(self) -> None:
-        self._find_outage()
-        if self._dialect is Dialect.MARIADB and not (self._rolled_back or self._called or self.refused):
-            self.outage = self.outage or "probably a deadlock"
-        self.refused = True
 
-    def _follow_django(self, hooks: Hooks, db: Any) -> None:
-        driver = db.connection
-
-        def reconnected() -> None:
-            nonlocal driver
-            if is_closed(driver):
-                self._lose_connection()
-            driver = db.connection
-            self.doubt()
-            hooks.add_driver(driver)
-
-        hooks.follow(db, "connect", reconnected)
-
-    def _follow_sqlalchemy(self, hooks: Hooks, db: Any, first: Any) -> None:
-        def began(session: Any, transaction: Any, connection: Any) -> None:
-            if connection is not first and connection.engine is first.engine:
-                self.doubt()
-                self._add_sqlalchemy(hooks, connection)
-
-        self._add_sqlalchemy(hooks, first)
-        if hasattr(db, "get_bind"):
-            hooks.listen(db, "after_begin", began)
-            self.release = keep_scoped(db)
-
-    def _add_sqlalchemy(self, outer: Hooks, connection: Any) -> None:
-        def invalidate(error: object = None, **options: object) -> None:
-            if error or options.get("exception"):
-                self._lose_connection()
-
-        def reconnected() -> None:
-            self.doubt()
-            hooks.close()
-            self._add_connection(hooks, connection)
-
-        hooks = outer.enter_context(self._new_hooks())
-        outer.precede(connection, "close", lambda *_, **__: hooks.close())  # the driver's goes back to its pool
-        outer.precede(connection, "invalidate", invalidate)
-        if not hasattr(connection, "_revalidate_connection"):
-            raise Fatal("this release of SQLAlchemy is not supported: upgrade the package oncemq")
-        outer.follow(connection, "_revalidate_connection", reconnected)  # no event tells of that
-        self._add_connection(hooks, connection, outer)
-
-    def _add_connection(self, hooks: Hooks, connection: Any, lasting: Hooks | None = None) -> None:
-        """Hook the driver's connection. If that is unknown, lasting gets listeners, which also see its successors."""
-        driver = connection.connection.driver_connection
-        if Hooks.knows(driver):  # the function may use it directly
-            hooks.add_driver(driver)
-            return
-
-        async def ask(query: str, arguments: tuple[object, ...]) -> Any:
-            result = await SQLAlchemy(connection).execute(query, *arguments)
-            return result.rows or result.changed > 0
-
-        def before(statement: str) -> None:
-            if not connection.invalidated:
-                block(self._before, connection.connection.driver_connection, statement, ask)
-
-        if lasting:
-            lasting.listen(connection, "before_cursor_execute", lambda _, cursor, statement, *rest: before(statement))
-            lasting.listen(connection, "rollback", lambda _: before("ROLLBACK"))
-            lasting.listen(connection, "commit", lambda _: before("COMMIT"))
-            lasting.hide_driver(connection)
-
-    def _end_with_session(self, hooks: Hooks, connection: Any, driver: Any) -> None:
-        """In autocommit mode, a Session would give its connection back to the pool with the transaction still open."""
-        pooled = connection.connection
-
-        def run(statement: str) -> None:
-            with contextlib.closing(pooled.cursor()) as cursor:
-                cursor.execute(statement)
-
-        def commit(_: object) -> None:
-            if not is_idle(driver):
-                run("COMMIT")
-
-        def reset() -> None:
-            with contextlib.suppress(Exception), self._own_statements():  # the connection may be lost
-                run("ROLLBACK")
-                if self._dialect is Dialect.MARIADB:
-                    run("SET autocommit = 1")
-
-        hooks.listen(connection, "commit", commit)
-        hooks.precede(connection, "close", reset)
-
-    def _put_off_close(self, hooks: Hooks, database: Database, driver: Any) -> None:
-        """The inbox has yet to finish its row. "with db:" closes some drivers' connections."""
-
-        def note() -> None:
-            self.wants_close = True
-
-        async def close() -> None:
-            note()
-            if not database.explicit:  # the function counts on close to discard what it has not committed
-                with contextlib.suppress(Exception):  # the connection may be lost
-                    await resolved(driver.rollback())
-
-        if hasattr(database.db, "in_atomic_block"):  # Django, whose close_old_connections closes one in a transaction
-            hooks.replace(database.db.cursor.__self__, "close", note)
-        elif hasattr(driver, "__dict__") and {"sqlite3", "psycopg2", "asyncpg"}.isdisjoint(packages_of(driver)):
-            hooks.replace(driver, "close", close if inspect.iscoroutinefunction(driver.close) else lambda: block(close))
+def is_idle(driver: object) -> bool:
+    """Return whether a driver's connection is known to be outside a transaction, and was not lost."""
+    if hasattr(driver.__class__, "total_changes"):  # any driver of SQLite
+        return is_closed(driver) or not getattr(driver, "in_transaction", True)
+    if is_closed(driver):
+        return hasattr(driver, "set_session") and getattr(driver, "closed", 0) == 1  # for psycopg2, 2 means lost
+    if hasattr(driver, "is_in_transaction"):  # asyncpg
+        return not driver.is_in_transaction()
+    return bool(getattr(getattr(driver, "info", None), "transaction_status", None) == IDLE)

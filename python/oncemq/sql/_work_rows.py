@@ -1,157 +1,151 @@
 """Keeping work that is done again after a restore in agreement with the messages that it sent before.
 
-Whichever the inbox handles first counts. Go's oncesql/inbox_lineage.go describes the rows, and writes the same.
+Whichever the inbox handles first counts. The rows travel in the statements that claim and finish a message. More
+statements are needed only if the claim finds that the inbox does not know the message's last step, or knows its work.
 """
 
-import time
+from collections.abc import Iterable
 
 from .._errors import Reject
 from .._lineage import Work
 from ._database import Database, Dialect
-from ._table import Table
-
-UNFINISHED = 1 << 62  # the lowest marker
-_ROW = " WHERE consumer = ? AND id = ?"
-_RANGE = " WHERE consumer = ? AND id >= ? AND id < ?"
+from ._rows import UNFINISHED, Key, Lock, Rows, now
 
 
 class WorkRows:
-    """The rows beside the place rows of one inbox, in one transaction."""
+    """The rows for one attempt's work, and for the steps that have led to its message, which has that ID."""
 
-    def __init__(self, database: Database, table: Table, places: str) -> None:
-        self._database = database
-        self._table = table
-        self._places = places
-        self._shared = " LOCK IN SHARE MODE" if database.dialect is Dialect.MARIADB else ""
-        self._now = time.time_ns() // 1_000_000
+    def __init__(self, rows: Rows, work: Work, id: str) -> None:
+        self._rows = rows
+        self._work = work
+        self._id = id
+        self._handled: set[str] = set()  # the steps of an earlier attempt whose messages the inbox has handled
 
-    async def add(self, id: str, later: int = 0) -> bool:
-        """Return whether the row is new. later is added to its time, in ms."""
-        insert = "INSERT {ignore} INTO {table} (consumer, id, handled_at) VALUES (?, ?, ?) {if_new}"
-        return (await self._table.run(self._database, insert, self._places, id, self._now + later)).changed == 1
+    def at_claim(self) -> dict[Key, int]:
+        """Return the rows that the claim must insert."""
+        work = self._work
+        rows = self._with_locks(work.lineage[-1:])
+        if work.may_repeat:
+            rows[self._key(work.name)] = self._lock_value()
+        if work.is_replayed:
+            rows[self._rows.places, "replay." + work.root] = now()
+        return rows
 
-    async def has(self, id: str) -> bool:
-        """Try to insert the row, because a query for a missing one would make MariaDB lock a gap until the commit."""
-        await self._database.execute("SAVEPOINT oncemq_probe")
-        new = await self.add(id)
-        await self._database.execute("ROLLBACK TO SAVEPOINT oncemq_probe")
-        return not new
+    async def open(self, database: Database) -> bool:
+        """After the claim, return whether the message still counts. Raises Reject if that is unknown."""
+        counts = not self._work.lineage or await self._follow_lineage(database)
+        if self._work.may_repeat and self._existed(self._work.name):
+            await self._read_earlier_attempt(database)
+        return counts
 
-    async def follow_lineage(self, work: Work, id: str) -> bool:
-        """Return whether the message is obsolete, because work that led to it was done again without sending it.
+    def at_finish(self, may_have_committed: bool = False) -> dict[Key, int]:
+        """Return the rows that say which messages of the work count. Raises Reject if the inbox has handled another."""
+        work = self._work
+        if not work.may_repeat:
+            return {}
+        if not self._handled.issubset(work.steps):
+            raise Reject(
+                "a message that this work sent before a restore or replay has been handled, and the work would "
+                "now do something else: if it had only postponed this message, remove the dead letter"
+            )
+        rows = {self._key(work.name + ".done"): now()} | self.counting(work.steps)
+        if work.lineage and may_have_committed:
+            rows[self._rows.places, "early." + work.root] = now()
+        return rows
 
-        Otherwise commit that work to the message. Raises Reject if that is unknown.
-        """
-        missing: list[str] = []
+    def counting(self, steps: Iterable[str]) -> dict[Key, int]:
+        """Return the rows of the work's own steps. They are newer than its others, so that clean deletes them last."""
+        return dict.fromkeys(map(self._key, steps), now() + 1)
+
+    async def _follow_lineage(self, database: Database) -> bool:
+        work = self._work
+        if self._existed(work.lineage[-1]) and not work.is_replayed:
+            return True
+        await self._rows.add(database, self._with_locks(work.lineage[:-1]))
         for step in reversed(work.lineage):
-            counts = await self._counts(step, work.sent)
-            is_first = len(missing) == len(work.lineage) - 1
-            recorded = await self._first_step(work, id, known=counts is not None) if is_first else step
-            if counts is False and work.own_id:
-                raise Reject(
-                    f"the work that sent the ID {id!r} was done again after a restore: "
-                    "if this message is still needed, send it again with a new ID"
-                )
-            if counts is False:
-                return True
-            if counts and work.is_replayed and not is_first:  # a cut lineage meets this one only in its first step
-                if await self.has(f"work.{work.root}.cut"):
-                    raise _lacks_work(id)
-                missing += [work.root, work.lineage[0]]
-            if counts:
+            if step == work.lineage[0] and work.is_cut:
+                await self._cross_gap(database)
+            if self._existed(step):
                 break
-            missing.append(recorded)
-        for step in missing:
-            await self.add("work." + step)
-        return False
+            if await self._was_done_without(database, step):
+                await self._discard(database)
+                return False
+        if work.is_replayed and await self._rows.has(database, self._key(work.root + ".cut")):
+            raise self._lacks_work()
+        return True
 
-    async def _first_step(self, work: Work, id: str, known: bool) -> str:
-        """Return what to record as the first step of a lineage whose other steps have no rows.
-
-        Raises Reject if a restore may have undone steps that are cut out, unless clean explains the missing rows.
-        """
-        cut = work.root + ".cut"
-        if await self.has("work." + cut) or work.is_cut and (known or work.is_replayed):
-            raise _lacks_work(id)
-        if work.had_rows and await self._has_older(work.sent):
-            raise _lacks_work(id)
-        return cut if work.is_cut else work.lineage[0]
-
-    async def _has_older(self, millis: int) -> bool:
-        query = "SELECT 1 FROM {table} WHERE consumer = ? AND handled_at < ? LIMIT 1"
-        return bool((await self._table.run(self._database, query, self._places, millis)).rows)
-
-    async def _counts(self, step: str, sent: int) -> bool | None:
-        """Lock the work of a step, and return whether the step counts, or None if that is still open."""
-        row = "work." + step.partition(".")[0]
-        if await self.add(row):
-            return None
-        if self._database.dialect is Dialect.POSTGRES and await self._may_update():  # elsewhere the insert has locked
-            await self._select(_ROW + " FOR SHARE", row)
-        if await self._select(_ROW + " AND handled_at >= ?", row, UNFINISHED):
+    async def _was_done_without(self, database: Database, step: str) -> bool:
+        """Lock the work of a step that had no row, and return whether that work is complete."""
+        name = step.partition(".")[0]
+        if not self._existed(name):
+            return False
+        if await self._rows.read(database, self._key(name), await self._shared_lock(database)) >= UNFINISHED:
             raise Reject(
                 "the work that sent this message is being done again, and is committed in part: "
                 "retry once the replay is handled"
             )
-        if await self.has("work." + step):
-            return True
-        # An older row is left over from another message with the same ID.
-        if await self.has(row + ".done") and await self._select(_ROW + " AND handled_at > ?", row + ".done", sent):
+        done = self._key(name + ".done")
+        if database.dialect is Dialect.MYSQL and not await self._rows.has(database, done):
             return False
-        return None
+        # An older row is left over from another message with the same ID.
+        return await self._rows.read(database, done) > self._work.sent
 
-    async def _may_update(self) -> bool:
-        query = "SELECT has_column_privilege('{table}', 'handled_at', 'UPDATE')"
-        return bool((await self._table.run(self._database, query)).rows[0][0])
+    async def _shared_lock(self, database: Database) -> Lock:
+        """PostgreSQL's needs the right to update, which record can do without."""
+        if database.dialect is not Dialect.POSTGRES or self._rows.marks:
+            return Lock.SHARED
+        right = await self._rows.table.run(database, "SELECT has_column_privilege('{table}', 'handled_at', 'UPDATE')")
+        return Lock.SHARED if right.rows[0][0] else Lock.LATEST
 
-    async def _select(self, condition: str, *arguments: object) -> set[str]:
-        query = "SELECT id FROM {table}" + condition + self._shared
-        rows = (await self._table.run(self._database, query, self._places, *arguments)).rows
-        return {id if isinstance(id, str) else bytes(id).decode() for (id,) in rows}
+    async def _discard(self, database: Database) -> None:
+        if self._work.own_id:
+            raise Reject(
+                f"the work that sent the ID {self._id!r} was done again after a restore: "
+                "if this message is still needed, send it again with a new ID"
+            )
+        await self._rows.withdraw(database, map(self._key, self._work.lineage))
 
-    async def _touch(self, condition: str, *arguments: object) -> None:
-        update = "UPDATE {table} SET handled_at = ?" + condition
-        await self._table.run(self._database, update, self._now, self._places, *arguments)
+    async def _cross_gap(self, database: Database) -> None:
+        """Accept a lineage with unknown steps, unless a replay may do those again."""
+        if self._work.is_replayed or await self._rows.has(database, (self._rows.places, "replay." + self._work.root)):
+            raise self._lacks_work()
+        await self._rows.add(database, {self._key(self._work.root + ".cut"): now()})
 
-    async def open(self, work: Work, marker: int) -> None:
-        """Lock the work for a replayed message. Raises Reject if close may have to roll it back, and could not."""
-        row = "work." + work.name
-        if await self.add(row, marker - self._now):
+    async def _read_earlier_attempt(self, database: Database) -> None:
+        """Lock the work. Raises Reject if at_finish may have to roll it back, and could not."""
+        rows, work = self._rows, self._work
+        await rows.update(database, self._key(work.name), self._lock_value())
+        found = {id.removeprefix("work.") for id in await rows.below(database, "work." + work.name)}
+        if work.name + ".done" in found:  # they are left over from another message with the same ID
+            at = now()
+            for step in found:
+                await rows.update(database, self._key(step), at)
             return
-        await self._table.run(self._database, "UPDATE {table} SET handled_at = ?" + _ROW, marker, self._places, row)
-        found = await self._select(_RANGE, row + ".", row + "/")
-        if not found or row + ".done" in found:
+        self._handled = found
+        if not (found and work.is_replayed and rows.marks):
             return
         # Between the function's commit and the row "early", its marker is visible.
-        others = " WHERE consumer = ? AND handled_at >= ? AND handled_at <> ? LIMIT 1"
-        if await self._select(others, UNFINISHED, marker) or await self.has("early." + work.root):
+        if await rows.has_other_markers(database) or await rows.has(database, (rows.places, "early." + work.root)):
             raise Reject(
                 "a message that this work sent before a restore has been handled, and the function may commit by "
-                "itself: if the work had only put this message off, remove the dead letter; otherwise send it again "
+                "itself: if the work had only postponed this message, remove the dead letter; otherwise send it again "
                 "with a new ID"
             )
 
-    async def close(self, work: Work) -> None:
-        """Record which messages of the work count. Raises Reject if the inbox has handled another."""
-        row = "work." + work.name
-        steps = ["work." + step for step in work.steps]
-        if not await self.add(row):
-            await self._touch(_ROW, row)
-            found = await self._select(_RANGE, row + ".", row + "/")
-            if row + ".done" in found:  # they are left over from another message with the same ID
-                await self._touch(_RANGE, row + ".", row + "/")
-            elif not found.issubset(steps):
-                raise Reject(
-                    "a message that this work sent before a restore or replay has been handled, and the work would "
-                    "now do something else: if it had only put this message off, remove the dead letter"
-                )
-        await self.add(row + ".done")
-        for step in steps:
-            await self.add(step, 1)  # so that clean deletes them last
+    def _lock_value(self) -> int:
+        return self._rows.marker if self._work.is_replayed else now()
 
+    def _with_locks(self, steps: list[str]) -> dict[Key, int]:
+        return {self._key(name): now() for step in reversed(steps) for name in (step.partition(".")[0], step)}
 
-def _lacks_work(id: str) -> Reject:
-    return Reject(
-        f"the inbox lacks the work that led to the ID {id!r}: after a restore, retry once the replay is "
-        "handled; otherwise send it again with a new ID"
-    )
+    def _existed(self, name: str) -> bool:
+        return self._key(name) not in self._rows.added
+
+    def _key(self, name: str) -> Key:
+        return self._rows.places, "work." + name
+
+    def _lacks_work(self) -> Reject:
+        return Reject(
+            f"the inbox lacks the work that led to the ID {self._id!r}: after a restore, retry once the replay is "
+            "handled; otherwise send it again with a new ID"
+        )

@@ -1,24 +1,24 @@
 """The inbox's own calls. The table in test/guarantees/database has what handlers do."""
 
+import ast
 import asyncio
 import contextlib
 import dataclasses
 import os
-import pathlib
+import pickle
 import sqlite3
 from datetime import UTC, datetime, timedelta
 from unittest import mock
 
 import asyncpg
 import oncemq.sql.aio
-import psycopg
+import psycopg.rows
 import psycopg2.extras
 import pytest
 import sqlalchemy.orm
 from oncemq import Message, Reject, RetryLater
 from oncemq._sections import decode, encode
-from oncemq.sql._database import Dialect, NoTransaction
-from oncemq.sql._effect import effect_of
+from oncemq.sql import NoTransaction
 from oncemq.sql._watch import Watch
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 
@@ -217,10 +217,10 @@ def test_drivers_connection_inside_a_session_is_refused_after_a_rollback(site):
     assert site.done() == []
 
 
-@pytest.mark.parametrize("site", ["sqlite-dbapi"], indirect=True)
+@pytest.mark.parametrize("site", ["sqlite-dbapi", "sqlite-autocommit"], indirect=True)
 def test_write_after_a_commit_does_not_lose_against_another_writer(site):
     rival = sqlite3.connect(site.engine.url.database, timeout=0, isolation_level=None)
-    check = Watch._check
+    check = Watch._ask
 
     async def check_and_write(*arguments, **options):
         await check(*arguments, **options)
@@ -231,7 +231,7 @@ def test_write_after_a_commit_does_not_lose_against_another_writer(site):
         db.commit()
         site.insert(db, message)
 
-    with contextlib.closing(rival), mock.patch.object(Watch, "_check", check_and_write):
+    with contextlib.closing(rival), mock.patch.object(Watch, "_ask", check_and_write):
         assert site.inbox.handle(site.db, ONE, work)
     assert 1 in site.done()
 
@@ -246,11 +246,58 @@ def test_pipeline_may_follow_a_commit(site):
     assert site.done() == [1, 2]
 
 
-def test_effect_of_a_text_ignores_its_strings_and_comments():
-    table = pathlib.Path(__file__).parents[3] / "oncesql/testdata/effects.txt"
-    for line in table.read_text().splitlines()[1:]:
-        database, effect, text = line.split(" ", 2)
-        assert effect_of(Dialect[database.upper()], text).name == effect.upper().replace("-", "_"), line
+@on_postgres
+@pytest.mark.parametrize("factory", [psycopg.rows.scalar_row, psycopg.rows.class_row(Message)])
+def test_row_factory_applies_only_to_the_programs_statements(site, factory):
+    site.db.row_factory = factory
+    assert [site.inbox.handle(site.db, ONE, site.insert) for _ in range(2)] == [True, False]
+    assert site.db.row_factory is factory
+
+
+@pytest.mark.parametrize("site", ["postgres-dbapi", "postgres-psycopg2", "postgres-session"], indirect=True)
+def test_id_and_name_may_have_any_characters(site):
+    text = "ü😀 '\\ %s ? :p0 $1 {table}; --\n"
+    inbox = oncemq.sql.Inbox(text)
+    assert [inbox.handle(site.db, Message(1, id=text), site.insert) for _ in range(2)] == [True, False]
+    assert site.ask("SELECT consumer || id FROM oncemq_inbox") == [text * 2]
+
+
+@on_postgres
+def test_connection_may_prepare_every_statement(site):
+    site.db.prepare_threshold = 0
+    assert [site.inbox.handle(site.db, ONE, site.insert) for _ in range(2)] == [True, False]
+
+
+@pytest.mark.parametrize("site", ["sqlite-dbapi"], indirect=True)
+def test_message_stays_plain_data_during_an_attempt(site, client):
+    def work(db, message):
+        tx.send(site.queue + ".out", message)
+        assert pickle.dumps(message) == before
+        assert Message(**ast.literal_eval(repr(vars(message)))) == message
+
+    client.send(site.queue, "1", duplicate_id="d")
+    with client.transaction() as tx:
+        message = tx.receive(site.queue, timeout=600)
+        before = pickle.dumps(message)
+        assert site.inbox.handle(site.db, message, work)
+
+
+@pytest.mark.parametrize("site", ["sqlite-dbapi"], indirect=True)
+@pytest.mark.parametrize("answers", [False, True])
+def test_lost_send_makes_a_dead_letter_unless_the_handler_answers_the_repeat(site, client, answers):
+    def handle(tx, message):
+        if site.inbox.handle(site.db, message, lambda *_: tx.send(out, "booked")):
+            raise RetryLater("the commit fails")
+        client.stop()
+        if answers:
+            tx.send(out, "booked earlier")
+
+    out = site.queue + ".out"
+    client.send(site.queue, "1")
+    client.consume(site.queue, handle)
+    with client.transaction() as tx:
+        message = tx.receive(out if answers else "DLQ." + site.queue, timeout=60)
+    assert message.body == ("booked earlier" if answers else "1")
 
 
 @on_postgres

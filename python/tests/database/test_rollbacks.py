@@ -11,7 +11,6 @@ import sqlalchemy.orm
 from oncemq import Message, Reject, RetryLater
 from oncemq._sections import decode, encode
 from oncemq.sql import NoTransaction
-from oncemq.sql._hooks import Hooks
 from oncemq.sql._watch import Watch
 from sqlalchemy.ext.asyncio import async_scoped_session, async_sessionmaker, create_async_engine
 
@@ -178,29 +177,13 @@ def test_rows_of_executemany_are_not_examined_one_by_one(site):
     def work(db, message):
         db.executemany("INSERT INTO done VALUES (?)", [[1]] * 100)
 
-    with mock.patch.object(Watch, "_before", autospec=True, side_effect=Watch._before) as before:
+    with mock.patch.object(Watch, "before", autospec=True, side_effect=Watch.before) as before:
         assert site.inbox.handle(site.db, ONE, work)
     assert (before.call_count, len(site.done())) == (0, 100)
 
 
 @on("sqlite-dbapi")
-def test_blob_may_be_written_until_a_rollback(site):
-    site.ask("INSERT INTO done (rowid, n) VALUES (1, x'00')")
-
-    def work(db, message):
-        if message.body == 2:
-            db.rollback()
-        with db.blobopen("done", "n", 1) as blob:
-            blob[0] = message.body
-
-    assert site.inbox.handle(site.db, ONE, work)
-    with pytest.raises(NoTransaction):
-        site.inbox.handle(site.db, Message(2, id="two"), work)
-    assert site.done() == [b"\1"]
-
-
-@on("sqlite-dbapi")
-def test_trace_callback_that_the_work_sets_does_not_replace_the_hook(site):
+def test_work_past_all_hooks_is_not_repeated_after_a_rollback(site):
     seen = []
 
     def work(db, message):
@@ -209,17 +192,35 @@ def test_trace_callback_that_the_work_sets_does_not_replace_the_hook(site):
         site.insert(db, message)
         db.commit()
 
-    with pytest.raises(NoTransaction):
-        site.inbox.handle(site.db, ONE, work)
-    assert (seen[0], site.done()) == ("ROLLBACK", [])
+    for _ in range(2):
+        with pytest.raises(Reject, match="may be committed"):
+            site.inbox.handle(site.db, ONE, work)
+    site.db.execute("SELECT 7")
+    assert (seen[-1], site.done()) == ("SELECT 7", [1])
 
 
-@on("sqlite-session")
-def test_unknown_driver_works_only_through_sqlalchemy(site):
-    with mock.patch.object(Hooks, "knows", return_value=False):
-        with pytest.raises(TypeError, match="through SQLAlchemy"):
-            site.inbox.handle(site.db, ONE, lambda db, message: db.connection().connection)
-        assert site.inbox.handle(site.db, ONE, site.insert)
+@on("postgres-dbapi", "postgres-session")
+def test_nor_is_work_that_follows_a_rollback_in_the_same_text(site):
+    def work(db, message):
+        site.run(db, f"SELECT 1; ROLLBACK; {INSERT}; COMMIT")
+        raise RetryLater("not now")
+
+    for _ in range(2):
+        with pytest.raises(Reject, match="may be committed"):
+            site.inbox.handle(site.db, ONE, work)
+    assert site.done() == [1]
+
+
+@on("postgres-dbapi", "postgres-psycopg2")
+def test_transaction_after_a_commit_may_have_its_own_settings(site):
+    def work(db, message):
+        site.insert(db, message)
+        db.commit()
+        site.run(db, "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE")
+        site.run(db, "SET LOCAL ROLE pg_monitor")
+        site.run(db, "SELECT 1")
+
+    assert [site.inbox.handle(site.db, ONE, work) for _ in range(2)] == [True, False]
 
 
 @on("sqlite-dbapi")

@@ -1,0 +1,125 @@
+"""What a program has done with a received message.
+
+The message itself is plain data. It has only a key, by which all of its copies in this process find one Delivery.
+"""
+
+import contextlib
+import os
+import weakref
+from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from ._lineage import Work
+    from ._message import Message
+
+_deliveries: weakref.WeakValueDictionary[str, "Delivery"] = weakref.WeakValueDictionary()  # by key
+
+
+class Arrival(NamedTuple):
+    """How a message has arrived. It carries this as a plain tuple."""
+
+    key: str
+    id: str
+    """Its duplicate ID, or else its message ID."""
+    message_id: str
+    """It counts if the program removes the duplicate ID."""
+    expired: bool
+    """Whether it has expired in another queue, as in a retry queue."""
+    deaths: str
+    """The moves that it has made, only for comparing. A replay adds none."""
+
+
+class Row:
+    """A row of an outbox that has a received ID. Its transaction may have been rolled back."""
+
+    def __init__(self, content: str, rows: list["Row"]) -> None:
+        self.content = content
+        self.stored: object = None
+        """What the outbox needs to find that out."""
+        self._rows = rows
+        rows.append(self)
+
+    def rivals(self) -> list["Row"]:
+        """Return the rows with the same ID and address, and other content."""
+        return [row for row in self._rows if row.content != self.content]
+
+    def forget(self) -> None:
+        """Note that the row will never be committed."""
+        with contextlib.suppress(ValueError):
+            self._rows.remove(self)
+
+
+class TransactionSends:
+    """The sends of a transaction, as the messages that it consumes see them."""
+
+    count = 0
+    ended = False
+    on_send: Callable[[], None] | None = None
+    work: "Work | None" = None  # that of an inbox's function that runs for one of those
+    unanswered = ""  # why its message must be rejected, unless the transaction sends something from now on
+
+    def add(self) -> None:
+        """Note one more."""
+        self.count += 1
+        self.unanswered = ""
+        if self.on_send:
+            self.on_send()
+
+
+class Delivery:
+    """The state of one delivery, which lasts as long as any copy of its message."""
+
+    consumed = False  # a transaction of this process has received it
+    inbox_calls = 0
+    likely_retries = 0  # those of inbox_calls that followed a failed one, with another connection
+    retry_by: object = None  # the caller whose next call of an inbox would repeat the last
+    random_key = ""  # that of the messages which are sent after record
+    work_has_sent = False  # an inbox's function has sent in the transaction that consumes it
+    working = ""  # while an inbox's function runs, the note of its inbox's row
+    taken = False  # an inbox has handled or recorded it
+    early_work: "Work | None" = None  # for its sends before that
+    recorded_work: "Work | None" = None  # that of the last of recorded
+
+    def __init__(self, arrival: Arrival, unfinished: bool) -> None:
+        self.arrival = arrival
+        self.unfinished = unfinished  # its work may be done in part, although it does not count as redelivered
+        self.process = os.getpid()
+        self.tx_sends = TransactionSends()  # shared with the transaction that consumes it
+        self.recorded: list[str] = []  # the notes of the rows that record has added; a rollback may have removed them
+        self.rows: dict[str, list[Row]] = {}  # by address
+        self.sent: dict[str, list[str]] = {}  # by address, the hash of each part
+
+    @contextlib.contextmanager
+    def in_function(self, note: str, work: "Work | None") -> Iterator[None]:
+        """Note that an inbox's function runs in the block, for the row with that note."""
+        sends = self.tx_sends.count
+        self.working = note
+        self.tx_sends.work = work
+        try:
+            yield
+        finally:
+            self.working = ""
+            self.tx_sends.work = None
+            self.work_has_sent |= self.tx_sends.count > sends
+
+
+def new_key() -> str:
+    """Return the key of a new Arrival."""
+    return os.urandom(12).hex()
+
+
+def delivery_of(message: "Message") -> Delivery | None:
+    """Return the state of a received message or a copy of one."""
+    if not isinstance(message._uses, tuple):
+        return None
+    return _deliveries.get(message._uses[0]) or hold_delivery(message, Arrival(*message._uses))
+
+
+def hold_delivery(message: "Message", arrival: Arrival, unfinished: bool = True) -> Delivery:
+    """Keep the state while the message exists. One that has come from elsewhere may have been tried there."""
+    delivery = _deliveries.setdefault(arrival.key, Delivery(arrival, unfinished))
+    delivery.unfinished |= delivery.process != os.getpid()
+    message._uses = tuple(arrival)
+    weakref.finalize(message, id, delivery).atexit = False  # it keeps its arguments alive
+    return delivery

@@ -1,0 +1,21 @@
+"""The only uses of other libraries' private attributes. Without the attribute, each function does nothing."""
+
+import contextlib
+from typing import Any
+
+
+def pool_of(db: object) -> Any:
+    """Return the pool of psycopg or asyncpg that has lent db, or None. A connect function may hide that pool."""
+    return getattr(getattr(db, "_holder", db), "_pool", None)
+
+
+def behind_asyncpg_proxy(db: object) -> object:
+    """Return the connection that a pool lends each time in a new proxy."""
+    return getattr(db, "_con", db)
+
+
+def stop_asyncpg_cache(connection: Any) -> None:
+    """Have the effect of statement_cache_size=0, for the scenario race with asyncpg behind PgBouncer."""
+    with contextlib.suppress(AttributeError):
+        connection._stmt_cache.set_max_size(0)
+        connection._stmt_cache_enabled = False

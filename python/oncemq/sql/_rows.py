@@ -1,0 +1,201 @@
+"""The statements on an inbox's table. On PostgreSQL, a new message takes one round trip to claim, and one to finish.
+
+Neither of these reads the table, because at SERIALIZABLE a read would conflict with the inserts of other messages.
+"""
+
+import enum
+import secrets
+import time
+from collections.abc import Iterable
+from typing import Any
+
+from .._handler import Fatal
+from ._classify import has_sqlstate
+from ._database import Database, Dialect, Statement, text_of
+from ._table import Table
+
+UNFINISHED = 1 << 62  # the lowest marker
+
+Key = tuple[str, str]
+"""The columns consumer and id."""
+
+_ROW = " WHERE consumer = ? AND id = ?"
+_INSERT = "INSERT {ignore} INTO {table} (consumer, id, handled_at) "
+_UPDATE = "UPDATE {table} SET handled_at = ?" + _ROW
+_VALUES = "CAST(? AS text), CAST(? AS text), CAST(? AS bigint)"
+_SESSION = "current_setting('role') AS who, current_setting('search_path') AS path, txid_current() AS txid"
+# The work may have set a tenant's role or search path, which hides the table. Its deferred triggers need both again.
+_ENTER = """SELECT set_config('oncesql.role', current_setting('role'), true) AS old_role,
+    set_config('oncesql.path', current_setting('search_path'), true) AS old_path,
+    set_config('role', ?, true) AS who, set_config('search_path', ?, true) AS path"""
+# Without the marker, this divides by zero. Only an error undoes the inserts if the work has left no transaction open.
+_FINISH = """WITH done AS (INSERT INTO {table} AS t (consumer, id, handled_at) VALUES {rows}
+    ON CONFLICT (consumer, id) DO UPDATE SET handled_at = ? WHERE t.handled_at = ? RETURNING id, handled_at)
+SELECT 1 / count(*) AS marker_was_there, set_config('role', NULLIF(current_setting('oncesql.role'), ''), true) AS who,
+    set_config('search_path', current_setting('oncesql.path'), true) AS path
+FROM done WHERE id = ? AND handled_at <> ?"""
+_DIVISION_BY_ZERO = "22012"
+
+
+class Lock(enum.Enum):
+    """How a query locks its rows, on PostgreSQL and on MySQL."""
+
+    LATEST = ("", " LOCK IN SHARE MODE")
+    """MySQL needs a lock to read what was committed after its snapshot."""
+    SHARED = (" FOR SHARE", " LOCK IN SHARE MODE")
+    EXCLUSIVE = (" FOR UPDATE", " FOR UPDATE")
+
+    def clause(self, dialect: Dialect) -> str:
+        """Return the end of the query."""
+        postgres, mysql = self.value
+        return {Dialect.POSTGRES: postgres, Dialect.MYSQL: mysql}.get(dialect, "")
+
+
+def now() -> int:
+    """Return the ms since 1970."""
+    return time.time_ns() // 1_000_000
+
+
+class Rows:
+    """The table as one attempt sees it. places is the consumer of all rows but the ID row."""
+
+    def __init__(self, table: Table, places: str, marks: bool) -> None:
+        self.table = table
+        self.places = places
+        self.marks = marks
+        self.marker = UNFINISHED + secrets.randbits(62) if marks else now()
+        """What the attempt's own rows hold at first."""
+        self.added: set[Key] = set()
+        self._marked: list[Key] = []
+        self._scope: list[str | int] = []  # PostgreSQL's role and search path before the work
+        self._transaction_id = 0
+
+    async def claim(self, database: Database, key: Key, further: dict[Key, int]) -> bool:
+        """Insert the ID row, and return whether it is new. Only then insert the further rows."""
+        if database.dialect is Dialect.POSTGRES:
+            role, path, self._transaction_id = await self._add_at_once(database, {key: self.marker} | further, True)
+            self._scope = [text_of(role), text_of(path)]
+            return key in self.added
+        if database.dialect is Dialect.MYSQL and self.marks:  # the work may run USE
+            schema = (await database.execute("SELECT COALESCE(DATABASE(), '')")).rows[0][0]
+            self.table = self.table.pinned_to(text_of(schema))
+        await self.add(database, {key: self.marker})
+        if key in self.added:
+            await self.add(database, further)
+        return key in self.added
+
+    async def add(self, database: Database, rows: dict[Key, int]) -> None:
+        """Insert those of the rows that are missing, in their order, and note them in added."""
+        if database.dialect is Dialect.POSTGRES and len(rows) > 1:
+            await self._add_at_once(database, rows, if_first_is_new=False)
+            return
+        for key, at in rows.items():
+            if await self._insert(database, key, at):
+                self._note_added(key, at)
+
+    async def _add_at_once(self, database: Database, rows: dict[Key, int], if_first_is_new: bool) -> tuple[Any, ...]:
+        """Return the values of _SESSION. Each row has its own INSERT, because RETURNING id needs a further right."""
+        inserts, results = [], []
+        for number in range(len(rows)):
+            source = " FROM r0" if number and if_first_is_new else ""
+            inserts.append(f"r{number} AS ({_INSERT}SELECT {_VALUES}{source} {{if_new}} RETURNING 1)")
+            results.append(f"EXISTS (SELECT FROM r{number}) AS new{number}")
+        statement = f"WITH {', '.join(inserts)} SELECT {', '.join(results)}, {_SESSION}"
+        found = (await self.table.run(database, statement, *_flat(rows))).rows
+        if not found:  # as in psycopg's pipeline mode
+            raise Fatal("the database connection does not report how many rows a statement has changed")
+        for (key, at), is_new in zip(rows.items(), found[0], strict=False):
+            if is_new:
+                self._note_added(key, at)
+        return found[0][len(rows) :]
+
+    async def _insert(self, database: Database, key: Key, at: int) -> bool:
+        changed = (await self.table.run(database, _INSERT + "VALUES (?, ?, ?) {if_new}", *key, at)).changed
+        if changed not in (0, 1):
+            raise Fatal("the database connection does not report how many rows a statement has changed")
+        return changed == 1
+
+    def _note_added(self, key: Key, at: int) -> None:
+        self.added.add(key)
+        if at >= UNFINISHED:
+            self._marked.append(key)
+
+    async def update(self, database: Database, key: Key, at: int) -> None:
+        """Set a row's time or marker, which locks it."""
+        await self.table.run(database, _UPDATE, at, *key)
+        if at >= UNFINISHED:
+            self._marked.append(key)
+
+    async def withdraw(self, database: Database, keys: Iterable[Key]) -> None:
+        """Give added rows a name that means nothing. Only clean has the right to delete."""
+        rename = "UPDATE {table} SET consumer = ?, id = ?" + _ROW
+        for key in self.added.intersection(keys):
+            await self.table.run(database, rename, self.places, "ended." + secrets.token_hex(16), *key)
+
+    async def has(self, database: Database, key: Key) -> bool:
+        """Try to insert the row. A query would not wait for another insert, and on MySQL it would lock a gap."""
+        await database.execute("SAVEPOINT oncemq_probe")
+        is_new = await self._insert(database, key, now())
+        await database.execute("ROLLBACK TO SAVEPOINT oncemq_probe")
+        return not is_new
+
+    async def read(self, database: Database, key: Key, lock: Lock = Lock.LATEST) -> int:
+        """Return a row's time or marker, or 0 if it is missing."""
+        return max((await self._select(database, _ROW, key, lock)).values(), default=0)
+
+    async def below(self, database: Database, prefix: str) -> dict[str, int]:
+        """Return the rows whose id starts with the prefix and a dot."""
+        condition = " WHERE consumer = ? AND id > ? AND id < ?"
+        return await self._select(database, condition, (self.places, prefix + ".", prefix + "/"))
+
+    async def has_other_markers(self, database: Database) -> bool:
+        """Return whether the function of another attempt has committed, and has not finished."""
+        condition = " WHERE consumer = ? AND handled_at >= ? AND handled_at <> ? LIMIT 1"
+        return bool(await self._select(database, condition, (self.places, UNFINISHED, self.marker)))
+
+    async def _select(
+        self, database: Database, condition: str, arguments: Iterable[object], lock: Lock = Lock.LATEST
+    ) -> dict[str, int]:
+        query = "SELECT id, handled_at FROM {table}" + condition + lock.clause(database.dialect)
+        return {text_of(id): at for id, at in (await self.table.run(database, query, *arguments)).rows}
+
+    async def has_marker(self, database: Database, key: Key) -> bool:
+        """Return whether the transaction of the claim is still open, or was committed."""
+        if database.dialect is Dialect.POSTGRES:  # this works with any role
+            status = await database.execute("SELECT txid_status(?) <> 'aborted'", self._transaction_id)
+            return bool(status.rows[0][0])
+        if database.dialect is Dialect.SQLITE:
+            driver = await database.driver()
+            # A transaction that has only read fails to write if another has written meanwhile.
+            if driver.in_transaction or await database.autocommits():
+                return await self._replace_marker(database, key, self.marker)
+        return await self.read(database, key) == self.marker
+
+    async def finish(self, database: Database, key: Key, closing: dict[Key, int]) -> bool:
+        """Replace the markers and add the closing rows, or return False if the row with that key has no marker."""
+        if database.dialect is Dialect.POSTGRES:
+            return await self._finish_at_once(database, key, dict.fromkeys(self._marked, self.marker) | closing)
+        at = now()
+        for each in self._marked:
+            if not await self._replace_marker(database, each, at) and each == key:
+                return False
+        await self.add(database, closing)
+        return True
+
+    async def _replace_marker(self, database: Database, key: Key, at: int) -> bool:
+        return (await self.table.run(database, _UPDATE + " AND handled_at = ?", at, *key, self.marker)).changed == 1
+
+    async def _finish_at_once(self, database: Database, key: Key, rows: dict[Key, int]) -> bool:
+        text = self.table.fill(database.dialect, _FINISH.replace("{rows}", ", ".join(["(?, ?, ?)"] * len(rows))))
+        finish = Statement(text, [*_flat(rows), now(), self.marker, key[1], self.marker])
+        try:
+            await database.execute_together(Statement(_ENTER, self._scope), finish)
+        except Exception as error:
+            if not has_sqlstate(error, _DIVISION_BY_ZERO):
+                raise
+            return False
+        return True
+
+
+def _flat(rows: dict[Key, int]) -> list[str | int]:
+    return [value for key, at in rows.items() for value in (*key, at)]

@@ -1,0 +1,37 @@
+"""The examples that the clients of all languages share."""
+
+import json
+import pathlib
+import sqlite3
+import unittest
+
+from oncemq._identity import Onward, Place, Sending, decide
+from oncemq.sql._classify import is_transient
+
+
+def driver_error(example):
+    """Return an error with the shape that the database's usual driver gives it."""
+    if example["database"] == "postgresql":
+        return type("Error", (Exception,), {"__module__": "psycopg", "sqlstate": example["state"]})()
+    if example["database"] == "mysql":
+        return type("Error", (Exception,), {"__module__": "pymysql"})(example["number"])
+    error = sqlite3.Error(example["text"])
+    error.sqlite_errorcode = example["number"]
+    return error
+
+
+class Examples(unittest.TestCase):
+    def read(self, file):
+        examples = json.loads((pathlib.Path(__file__).parents[2] / "testdata" / file).read_text())
+        self.assertTrue(examples)
+        return examples
+
+    def test_identity_of_a_message_that_is_sent_on(self):
+        for example in self.read("identity.json"):
+            name, want = example.pop("name"), example.pop("want")
+            example["place"] = Place(**{"address": ""} | example["place"])
+            self.assertEqual(decide(Sending(**example)), Onward(**want), name)
+
+    def test_sql_errors_that_count_a_failure(self):
+        for example in self.read("sql-errors.json"):
+            self.assertEqual(is_transient(driver_error(example)), not example.get("counts"), example["name"])
