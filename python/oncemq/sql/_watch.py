@@ -69,15 +69,14 @@ class Watch:
                 return
         elif is_idle(await database.driver()):
             self.note_end()
-        is_postgres = database.dialect is Dialect.POSTGRES
         if database.dialect is Dialect.MYSQL:
             await self._before_on_mysql(database, "CALL" if rolls_back else verb)
-        elif is_postgres and verb in ("BEGIN", "START", "SET") and not (is_script or self._in_script):
+        elif verb in ("BEGIN", "START", "SET") and not (is_script or self._in_script):
             return  # it writes nothing, and may have to be the first of its transaction
         elif self._must_ask:
             await self._ask(database)
         self.check()
-        self._in_script = is_script and (rolls_back or self.sees_rollbacks) and is_postgres
+        self._in_script = is_script and (rolls_back or self.sees_rollbacks) and database.dialect is Dialect.POSTGRES
         if rolls_back or verb in ("COMMIT", "END"):
             self.note_end()
 
