@@ -1,7 +1,7 @@
 """An inbox and an outbox, which make a database change happen once for each message, and the other way round.
 
-They use the same tables as Go's oncesql, on PostgreSQL, MariaDB or SQLite. Each argument db is a DB-API connection, a
-SQLAlchemy Session or Connection, or a Django connection. oncemq.sql.aio has the same for asyncio.
+They use the same tables as Go's oncesql, on PostgreSQL, MySQL, MariaDB or SQLite. Each argument db is a DB-API
+connection, a SQLAlchemy Session or Connection, or a Django connection. oncemq.sql.aio has the same for asyncio.
 """
 
 from ._database import NoTransaction

@@ -30,6 +30,16 @@ _AsyncWork = Callable[[_DB, Message], Awaitable[object]]
 _Handler = Callable[[object, Message], None]
 _AsyncHandler = Callable[[object, Message], Awaitable[None]]
 
+_COLUMNS = "consumer {key} NOT NULL, id {key} NOT NULL, handled_at BIGINT NOT NULL, PRIMARY KEY (consumer, id)"
+_INDEX = "{index}_age ON {table} (consumer, handled_at)"
+
+
+def _definitions(dialect: Dialect) -> dict[str, str]:
+    table = "CREATE TABLE IF NOT EXISTS {table} (" + _COLUMNS
+    if dialect is Dialect.MYSQL:  # it would refuse the second of two workers that create an index
+        return {"{base}": table + ", INDEX {index}_age (consumer, handled_at)) {engine}"}
+    return {"{base}": table + ")", "{index}_age": "CREATE INDEX IF NOT EXISTS " + _INDEX}
+
 
 def _note_caller(message: Message, caller: object) -> None:
     """Give a repeated call the number of the last, so that work has one name however often the program tries it."""
@@ -66,13 +76,19 @@ class _Core:
         self._table = Table(table)
         self._late_sends = LateSends(consumer)
 
+    def ddl(self, database: str) -> list[str]:
+        """Return the statements that create the table, for a migration tool. They end without a semicolon.
+
+        database is "postgresql", "mariadb", "mysql" or "sqlite". Any other raises TypeError.
+        """
+        dialect = Dialect.named(database)
+        return [self._table.fill(dialect, template) for template in _definitions(dialect).values()]
+
     async def _create_table(self, db: Any) -> None:
-        columns = "(consumer {key} NOT NULL, id {key} NOT NULL, handled_at BIGINT NOT NULL, PRIMARY KEY (consumer, id))"
-        definitions = {
-            "{base}": "CREATE TABLE IF NOT EXISTS {table} " + columns + " {engine}",
-            "{index}_age": "CREATE INDEX IF NOT EXISTS {index}_age ON {table} (consumer, handled_at)",
-        }
-        await self._table.create(adapt(db, self._awaited), definitions)
+        database = adapt(db, self._awaited)
+        definitions = _definitions(database.dialect)
+        definitions.setdefault("{index}_age", "CREATE INDEX /*M! IF NOT EXISTS */ " + _INDEX)  # for a table without it
+        await self._table.create(database, definitions)
 
     def _handler(self, connect: Callable[[], Any], work: _Work[Any]) -> Callable[[object, Message], Any]:
         check_handler(work, self._awaited, "(db, message)")

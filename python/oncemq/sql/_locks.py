@@ -39,9 +39,13 @@ _HAZARDS = {
     },
     Dialect.MYSQL: {
         "SHOW GLOBAL VARIABLES WHERE Variable_name = 'wsrep_on' AND Value = 'ON'": "the server is a Galera node",
-        "SELECT 1 FROM DUAL WHERE @@read_only NOT IN ('0', 'OFF')": "the server is read-only",
+        "SELECT 1 FROM DUAL WHERE CAST(@@read_only AS CHAR) NOT IN ('0', 'OFF')": "the server is read-only",
         "SHOW GLOBAL STATUS WHERE Variable_name = 'Slaves_running' AND Value <> '0'": "the server is a replica",
-        "SHOW ALL SLAVES STATUS": "the server is a stopped replica",
+        # MariaDB runs only the first comment, and MySQL only the second.
+        "SHOW /*M! ALL SLAVES */ /*!80000 REPLICA */ STATUS": "the server is a running or stopped replica",
+        "SHOW GLOBAL VARIABLES WHERE Variable_name = 'group_replication_single_primary_mode' AND Value = 'OFF'": (
+            "the server's replication group is multi-primary"
+        ),
     },
     Dialect.SQLITE: {},
 }

@@ -20,7 +20,7 @@ from ._outbox_schema import OutboxTable
 from ._outbox_status import OutboxStatus, read_status
 from ._relay import Relay
 
-_SMALL = 4 << 10  # bytes of a message that is assumed to fit into a MariaDB packet
+_SMALL = 4 << 10  # bytes of a message that is assumed to fit into a MySQL packet
 _STATEMENT = 1 << 10  # bytes of such a packet for the rest of the statement
 
 
@@ -37,6 +37,13 @@ class OutboxCore:
         self._notify = notify
         self._single_writer = single_writer
         self._locks_checked = False
+
+    def ddl(self, database: str) -> list[str]:
+        """Return the statements that create a new outbox, for a migration tool. They end without a semicolon.
+
+        database is "postgresql", "mariadb", "mysql" or "sqlite". Any other raises TypeError.
+        """
+        return self._table.ddl(Dialect.named(database))
 
     async def _add(
         self, db: Any, address: str, message: Message | str | bytes, duplicate_id: str | None, awaited: bool = False
@@ -131,7 +138,7 @@ class Outbox(OutboxCore):
 
 
 async def _check_size(database: Database, size: int) -> None:
-    """Refuse a message that MariaDB would answer by closing the connection. Escaping can double its size."""
+    """Refuse a message that MySQL would answer by closing the connection. Escaping can double its size."""
     if database.dialect is Dialect.MYSQL and size > _SMALL:
         packet = (await database.execute("SELECT @@max_allowed_packet")).rows[0][0]
         if (needed := 2 * size + _STATEMENT) > packet:

@@ -26,10 +26,21 @@ _WORDS = {
     },
 }
 
-# Every table is created in the old form first. The database fills the new columns, so all writers use the same INSERT.
+_CREATE = "CREATE TABLE IF NOT EXISTS {table} (seq {serial}, order_key BIGINT NOT NULL, message {bytes} NOT NULL"
+_MYSQL_TABLES = {
+    "{base}": _CREATE + ", added_at BIGINT NOT NULL DEFAULT {now}, blocked_address {key} NOT NULL DEFAULT '', "
+    "blocked_reason {key} NOT NULL DEFAULT '', blocked_group BIGINT, INDEX {base}_blocked (blocked_address, seq), "
+    "INDEX {base}_groups (blocked_group, seq)) {engine}",
+    # It gets all its rows now: transactions that wait for a row whose insert is rolled back would deadlock.
+    "{base}_locks": "CREATE TABLE IF NOT EXISTS {table}_locks (slot INT PRIMARY KEY) {engine} "
+    "WITH RECURSIVE bytes (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM bytes WHERE n < 255) "
+    "SELECT -1 AS slot UNION ALL SELECT a.n * 256 + b.n FROM bytes AS a, bytes AS b ORDER BY slot",
+}
+
+# PostgreSQL's and SQLite's tables are created in the old form first. MySQL never had that form, but MariaDB did.
+# The database fills the new columns, so all writers use the same INSERT.
 _UPGRADES = {
     Dialect.POSTGRES: [
-        "SET LOCAL lock_timeout = '2s'",  # writers queue up behind a waiting ALTER
         "ALTER TABLE {table} ADD added_at BIGINT NOT NULL DEFAULT {now}, "
         "ADD blocked_address {key} NOT NULL DEFAULT '', "
         "ADD blocked_reason {key} NOT NULL DEFAULT '', ADD blocked_group BIGINT",
@@ -76,6 +87,10 @@ _MAY_UPDATE = {
 }
 
 
+def _definitions(dialect: Dialect) -> dict[str, str]:
+    return _MYSQL_TABLES if dialect is Dialect.MYSQL else {"{base}": _CREATE + ")"}
+
+
 class OutboxTable(Table):
     """An outbox's table. Its templates may also contain the outbox's own words."""
 
@@ -84,18 +99,15 @@ class OutboxTable(Table):
             template = template.replace(word, meaning)
         return super().fill(dialect, template)
 
+    def ddl(self, dialect: Dialect) -> list[str]:
+        """Return the statements that create the table in its current form."""
+        upgrades = [] if dialect is Dialect.MYSQL else _UPGRADES[dialect]
+        return [self.fill(dialect, template) for template in (*_definitions(dialect).values(), *upgrades)]
+
     async def set_up(self, database: Database) -> None:
         """Create or upgrade the table if necessary, and commit."""
-        columns = "(seq {serial}, order_key BIGINT NOT NULL, message {bytes} NOT NULL)"
-        definitions = {"{base}": "CREATE TABLE IF NOT EXISTS {table} " + columns + " {engine}"}
-        if database.dialect is Dialect.MYSQL:
-            # It gets all its rows now: transactions that wait for a row whose insert is rolled back would deadlock.
-            definitions["{base}_locks"] = (
-                "CREATE TABLE IF NOT EXISTS {table}_locks (slot INT PRIMARY KEY) {engine} "
-                "SELECT CAST(seq AS SIGNED) - 1 AS slot FROM seq_0_to_65536"
-            )
         async with database.transaction():  # only one, because SQLAlchemy's engine.begin allows no second
-            await self.create_missing(database, definitions)
+            await self.create_missing(database, _definitions(database.dialect))
             if not await self.is_upgraded(database):
                 await self._try_upgrade(database)
 
@@ -114,6 +126,8 @@ class OutboxTable(Table):
         try:
             await self.run(database, _UPGRADE_LOCKS[database.dialect])
             if not await self.is_upgraded(database):
+                if database.dialect is Dialect.POSTGRES:  # writers queue up behind a waiting ALTER
+                    await database.execute("SET LOCAL lock_timeout = '2s'")
                 for template in _UPGRADES[database.dialect]:
                     await self.run(database, template)
         except Exception as error:

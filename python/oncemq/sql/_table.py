@@ -2,11 +2,10 @@
 
 import re
 
-from .._errors import Error
 from ._classify import mysql_number
 from ._database import Database, Dialect, Result
 
-# Keys compare byte by byte. MariaDB's text types would treat "a", "A" and "a " as equal.
+# Keys compare byte by byte. MySQL's text types would treat "a", "A" and "a " as equal.
 _WORDS = {
     Dialect.POSTGRES: {
         "key": 'TEXT COLLATE "C"',
@@ -53,7 +52,7 @@ class Table:
         self._names = {"table": name, "index": index, "schema": schema, "prefix": schema + dot, "base": base}
 
     def pinned_to(self, schema: str) -> "Table":
-        """Return a table that MariaDB looks for in that database, unless its name has one."""
+        """Return a table that MySQL looks for in that database, unless its name has one."""
         if "." in self.name or re.search("[`?%:]", schema):  # drivers would take these for placeholders or quotes
             return self
         pinned = Table(self.name)
@@ -84,10 +83,6 @@ class Table:
 
         It asks the catalogue first, because IF NOT EXISTS still needs a permission, and waits for a table lock.
         """
-        if database.dialect is Dialect.MYSQL:
-            version = (await database.execute("SELECT version()")).rows[0][0]
-            if "MariaDB" not in version:
-                raise Error(f"the database is MySQL {version}: want PostgreSQL, MariaDB or SQLite")
         for name, definition in definitions.items():
             if database.dialect is Dialect.POSTGRES and not await self._exists(database, name):
                 # PostgreSQL refuses the second of two concurrent CREATEs.

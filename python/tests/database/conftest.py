@@ -1,6 +1,7 @@
 """Each way to reach each database.
 
-test/guarantees/database starts the servers, and sets $POSTGRES and, in the long form, $MARIADB to their URLs.
+test/guarantees/database starts the servers, and sets $POSTGRES to its URL. The long form also sets $MARIADB, $MYSQL
+and $MYSQL8.
 """
 
 import contextlib
@@ -9,6 +10,7 @@ import os
 import sqlite3
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 import django.conf
 import django.db
@@ -26,10 +28,13 @@ _channel.SILENCE = 120  # a silent node is only slow, and a failover would end a
 directory = tempfile.TemporaryDirectory()
 SQLITE = directory.name + "/db"
 POSTGRES = sqlalchemy.make_url(os.environ["POSTGRES"]).set(drivername="postgresql+psycopg")
-MARIADB = sqlalchemy.make_url(os.environ.get("MARIADB", "mysql+pymysql:///absent"))
+MYSQLS = {
+    kind: sqlalchemy.make_url(os.environ.get(kind.upper(), "mysql+pymysql:///absent"))
+    for kind in ("mariadb", "mysql", "mysql8")
+}
 ENGINES = {
     "postgres": sqlalchemy.create_engine(POSTGRES),
-    "mariadb": sqlalchemy.create_engine(MARIADB),
+    **{kind: sqlalchemy.create_engine(url) for kind, url in MYSQLS.items()},
     "sqlite": sqlalchemy.create_engine("sqlite:///" + SQLITE, connect_args={"timeout": 60}),
 }
 pymysql.install_as_MySQLdb()
@@ -37,7 +42,10 @@ django.conf.settings.configure(
     DATABASES={
         "default": {},
         "sqlite": {"ENGINE": "django.db.backends.sqlite3", "NAME": SQLITE, "OPTIONS": {"timeout": 60}},
-        "mariadb": {"ENGINE": "django.db.backends.mysql", "NAME": MARIADB.database, "OPTIONS": dict(MARIADB.query)},
+        **{
+            kind: {"ENGINE": "django.db.backends.mysql", "NAME": url.database, "OPTIONS": dict(url.query)}
+            for kind, url in MYSQLS.items()
+        },
         "postgres": {
             "ENGINE": "django.db.backends.postgresql",
             "NAME": POSTGRES.database,
@@ -54,16 +62,16 @@ def with_psycopg2(autocommit):
     return connection
 
 
-def with_pymysql(**options):
-    return pymysql.connect(database=MARIADB.database, **MARIADB.query, **options)
+def with_pymysql(kind, **options):
+    return pymysql.connect(database=MYSQLS[kind].database, **MYSQLS[kind].query, **options)
 
 
 WAYS = {
     "postgres-dbapi": lambda: psycopg.connect(os.environ["POSTGRES"], row_factory=psycopg.rows.dict_row),
     "postgres-psycopg2": lambda: with_psycopg2(False),
     "postgres-autocommit": lambda: with_psycopg2(True),
-    "mariadb-dbapi": lambda: with_pymysql(cursorclass=pymysql.cursors.DictCursor),
-    "mariadb-autocommit": lambda: with_pymysql(autocommit=True),
+    **{f"{kind}-dbapi": partial(with_pymysql, kind, cursorclass=pymysql.cursors.DictCursor) for kind in MYSQLS},
+    **{f"{kind}-autocommit": partial(with_pymysql, kind, autocommit=True) for kind in MYSQLS},
     "sqlite-dbapi": lambda: sqlite3.connect(SQLITE, timeout=60),
     "sqlite-autocommit": lambda: sqlite3.connect(SQLITE, timeout=60, isolation_level=None),
     **{f"{kind}-session": sqlalchemy.orm.sessionmaker(engine) for kind, engine in ENGINES.items()},
@@ -131,8 +139,9 @@ def cluster():
 
 @pytest.fixture(params=WAYS if nodes.LONG else FAST_WAYS)
 def site(request, cluster):
-    if request.param.startswith("mariadb") and "MARIADB" not in os.environ:
-        pytest.skip("only the long form starts MariaDB")
+    kind = request.param.partition("-")[0]
+    if kind in MYSQLS and kind.upper() not in os.environ:
+        pytest.skip("only the long form starts MariaDB and MySQL")
     site = Site(request.param)
     yield site
     site.db.close()

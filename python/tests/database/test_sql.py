@@ -15,7 +15,7 @@ WAIT = 60
 ONE = Message(1, id="one")
 
 
-def on(kinds="postgres mariadb sqlite", apis="dbapi"):
+def on(kinds="postgres mariadb mysql mysql8 sqlite", apis="dbapi"):
     ways = [f"{kind}-{api}" for kind in kinds.split() for api in apis.split()]
     return pytest.mark.parametrize("site", ways, indirect=True)
 
@@ -52,7 +52,7 @@ def test_similar_ids_differ_until_they_are_cleaned(site):
     assert site.inbox.clean(site.db, datetime.now(UTC) + timedelta(days=1)) == 9
 
 
-@on("postgres mariadb")
+@on("postgres mariadb mysql")
 def test_workers_may_create_a_table_of_a_schema_at_the_same_time(site, pool):
     def create(worker):
         with site.engine.begin() as connection:
@@ -149,6 +149,19 @@ def test_mistake_in_connect_ends_the_relay(site, client):
 
 
 @on()
+def test_printed_ddl_makes_tables_that_work(site, client, pool):
+    inbox, outbox = Inbox("c", table="printed_in"), Outbox(table="printed_out")
+    database = {"postgres": "postgresql", "mysql8": "mysql"}.get(site.kind, site.kind)
+    for statement in inbox.ddl(database) + outbox.ddl(database):
+        site.ask(statement)
+    assert inbox.handle(site.db, ONE, lambda db, _: outbox.add(db, site.queue, Message("x", group_id="g")))
+    with site.transaction() as db:
+        assert outbox.status(db).rows == 1
+    pool.submit(outbox.relay, client, site.connect)
+    assert bodies(take(client, site.queue, 1)) == ["x"]
+
+
+@on("postgres mariadb sqlite")
 def test_workers_may_upgrade_an_outbox_at_the_same_time(site, pool):
     def upgrade(worker):
         with site.engine.begin() as connection:
