@@ -36,7 +36,9 @@ func classify(err error, disconnected bool) error {
 	if err == nil || errors.Is(err, oncemq.ErrRetryLater) || errors.Is(err, oncemq.ErrRejected) {
 		return err
 	}
-	if code, ok := codeOf(err); ok && code.transient() || !ok && (disconnected || isConnectionError(err)) {
+	code, answered := codeOf(err)
+	lost := !answered && (disconnected || isConnectionError(err))
+	if lost || code.transient() {
 		return environmental(err)
 	}
 	return err
@@ -189,8 +191,9 @@ const (
 func (c errorCode) transient() bool {
 	switch {
 	case c.dialect == sqlite:
-		return slices.Contains(transientSQLite, c.number) || c.number == 1 && (strings.Contains(c.text, "no such table") ||
-			strings.Contains(c.text, "no such column") || strings.Contains(c.text, "has no column named"))
+		missing := strings.Contains(c.text, "no such table") || strings.Contains(c.text, "no such column") ||
+			strings.Contains(c.text, "has no column named")
+		return slices.Contains(transientSQLite, c.number) || (c.number == 1 && missing)
 	case c.number == mariadbPacketTooLarge:
 		return false
 	case c.number == mariadbWrongXAState:
@@ -205,10 +208,28 @@ func (c errorCode) noTransaction() bool {
 	const mariadbNoSuchSavepoint = 1305
 	switch c.dialect {
 	case postgres:
-		return c.state == "25P01" || c.state == "25P02" || c.state == "3B001"
+		return c.state == "25P01" || c.state == postgresAborted || c.state == "3B001"
 	case mariadb:
-		return c.number == mariadbNoSuchSavepoint || c.number == mariadbWrongXAState && c.transient()
+		return c.number == mariadbNoSuchSavepoint || (c.number == mariadbWrongXAState && c.transient())
 	default:
 		return strings.Contains(c.text, "no such savepoint")
 	}
 }
+
+// postgresAborted is the SQLSTATE of each statement that follows a failed one. The transaction is still open.
+const postgresAborted = "25P02"
+
+// rollsBack reports whether the database itself may end a transaction with this error.
+func (c errorCode) rollsBack() bool {
+	const sqliteGeneral = 1
+	if c.dialect == sqlite {
+		return c.number != sqliteGeneral
+	}
+	return strings.HasPrefix(c.state, "40") || slices.Contains([]int64{1020, 1205, 1206}, c.number)
+}
+
+func (c errorCode) missingOrForbidden() bool {
+	return c.state == "42P01" || c.state == "42501" || slices.Contains([]int64{1044, 1109, 1142, 1146}, c.number)
+}
+
+func (c errorCode) readOnly() bool { return c.state == "25006" || c.number == 1290 }

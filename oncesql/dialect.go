@@ -34,6 +34,18 @@ var placeholders = [...]*strings.Replacer{
 		"{engine}", "", "{ignore}", "", "{if new}", "ON CONFLICT DO NOTHING"),
 }
 
+// literal returns an expression for a key. Servers get it in hexadecimal, because their escapes depend on settings.
+func (d dialect) literal(s string) string {
+	switch d {
+	case postgres:
+		return fmt.Sprintf("convert_from(decode('%x', 'hex'), pg_client_encoding())", s)
+	case mariadb:
+		return fmt.Sprintf("x'%x'", s)
+	default:
+		return "'" + strings.ReplaceAll(s, "'", "''") + "'"
+	}
+}
+
 // querier is what sql.DB, sql.Conn and sql.Tx have in common.
 type querier interface {
 	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
@@ -88,7 +100,7 @@ func (l *lazyTable) get(ctx context.Context, q querier, name, byDefault string) 
 	}
 	d, err := dialectOf(ctx, q)
 	if err != nil {
-		return nil, explainOpenRows(q, err)
+		return nil, explainOpenRows(ctx, q, err)
 	}
 	l.found.CompareAndSwap(nil, &table{dialect: d, name: name})
 	return l.found.Load(), nil
@@ -169,6 +181,9 @@ func hasRow(ctx context.Context, q querier, query string, args ...any) (bool, er
 
 // oneText is the fields argument of queryAll for a single text column.
 func oneText(s *string) []any { return []any{s} }
+
+// oneNumber is oneText for an integer.
+func oneNumber(n *int64) []any { return []any{n} }
 
 // discard closes a connection instead of returning it to its pool, which ends any work in progress on it. It
 // does nothing if the connection has already been returned.

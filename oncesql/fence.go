@@ -6,8 +6,7 @@ import (
 	"fmt"
 )
 
-// A fence does a guard's job for an XA branch on PostgreSQL. A guard would hide the driver's connection from Conn.Raw,
-// which programs need for COPY.
+// A fence keeps the function of an XA branch on PostgreSQL from committing work outside that branch.
 //
 // The server refuses the writes that follow a rollback, because the session is read-only except for one transaction.
 // That transaction also lifts the fence, which lasts only if it commits. And the server refuses a commit, because that

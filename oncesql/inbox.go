@@ -24,7 +24,7 @@ var ErrNoID = errors.New("oncesql: the message has neither a DuplicateID nor an 
 //	handled_at    Unix time in ms, by the consumer's clock; indexed, for Clean
 //
 // handled_at is 2^62 or more until the work is complete. A second row for each message says where it came from. Its
-// consumer has the suffix "#places", as does that of the further rows that some messages need.
+// consumer has the suffix "#places", as does that of the further rows that some messages need; see docs/format/sql.md.
 type Inbox struct {
 	// DB is the database that contains the table.
 	DB *sql.DB
@@ -35,9 +35,7 @@ type Inbox struct {
 
 	lazy         lazyTable
 	hasAllRights atomic.Bool
-	callsRisky   atomic.Bool // the function has called a risky routine
 	warned       atomic.Bool // see warnOfLateSend
-	scopes       scopeHistory
 	backoff      backoff
 }
 
@@ -67,30 +65,20 @@ func (b *Inbox) CreateTable(ctx context.Context) error {
 // message's fault. In that case Handle pauses before it returns: for 10 ms at first, and for up to 1 s if such errors
 // continue. fn can also mark its error with oncemq.RetryLater or oncemq.Reject.
 //
-// fn must return the error of a failed statement; otherwise Handle returns ErrTxEnded, as [InTx] does. The statements
-// that follow a rollback are refused, and the attempt fails. If fn fails after a commit of its own, the message becomes
-// a dead letter at every later attempt. So does a message that may or may not be a repeat; see
+// fn must leave the transaction to the inbox, return the error of a failed statement, and close its sql.Rows. If the
+// transaction has ended, Handle returns ErrTxEnded. If work may then be committed in part, the message becomes a dead
+// letter, also at every later attempt. So does a message that may or may not be a repeat; see
 // docs/messaging/identity.md.
 //
 // fn should send through an [Outbox]. If it sends in the transaction of Consume, and that is rolled back after the
 // database's commit, the message becomes a dead letter.
 //
-// On MariaDB, the first call of a routine that could commit after a rollback is refused, and Handle calls fn again.
-// From then on it records each attempt beforehand, and one that a crash has interrupted makes a dead letter.
-//
 // A mistake in the program, such as an invalid Table, counts no failure. It ends Consume if the handler returns it.
-// Another such mistake is a plain SET or USE that hides the table from later messages.
-//
-// fn should close its sql.Rows. On MariaDB, Handle otherwise needs a second connection to the same server, and returns
-// ErrRowsOpen without one.
 func (b *Inbox) Handle(ctx context.Context, d *oncemq.Delivery, fn func(context.Context, *sql.Tx) error) error {
 	if err := checkID(d.Message); err != nil {
 		return errors.Join(err, d.Reject(ctx, err.Error()))
 	}
 	err := b.once(ctx, d, fn)
-	if oncemq.IsRetryLater(err) {
-		err = b.explainHidden(ctx, err)
-	}
 	if ctx.Err() != nil && !errors.Is(err, oncemq.ErrRejected) {
 		err = oncemq.RetryLater(err)
 	}
@@ -112,17 +100,8 @@ func (b *Inbox) once(ctx context.Context, d *oncemq.Delivery, fn func(context.Co
 	if e.rights, err = b.rightsOn(ctx, t, b.DB); err != nil {
 		return oncemq.RetryLater(err)
 	}
-	a := attempt{entry: e, db: b.DB, uses: uses, call: uses.CountInboxCall(nil), scopes: &b.scopes}
-	if !b.callsRisky.Load() {
-		if err = a.run(ctx, fn); !errors.Is(err, errNotFlagged) {
-			return err
-		}
-		b.callsRisky.Store(true)
-		if uses.WorkHasSent() { // another call would send again in the same transaction
-			return err
-		}
-	}
-	return a.runFlagged(ctx, fn)
+	a := attempt{entry: e, db: b.DB, uses: uses}
+	return a.run(ctx, fn)
 }
 
 func (b *Inbox) entryOf(t *table, d *oncemq.Delivery) (e *entry, uses *received.Uses) {
@@ -176,25 +155,39 @@ func (b *Inbox) record(ctx context.Context, tx *sql.Tx, e *entry, uses *received
 	if e.rights, err = b.rightsOn(ctx, e.table, tx); err != nil {
 		return false, err
 	}
-	now := time.Now().UnixMilli()
 	if uses == nil {
-		return e.claim(ctx, tx, now)
+		return e.claim(ctx, tx, nil)
 	}
 	uses.OnTxSend(b.warnOfLateSend)
-	work := uses.UnwatchedWork(e.consumer, e.id, uses.CountInboxCall(e.consumer))
-	obsolete, err := e.followLineage(ctx, tx, work.Lineage)
-	if err != nil {
+	e.job = uses.UnwatchedWork(e.consumer, e.id, uses.CountInboxCall(e.consumer))
+	if fresh, err = e.claimAndClose(ctx, tx); !fresh {
 		return false, err
 	}
-	if fresh, err = e.claim(ctx, tx, now); !fresh {
-		return false, err
-	}
-	if err := e.closeWork(ctx, tx, work); err != nil || obsolete {
-		return false, err
-	}
-	uses.NoteRecorded(e.note(now), work)
-	noteRecord(tx, e, uses.Place(), work)
+	uses.NoteRecorded(e.note(), e.job)
+	noteRecord(tx, e, uses.Place())
 	return true, nil
+}
+
+// claimAndClose is claim for a transaction of the program, in which the inbox cannot add rows after the work.
+func (e *entry) claimAndClose(ctx context.Context, tx *sql.Tx) (fresh bool, err error) {
+	if e.hasLineage() {
+		if _, err := e.exec(ctx, tx, "SAVEPOINT oncesql_claim"); err != nil {
+			return false, err
+		}
+	}
+	if fresh, err = e.claim(ctx, tx, e.closingRows()); fresh {
+		err = e.checkNotOvertaken()
+	}
+	refused := errors.Is(err, errObsolete) || errors.Is(err, oncemq.ErrRejected)
+	if refused && e.hasLineage() {
+		if _, err := e.exec(ctx, tx, "ROLLBACK TO SAVEPOINT oncesql_claim"); err != nil {
+			return false, err
+		}
+	}
+	if errors.Is(err, errObsolete) {
+		return false, e.recordObsolete(ctx, tx)
+	}
+	return fresh && err == nil, err
 }
 
 // warnOfLateSend warns once. The send is right if the handler also makes it for a repeat. That cannot be seen from

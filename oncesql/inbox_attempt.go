@@ -4,207 +4,166 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/client/received"
 )
 
-// attempt is one call of an inbox's function.
+// attempt is one call of an inbox's function. It adds the message's rows with a marker, calls the function, and
+// replaces the marker. If that is still there, the rows and all of the work are committed together.
 type attempt struct {
 	*entry
-	db      *sql.DB
-	uses    *received.Uses
-	call    int  // tells apart the calls of Handle for one delivery, as for two databases
-	flagged bool // flagRoutine is set
-	late    bool // the transaction of the work has ended
-	tx      *transaction
-	job     *received.Work
-	scope   scope         // as it was before the work
-	scopes  *scopeHistory // the Inbox's
+	db   *sql.DB
+	uses *received.Uses
+	tx   *transaction
 }
 
-// errUnblocked means that only flagRoutine keeps the message from being tried again.
-var errUnblocked = errors.New("oncesql: the inbox cannot record that")
-
 // run claims the entry, and does the work unless the message was handled before.
-func (a attempt) run(ctx context.Context, fn func(context.Context, *sql.Tx) error) (err error) {
+func (a *attempt) run(ctx context.Context, fn func(context.Context, *sql.Tx) error) (err error) {
+	call := a.uses.CountInboxCall(nil) // tells apart the calls of Handle for one delivery, as for two databases
+	a.job = a.uses.NewWork(a.consumer, a.id, call)
+	if a.rights == allRights {
+		a.handledAt = newMarker()
+	}
 	if a.tx, err = begin(ctx, a.db, a.dialect); err != nil {
 		return err
 	}
 	defer a.tx.rollback(ctx)
-	if a.rights != allRights {
-		a.marker = time.Now().UnixMilli()
-	}
-	a.job = a.uses.NewWork(a.consumer, a.id, a.call)
-	obsolete, err := a.followLineage(ctx, a.tx, a.job.Lineage)
-	fresh := false
-	if err == nil {
-		fresh, err = a.claim(ctx, a.tx, a.marker)
-	}
-	if err == nil && fresh && a.rights == allRights {
-		err = a.openWork(ctx, a.tx, a.job)
-	}
-	switch {
-	case errors.Is(err, oncemq.ErrRejected):
-		return err
+	switch fresh, err := a.claim(ctx, a.tx, nil); {
+	case errors.Is(err, errObsolete):
+		return oncemq.RetryLater(a.afterwards(ctx, a.recordObsolete))
 	case err != nil:
-		return oncemq.RetryLater(err)
+		return a.failClaim(err)
 	case !fresh:
 		return a.checkSends(ctx)
-	case obsolete:
-		fn = func(context.Context, *sql.Tx) error { return nil }
 	}
-	before, err := a.scopeOf(ctx, a.tx)
-	if err != nil {
-		return oncemq.RetryLater(a.wrap(err))
+	if err := a.noteScope(ctx, a.tx); err != nil {
+		return oncemq.RetryLater(err)
 	}
-	a.scope = before
-	a.scopes.home.CompareAndSwap(nil, &before)
-	if err := a.checkSameTable(ctx); err != nil {
-		return err
-	}
-	a.tx.guard.scopes = a.scopes
-	a.table = a.pinnedTo(before)
-	a.uses.NoteWorking(a.note(a.marker), a.job)
+	a.uses.NoteWorking(a.note(), a.job)
 	defer a.uses.NoteWorking("", nil)
-	inboxWork.Store(a.tx.Tx, newWorkIDs(a.entry, a.place, a.call, a.job))
+	inboxWork.Store(a.tx.Tx, newWorkIDs(a.entry, a.place, call))
 	defer inboxWork.Delete(a.tx.Tx)
-	if a.rights != allRights {
-		return a.workUnmarked(ctx, fn)
+	if a.hasMarker() {
+		err = a.work(ctx, fn)
+	} else {
+		err = a.workUnmarked(ctx, fn)
 	}
-	return a.work(ctx, fn)
+	if errors.Is(err, errInDoubt) {
+		if !a.hasMarker() {
+			a.handledAt = newMarker()
+		}
+		return a.inPart(a.handledAt, errors.Join(err, a.afterwards(ctx, a.block)))
+	}
+	return err
 }
 
-// workUnmarked is work for rows that are complete from the start, so fn must not commit a part of its work.
-func (a attempt) workUnmarked(ctx context.Context, fn func(context.Context, *sql.Tx) error) error {
-	if a.place.Replay != "" { // closeWork would refuse it too, but fn may have committed by then
-		switch found, err := a.probe(ctx, a.tx, workRow+a.job.Name); {
-		case err != nil:
-			return oncemq.RetryLater(err)
-		case found:
-			return a.needsRights()
-		}
-	}
-	a.tx.guard.mayFinish = true
-	if err := a.tx.run(ctx, fn); err != nil {
+// failClaim gives up a connection that cannot use the table. A new one is free of earlier settings, and may reach the
+// new primary after a failover.
+func (a *attempt) failClaim(err error) error {
+	if errors.Is(err, oncemq.ErrRejected) {
 		return err
 	}
-	if a.tx.guard.finished || rowsOpen(a.tx.Tx) {
-		if err := a.tx.commit(ctx); err != nil || !a.hasSendsToRecord() {
-			return err
-		}
-		_ = a.afterwards(ctx, a.recordSends) // an error would roll back the sends
-		return nil
+	code, _ := codeOf(err)
+	a.tx.spoiled = code.missingOrForbidden() || code.readOnly()
+	if code.missingOrForbidden() {
+		err = fmt.Errorf("%w; if a SET or USE hides the table, use SET LOCAL or put its schema in Inbox.Table, "+
+			"and make any pooler reconnect", err)
 	}
-	if a.hasSendsToRecord() {
-		if err := a.inScope(ctx, a.tx, a.recordSends); err != nil {
-			return err
-		}
-	}
-	return a.tx.commit(ctx)
+	return oncemq.RetryLater(err)
 }
 
 // work calls fn and commits.
-func (a attempt) work(ctx context.Context, fn func(context.Context, *sql.Tx) error) error {
-	a.tx.guard.marker = a.entry
-	a.tx.guard.flagged = a.flagged
-	if err := a.tx.call(ctx, fn); errors.Is(err, errStrayed) {
-		return a.giveUp(ctx, err)
-	} else if err != nil {
+func (a *attempt) work(ctx context.Context, fn func(context.Context, *sql.Tx) error) error {
+	if cause := a.tx.call(ctx, fn, a.commitRule()); cause != nil {
+		if a.markerIsGone(ctx, a.tx) {
+			cause = a.tx.lost(ctx, cause)
+		}
+		return a.tx.fail(ctx, cause)
+	}
+	if err := a.checkNotOvertaken(); err != nil {
 		return err
 	}
-	if a.dialect != sqlite && rowsOpen(a.tx.Tx) {
-		return a.commitOpenRows(ctx)
-	}
-	switch err := a.completeInScope(ctx, a.tx); {
+	committed := a.hasLineage() && a.tx.hasCommitted(ctx)
+	switch err := a.finish(ctx, a.tx, a.lastRows(committed)); {
 	case err == nil:
 		return a.tx.commit(ctx)
-	case errors.Is(err, sql.ErrTxDone): // fn has called Commit or Rollback
+	case errors.Is(err, sql.ErrTxDone):
 		return a.finishLater(ctx)
 	case errors.Is(err, errNoMarker):
-		return a.tx.guard.ended()
-	case errors.Is(err, errOvertaken):
-		return err
+		return a.tx.lost(ctx, nil)
 	default:
-		return a.checkError(ctx, err)
+		return explainOpenRows(ctx, a.tx.Tx, a.checkError(ctx, err))
 	}
 }
 
-// giveUp leaves a marker, which keeps the message from being tried again even if it comes back from a retry queue.
-func (a attempt) giveUp(ctx context.Context, cause error) error {
-	if err := a.afterwards(ctx, a.block); err != nil {
-		cause = errors.Join(cause, errUnblocked, err)
-	}
-	return a.inPart(a.marker, cause)
-}
-
-// complete adds to the work's transaction, or to a later one, all that the inbox records at the end.
-func (a attempt) complete(ctx context.Context, q querier) error {
-	if err := a.finish(ctx, q); err != nil {
-		return err
-	}
-	if len(a.job.Lineage.Steps) > 0 && (a.late || a.tx.guard.sawEnd) {
-		if _, err := a.addRow(ctx, q, earlyRow+a.job.Root(), time.Now().UnixMilli()); err != nil {
-			return err
-		}
-	}
-	return a.recordSends(ctx, q)
-}
-
-func (a attempt) hasSendsToRecord() bool { return a.job.MayRepeat || a.uses.WorkHasSent() }
-
-func (a attempt) recordSends(ctx context.Context, q querier) error {
-	if err := a.closeWork(ctx, q, a.job); err != nil {
-		return err
-	}
-	return a.flagSends(ctx, q)
-}
-
-// commitOpenRows commits a transaction that can run no more statements, and finishes the entry afterwards.
-func (a attempt) commitOpenRows(ctx context.Context) error {
-	// PostgreSQL never commits a transaction in which a statement has failed. MariaDB's is checked from outside.
-	if a.dialect == mariadb && !a.seesUncommittedMarker(ctx) {
-		if a.tx.guard.inRoutine {
-			return a.giveUp(ctx, ErrRowsOpen)
-		}
-		return ErrRowsOpen
-	}
-	if err := a.tx.commit(ctx); err != nil {
-		return err
-	}
-	return a.finishLater(ctx)
-}
-
-// seesUncommittedMarker asks on another connection. The pool may have none to spare, so it waits only for a short time.
-func (a attempt) seesUncommittedMarker(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	tx, err := a.db.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadUncommitted})
-	if err != nil {
-		return false
-	}
-	defer func() { _ = tx.Rollback() }()
-	query, args := a.markerQuery()
-	found, err := hasRow(ctx, tx, query, args...)
-	return found && err == nil
-}
-
-// finishLater finishes the entry in a new transaction, after that of the work has ended.
-func (a attempt) finishLater(ctx context.Context) error {
-	a.late = true
-	err := a.afterwards(ctx, a.completeInScope)
+// finishLater finishes the entry in a new transaction, after the function has committed or rolled back its own.
+func (a *attempt) finishLater(ctx context.Context) error {
+	err := a.afterwards(ctx, func(ctx context.Context, q querier) error { return a.finish(ctx, q, a.lastRows(true)) })
 	switch {
 	case !errors.Is(err, errNoMarker):
 		return oncemq.RetryLater(err)
 	case ctx.Err() != nil: // database/sql has rolled back
 		return ctx.Err()
 	}
-	return a.tx.guard.ended()
+	return a.tx.seen.rollbackError()
+}
+
+// workUnmarked is work for rows that are complete from the start, so fn must not commit a part of its work.
+func (a *attempt) workUnmarked(ctx context.Context, fn func(context.Context, *sql.Tx) error) error {
+	if err := a.tx.run(ctx, fn, commitAtEnd); err != nil {
+		return err
+	}
+	rows := a.lastRows(a.tx.seen.committed)
+	add := func(ctx context.Context, q querier) error { return a.addInScope(ctx, q, rows) }
+	switch {
+	case len(rows) == 0:
+	case a.tx.seen.committed:
+		_ = a.afterwards(ctx, add) // an error would roll back the sends
+		return nil
+	default:
+		if err := add(ctx, a.tx); err != nil {
+			return err
+		}
+	}
+	return a.tx.commit(ctx)
+}
+
+// lastRows returns the rows that depend on what the function has done. committed is set if it has committed by itself.
+func (a *attempt) lastRows(committed bool) []sideRow {
+	rows, now := a.closingRows(), time.Now().UnixMilli()
+	if committed && a.hasLineage() {
+		rows = append(rows, sideRow{earlyRow + a.job.Root(), now})
+	}
+	if a.uses.WorkHasSent() {
+		rows = append(rows, sideRow{a.sentRow(), now})
+	}
+	return rows
+}
+
+// sentRow returns the id of the row that is committed with work that has sent in the broker's transaction. If this very
+// message comes again, that transaction was rolled back.
+func (a *attempt) sentRow() string {
+	message := fmt.Sprintf("%s %s %d", a.id, a.place.First, a.place.Position)
+	if a.place.Replay != "" { // a replayed copy does not show that its original was rolled back
+		message += " " + a.place.Replay
+	}
+	return "sent." + received.Hash(message, 32)
+}
+
+// checkSends returns an error for a handled message whose sends are lost.
+func (a *attempt) checkSends(ctx context.Context) error {
+	if lost, err := a.probe(ctx, a.tx, a.sentRow()); !lost || a.uses.WorkHasSent() {
+		return oncemq.RetryLater(err)
+	}
+	return oncemq.Reject(fmt.Errorf("oncesql: the work for the ID %q is committed, but its sends were rolled back "+
+		"with the broker's transaction: send them by hand, and make the function use an outbox", a.id))
 }
 
 // afterwards gives up the transaction of the work, and commits a step in a new one, even if ctx has ended.
-func (a attempt) afterwards(ctx context.Context, step func(context.Context, querier) error) error {
+func (a *attempt) afterwards(ctx context.Context, step func(context.Context, querier) error) error {
 	a.tx.rollback(ctx)
 	ctx, cancel := cleanupContext(ctx)
 	defer cancel()

@@ -1,11 +1,10 @@
 package oncesql
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -15,7 +14,7 @@ import (
 	"github.com/oncemq/oncemq/internal/client/received"
 )
 
-// entry is the rows of one message in an inbox. Python's oncemq.sql reads and writes the same.
+// entry is the rows of one message in an inbox. docs/format/sql.md describes them for all languages.
 //
 // The ID row has the consumer's name and the ID, and is all that earlier releases know. It is also the lock of that ID.
 // The place row, under another consumer, says where the message came from, and so tells apart the messages that share
@@ -26,18 +25,12 @@ type entry struct {
 	place        received.Place // zero if only the ID is known
 	notes        received.Notes
 	rights       rights
-	marker       int64
+	job          *received.Work // empty if the ID is not that of a delivery
+	handledAt    int64          // of the rows that it adds: a marker, or the time
+
+	scope scope    // on PostgreSQL, as it was before the work
+	owed  []string // see openWork
 }
-
-// unfinished is the lowest marker.
-const unfinished int64 = 1 << 62
-
-const (
-	idRow     = " WHERE consumer = ? AND id = ?"
-	insertRow = "INSERT {ignore} INTO {table} (consumer, id, handled_at) VALUES (?, ?, ?) {if new}"
-	updateRow = "UPDATE {table} SET handled_at = ?" + idRow
-	marked    = " AND handled_at = ?"
-)
 
 // The clauses that lock what a query reads. MariaDB needs a lock to read what was committed after its snapshot.
 var (
@@ -46,40 +39,84 @@ var (
 )
 
 func newEntry(t *table, consumer, id string) *entry {
-	return &entry{table: t, consumer: consumer, id: id, marker: unfinished + rand.Int64N(unfinished)}
+	return &entry{table: t, consumer: consumer, id: id, job: new(received.Work), handledAt: time.Now().UnixMilli()}
 }
 
 // placesOf returns the value of the column consumer in place rows.
 func placesOf(consumer string) string { return key(consumer + "#places") }
 
-// claim locks the ID and adds the message's rows, unless the message was handled before. If that is unknown, the error
-// matches oncemq.ErrRejected.
-func (e *entry) claim(ctx context.Context, q querier, handledAt int64) (fresh bool, err error) {
+// claim locks the ID and adds the message's rows and more, unless the message was handled before. If that is unknown,
+// the error matches oncemq.ErrRejected. It can also be errObsolete.
+func (e *entry) claim(ctx context.Context, q querier, more []sideRow) (fresh bool, err error) {
 	if err := e.checkReturn(ctx, q, e.id); err != nil {
 		return false, err
 	}
-	if fresh, err := e.claimID(ctx, q, handledAt); !fresh || !e.hasPlace() {
-		return fresh, err
-	}
-	if err := e.checkOrder(ctx, q); err != nil {
-		return false, err
-	}
-	n, err := e.exec(ctx, q, insertRow, placesOf(e.consumer), e.placeID(), handledAt)
-	if err == nil && n == 0 && e.rights == allRights { // Clean has deleted only the ID row
-		if _, err = e.wasHandled(ctx, q, ""); err == nil {
-			_, err = e.exec(ctx, q, updateRow, handledAt, placesOf(e.consumer), e.placeID())
+	rows := slices.Concat(e.placeRows(), e.openingRows(), more)
+	fresh, added, err := e.addID(ctx, q, rows)
+	if err == nil && !fresh {
+		if fresh, err = e.claimUsedID(ctx, q); fresh {
+			added, err = e.addRows(ctx, q, rows...)
 		}
 	}
-	if err == nil && !e.rights.read {
-		err = e.leaveHints(ctx, q, handledAt)
+	if err != nil || !fresh {
+		return false, err
 	}
-	return err == nil, err
+	// These run a statement only for a replayed message, or if added is not as usual.
+	for _, check := range []func(context.Context, querier, rowSet) error{
+		e.followLineage, e.checkOrder, e.renewPlace, e.openWork,
+	} {
+		if err := check(ctx, q, added); err != nil {
+			return false, err
+		}
+	}
+	return true, nil
 }
 
-func (e *entry) claimID(ctx context.Context, q querier, handledAt int64) (fresh bool, err error) {
-	if n, err := e.exec(ctx, q, insertRow, key(e.consumer), key(e.id), handledAt); err != nil || n == 1 {
-		return err == nil, err
+// placeRows returns the rows that say where the message came from.
+func (e *entry) placeRows() []sideRow {
+	if !e.hasPlace() {
+		return nil
 	}
+	rows := []sideRow{{e.placeID(), e.handledAt}}
+	if e.place.MayBeBack(e.id) {
+		rows = append(rows, sideRow{e.backRow(), time.Now().UnixMilli()})
+	}
+	if !e.rights.read {
+		rows = append(rows, sideRow{e.hint(""), e.handledAt}, sideRow{e.hint(e.source()), e.handledAt})
+	}
+	return rows
+}
+
+func (e *entry) backRow() string {
+	return "back." + received.Hash(received.WithoutSuffixes(e.id)+" "+e.place.Here, 32)
+}
+
+// checkOrder rejects a replayed message whose ID has already come back through a retry queue. Only a replay can bring
+// the two in that order.
+func (e *entry) checkOrder(ctx context.Context, q querier, added rowSet) error {
+	if e.place.Replay == "" || added[e.backRow()] {
+		return nil
+	}
+	if found, err := e.probe(ctx, q, e.backRow()); !found {
+		return err
+	}
+	return e.mayBeRepeat()
+}
+
+// renewPlace takes over a place row of which Clean has deleted only the ID row so far.
+func (e *entry) renewPlace(ctx context.Context, q querier, added rowSet) error {
+	if !e.hasPlace() || added[e.placeID()] || e.rights != allRights {
+		return nil
+	}
+	_, err := e.wasHandled(ctx, q, "")
+	if err == nil {
+		_, err = e.exec(ctx, q, updateRow, e.handledAt, placesOf(e.consumer), e.placeID())
+	}
+	return err
+}
+
+// claimUsedID locks an ID row that exists, if it stands only for other messages.
+func (e *entry) claimUsedID(ctx context.Context, q querier) (fresh bool, err error) {
 	if !e.rights.read {
 		return false, e.acceptUnread(ctx, q)
 	}
@@ -105,16 +142,10 @@ const mariadbAccessDenied = 1142
 
 func (e *entry) hasPlace() bool { return e.place != received.Place{} }
 
-// placeRow is a place row as it is stored.
-type placeRow struct {
-	id        string
-	handledAt int64
-}
-
 func (e *entry) wasHandled(ctx context.Context, q querier, lock string) (bool, error) {
-	times, err := queryAll(ctx, q, func(at *int64) []any { return []any{at} },
+	times, err := queryAll(ctx, q, oneNumber,
 		e.sql("SELECT handled_at FROM {table}"+idRow+lock), key(e.consumer), key(e.id))
-	var places []placeRow
+	var places []sideRow
 	if err == nil && e.hasPlace() {
 		places, err = e.placesWith(ctx, q, e.id)
 	}
@@ -133,12 +164,12 @@ func (e *entry) wasHandled(ctx context.Context, q querier, lock string) (bool, e
 	return true, nil
 }
 
-// note returns the note that names the message's own row, which is added with that time.
-func (e *entry) note(handledAt int64) string {
+// note returns the note that names the message's own row.
+func (e *entry) note() string {
 	if e.hasPlace() {
 		return received.RowNote(placesOf(e.consumer), e.placeID())
 	}
-	return e.bareNote(handledAt)
+	return e.bareNote(e.handledAt)
 }
 
 // bareNote names an ID row without places. Only its time tells it from the row of a later attempt.
@@ -149,14 +180,14 @@ func (e *entry) bareNote(handledAt int64) string {
 // sentBack returns the error for a message that was sent back after a row was added. The row may stand for no work.
 func (e *entry) sentBack() error {
 	return oncemq.Reject(fmt.Errorf("oncesql: the ID %q was recorded and committed by the handler that sent the "+
-		"message back: if its work is not done, send it again with a new ID; to put a message off, roll back or use "+
+		"message back: if its work is not done, send it again with a new ID; to postpone a message, roll back or use "+
 		"an outbox", e.id))
 }
 
-func (e *entry) placesWith(ctx context.Context, q querier, id string) ([]placeRow, error) {
+func (e *entry) placesWith(ctx context.Context, q querier, id string) ([]sideRow, error) {
 	const query = "SELECT id, handled_at FROM {table} WHERE consumer = ? AND id > ? AND id < ?"
 	prefix := received.Hash(id, 32)
-	return queryAll(ctx, q, func(p *placeRow) []any { return []any{&p.id, &p.handledAt} },
+	return queryAll(ctx, q, func(p *sideRow) []any { return []any{&p.id, &p.handledAt} },
 		e.sql(query+shared[e.dialect]), placesOf(e.consumer), prefix+".", prefix+"/")
 }
 
@@ -176,15 +207,18 @@ func (e *entry) checkReturn(ctx context.Context, q querier, id string) error {
 	own := e.placeFields()
 	for _, place := range places {
 		other := strings.Split(place.id, ".")
-		if len(other) == len(own) && other[fieldHere] == own[fieldHere] &&
-			(other[fieldFirst] == source || other[fieldAddress] == source && e.place.First != e.place.Here) {
-			return e.inDoubt()
+		if len(other) != len(own) || other[fieldHere] != own[fieldHere] {
+			continue
+		}
+		moved := e.place.First != e.place.Here
+		if other[fieldFirst] == source || (moved && other[fieldAddress] == source) {
+			return e.mayBeRepeat()
 		}
 	}
 	return e.checkReturn(ctx, q, earlier)
 }
 
-func (e *entry) inDoubt() error {
+func (e *entry) mayBeRepeat() error {
 	return oncemq.Reject(fmt.Errorf("oncesql: the ID %q was handled, perhaps for another address: "+
 		"if this message is no repeat, send it again with a new ID; senders should set To", e.id))
 }
@@ -208,7 +242,7 @@ func (e *entry) placeFields() []string {
 
 func (e *entry) placeID() string { return strings.Join(e.placeFields(), ".") }
 
-func (e *entry) isAmong(places []placeRow) (bool, error) {
+func (e *entry) isAmong(places []sideRow) (bool, error) {
 	own, found, doubtful := e.placeFields(), false, false
 	for _, place := range places {
 		if e.notes.Has(received.RowNote(placesOf(e.consumer), place.id)) {
@@ -222,7 +256,7 @@ func (e *entry) isAmong(places []placeRow) (bool, error) {
 		doubtful = doubtful || !sure
 	}
 	if doubtful && !found {
-		return false, e.inDoubt()
+		return false, e.mayBeRepeat()
 	}
 	return found, nil
 }
@@ -250,40 +284,6 @@ func (e *entry) acceptBareID() error {
 	}
 	return oncemq.Reject(fmt.Errorf("oncesql: an earlier release recorded the ID %q, perhaps for another address or "+
 		"subscription: if this message is no repeat, send it again with a new ID", e.id))
-}
-
-// errNoMarker means that the marker has disappeared with its transaction.
-var errNoMarker = errors.New("oncesql: the inbox's row is gone")
-
-// finish replaces the marker, which proves that none of the work is lost. It returns the driver's error as it is.
-func (e *entry) finish(ctx context.Context, q querier) error {
-	now := time.Now().UnixMilli()
-	statement := e.sql(updateRow + marked)
-	if _, err := q.ExecContext(ctx, statement, now, key(e.consumer), key(e.id), e.marker); err != nil {
-		return err
-	}
-	result, err := q.ExecContext(ctx, statement, now, placesOf(e.consumer), e.placeID(), e.marker)
-	if err != nil {
-		return err
-	}
-	if n, err := result.RowsAffected(); err != nil || n == 0 {
-		return cmp.Or(err, errNoMarker)
-	}
-	return nil
-}
-
-// markerQuery returns a statement that finds a row if the marker is there, and its arguments.
-func (e *entry) markerQuery() (string, []any) {
-	return e.sql("SELECT 1 FROM {table}" + idRow + marked), []any{placesOf(e.consumer), e.placeID(), e.marker}
-}
-
-// block leaves a marker, so that no inbox tries the message again.
-func (e *entry) block(ctx context.Context, q querier) error {
-	_, err := e.exec(ctx, q, insertRow, key(e.consumer), key(e.id), e.marker)
-	if err == nil {
-		_, err = e.exec(ctx, q, insertRow, placesOf(e.consumer), e.placeID(), e.marker)
-	}
-	return err
 }
 
 // inPart returns the error for a message whose marker is committed. cause may be nil.

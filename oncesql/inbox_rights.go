@@ -58,17 +58,9 @@ func (e *entry) source() string {
 	return cmp.Or(e.place.Address, e.place.Here) + " " + e.place.First
 }
 
-// hint returns the id of a row which says that the ID has come from that source, or with "" that it has hints.
+// hint returns the id of a row which says that the ID has come from that source, or with "" that it has hints. A user
+// who may not read needs them to tell a repeat from another message with this ID.
 func (e *entry) hint(source string) string { return "hint." + received.Hash(e.id+" "+source, 32) }
-
-// leaveHints adds what a user who may not read needs to tell a repeat from another message with this ID.
-func (e *entry) leaveHints(ctx context.Context, q querier, handledAt int64) error {
-	_, err := e.exec(ctx, q, insertRow, placesOf(e.consumer), e.hint(""), handledAt)
-	if err == nil {
-		_, err = e.exec(ctx, q, insertRow, placesOf(e.consumer), e.hint(e.source()), handledAt)
-	}
-	return err
-}
 
 // probe reports whether a row with that id is among the places, by trying to insert it.
 // q must be a transaction.

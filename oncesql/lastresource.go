@@ -89,11 +89,7 @@ func (r *LastResource) inTx(ctx context.Context, tx *oncemq.Tx, fn func(context.
 		return abort(ctx, tx, err)
 	}
 	defer sqlTx.rollback(ctx)
-	if err = sqlTx.forbidCommits(ctx); err == nil {
-		err = sqlTx.run(ctx, fn)
-	}
-	if err != nil {
-		sqlTx.rollback(ctx)
+	if err := sqlTx.run(ctx, fn, commitRule{}); err != nil {
 		return abort(ctx, tx, err)
 	}
 	return r.commit(ctx, t, tx, sqlTx)
@@ -129,7 +125,7 @@ func (r *LastResource) commit(ctx context.Context, t *table, tx *oncemq.Tx, sqlT
 		// waits for its lock, or knows that it will never exist.
 		_, err = t.exec(ctx, sqlTx, insertCommit, r.Name, id)
 	}
-	if err = explainOpenRows(sqlTx.Tx, err); err == nil {
+	if err = explainOpenRows(ctx, sqlTx.Tx, err); err == nil {
 		err = tx.Prepare(ctx, r.xid(id))
 	}
 	if err != nil {

@@ -115,7 +115,10 @@ func (o *Outbox) Add(ctx context.Context, tx *sql.Tx, m *oncemq.Message) error {
 	if err != nil {
 		row.Forget()
 	}
-	return err
+	if code, _ := codeOf(err); code.state == postgresAborted {
+		return ErrTxEnded
+	}
+	return explainOpenRows(ctx, tx, err)
 }
 
 func (o *Outbox) add(ctx context.Context, tx *sql.Tx, own oncemq.Message, row *received.Row) error {
@@ -136,8 +139,10 @@ func (o *Outbox) add(ctx context.Context, tx *sql.Tx, own oncemq.Message, row *r
 	if err != nil {
 		return err
 	}
-	if err := t.checkOpen(ctx, tx); err != nil {
-		return err
+	if _, inInbox := inboxWork.Load(tx); !inInbox || t.dialect != postgres { // an inbox checks that at its end
+		if err := t.checkOpen(ctx, tx); err != nil {
+			return err
+		}
 	}
 	if err := o.checkSize(ctx, t, tx, len(encoded)); err != nil {
 		return err

@@ -31,12 +31,12 @@ var inboxWork sync.Map
 
 // newWorkIDs gives no two deliveries of a message the same IDs, except through a replay. An earlier one may have
 // committed equal messages in another database, or after a rollback to a savepoint, and those are no repeats.
-func newWorkIDs(e *entry, place received.Place, call int, job *received.Work) *workIDs {
+func newWorkIDs(e *entry, place received.Place, call int) *workIDs {
 	work := fmt.Sprintf("%s %q %q %q %d %d %s", e.name, e.consumer, e.id, place.First, place.Position, call, place.Deaths)
 	if place.Redelivered || place.Unfinished {
 		work = rand.Text()
 	}
-	return &workIDs{work: work, job: job, added: map[string]int{}}
+	return &workIDs{work: work, job: e.job, added: map[string]int{}}
 }
 
 // recordedWorkOf returns the work that has recorded the received message of which m is a copy, or nil.

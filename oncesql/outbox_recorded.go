@@ -7,7 +7,6 @@ import (
 	"database/sql"
 	"runtime"
 	"sync"
-	"time"
 	"weak"
 
 	"github.com/oncemq/oncemq"
@@ -25,13 +24,13 @@ var latestRecords sync.Map
 
 // noteRecord lets outboxes derive IDs from a delivery that tx has recorded. That holds only for a delivery's first
 // record: a later one may be a retry or be for another database, whose equal messages must not pass for repeats.
-func noteRecord(tx *sql.Tx, e *entry, place received.Place, job *received.Work) {
+func noteRecord(tx *sql.Tx, e *entry, place received.Place) {
 	key := weak.Make(tx)
-	if !job.IsFirstRecord {
+	if !e.job.IsFirstRecord {
 		latestRecords.Delete(key)
 		return
 	}
-	if _, known := latestRecords.Swap(key, &recordedWork{e, newWorkIDs(e, place, 0, job)}); !known {
+	if _, known := latestRecords.Swap(key, &recordedWork{e, newWorkIDs(e, place, 0)}); !known {
 		runtime.AddCleanup(tx, latestRecords.Delete, any(key))
 	}
 }
@@ -65,16 +64,15 @@ func (r *recordedWork) tryToAddSteps(ctx context.Context, tx *sql.Tx, w *receive
 	if err := r.entry.checkOpen(ctx, tx); err != nil {
 		return false, err
 	}
-	at := time.Now().UnixMilli() + 1 // so that Clean deletes them last
 	// SQLite cannot hide the table, and refuses a savepoint while the program reads the rows of a RETURNING clause.
 	if r.entry.dialect == sqlite {
-		err := r.entry.addSteps(ctx, tx, w.Steps(), at)
+		_, err := r.entry.addRows(ctx, tx, stepRows(w.Steps())...)
 		return err == nil, err
 	}
 	if _, err := r.entry.exec(ctx, tx, "SAVEPOINT oncesql_steps"); err != nil {
 		return false, err
 	}
-	failure := r.entry.addSteps(ctx, tx, w.Steps(), at)
+	_, failure := r.entry.addRows(ctx, tx, stepRows(w.Steps())...)
 	end := "RELEASE SAVEPOINT oncesql_steps"
 	if failure != nil {
 		end = "ROLLBACK TO SAVEPOINT oncesql_steps"

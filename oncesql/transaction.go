@@ -1,7 +1,6 @@
 package oncesql
 
 import (
-	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -22,11 +21,12 @@ var ErrTxEnded = errors.New("oncesql: the database transaction ended before its 
 // InTx calls fn once in a transaction of db, and commits if fn returns nil. Use it instead of db.BeginTx around
 // [Outbox.Add], [Inbox.Record] and idempotent statements. It adds two things:
 //   - If the transaction ends while fn continues, InTx commits nothing, and returns ErrTxEnded. That includes the
-//     statements after a deadlock on MariaDB, which would otherwise commit one by one. fn may end with Tx.Commit. Any
-//     other commit is refused, and so are the statements that follow its own rollback.
+//     statements after a deadlock on MariaDB, which would otherwise commit one by one. fn may end with Tx.Commit, but
+//     must not end the transaction in any other way. If work may then be committed, the error also matches
+//     oncemq.ErrRejected.
 //   - It marks errors as [Classify] does. Return the error from a handler, or pass it to Delivery.Fail.
 //
-// fn should close its sql.Rows; on MariaDB, InTx otherwise returns ErrRowsOpen.
+// fn should close its sql.Rows, or InTx may return ErrRowsOpen.
 //
 // If the connection is lost during the commit, InTx returns an error although the commit may have happened.
 func InTx(ctx context.Context, db *sql.DB, fn func(context.Context, *sql.Tx) error) error {
@@ -39,15 +39,11 @@ func InTx(ctx context.Context, db *sql.DB, fn func(context.Context, *sql.Tx) err
 		return err
 	}
 	defer tx.rollback(ctx)
-	if err := tx.forbidCommits(ctx); err != nil {
-		return err
-	}
-	tx.guard.mayFinish = true
 	undone := new(atomic.Bool)
 	running.Store(tx.Tx, undone)
 	defer running.Delete(tx.Tx)
-	if err := tx.run(ctx, fn); err != nil {
-		undone.Store(!tx.guard.committing)
+	if err := tx.run(ctx, fn, commitAtEnd); err != nil {
+		undone.Store(tx.undone && !errors.Is(err, errInDoubt))
 		return err
 	}
 	return tx.commit(ctx)
@@ -79,7 +75,12 @@ type transaction struct {
 	*sql.Tx
 	dialect dialect
 	conn    *sql.Conn // nil after the end, and if the application began the transaction
-	guard   guard
+	hook    hook
+
+	endsBefore endCounts // from before the function
+	seen       ending
+	undone     bool // it is certainly rolled back
+	spoiled    bool // its connection must not return to the pool
 }
 
 // begin starts a transaction. The caller must call rollback, also after commit.
@@ -88,8 +89,8 @@ func begin(ctx context.Context, db *sql.DB, d dialect) (*transaction, error) {
 	if err != nil {
 		return nil, markEnvironmental(ctx, fmt.Errorf("oncesql: connecting to the database: %w", err))
 	}
-	tx := &transaction{dialect: d, conn: conn, guard: guard{dialect: d}}
-	if d == mariadb {
+	tx := &transaction{dialect: d, conn: conn, hook: hook{dialect: d}}
+	if err = tx.hook.install(conn); err == nil && d == mariadb {
 		// A deadlock ends the transaction. With autocommit on, each later statement would commit by itself.
 		_, err = conn.ExecContext(ctx, "SET @oncesql_autocommit = @@autocommit, autocommit = 0")
 	}
@@ -111,48 +112,59 @@ func markEnvironmental(ctx context.Context, err error) error {
 	return environmental(err)
 }
 
-// call calls fn behind the guard. If that fails, it rolls back and classifies the error.
-func (tx *transaction) call(ctx context.Context, fn func(context.Context, *sql.Tx) error) error {
-	err := tx.callGuarded(ctx, fn)
-	if err == nil {
-		return nil
+// call calls fn. Pass its error to fail.
+func (tx *transaction) call(ctx context.Context, fn func(context.Context, *sql.Tx) error, rule commitRule) (err error) {
+	if tx.endsBefore, err = tx.countEnds(ctx); err != nil {
+		return markEnvironmental(ctx, fmt.Errorf("oncesql: reading the session's status: %w", err))
 	}
+	tx.hook.rule = rule
+	err = fn(ctx, tx.Tx)
+	tx.Tx = tx.hook.closeRows(ctx, tx.conn, tx.Tx)
+	if tx.seen = tx.hook.remove(tx.conn); tx.seen.rolledBack {
+		tx.rollback(ctx)
+	}
+	return tx.seen.explain(err)
+}
+
+// fail rolls back, and classifies the error of the function.
+func (tx *transaction) fail(ctx context.Context, cause error) error {
 	if disconnected := tx.rollback(ctx); ctx.Err() == nil {
-		return classify(err, disconnected)
+		return classify(cause, disconnected)
 	}
-	return err
+	return cause
 }
 
-func (tx *transaction) callGuarded(ctx context.Context, fn func(context.Context, *sql.Tx) error) (err error) {
-	remove, err := tx.guard.install(tx.conn, tx.Tx)
-	if err != nil {
-		return markEnvironmental(ctx, err)
-	}
-	defer func() {
-		remove(ctx, !rowsOpen(tx.Tx))
-		err = tx.guard.explain(err)
-	}()
-	return fn(ctx, tx.Tx)
-}
+// commitAtEnd lets the function of run end with Tx.Commit.
+var commitAtEnd = commitRule{atEnd: true, proof: releaseSavepoint}
 
-// run is call, and verifies that the transaction lasted until fn returned.
-func (tx *transaction) run(ctx context.Context, fn func(context.Context, *sql.Tx) error) error {
+// run calls fn, and verifies that the transaction lasted until fn returned.
+func (tx *transaction) run(ctx context.Context, fn func(context.Context, *sql.Tx) error, rule commitRule) error {
 	if _, err := tx.ExecContext(ctx, setSavepoint); err != nil {
 		return markEnvironmental(ctx, fmt.Errorf("oncesql: setting a savepoint: %w", err))
 	}
-	if err := tx.call(ctx, fn); err != nil || tx.guard.finished {
-		return err
+	cause := tx.call(ctx, fn, rule)
+	check := releaseSavepoint
+	if cause != nil {
+		check = backToSavepoint
 	}
-	if tx.guard.rolledBack {
-		return cmp.Or(ctx.Err(), tx.guard.ended()) // database/sql also rolls back at the end of ctx
-	}
-	_, err := tx.ExecContext(ctx, releaseSavepoint)
-	if _, answered := codeOf(err); !answered && tx.dialect == postgres {
-		// Either fn has left rows open, which the commit closes, or the commit will fail too. PostgreSQL never commits
-		// a transaction in which a statement has failed.
+	_, err := tx.ExecContext(ctx, check)
+	switch code, _ := codeOf(err); {
+	case code.noTransaction() && code.state != postgresAborted:
+		cause = tx.lost(ctx, cause)
+	case cause != nil:
+	case err == nil, tx.seen.committed:
 		return nil
+	case ctx.Err() != nil: // database/sql rolls back
+		cause = ctx.Err()
+	case tx.seen.rolledBack:
+		cause = tx.seen.rollbackError()
+	case errors.Is(err, sql.ErrTxDone):
+		cause = errInDoubt
+	default:
+		cause = explainOpenRows(ctx, tx.Tx, tx.dialect.checkError(ctx, err))
+		tx.rollback(ctx) // its result says nothing about cause
 	}
-	return explainOpenRows(tx.Tx, tx.dialect.checkError(ctx, err))
+	return tx.fail(ctx, cause)
 }
 
 // A savepoint disappears with its transaction, so releasing it proves that the transaction is still the same.
@@ -189,11 +201,11 @@ func (t *table) checkOpen(ctx context.Context, tx *sql.Tx) error {
 	case postgres:
 		// This takes the same lock as an insert, but is an error outside a transaction.
 		_, err := tx.ExecContext(ctx, t.sql("LOCK TABLE {table} IN ROW EXCLUSIVE MODE"))
-		return explainOpenRows(tx, t.checkError(ctx, err))
+		return explainOpenRows(ctx, tx, t.checkError(ctx, err))
 	case mariadb:
 		var open bool
 		if err := tx.QueryRowContext(ctx, "SELECT @@in_transaction").Scan(&open); err != nil || open {
-			return explainOpenRows(tx, t.checkError(ctx, err))
+			return explainOpenRows(ctx, tx, t.checkError(ctx, err))
 		}
 	case sqlite:
 		if _, err := tx.ExecContext(ctx, "BEGIN"); err != nil {
@@ -205,8 +217,8 @@ func (t *table) checkOpen(ctx context.Context, tx *sql.Tx) error {
 }
 
 func (tx *transaction) commit(ctx context.Context) (err error) {
-	if !tx.guard.finished {
-		err = tx.Commit()
+	if err = tx.Commit(); tx.seen.committed && !tx.hook.rule.anyTime { // the function has called Commit
+		err = nil
 	}
 	tx.release(ctx, err == nil)
 	if err != nil {
@@ -219,6 +231,7 @@ func (tx *transaction) commit(ctx context.Context) (err error) {
 // to be lost.
 func (tx *transaction) rollback(ctx context.Context) (disconnected bool) {
 	err := tx.Rollback()
+	tx.undone = tx.undone || tx.seen.rolledBack || !errors.Is(err, sql.ErrTxDone)
 	tx.release(ctx, err == nil)
 	return err != nil && !errors.Is(err, sql.ErrTxDone) && tx.dialect != sqlite
 }
@@ -231,7 +244,10 @@ func (tx *transaction) release(ctx context.Context, clean bool) {
 	if conn == nil {
 		return
 	}
+	tx.hook.remove(conn)
 	switch {
+	case tx.spoiled:
+		discard(conn)
 	case tx.dialect == mariadb:
 		// Turning autocommit on would commit a transaction that is still open.
 		if clean {

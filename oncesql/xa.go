@@ -143,8 +143,8 @@ type globalTx struct {
 	tx       *oncemq.Tx
 	branches []Branch
 	conns    map[string]*sql.Conn
-	unfenced []*sql.Conn // those to PostgreSQL that need a guard
-	prepared int         // how many of branches, from the first, are prepared
+	busy     map[*sql.Conn]bool // those on which the function has left rows open
+	prepared int                // how many of branches, from the first, are prepared
 }
 
 // InTx begins a transaction on s and in each database, calls fn once, and commits them all. If fn fails or panics, it
@@ -162,7 +162,7 @@ func (x *XA) InTx(ctx context.Context, s *oncemq.Session, fn func(tx *oncemq.Tx,
 	if err != nil {
 		return rolledBack(oncemq.TxID{}, err)
 	}
-	g := &globalTx{XA: x, tx: tx, conns: map[string]*sql.Conn{}}
+	g := &globalTx{XA: x, tx: tx, conns: map[string]*sql.Conn{}, busy: map[*sql.Conn]bool{}}
 	return x.backoff.after(ctx, g.run(ctx, fn))
 }
 
@@ -192,19 +192,14 @@ func (g *globalTx) run(ctx context.Context, fn func(tx *oncemq.Tx, db map[string
 	return err
 }
 
-// call calls fn, with a guard on each connection whose server does not refuse work outside the branch.
-func (g *globalTx) call(ctx context.Context, fn func(tx *oncemq.Tx, db map[string]*sql.Conn) error) (err error) {
-	for _, conn := range g.unfenced {
-		guard := &guard{dialect: postgres}
-		remove, failure := guard.install(conn, nil)
-		if failure != nil {
-			return markEnvironmental(ctx, failure)
+func (g *globalTx) call(ctx context.Context, fn func(tx *oncemq.Tx, db map[string]*sql.Conn) error) error {
+	defer func() {
+		ctx, cancel := cleanupContext(ctx)
+		defer cancel()
+		for _, conn := range g.conns {
+			g.busy[conn] = rowsOpen(ctx, conn)
 		}
-		defer func() {
-			remove(ctx, false)
-			err = guard.explain(err)
-		}()
-	}
+	}()
 	return fn(g.tx, g.conns)
 }
 
@@ -214,11 +209,10 @@ var errPanic = errors.New("oncesql: the transaction's function panicked")
 // explainEnd adds to cause if the function has ended a branch by a statement, which MariaDB would have refused.
 func (g *globalTx) explainEnd(ctx context.Context, cause error) error {
 	for _, b := range g.branches[g.prepared:] {
-		if conn := g.conns[b.Database]; b.dialect == postgres && !rowsOpen(conn) {
+		if conn := g.conns[b.Database]; b.dialect == postgres && !g.busy[conn] {
 			_, err := conn.ExecContext(ctx, backToSavepoint)
 			if code, _ := codeOf(err); code.noTransaction() {
-				// A fence does not see the statements, so one may have lifted it and committed work.
-				return oncemq.Reject(fmt.Errorf("%w; the cause: %s", errOwnEnd, cause.Error()))
+				return inDoubt(cause) // the branch may have had no fence, or a statement may have lifted it
 			}
 		}
 	}
@@ -228,7 +222,7 @@ func (g *globalTx) explainEnd(ctx context.Context, cause error) error {
 // disconnected reports whether the connection to one of the databases is lost.
 func (g *globalTx) disconnected(ctx context.Context) bool {
 	for _, conn := range g.conns {
-		if !rowsOpen(conn) && conn.PingContext(ctx) != nil {
+		if !g.busy[conn] && conn.PingContext(ctx) != nil {
 			return true
 		}
 	}
@@ -247,32 +241,30 @@ func (g *globalTx) begin(ctx context.Context) error {
 		}
 		b := Branch{Coordinator: g.Name, Database: name, ID: g.tx.ID(), Began: time.Now(), dialect: d}
 		g.branches, g.conns[name] = append(g.branches, b), conn
-		if fenced, err := b.begin(ctx, conn); err != nil {
+		if err := b.begin(ctx, conn); err != nil {
 			return err
-		} else if !fenced {
-			g.unfenced = append(g.unfenced, conn)
 		}
 	}
 	return nil
 }
 
-// begin starts the branch, and reports whether the server refuses work outside it. Its prepare lifts the fence, and
-// without that its connection is closed.
-func (b Branch) begin(ctx context.Context, conn *sql.Conn) (fenced bool, err error) {
+// begin starts the branch. Its prepare lifts any fence, and without that its connection is closed.
+func (b Branch) begin(ctx context.Context, conn *sql.Conn) error {
 	if b.dialect == mariadb {
-		return true, b.runStep(ctx, conn, stepBegin)
+		return b.runStep(ctx, conn, stepBegin)
 	}
 	statement := "BEGIN"
-	if fenced, err = raiseFence(ctx, conn); fenced {
+	fenced, err := raiseFence(ctx, conn)
+	if fenced {
 		statement += "; " + passFence
 	}
 	if err == nil {
 		_, err = conn.ExecContext(ctx, statement)
 	}
 	if err != nil {
-		return false, fmt.Errorf("oncesql: database %s: %w", b.Database, err)
+		return fmt.Errorf("oncesql: database %s: %w", b.Database, err)
 	}
-	return fenced, b.runStep(ctx, conn, stepBegin)
+	return b.runStep(ctx, conn, stepBegin)
 }
 
 // prepare adds the coordinator's log record to the broker's transaction, and prepares the database branches.
@@ -286,7 +278,7 @@ func (g *globalTx) prepare(ctx context.Context) error {
 		return err
 	}
 	for _, b := range g.branches {
-		if rowsOpen(g.conns[b.Database]) { // a statement would fail, and then wait for them to close
+		if g.busy[g.conns[b.Database]] { // a statement would fail, and then wait for them to close
 			return fmt.Errorf("database %s: %w", b.Database, ErrRowsOpen)
 		}
 		if err := b.runStep(ctx, g.conns[b.Database], stepPrepare); err != nil {
@@ -306,7 +298,7 @@ func (g *globalTx) end(ctx context.Context, outcome oncemq.Outcome) {
 		conn := g.conns[b.Database]
 		finished := i < g.prepared && outcome != oncemq.Unknown && b.runStep(ctx, conn, stepFor(outcome)) == nil
 		switch {
-		case rowsOpen(conn):
+		case g.busy[conn]:
 			// database/sql waits for the rows before it gives up a connection. The branch's locks must not wait too.
 			_ = conn.Raw(func(c any) error { return c.(driver.Conn).Close() })
 			go discard(conn)

@@ -12,12 +12,12 @@ import (
 )
 
 // A database restore undoes work, but not the messages that it has sent. If such a message comes back to the inbox, as
-// when it was put off, it must count only if the work sends it again. So it carries its lineage in a note, which
-// docs/reference/amqp-extensions.md describes. Python's oncemq._lineage must find the same values.
+// when it was postponed, it must count only if the work sends it again. So it carries its lineage in a note, which
+// docs/reference/amqp-extensions.md describes. Python's client must find the same values.
 
 const (
 	lineagePrefix = "work:"
-	maxSteps      = 32
+	maxSteps      = 31 // v0.6.0 also writes 32, and refuses such a message if it lacks the rows of its steps
 	nameDigits    = 16
 )
 
@@ -31,8 +31,8 @@ type Lineage struct {
 	Time int64
 	// OwnID is set if the program chose the message's ID or an earlier one, so that other work could send it too.
 	OwnID bool
-	// IsCut is set if steps after the first may be missing. HadRows adds that this inbox has had rows for the others.
-	IsCut, HadRows bool
+	// IsCut is set if steps after the first may be missing.
+	IsCut bool
 }
 
 // Work is one attempt of an inbox to handle a message. It is safe for concurrent use.
@@ -78,8 +78,7 @@ func (w *Work) readLineage(notes Notes) (l Lineage) {
 	l.Steps = shiftMarks(strings.Split(strings.TrimSuffix(f[5], ","), ","), markOf(w.id))
 	l.Time, _ = strconv.ParseInt(f[4], 10, 64) // its form is checked
 	l.OwnID = f[3] == "own"
-	l.IsCut = len(l.Steps) >= maxSteps-1
-	l.HadRows = len(l.Steps) == maxSteps && f[1] == w.inbox && f[2] == w.queue
+	l.IsCut = len(l.Steps) >= maxSteps
 	return l
 }
 
@@ -162,14 +161,11 @@ func (w *Work) sendsAs(inbox, id string, ownID bool, notes Notes) Notes {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	limit := maxSteps
-	if w.unwatched {
-		limit-- // its rows may be rolled back, so their absence must prove nothing
-	} else {
+	if !w.unwatched {
 		w.steps = append(w.steps, w.Name+"."+Hash(id, nameDigits))
 	}
 	steps := append(slices.Clone(w.Lineage.Steps), w.steps[len(w.steps)-1])
-	steps = slices.Delete(steps, 1, 1+max(0, len(steps)-limit))
+	steps = slices.Delete(steps, 1, 1+max(0, len(steps)-maxSteps))
 	steps = shiftMarks(steps, -markOf(id))
 	kind := "new"
 	if ownID || w.Lineage.OwnID {

@@ -87,7 +87,7 @@ func refusesStrayWork(t *testing.T, w *worker) {
 	if w.mode == "commit" || w.mode == "xa" && w.db.source.Driver == "mysql" {
 		t.Skip("the caller owns the transaction, or MariaDB itself refuses to end it")
 	}
-	idioms := [][]string{{"ROLLBACK", insertDone, "COMMIT"}, {"ROLLBACK; " + insertDone + "; COMMIT"}}
+	idioms := [][]string{{"ROLLBACK", insertDone, "COMMIT"}}
 	if w.mode != "inbox" { // which commits its marker too
 		idioms = append(idioms, []string{insertDone, "COMMIT", insertDone})
 	}
@@ -129,19 +129,50 @@ func TestWorkOutsideTheTransactionIsRefusedBehindAPooler(t *testing.T) {
 	pooled := db.reopen(t, startPgBouncer(t, db.DSN)+"&default_query_exec_mode=exec")
 	showsTheDriversConnection(t, newWorker(b, pooled, "xa"))
 	must(db.Exec("DELETE FROM done"))
-	for _, mode := range []string{"last", "xa"} {
-		t.Run(mode, func(t *testing.T) { refusesStrayWork(t, newWorker(b, pooled, mode)) })
+	refusesStrayWork(t, newWorker(b, pooled, "last"))
+	isInDoubt(t, newWorker(b, pooled, "xa"), statements("ROLLBACK", insertDone))
+}
+
+// isInDoubt checks that a handler which commits one row outside its transaction is not called again.
+func isInDoubt(t *testing.T, w *worker, strays handler) {
+	for i, result := range []error{nil, oncemq.RetryLater(errWork)} {
+		before := w.db.count("done")
+		err := w.handle(w.next(), func(ctx context.Context, s session) error { return cmp.Or(strays(ctx, s), result) })
+		wantError(t, err, oncemq.ErrRejected)
+		want(t, err.Error(), strings.Contains(err.Error(), "may be committed in part"), true)
+		until("it is a dead letter", func() bool { return w.depth("DLQ."+w.queue) == i+1 })
+		want(t, "rows", w.db.count("done"), before+1)
 	}
 }
 
-func TestOnlyAnInboxAllowsTheCommitOfARoutine(t *testing.T) {
+func TestWorkThatMayBeCommittedMakesADeadLetter(t *testing.T) {
 	t.Parallel()
-	db := newDatabase(t, "mysql")
-	b := newBroker(t)
-	for _, mode := range []string{"last", "intx"} {
-		_ = newWorker(b, db, mode).fails(t, statements("BEGIN NOT ATOMIC "+insertDone+"; COMMIT; END"), 1)
+	on(t, func(t *testing.T, b *broker, db database) {
+		strays := statements("ROLLBACK; " + insertDone)
+		if db.source.Driver == "mysql" {
+			must(db.Exec("CREATE PROCEDURE stray() BEGIN ROLLBACK; " + insertDone + "; COMMIT; END"))
+			strays = statements("CALL stray()")
+			isInDoubt(t, newWorker(b, db, "last"), statements(insertDone, "DROP TABLE IF EXISTS scratch"))
+		}
+		for _, mode := range []string{"inbox", "intx", "last"} {
+			isInDoubt(t, newWorker(b, db, mode), strays)
+		}
+	}, "sqlite", "pgx", "mysql", "mysql8")
+}
+
+func TestAFunctionCannotCommitWhatFollowsADeadlock(t *testing.T) {
+	t.Parallel()
+	db, b := newDatabase(t, "mysql"), newBroker(t)
+	for _, mode := range []string{"inbox", "intx"} {
+		openAccounts(db)
+		err := newWorker(b, db, mode).fails(t, func(ctx context.Context, s session) error {
+			want(t, "a deadlock", deadlock(ctx, db, s) != nil, true)
+			must(s.ExecContext(ctx, credit))
+			return s.(*sql.Tx).Commit()
+		}, 0)
+		wantError(t, err, oncesql.ErrTxEnded)
+		want(t, "changed accounts", db.count("accounts WHERE balance <> 0"), 0)
 	}
-	want(t, "rows", db.count("done"), 0)
 }
 
 // Each statement was prepared on the only connection, so database/sql goes to the driver's statement directly.
@@ -150,17 +181,16 @@ func TestStatementsThatWerePreparedEarlierWorkUntilARollback(t *testing.T) {
 	onEach(t, func(t *testing.T, b *broker, db database) {
 		w := newWorker(b, db, "inbox")
 		db.SetMaxOpenConns(1)
-		insert, rollback := must(db.Prepare(insertDone)), must(db.Prepare("ROLLBACK"))
-		runs := func(all ...*sql.Stmt) handler {
+		insert := must(db.Prepare(insertDone))
+		insertsAfter := func(first string) handler {
 			return func(ctx context.Context, s session) error {
-				for _, stmt := range all {
-					_, _ = s.(*sql.Tx).StmtContext(ctx, stmt).ExecContext(ctx)
-				}
+				must(s.ExecContext(ctx, first))
+				_, _ = s.(*sql.Tx).StmtContext(ctx, insert).ExecContext(ctx)
 				return nil
 			}
 		}
-		check(w.handle(w.next(), runs(insert, insert)))
-		want(t, "an error", w.handle(w.next(), runs(rollback, insert)) != nil, true)
+		check(w.handle(w.next(), insertsAfter(insertDone)))
+		wantError(t, w.handle(w.next(), insertsAfter("ROLLBACK")), oncesql.ErrTxEnded)
 		must(insert.Exec())
 		want(t, "rows", db.count("done"), 3)
 	})
@@ -240,7 +270,7 @@ func leaveRowsOpen(ctx context.Context, s session) error {
 func TestOpenRowsNeverLoop(t *testing.T) {
 	t.Parallel()
 	eachMode(t, func(t *testing.T, w *worker) {
-		if w.mode == "inbox" || w.mode == "intx" && w.db.source.Driver == "pgx" {
+		if w.mode != "commit" && w.mode != "xa" {
 			check(w.handle(w.next(), leaveRowsOpen))
 		} else {
 			wantError(t, w.fails(t, leaveRowsOpen, 1), oncesql.ErrRowsOpen)
@@ -259,8 +289,8 @@ func TestOpenRowsDoNotHideADeadlock(t *testing.T) {
 		want(t, "a deadlock", deadlock(ctx, w.db, s) != nil, true)
 		must(s.ExecContext(ctx, credit))
 		return leaveRowsOpen(ctx, s)
-	}, 1)
-	wantError(t, err, oncesql.ErrRowsOpen)
+	}, 0)
+	wantError(t, err, oncesql.ErrTxEnded)
 	want(t, "changed accounts", w.db.count("accounts WHERE balance <> 0"), 0)
 }
 

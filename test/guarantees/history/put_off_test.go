@@ -50,6 +50,7 @@ func restoreWhatWasPutOff(b *books, w worker) {
 		p.afterALongChainWithoutRows()
 		p.afterALongChain()
 		p.afterCleaning()
+		p.afterALongWait()
 	}
 	for _, way := range ways {
 		p.throughRestores(way)
@@ -122,13 +123,22 @@ func (p *putOff) afterCleaning() {
 	p.restore(0)
 	must(p.db.Exec("INSERT INTO oncemq_inbox VALUES ('put-off#places', 'from a backup', 1)"))
 	p.run(fmt.Sprintf("msg move %s.held %[1]s", p.name), "^1 ")
-	p.settle()
-	inbox := &oncesql.Inbox{DB: p.db, Consumer: "put-off"}
-	must(inbox.Clean(p.ctx, time.Now()))
-	p.run("dlq retry DLQ."+p.name, "^1 ")
 	p.want("a long chain, cleaned", 1, 0)
 	p.replay("round < 2", false)
 	p.want("a long chain, cleaned and replayed", 1, 2)
+}
+
+// afterALongWait lets the last message of a long chain arrive when a replayed one in the middle has been booked.
+func (p *putOff) afterALongWait() {
+	p.run(fmt.Sprintf("route add hold --from %s --to %[1]s.held --selector round=36", p.name), "")
+	p.n++
+	p.restore(36)
+	p.pay("outbox")
+	p.run("route rm hold", "")
+	p.restore(3)
+	p.replay("round = 3", false)
+	p.run(fmt.Sprintf("msg move %s.held %[1]s", p.name), "^1 ")
+	p.want("a long chain, with a late end", 1, 1)
 }
 
 func (p *putOff) afterADeadLetter() {

@@ -1,0 +1,145 @@
+package oncesql
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"time"
+)
+
+// This file writes an entry's rows. inbox_postgres.go does the same in fewer round trips.
+
+const (
+	idRow     = " WHERE consumer = ? AND id = ?"
+	insertRow = "INSERT {ignore} INTO {table} (consumer, id, handled_at) VALUES (?, ?, ?) {if new}"
+	updateRow = "UPDATE {table} SET handled_at = ?" + idRow
+)
+
+// unfinished is the lowest marker.
+const unfinished int64 = 1 << 62
+
+func newMarker() int64 { return unfinished + rand.Int64N(unfinished) }
+
+func (e *entry) hasMarker() bool { return e.handledAt >= unfinished }
+
+// sideRow is any row but an ID row. Its consumer is that of placesOf, and its id is ASCII without spaces.
+type sideRow struct {
+	id        string
+	handledAt int64
+}
+
+// rowSet has the ids of the side rows that an insert has added. The others were there before.
+type rowSet map[string]bool
+
+// addID adds the ID row, and if that is new, the side rows.
+func (e *entry) addID(ctx context.Context, q querier, rows []sideRow) (isNew bool, added rowSet, err error) {
+	if e.addsAtOnce(rows) {
+		return e.addIDAtOnce(ctx, q, rows)
+	}
+	if n, err := e.exec(ctx, q, insertRow, key(e.consumer), key(e.id), e.handledAt); n == 0 {
+		return false, nil, err
+	}
+	added, err = e.addRows(ctx, q, rows...)
+	return true, added, err
+}
+
+// addRows adds the rows that are missing.
+func (e *entry) addRows(ctx context.Context, q querier, rows ...sideRow) (rowSet, error) {
+	if e.addsAtOnce(rows) {
+		return e.addRowsAtOnce(ctx, q, rows)
+	}
+	added := rowSet{}
+	for _, row := range rows {
+		n, err := e.exec(ctx, q, insertRow, placesOf(e.consumer), row.id, row.handledAt)
+		if err != nil {
+			return nil, err
+		}
+		if n == 1 {
+			added[row.id] = true
+		}
+	}
+	return added, nil
+}
+
+// noteScope lets the entry find its table after the function has changed to a tenant's role, schema or database.
+func (e *entry) noteScope(ctx context.Context, q querier) (err error) {
+	switch {
+	case e.dialect == postgres && e.scope == scope{}:
+		err = q.QueryRowContext(ctx, "SELECT "+scopeColumns).Scan(&e.scope.role, &e.scope.searchPath)
+	case e.dialect == mariadb && e.schema() == "":
+		var database string
+		err = q.QueryRowContext(ctx, "SELECT DATABASE()").Scan(&database)
+		e.table = &table{dialect: e.dialect, name: e.name, qualifier: "`" + strings.ReplaceAll(database, "`", "``") + "`."}
+	}
+	return e.wrap(err)
+}
+
+// errNoMarker means that the marker has disappeared with its transaction.
+var errNoMarker = errors.New("oncesql: the inbox's row is gone")
+
+// finish replaces the marker, which proves that none of the work is lost, and adds rows.
+func (e *entry) finish(ctx context.Context, q querier, rows []sideRow) error {
+	if e.dialect == postgres {
+		return e.finishAtOnce(ctx, q, rows)
+	}
+	const unmark = updateRow + " AND handled_at = ?"
+	now := time.Now().UnixMilli()
+	if _, err := e.exec(ctx, q, unmark, now, key(e.consumer), key(e.id), e.handledAt); err != nil {
+		return err
+	}
+	for _, row := range e.markedRows() {
+		switch n, err := e.exec(ctx, q, unmark, now, placesOf(e.consumer), row.id, e.handledAt); {
+		case err != nil:
+			return err
+		case n == 0:
+			return errNoMarker
+		}
+	}
+	_, err := e.addRows(ctx, q, rows...)
+	return err
+}
+
+// markedRows returns the side rows that have the marker. The ID row has it too, unless another message has added that.
+func (e *entry) markedRows() []sideRow {
+	rows := []sideRow{{e.placeID(), e.handledAt}}
+	if lock := e.ownLock(); lock.handledAt >= unfinished {
+		rows = append(rows, lock)
+	}
+	return rows
+}
+
+// markerQuery returns a query without arguments that finds a row if the marker is there.
+func (e *entry) markerQuery() string {
+	return e.sql("SELECT 1 FROM {table}") + fmt.Sprintf(" WHERE consumer = %s AND id = %s AND handled_at = %d",
+		e.literal(placesOf(e.consumer)), e.literal(e.placeID()), e.handledAt)
+}
+
+// markerIsGone is for a transaction that is about to be rolled back. It returns false if that takes no more statements.
+func (e *entry) markerIsGone(ctx context.Context, q querier) bool {
+	if e.dialect == postgres {
+		found, err := e.scope.find(ctx, q, e.markerQuery())
+		return err == nil && !found
+	}
+	found, err := hasRow(ctx, q, e.markerQuery())
+	return err == nil && !found
+}
+
+// commitRule lets a function commit together with the marker, which keeps the message from being tried again.
+func (e *entry) commitRule() commitRule {
+	rule := commitRule{atEnd: true, anyTime: true, proof: "SELECT 1"} // PostgreSQL refuses that after any error
+	if e.dialect != postgres {
+		rule.proof = e.markerQuery()
+	}
+	return rule
+}
+
+// block leaves a marker, so that no inbox tries the message again, even if it comes back from a retry queue.
+func (e *entry) block(ctx context.Context, q querier) error {
+	_, err := e.exec(ctx, q, insertRow, key(e.consumer), key(e.id), e.handledAt)
+	if err == nil {
+		_, err = e.addRows(ctx, q, sideRow{e.placeID(), e.handledAt})
+	}
+	return err
+}
