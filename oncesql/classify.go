@@ -120,7 +120,7 @@ func driverCode(err error) (errorCode, bool) {
 		return errorCode{}, false
 	}
 	if number, ok := integer(value.FieldByName("Number")); ok && value.Type().Name() == "MySQLError" {
-		code := errorCode{dialect: mariadb, number: number, text: err.Error()}
+		code := errorCode{dialect: mysql, number: number, text: err.Error()}
 		if state := value.FieldByName("SQLState"); state.IsValid() {
 			if letters, ok := state.Interface().([5]byte); ok {
 				code.state = string(letters[:])
@@ -168,8 +168,8 @@ var transientStates = []string{
 	"XX001", "XX002", // corruption
 }
 
-// transientMariaDB are the errors for which MariaDB has only a general SQLSTATE, such as HY000.
-var transientMariaDB = []int64{
+// transientMySQL are the errors for which MariaDB has only a general SQLSTATE, such as HY000.
+var transientMySQL = []int64{
 	1020, 1205, 1206, 1412, 1615, // changed row, lock wait timeout, full lock table, changed table
 	1036, 1290, 1836, // read-only
 	3, 1021, 1024, 1026, 1030, 1114, 1180, 1598, 1712, 1932, // disk and storage engine
@@ -184,8 +184,8 @@ var transientSQLite = []int64{3, 5, 6, 7, 8, 9, 10, 11, 13, 14, 15, 23, 26}
 
 // Errors of MariaDB that their SQLSTATE puts into the wrong class.
 const (
-	mariadbPacketTooLarge = 1153 // 08S01, but the same statement always fails
-	mariadbWrongXAState   = 1399 // after a deadlock, every statement of an XA branch fails with this
+	mysqlPacketTooLarge = 1153 // 08S01, but the same statement always fails
+	mysqlWrongXAState   = 1399 // after a deadlock, every statement of an XA branch fails with this
 )
 
 func (c errorCode) transient() bool {
@@ -194,23 +194,23 @@ func (c errorCode) transient() bool {
 		missing := strings.Contains(c.text, "no such table") || strings.Contains(c.text, "no such column") ||
 			strings.Contains(c.text, "has no column named")
 		return slices.Contains(transientSQLite, c.number) || (c.number == 1 && missing)
-	case c.number == mariadbPacketTooLarge:
+	case c.number == mysqlPacketTooLarge:
 		return false
-	case c.number == mariadbWrongXAState:
+	case c.number == mysqlWrongXAState:
 		return strings.Contains(c.text, "ROLLBACK ONLY")
 	}
-	return slices.Contains(transientMariaDB, c.number) ||
+	return slices.Contains(transientMySQL, c.number) ||
 		slices.ContainsFunc(transientStates, func(prefix string) bool { return strings.HasPrefix(c.state, prefix) })
 }
 
 // noTransaction reports whether a statement has failed because its transaction, or its savepoint, is gone.
 func (c errorCode) noTransaction() bool {
-	const mariadbNoSuchSavepoint = 1305
+	const mysqlNoSuchSavepoint = 1305
 	switch c.dialect {
 	case postgres:
 		return c.state == "25P01" || c.state == postgresAborted || c.state == "3B001"
-	case mariadb:
-		return c.number == mariadbNoSuchSavepoint || (c.number == mariadbWrongXAState && c.transient())
+	case mysql:
+		return c.number == mysqlNoSuchSavepoint || (c.number == mysqlWrongXAState && c.transient())
 	default:
 		return strings.Contains(c.text, "no such savepoint")
 	}

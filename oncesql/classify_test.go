@@ -19,7 +19,7 @@ func TestErrorClassesAgreeWithTheExamplesOfAllLanguages(t *testing.T) {
 	if err := json.Unmarshal(text, &examples); err != nil || len(examples) == 0 {
 		t.Fatalf("%d examples, %v", len(examples), err)
 	}
-	byName := map[string]dialect{"postgresql": postgres, "mysql": mariadb, "sqlite": sqlite}
+	byName := map[string]dialect{"postgresql": postgres, "mysql": mysql, "sqlite": sqlite}
 	for _, e := range examples {
 		code := errorCode{dialect: byName[e.Database], state: e.State, number: e.Number, text: e.Text}
 		if code.transient() == e.Counts {

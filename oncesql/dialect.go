@@ -14,12 +14,12 @@ import (
 	"time"
 )
 
-// dialect is a kind of database.
+// dialect is a form of SQL.
 type dialect uint8
 
 const (
 	postgres dialect = iota
-	mariadb
+	mysql            // also that of MariaDB
 	sqlite
 )
 
@@ -28,7 +28,7 @@ const (
 var placeholders = [...]*strings.Replacer{
 	postgres: strings.NewReplacer("{key}", `TEXT COLLATE "C"`, "{bytes}", "BYTEA", "{serial}", "BIGINT GENERATED ALWAYS AS IDENTITY PRIMARY KEY",
 		"{engine}", "", "{ignore}", "", "{if new}", "ON CONFLICT DO NOTHING"),
-	mariadb: strings.NewReplacer("{key}", "VARBINARY(255)", "{bytes}", "LONGBLOB", "{serial}", "BIGINT AUTO_INCREMENT PRIMARY KEY",
+	mysql: strings.NewReplacer("{key}", "VARBINARY(255)", "{bytes}", "LONGBLOB", "{serial}", "BIGINT AUTO_INCREMENT PRIMARY KEY",
 		"{engine}", "ENGINE=InnoDB", "{ignore}", "IGNORE", "{if new}", ""),
 	sqlite: strings.NewReplacer("{key}", "TEXT", "{bytes}", "BLOB", "{serial}", "INTEGER PRIMARY KEY AUTOINCREMENT",
 		"{engine}", "", "{ignore}", "", "{if new}", "ON CONFLICT DO NOTHING"),
@@ -39,7 +39,7 @@ func (d dialect) literal(s string) string {
 	switch d {
 	case postgres:
 		return fmt.Sprintf("convert_from(decode('%x', 'hex'), pg_client_encoding())", s)
-	case mariadb:
+	case mysql:
 		return fmt.Sprintf("x'%x'", s)
 	default:
 		return "'" + strings.ReplaceAll(s, "'", "''") + "'"
@@ -53,56 +53,50 @@ type querier interface {
 	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
 }
 
-// dialectOf asks the database what it is, because the driver's type reveals nothing if the driver is wrapped.
-// The first query is one that PostgreSQL understands, since any error would abort its transaction.
-func dialectOf(ctx context.Context, q querier) (dialect, error) {
-	var version string
-	err := q.QueryRowContext(ctx, "SELECT version()").Scan(&version)
-	switch {
-	case err != nil && q.QueryRowContext(ctx, "SELECT sqlite_version()").Scan(&version) == nil:
-		return sqlite, nil
-	case err != nil:
-		if code, _ := codeOf(err); code.noTransaction() {
-			return 0, ErrTxEnded
-		}
-		return 0, classifyOwn(ctx, fmt.Errorf("oncesql: asking the database for its version: %w", err))
-	case strings.Contains(version, "PostgreSQL"):
-		return postgres, nil
-	case strings.Contains(version, "MariaDB"):
-		return mariadb, nil
-	}
-	return 0, mistake(fmt.Errorf("oncesql: the database is %.80q: want PostgreSQL, MariaDB or SQLite", version))
-}
-
 // table is one of this package's tables, in a database of known dialect.
 type table struct {
 	dialect
+	database   Database
 	name       string
 	qualifier  string   // precedes name in statements
 	statements sync.Map // expanded statements, by template
+}
+
+func newTable(database Database, name string) *table {
+	return &table{dialect: dialectOf[database], database: database, name: name}
 }
 
 // tableName matches the valid table names. They are short enough for a suffix to fit within PostgreSQL's 63
 // bytes.
 var tableName = regexp.MustCompile(`^([a-z_][a-z0-9_]*\.)?[a-z_][a-z0-9_]{0,49}$`)
 
+func checkTableName(name string) error {
+	if tableName.MatchString(name) {
+		return nil
+	}
+	return fmt.Errorf(
+		"oncesql: Table %q: want up to 50 lower-case letters, digits and _, optionally after a schema and a dot", name)
+}
+
 // lazyTable detects the table's dialect on the first use that reaches the database.
 type lazyTable struct{ found atomic.Pointer[table] }
 
 func (l *lazyTable) get(ctx context.Context, q querier, name, byDefault string) (*table, error) {
+	if conn, ok := lent.Load(q); ok && hasUnreadRows(conn.(*sql.Conn)) {
+		return nil, ErrRowsOpen
+	}
 	if t := l.found.Load(); t != nil {
 		return t, nil
 	}
-	if name = cmp.Or(name, byDefault); !tableName.MatchString(name) {
-		return nil, mistake(fmt.Errorf(
-			"oncesql: Table %q: want up to 50 lower-case letters, digits and _, optionally after a schema and a dot",
-			name))
+	name = cmp.Or(name, byDefault)
+	if err := checkTableName(name); err != nil {
+		return nil, mistake(err)
 	}
-	d, err := dialectOf(ctx, q)
+	database, err := databaseOf(ctx, q)
 	if err != nil {
 		return nil, explainOpenRows(ctx, q, err)
 	}
-	l.found.CompareAndSwap(nil, &table{dialect: d, name: name})
+	l.found.CompareAndSwap(nil, newTable(database, name))
 	return l.found.Load(), nil
 }
 

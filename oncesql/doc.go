@@ -1,5 +1,6 @@
-// Package oncesql keeps messages and database rows consistent. It works through database/sql with PostgreSQL, MariaDB
-// and SQLite, detects which one it is using, and imports no driver.
+// Package oncesql keeps messages and database rows consistent. It works through database/sql with PostgreSQL, MariaDB,
+// MySQL and SQLite, detects which one it is using, and imports no driver. What it says of MariaDB also holds for MySQL,
+// except for [XA]. For a pgx.Tx, see package [github.com/oncemq/oncemq/oncesql/oncepgx].
 //
 // Use the first of these that meets your need; docs/messaging/databases.md compares them:
 //

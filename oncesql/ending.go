@@ -67,7 +67,7 @@ func (tx *transaction) lost(ctx context.Context, cause error) error {
 	if code, _ := codeOf(cause); code.rollsBack() {
 		return cause
 	}
-	if tx.dialect != mariadb { // each further statement has committed by itself
+	if tx.dialect != mysql { // each further statement has committed by itself
 		return inDoubt(cause)
 	}
 	switch now, err := tx.countEnds(ctx); {
@@ -92,7 +92,7 @@ type endCounts struct{ commits, rollbacks int64 }
 
 // countEnds returns zeros for PostgreSQL and SQLite, whose routines cannot end a transaction.
 func (tx *transaction) countEnds(ctx context.Context) (counts endCounts, err error) {
-	if tx.dialect != mariadb {
+	if tx.dialect != mysql {
 		return counts, nil
 	}
 	type counter struct {

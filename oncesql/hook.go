@@ -189,8 +189,11 @@ func (h *hook) CheckNamedValue(value *driver.NamedValue) error {
 	return driver.ErrSkip
 }
 
-// Without these two, database/sql would close the connection when a context ends, and so delete an in-memory database.
-// The pool calls those of the driver.
+func (h *hook) IsValid() bool {
+	validator, ok := h.driverConn.(driver.Validator)
+	return !ok || validator.IsValid()
+}
 
-func (*hook) IsValid() bool                      { return true }
+// ResetSession is never called. Without it, database/sql would close the connection when a context ends, and so delete
+// an in-memory database.
 func (*hook) ResetSession(context.Context) error { return nil }

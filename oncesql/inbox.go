@@ -40,7 +40,7 @@ type Inbox struct {
 }
 
 func (b *Inbox) table(ctx context.Context, q querier) (*table, error) {
-	return b.lazy.get(ctx, q, b.Table, "oncemq_inbox")
+	return b.lazy.get(ctx, q, b.Table, inboxTable)
 }
 
 // CreateTable creates the table if it does not exist. If it exists, CreateTable takes no lock and needs no permission
@@ -50,10 +50,7 @@ func (b *Inbox) CreateTable(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return t.create(ctx, b.DB,
-		object{ddl: "CREATE TABLE IF NOT EXISTS {table} (consumer {key} NOT NULL, id {key} NOT NULL, " +
-			"handled_at BIGINT NOT NULL, PRIMARY KEY (consumer, id)) {engine}"},
-		object{suffix: "_age", index: true, ddl: "CREATE INDEX IF NOT EXISTS {index}_age ON {table} (consumer, handled_at)"})
+	return t.create(ctx, b.DB, inboxObjects(t.database)...)
 }
 
 // Handle calls fn in a database transaction unless the message was handled before. It then commits and accepts d. A
@@ -164,7 +161,7 @@ func (b *Inbox) record(ctx context.Context, tx *sql.Tx, e *entry, uses *received
 		return false, err
 	}
 	uses.NoteRecorded(e.note(), e.job)
-	noteRecord(tx, e, uses.Place())
+	noteRecord(ctx, tx, e, uses.Place())
 	return true, nil
 }
 
@@ -218,7 +215,7 @@ func (b *Inbox) Clean(ctx context.Context, before time.Time) (forgotten int64, e
 func (b *Inbox) deleteOld(ctx context.Context, t *table, consumer string, before time.Time) (deleted int64, err error) {
 	const old = " FROM {table} WHERE consumer = ? AND handled_at < ? ORDER BY handled_at LIMIT 1000"
 	template := "DELETE FROM {table} WHERE (consumer, id) IN (SELECT consumer, id" + old + ")"
-	if t.dialect == mariadb {
+	if t.dialect == mysql {
 		template = "DELETE" + old
 	}
 	for {

@@ -34,8 +34,8 @@ type entry struct {
 
 // The clauses that lock what a query reads. MariaDB needs a lock to read what was committed after its snapshot.
 var (
-	shared    = [...]string{postgres: "", mariadb: " LOCK IN SHARE MODE", sqlite: ""}
-	exclusive = [...]string{postgres: " FOR UPDATE", mariadb: " FOR UPDATE", sqlite: ""}
+	shared    = [...]string{postgres: "", mysql: " LOCK IN SHARE MODE", sqlite: ""}
+	exclusive = [...]string{postgres: " FOR UPDATE", mysql: " FOR UPDATE", sqlite: ""}
 )
 
 func newEntry(t *table, consumer, id string) *entry {
@@ -123,7 +123,7 @@ func (e *entry) claimUsedID(ctx context.Context, q querier) (fresh bool, err err
 	// A repeat needs no exclusive lock, for which MariaDB's waiting inserts would deadlock.
 	handled, err := e.wasHandled(ctx, q, shared[e.dialect])
 	switch code, _ := codeOf(err); {
-	case code.number == mariadbAccessDenied:
+	case code.number == mysqlAccessDenied:
 		return false, e.acceptUnread(ctx, q)
 	case err != nil || handled:
 		return false, err
@@ -137,8 +137,8 @@ func (e *entry) claimUsedID(ctx context.Context, q querier) (fresh bool, err err
 	return err == nil, err
 }
 
-// mariadbAccessDenied is the error for a missing right on a table. It leaves the transaction usable.
-const mariadbAccessDenied = 1142
+// mysqlAccessDenied is the error for a missing right on a table. It leaves the transaction usable.
+const mysqlAccessDenied = 1142
 
 func (e *entry) hasPlace() bool { return e.place != received.Place{} }
 

@@ -68,10 +68,11 @@ func (e *entry) noteScope(ctx context.Context, q querier) (err error) {
 	switch {
 	case e.dialect == postgres && e.scope == scope{}:
 		err = q.QueryRowContext(ctx, "SELECT "+scopeColumns).Scan(&e.scope.role, &e.scope.searchPath)
-	case e.dialect == mariadb && e.schema() == "":
+	case e.dialect == mysql && e.schema() == "":
 		var database string
 		err = q.QueryRowContext(ctx, "SELECT DATABASE()").Scan(&database)
-		e.table = &table{dialect: e.dialect, name: e.name, qualifier: "`" + strings.ReplaceAll(database, "`", "``") + "`."}
+		e.table = newTable(e.database, e.name)
+		e.qualifier = "`" + strings.ReplaceAll(database, "`", "``") + "`."
 	}
 	return e.wrap(err)
 }

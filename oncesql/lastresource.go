@@ -51,7 +51,7 @@ func (r *LastResource) table(ctx context.Context, q querier) (*table, error) {
 	if err := checkName(r.Name); err != nil {
 		return nil, err
 	}
-	return r.lazy.get(ctx, q, r.Table, "oncemq_commits")
+	return r.lazy.get(ctx, q, r.Table, commitsTable)
 }
 
 func (r *LastResource) xid(id string) oncemq.XID { return oncemq.XID("oncesql:" + r.Name + ":" + id) }
@@ -66,9 +66,7 @@ func (r *LastResource) CreateTable(ctx context.Context) error {
 	if err := t.checkLocks(ctx, r.DB, r.SingleWriter); err != nil {
 		return err
 	}
-	return t.create(ctx, r.DB, object{
-		ddl: "CREATE TABLE IF NOT EXISTS {table} (name {key} NOT NULL, id {key} NOT NULL, PRIMARY KEY (name, id)) {engine}",
-	})
+	return t.create(ctx, r.DB, commitsObjects...)
 }
 
 const insertCommit = "INSERT {ignore} INTO {table} (name, id) VALUES (?, ?) {if new}"

@@ -5,19 +5,21 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/oncemq/oncemq"
 )
 
 // ErrRowsOpen means that a transaction could not continue because the application had not closed its sql.Rows. Nothing
 // was committed. The error counts towards the redelivery limit, because another attempt would fail in the same way.
+//
+// In a transaction that the application has begun itself, go-sql-driver may report open rows as a lost connection.
 var ErrRowsOpen = errors.New("oncesql: sql.Rows are still open in the database transaction: close them first")
 
-// isBusy reports whether err is that of pgx, go-sql-driver or lib/pq for a connection with unread rows.
+// isBusy reports whether err is that of pgx or go-sql-driver for a connection with unread rows.
 func isBusy(err error) bool {
-	return anyCause(err, func(cause error) bool {
-		text := cause.Error()
-		return text == "conn busy" || text == "busy buffer" ||
-			text == "pq: there is already a query being processed on this connection"
-	})
+	return anyCause(err, func(cause error) bool { return cause.Error() == "conn busy" || cause.Error() == "busy buffer" })
 }
 
 // explainOpenRows replaces the error of a statement on q with ErrRowsOpen, if open rows kept it from the database. Call
@@ -33,19 +35,40 @@ func explainOpenRows(ctx context.Context, q querier, err error) error {
 	return err
 }
 
-// rowsOpen asks the driver itself, because a statement that fails on a sql.Conn may wait for the rows to be closed.
-func rowsOpen(ctx context.Context, conn *sql.Conn) (open bool) {
+// lent maps the *sql.Tx of each running function on MariaDB or MySQL to its *sql.Conn.
+var lent sync.Map
+
+// hasUnreadRows asks go-sql-driver, which would answer a statement by closing the connection. The only other reason for
+// an invalid connection is an error that the function has ignored.
+func hasUnreadRows(conn *sql.Conn) (unread bool) {
 	_ = conn.Raw(func(inner any) error { // a closed connection has no rows
-		if pgx := pgxConn(inner); pgx.IsValid() {
-			open = pgx.MethodByName("PgConn").Call(nil)[0].MethodByName("IsBusy").Call(nil)[0].Bool()
-		} else if execer, ok := inner.(driver.ExecerContext); ok {
-			_, err := execer.ExecContext(ctx, "SELECT 1", nil)
-			if errors.Is(err, driver.ErrBadConn) {
-				_, err = inner.(driver.Conn).Prepare("SELECT 1")
+		validator, ok := inner.(driver.Validator)
+		unread = ok && !validator.IsValid()
+		return nil
+	})
+	return unread
+}
+
+// checkIdle returns ErrRowsOpen or the error of a lost connection if conn can run no statement. It asks the driver
+// itself, because a statement that fails on a sql.Conn may wait for the rows to be closed.
+func (d dialect) checkIdle(ctx context.Context, conn *sql.Conn) error {
+	if d == mysql && hasUnreadRows(conn) {
+		return ErrRowsOpen
+	}
+	var err error
+	_ = conn.Raw(func(inner any) error { // on a closed connection, the next statement fails at once
+		if c, ok := inner.(driverConn); ok {
+			if _, err = c.ExecContext(ctx, "SELECT 1", nil); errors.Is(err, driver.ErrBadConn) {
+				_, err = c.PrepareContext(ctx, "SELECT 1")
 			}
-			open = isBusy(err)
 		}
 		return nil
 	})
-	return open
+	switch _, answered := codeOf(err); {
+	case isBusy(err):
+		return ErrRowsOpen
+	case err == nil, errors.Is(err, driver.ErrSkip), answered && !oncemq.IsRetryLater(Classify(err)):
+		return nil
+	}
+	return environmental(fmt.Errorf("oncesql: checking the database transaction: %w", err))
 }

@@ -49,7 +49,7 @@ type Outbox struct {
 }
 
 func (o *Outbox) table(ctx context.Context, q querier) (*table, error) {
-	return o.lazy.get(ctx, q, o.Table, "oncemq_outbox")
+	return o.lazy.get(ctx, q, o.Table, outboxTable)
 }
 
 // CreateTable creates the table if it does not exist. If it exists, CreateTable takes no lock and needs no permission
@@ -63,16 +63,7 @@ func (o *Outbox) CreateTable(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	objects := []object{{
-		ddl: "CREATE TABLE IF NOT EXISTS {table} " +
-			"(seq {serial}, order_key BIGINT NOT NULL, message {bytes} NOT NULL) {engine}",
-	}}
-	if t.dialect == mariadb {
-		// It gets all its rows now: transactions that wait for a row whose insert is rolled back would deadlock.
-		objects = append(objects, object{suffix: "_locks", ddl: "CREATE TABLE IF NOT EXISTS {table}_locks " +
-			"(slot INT PRIMARY KEY) {engine} SELECT CAST(seq AS SIGNED) - 1 AS slot FROM seq_0_to_65536"})
-	}
-	if err := t.create(ctx, o.DB, objects...); err != nil {
+	if err := t.create(ctx, o.DB, outboxObjects(t.dialect)...); err != nil {
 		return err
 	}
 	if err := t.upgrade(ctx, o.DB); err != nil {
@@ -101,7 +92,7 @@ const maxMessage = 64 << 20
 // PostgreSQL, a transaction that adds to 500 groups or more may lock all groups instead.
 //
 // The encoded message can have up to 64 MiB. On MariaDB it must also be 1 KiB smaller than max_allowed_packet, which is
-// 16 MiB by default. Add refuses a larger one, and tx stays usable.
+// 16 MiB by default, or 64 MiB on MySQL. Add refuses a larger one, and tx stays usable.
 //
 // Add returns ErrTxEnded if tx is no longer open. Begin tx with [InTx] to check that at its end too.
 func (o *Outbox) Add(ctx context.Context, tx *sql.Tx, m *oncemq.Message) error {
@@ -171,7 +162,7 @@ const (
 
 // checkSize refuses a message that MariaDB would answer by closing the connection.
 func (o *Outbox) checkSize(ctx context.Context, t *table, tx *sql.Tx, size int) error {
-	if t.dialect != mariadb || size <= smallMessage {
+	if t.dialect != mysql || size <= smallMessage {
 		return nil
 	}
 	var packet int
@@ -179,7 +170,7 @@ func (o *Outbox) checkSize(ctx context.Context, t *table, tx *sql.Tx, size int) 
 		return classifyOwn(ctx, t.wrap(err))
 	}
 	if size+packetOverhead > packet {
-		return fmt.Errorf("oncesql: the message is %d bytes, but MariaDB's max_allowed_packet is %d: "+
+		return fmt.Errorf("oncesql: the message is %d bytes, but the server's max_allowed_packet is %d: "+
 			"raise it to at least %d", size, packet, size+2*packetOverhead)
 	}
 	return nil
@@ -190,7 +181,7 @@ func (o *Outbox) insert(ctx context.Context, t *table, tx *sql.Tx, order int64, 
 	if t.dialect == postgres && !o.PollOnly {
 		template += " RETURNING pg_notify('{index}', '')"
 	}
-	if t.dialect != mariadb || len(encoded) <= smallMessage {
+	if t.dialect != mysql || len(encoded) <= smallMessage {
 		_, err := t.exec(ctx, tx, template, order, encoded)
 		return err
 	}

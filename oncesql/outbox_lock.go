@@ -21,7 +21,7 @@ func (t *table) lock(ctx context.Context, tx *sql.Tx, key int64) (err error) {
 	switch t.dialect {
 	case postgres:
 		_, err = t.exec(ctx, tx, "SELECT pg_advisory_xact_lock(?)", t.advisory(key))
-	case mariadb:
+	case mysql:
 		_, err = t.exec(ctx, tx, "INSERT INTO {table}_locks VALUES (?) ON DUPLICATE KEY UPDATE slot = slot", key%(1<<16))
 	case sqlite:
 	}

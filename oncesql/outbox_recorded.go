@@ -5,12 +5,10 @@ import (
 	"context"
 	"crypto/rand"
 	"database/sql"
-	"runtime"
-	"sync"
-	"weak"
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/client/received"
+	"github.com/oncemq/oncemq/internal/client/sqltx"
 )
 
 // recordedWork is the work that follows Record or RecordDelivery in a transaction of the program.
@@ -19,20 +17,14 @@ type recordedWork struct {
 	ids   *workIDs
 }
 
-// latestRecords maps a weak.Pointer[sql.Tx] to its latest *recordedWork, because the inbox does not see it end.
-var latestRecords sync.Map
-
 // noteRecord lets outboxes derive IDs from a delivery that tx has recorded. That holds only for a delivery's first
 // record: a later one may be a retry or be for another database, whose equal messages must not pass for repeats.
-func noteRecord(tx *sql.Tx, e *entry, place received.Place) {
-	key := weak.Make(tx)
-	if !e.job.IsFirstRecord {
-		latestRecords.Delete(key)
-		return
+func noteRecord(ctx context.Context, tx *sql.Tx, e *entry, place received.Place) {
+	var latest *recordedWork
+	if e.job.IsFirstRecord {
+		latest = &recordedWork{e, newWorkIDs(e, place, 0)}
 	}
-	if _, known := latestRecords.Swap(key, &recordedWork{e, newWorkIDs(e, place, 0)}); !known {
-		runtime.AddCleanup(tx, latestRecords.Delete, any(key))
-	}
+	sqltx.Memo(ctx, tx).Store(latest)
 }
 
 // idAfterRecord returns a duplicate ID for a message that is added outside an inbox's function, and the work to name in
@@ -40,9 +32,8 @@ func noteRecord(tx *sql.Tx, e *entry, place received.Place) {
 func idAfterRecord(
 	ctx context.Context, tx *sql.Tx, m *oncemq.Message, copied *received.Work,
 ) (string, *received.Work, error) {
-	found, _ := latestRecords.Load(weak.Make(tx))
-	latest, ok := found.(*recordedWork)
-	if !ok || copied != nil && copied != latest.ids.job {
+	latest, _ := sqltx.Memo(ctx, tx).Load().(*recordedWork)
+	if latest == nil || (copied != nil && copied != latest.ids.job) {
 		return rand.Text(), copied, nil
 	}
 	id, err := latest.ids.derive(*m)

@@ -11,7 +11,7 @@ import (
 var outboxWords = [...]*strings.Replacer{
 	postgres: strings.NewReplacer("{by address}", "", "{by group}", "", "{by seq}", "",
 		"{now}", "CAST(extract(epoch FROM statement_timestamp()) * 1000 AS BIGINT)"),
-	mariadb: strings.NewReplacer("{by address}", "FORCE INDEX ({base}_blocked)",
+	mysql: strings.NewReplacer("{by address}", "FORCE INDEX ({base}_blocked)",
 		"{by group}", "FORCE INDEX ({base}_groups)", "{by seq}", "FORCE INDEX (PRIMARY)",
 		"{now}", "(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000)"),
 	sqlite: strings.NewReplacer("{by address}", "INDEXED BY {base}_blocked",
@@ -27,17 +27,16 @@ func (t *table) outboxSQL(template string) string {
 	return t.sql(strings.ReplaceAll(template, "{prefix}", strings.TrimSuffix(t.name, t.base())))
 }
 
-// upgrades add what a table of v0.5.0 lacks. Every table is created in that form first. The database fills the new
-// columns, so writers of all versions use the same INSERT. Python's oncemq.sql has the same statements.
+// upgrades add what a table of v0.5.0 lacks. The database fills the new columns, so writers of all versions use the
+// same INSERT. MySQL never had such a table. Python's oncemq.sql has the same statements.
 var upgrades = [...][]string{
 	postgres: {
-		"SET LOCAL lock_timeout = '2s'", // writers queue up behind a waiting ALTER
 		"ALTER TABLE {table} ADD added_at BIGINT NOT NULL DEFAULT {now}, ADD blocked_address {key} NOT NULL DEFAULT '', " +
 			"ADD blocked_reason {key} NOT NULL DEFAULT '', ADD blocked_group BIGINT",
 		"CREATE INDEX {base}_blocked ON {table} (blocked_address, seq)",
 		"CREATE INDEX {base}_groups ON {table} (blocked_group, seq) WHERE blocked_group IS NOT NULL",
 	},
-	mariadb: {
+	mysql: {
 		"ALTER TABLE {table} WAIT 2 ADD IF NOT EXISTS added_at BIGINT NOT NULL DEFAULT {now}, " +
 			"ADD IF NOT EXISTS blocked_address {key} NOT NULL DEFAULT '', " +
 			"ADD IF NOT EXISTS blocked_reason {key} NOT NULL DEFAULT '', ADD IF NOT EXISTS blocked_group BIGINT, " +
@@ -59,15 +58,16 @@ var upgrades = [...][]string{
 
 // upgradeLocks make concurrent upgrades take turns. MariaDB's single statement needs no lock.
 var upgradeLocks = [...]string{
-	postgres: "SELECT pg_advisory_xact_lock(hashtext('oncesql {table}'))",
-	mariadb:  "SELECT 1",
-	sqlite:   "DELETE FROM {table} WHERE seq IS NULL",
+	postgres: "SELECT pg_advisory_xact_lock(hashtext('oncesql {table}')); " +
+		"SET LOCAL lock_timeout = '2s'", // writers queue up behind a waiting ALTER
+	mysql:  "SELECT 1",
+	sqlite: "DELETE FROM {table} WHERE seq IS NULL",
 }
 
 // upgradedSQL returns a row if the table has been upgraded. It takes no lock on the table.
 var upgradedSQL = [...]string{
 	postgres: "SELECT 1 FROM pg_attribute WHERE attrelid = to_regclass('{table}') AND attname = 'blocked_group'",
-	mariadb: "SELECT 1 FROM information_schema.columns WHERE table_schema = COALESCE(NULLIF('{schema}', ''), " +
+	mysql: "SELECT 1 FROM information_schema.columns WHERE table_schema = COALESCE(NULLIF('{schema}', ''), " +
 		"DATABASE()) AND table_name = '{base}' AND column_name = 'blocked_group'",
 	sqlite: "SELECT 1 FROM {prefix}sqlite_master WHERE name = '{base}_groups'",
 }
@@ -75,7 +75,7 @@ var upgradedSQL = [...]string{
 // mayUpdateSQL extends upgradedSQL. A relay of v0.5.0 did not need this permission.
 var mayUpdateSQL = [...]string{
 	postgres: " AND has_column_privilege(attrelid, attnum, 'UPDATE')",
-	mariadb:  " AND INSTR(privileges, 'update') > 0",
+	mysql:    " AND INSTR(privileges, 'update') > 0",
 	sqlite:   "",
 }
 

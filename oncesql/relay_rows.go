@@ -135,7 +135,7 @@ func (t *table) settleBatch(ctx context.Context, q querier, s selection, batch [
 		}
 	}
 	size := batchRows
-	if t.dialect == mariadb { // a list can cause a table scan, which waits for uncommitted rows
+	if t.dialect == mysql { // a list can cause a table scan, which waits for uncommitted rows
 		size = 1
 	}
 	for some := range slices.Chunk(sent, size) {

@@ -19,8 +19,8 @@ func (t *table) schema() string { return t.name[:max(0, strings.IndexByte(t.name
 // base is the table's name without its schema.
 func (t *table) base() string { return t.name[strings.IndexByte(t.name, '.')+1:] }
 
-// mariadbThisTable selects a table in information_schema, by schema and base name.
-const mariadbThisTable = "table_schema = COALESCE(NULLIF(?, ''), DATABASE()) AND table_name = ?"
+// mysqlThisTable selects a table in information_schema, by schema and base name.
+const mysqlThisTable = "table_schema = COALESCE(NULLIF(?, ''), DATABASE()) AND table_name = ?"
 
 // create creates the objects that do not exist. It asks the catalogue first, because DDL with IF NOT EXISTS
 // still needs a permission, and waits for a table lock that then blocks all workers.
@@ -46,9 +46,11 @@ func (t *table) createMissing(ctx context.Context, tx *sql.Tx, o object) error {
 			return err
 		}
 	}
-	_, err := t.exec(ctx, tx, o.ddl)
+	_, err := t.exec(ctx, tx, t.ddl(o))
 	return err
 }
+
+func (t *table) ddl(o object) string { return strings.TrimSpace(t.outboxSQL(o.ddl)) }
 
 // has reports whether o exists. It takes no lock on the table.
 func (t *table) has(ctx context.Context, q querier, o object) (exists bool, err error) {
@@ -62,10 +64,10 @@ func (t *table) has(ctx context.Context, q querier, o object) (exists bool, err 
 	case t.dialect == sqlite:
 		exists, err = hasRow(ctx, q, "SELECT 1 FROM "+prefix+"sqlite_master WHERE name = ?", name)
 	case o.index:
-		exists, err = hasRow(ctx, q, "SELECT 1 FROM information_schema.statistics WHERE "+mariadbThisTable+
+		exists, err = hasRow(ctx, q, "SELECT 1 FROM information_schema.statistics WHERE "+mysqlThisTable+
 			" AND index_name = ?", t.schema(), t.base(), name)
 	default:
-		exists, err = hasRow(ctx, q, "SELECT 1 FROM information_schema.tables WHERE "+mariadbThisTable, t.schema(), name)
+		exists, err = hasRow(ctx, q, "SELECT 1 FROM information_schema.tables WHERE "+mysqlThisTable, t.schema(), name)
 	}
 	return exists, classifyOwn(ctx, t.wrap(err))
 }

@@ -25,23 +25,17 @@ type hazard struct {
 
 const useSingleWriter = "; set SingleWriter only if all processes always write through the same server"
 
-var serverHazards = [...][]hazard{
-	postgres: {
+var serverHazards = map[Database][]hazard{
+	PostgreSQL: {
 		{query: "SELECT 1 WHERE pg_is_in_recovery()", problem: "the server is a standby; connect to the primary"},
 		{
 			query:   "SELECT 1 FROM pg_extension WHERE extname IN ('bdr', 'pgactive', 'spock')",
 			problem: "the database has a multi-primary extension" + useSingleWriter,
 		},
 	},
-	mariadb: {
-		{
-			query:   "SHOW GLOBAL VARIABLES WHERE Variable_name = 'wsrep_on' AND Value = 'ON'",
-			problem: "the server is a Galera node" + useSingleWriter,
-		},
-		{
-			query:   "SELECT 1 FROM DUAL WHERE @@read_only NOT IN ('0', 'OFF')",
-			problem: "the server is read-only, like a replica; connect to the primary",
-		},
+	MariaDB: {
+		galeraNode,
+		readOnlyServer,
 		{
 			query:   "SHOW GLOBAL STATUS WHERE Variable_name = 'Slaves_running' AND Value <> '0'",
 			problem: "the server is a replica; connect to the primary" + useSingleWriter,
@@ -51,15 +45,38 @@ var serverHazards = [...][]hazard{
 			problem: "the server is a stopped replica; if it has been promoted, run RESET SLAVE ALL" + useSingleWriter,
 		},
 	},
-	sqlite: nil,
+	MySQL: {
+		galeraNode,
+		readOnlyServer,
+		{
+			query: "SHOW REPLICA STATUS", privileged: true,
+			problem: "the server is a replica; if it has been promoted, run RESET REPLICA ALL" + useSingleWriter,
+		},
+		{
+			query: "SHOW GLOBAL VARIABLES WHERE Variable_name = 'group_replication_single_primary_mode' " +
+				"AND Value = 'OFF'",
+			problem: "the server is in a group with several primaries" + useSingleWriter,
+		},
+	},
 }
 
-// mariadbNeedsPrivilege is MariaDB's error number for a missing global privilege.
-const mariadbNeedsPrivilege = 1227
+var (
+	galeraNode = hazard{
+		query:   "SHOW GLOBAL VARIABLES WHERE Variable_name = 'wsrep_on' AND Value = 'ON'",
+		problem: "the server is a Galera node" + useSingleWriter,
+	}
+	readOnlyServer = hazard{
+		query:   "SELECT 1 FROM DUAL WHERE @@read_only NOT IN ('0', 'OFF')",
+		problem: "the server is read-only, like a replica; connect to the primary",
+	}
+)
+
+// mysqlNeedsPrivilege is the error number for a missing global privilege.
+const mysqlNeedsPrivilege = 1227
 
 // checkServer returns ErrLocalLocks if q's server shows a hazard.
-func checkServer(ctx context.Context, q querier, d dialect) error {
-	for _, h := range serverHazards[d] {
+func checkServer(ctx context.Context, q querier, database Database) error {
+	for _, h := range serverHazards[database] {
 		if err := h.check(ctx, q); err != nil {
 			return err
 		}
@@ -69,7 +86,7 @@ func checkServer(ctx context.Context, q querier, d dialect) error {
 
 func (h hazard) check(ctx context.Context, q querier, args ...any) error {
 	found, err := hasRow(ctx, q, h.query, args...)
-	if code, _ := codeOf(err); h.privileged && code.number == mariadbNeedsPrivilege {
+	if code, _ := codeOf(err); h.privileged && code.number == mysqlNeedsPrivilege {
 		return nil
 	}
 	if err != nil {
@@ -83,9 +100,9 @@ func (h hazard) check(ctx context.Context, q querier, args ...any) error {
 
 // checkLocks returns ErrLocalLocks unless every process sees the locks on this table.
 func (t *table) checkLocks(ctx context.Context, q querier, singleWriter bool) error {
-	if t.dialect == mariadb {
+	if t.dialect == mysql {
 		err := hazard{
-			query: "SELECT 1 FROM information_schema.tables WHERE " + mariadbThisTable +
+			query: "SELECT 1 FROM information_schema.tables WHERE " + mysqlThisTable +
 				" AND engine IN (SELECT engine FROM information_schema.engines WHERE transactions <> 'YES')",
 			problem: fmt.Sprintf("table %s has no transactions; run ALTER TABLE %[1]s ENGINE=InnoDB", t.name),
 		}.check(ctx, q, t.schema(), t.base())
@@ -96,7 +113,7 @@ func (t *table) checkLocks(ctx context.Context, q querier, singleWriter bool) er
 	if singleWriter {
 		return nil
 	}
-	if err := checkServer(ctx, q, t.dialect); err != nil || t.dialect != postgres {
+	if err := checkServer(ctx, q, t.database); err != nil || t.dialect != postgres {
 		return err
 	}
 	return hazard{

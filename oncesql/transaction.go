@@ -60,10 +60,11 @@ func cachedDialect(ctx context.Context, db *sql.DB) (dialect, error) {
 	if d, ok := dialects.Load(handle); ok {
 		return d.(dialect), nil
 	}
-	d, err := dialectOf(ctx, db)
+	database, err := databaseOf(ctx, db)
 	if err != nil {
 		return 0, err
 	}
+	d := dialectOf[database]
 	if _, raced := dialects.LoadOrStore(handle, d); !raced {
 		runtime.AddCleanup(db, func(handle weak.Pointer[sql.DB]) { dialects.Delete(handle) }, handle)
 	}
@@ -90,7 +91,7 @@ func begin(ctx context.Context, db *sql.DB, d dialect) (*transaction, error) {
 		return nil, markEnvironmental(ctx, fmt.Errorf("oncesql: connecting to the database: %w", err))
 	}
 	tx := &transaction{dialect: d, conn: conn, hook: hook{dialect: d}}
-	if err = tx.hook.install(conn); err == nil && d == mariadb {
+	if err = tx.hook.install(conn); err == nil && d == mysql {
 		// A deadlock ends the transaction. With autocommit on, each later statement would commit by itself.
 		_, err = conn.ExecContext(ctx, "SET @oncesql_autocommit = @@autocommit, autocommit = 0")
 	}
@@ -118,6 +119,10 @@ func (tx *transaction) call(ctx context.Context, fn func(context.Context, *sql.T
 		return markEnvironmental(ctx, fmt.Errorf("oncesql: reading the session's status: %w", err))
 	}
 	tx.hook.rule = rule
+	if tx.dialect == mysql {
+		lent.Store(tx.Tx, tx.conn)
+		defer lent.Delete(tx.Tx)
+	}
 	err = fn(ctx, tx.Tx)
 	tx.Tx = tx.hook.closeRows(ctx, tx.conn, tx.Tx)
 	if tx.seen = tx.hook.remove(tx.conn); tx.seen.rolledBack {
@@ -188,7 +193,7 @@ func (d dialect) checkError(ctx context.Context, err error) error {
 // ended is ErrTxEnded for this database. The error that ended the transaction is lost. On MariaDB it was almost
 // certainly a deadlock. Elsewhere it can be any error, which must count or the message would return for ever.
 func (d dialect) ended() error {
-	if d == mariadb {
+	if d == mysql {
 		return oncemq.RetryLater(ErrTxEnded)
 	}
 	return ErrTxEnded
@@ -197,17 +202,23 @@ func (d dialect) ended() error {
 // checkOpen verifies that a transaction which the application began is still open. Otherwise the next statement would
 // commit by itself.
 func (t *table) checkOpen(ctx context.Context, tx *sql.Tx) error {
-	switch t.dialect {
-	case postgres:
+	switch t.database {
+	case PostgreSQL:
 		// This takes the same lock as an insert, but is an error outside a transaction.
 		_, err := tx.ExecContext(ctx, t.sql("LOCK TABLE {table} IN ROW EXCLUSIVE MODE"))
 		return explainOpenRows(ctx, tx, t.checkError(ctx, err))
-	case mariadb:
+	case MySQL: // a savepoint outside a transaction is gone at once
+		_, err := tx.ExecContext(ctx, "SAVEPOINT oncesql_open")
+		if err == nil {
+			_, err = tx.ExecContext(ctx, "RELEASE SAVEPOINT oncesql_open")
+		}
+		return explainOpenRows(ctx, tx, t.checkError(ctx, err))
+	case MariaDB:
 		var open bool
 		if err := tx.QueryRowContext(ctx, "SELECT @@in_transaction").Scan(&open); err != nil || open {
 			return explainOpenRows(ctx, tx, t.checkError(ctx, err))
 		}
-	case sqlite:
+	case SQLite:
 		if _, err := tx.ExecContext(ctx, "BEGIN"); err != nil {
 			return nil //nolint:nilerr // BEGIN fails inside a transaction; any other cause fails the next statement too
 		}
@@ -248,7 +259,7 @@ func (tx *transaction) release(ctx context.Context, clean bool) {
 	switch {
 	case tx.spoiled:
 		discard(conn)
-	case tx.dialect == mariadb:
+	case tx.dialect == mysql:
 		// Turning autocommit on would commit a transaction that is still open.
 		if clean {
 			_, err := conn.ExecContext(ctx, "SET autocommit = @oncesql_autocommit")

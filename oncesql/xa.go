@@ -22,7 +22,7 @@ import (
 // from that queue: no consumer, purge, expiry or limit.
 //
 // PostgreSQL needs max_prepared_transactions above 0, and MariaDB must be version 10.5 or later. SQLite cannot prepare
-// transactions.
+// transactions, and MySQL is not supported.
 type XA struct {
 	// Client must be logged in as the same user as the sessions passed to InTx.
 	Client *oncemq.Client
@@ -63,7 +63,7 @@ var steps = [...][4][]string{
 		{"COMMIT PREPARED {xid}"},
 		{"ROLLBACK PREPARED {xid}"},
 	},
-	mariadb: {{"XA START {xid}"}, {"XA END {xid}", "XA PREPARE {xid}"}, {"XA COMMIT {xid}"}, {"XA ROLLBACK {xid}"}},
+	mysql: {{"XA START {xid}"}, {"XA END {xid}", "XA PREPARE {xid}"}, {"XA COMMIT {xid}"}, {"XA ROLLBACK {xid}"}},
 }
 
 // Branch is one database's part of a transaction.
@@ -81,7 +81,7 @@ type Branch struct {
 // XID returns the branch's quoted SQL name, for running COMMIT PREPARED or XA COMMIT manually.
 func (b Branch) XID() string {
 	between := ""
-	if b.dialect == mariadb { // gtrid and bqual, of 64 bytes each
+	if b.dialect == mysql { // gtrid and bqual, of 64 bytes each
 		between = "','"
 	}
 	return fmt.Sprintf("'oncemq:%s%s:%s:%s:%d'", b.ID, between, b.Coordinator, b.Database, b.Began.UnixMilli())
@@ -114,9 +114,13 @@ func (x *XA) dialect(ctx context.Context, name string) (dialect, error) {
 	if err := errors.Join(checkName(x.Name), checkName(name)); err != nil {
 		return 0, err
 	}
-	d, err := dialectOf(ctx, x.Databases[name])
-	if err == nil && d == sqlite {
+	database, err := databaseOf(ctx, x.Databases[name])
+	d := dialectOf[database]
+	if database == SQLite {
 		err = mistake(fmt.Errorf("oncesql: database %s is SQLite, which can't prepare: use LastResource", name))
+	}
+	if database == MySQL {
+		err = mistake(fmt.Errorf("oncesql: database %s is MySQL, which XA does not support: use LastResource", name))
 	}
 	if err == nil {
 		err = x.checkServer(ctx, name, x.Databases[name], d)
@@ -131,7 +135,11 @@ func (x *XA) checkServer(ctx context.Context, name string, q querier, d dialect)
 	if x.SingleWriter {
 		return nil
 	}
-	if err := checkServer(ctx, q, d); err != nil {
+	database := PostgreSQL
+	if d == mysql {
+		database = MariaDB
+	}
+	if err := checkServer(ctx, q, database); err != nil {
 		return fmt.Errorf("database %s: %w", name, err)
 	}
 	return nil
@@ -143,8 +151,8 @@ type globalTx struct {
 	tx       *oncemq.Tx
 	branches []Branch
 	conns    map[string]*sql.Conn
-	busy     map[*sql.Conn]bool // those on which the function has left rows open
-	prepared int                // how many of branches, from the first, are prepared
+	unusable map[*sql.Conn]error // the result of checkIdle after the function
+	prepared int                 // how many of branches, from the first, are prepared
 }
 
 // InTx begins a transaction on s and in each database, calls fn once, and commits them all. If fn fails or panics, it
@@ -162,7 +170,7 @@ func (x *XA) InTx(ctx context.Context, s *oncemq.Session, fn func(tx *oncemq.Tx,
 	if err != nil {
 		return rolledBack(oncemq.TxID{}, err)
 	}
-	g := &globalTx{XA: x, tx: tx, conns: map[string]*sql.Conn{}, busy: map[*sql.Conn]bool{}}
+	g := &globalTx{XA: x, tx: tx, conns: map[string]*sql.Conn{}, unusable: map[*sql.Conn]error{}}
 	return x.backoff.after(ctx, g.run(ctx, fn))
 }
 
@@ -196,8 +204,9 @@ func (g *globalTx) call(ctx context.Context, fn func(tx *oncemq.Tx, db map[strin
 	defer func() {
 		ctx, cancel := cleanupContext(ctx)
 		defer cancel()
-		for _, conn := range g.conns {
-			g.busy[conn] = rowsOpen(ctx, conn)
+		for _, b := range g.branches {
+			conn := g.conns[b.Database]
+			g.unusable[conn] = b.dialect.checkIdle(ctx, conn)
 		}
 	}()
 	return fn(g.tx, g.conns)
@@ -209,7 +218,7 @@ var errPanic = errors.New("oncesql: the transaction's function panicked")
 // explainEnd adds to cause if the function has ended a branch by a statement, which MariaDB would have refused.
 func (g *globalTx) explainEnd(ctx context.Context, cause error) error {
 	for _, b := range g.branches[g.prepared:] {
-		if conn := g.conns[b.Database]; b.dialect == postgres && !g.busy[conn] {
+		if conn := g.conns[b.Database]; b.dialect == postgres && g.unusable[conn] == nil {
 			_, err := conn.ExecContext(ctx, backToSavepoint)
 			if code, _ := codeOf(err); code.noTransaction() {
 				return inDoubt(cause) // the branch may have had no fence, or a statement may have lifted it
@@ -222,7 +231,7 @@ func (g *globalTx) explainEnd(ctx context.Context, cause error) error {
 // disconnected reports whether the connection to one of the databases is lost.
 func (g *globalTx) disconnected(ctx context.Context) bool {
 	for _, conn := range g.conns {
-		if !g.busy[conn] && conn.PingContext(ctx) != nil {
+		if err := g.unusable[conn]; oncemq.IsRetryLater(err) || (err == nil && conn.PingContext(ctx) != nil) {
 			return true
 		}
 	}
@@ -250,7 +259,7 @@ func (g *globalTx) begin(ctx context.Context) error {
 
 // begin starts the branch. Its prepare lifts any fence, and without that its connection is closed.
 func (b Branch) begin(ctx context.Context, conn *sql.Conn) error {
-	if b.dialect == mariadb {
+	if b.dialect == mysql {
 		return b.runStep(ctx, conn, stepBegin)
 	}
 	statement := "BEGIN"
@@ -278,8 +287,8 @@ func (g *globalTx) prepare(ctx context.Context) error {
 		return err
 	}
 	for _, b := range g.branches {
-		if g.busy[g.conns[b.Database]] { // a statement would fail, and then wait for them to close
-			return fmt.Errorf("database %s: %w", b.Database, ErrRowsOpen)
+		if err := g.unusable[g.conns[b.Database]]; err != nil {
+			return fmt.Errorf("database %s: %w", b.Database, err)
 		}
 		if err := b.runStep(ctx, g.conns[b.Database], stepPrepare); err != nil {
 			return err
@@ -298,8 +307,8 @@ func (g *globalTx) end(ctx context.Context, outcome oncemq.Outcome) {
 		conn := g.conns[b.Database]
 		finished := i < g.prepared && outcome != oncemq.Unknown && b.runStep(ctx, conn, stepFor(outcome)) == nil
 		switch {
-		case g.busy[conn]:
-			// database/sql waits for the rows before it gives up a connection. The branch's locks must not wait too.
+		case g.unusable[conn] != nil:
+			// database/sql waits for open rows before it gives up a connection. The branch's locks must not wait too.
 			_ = conn.Raw(func(c any) error { return c.(driver.Conn).Close() })
 			go discard(conn)
 		case finished:
