@@ -323,6 +323,7 @@ include test/operations/console/console.mk
 include test/harness/clients/clients.mk
 include test/clients/stomp/stomp.mk
 include test/clients/python/python.mk
+include test/guarantees/database/database.mk
 include test/clients/javascript/javascript.mk
 include test/operations/logins/logins.mk
 include test/operations/kubernetes/kubernetes.mk

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
@@ -73,7 +74,8 @@ func (s *appServer) run(program string, args ...string) string {
 // bookThroughKills starts the server. It then kills the nodes and the server in turn, each during a batch of payments.
 // The server logs the text started when it is up.
 func (s *appServer) bookThroughKills(command []string, started string) {
-	const rounds, batch = 5, 100
+	const batch = 100
+	rounds := testkit.ByNight(1, 5)
 	e := startExample(s.t, s.cluster, postgres(), s.db, command, s.env...)
 	awaitStart := func(kills int) {
 		e.until("the server starts", func() bool {

@@ -14,7 +14,6 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
-	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
@@ -33,11 +32,17 @@ type cell struct {
 	driver *driver
 	name   string
 
-	table       string // the inbox's, or empty for the default
+	table       string    // the inbox's, or empty for the default
+	outbox      string    // the outbox's table, or empty for the default
+	tenantDB    *database // another database with bookings, or nil
 	concurrency int
+	policies    []string
 	workers     []running
 	owed        map[int]int // by payment, how often it must be booked
 	deadLetters int
+	workerEnded bool // with an error
+	waited      bool // a payment could not be booked before a restart
+	repeats     int  // further bookings of the first payment, which the manual warns of
 	mayDie      bool // the first payment may be a dead letter instead, with at most one booking
 }
 
@@ -55,9 +60,10 @@ func newCell(t *testing.T, b *broker, s *site, d *driver, w way) *cell {
 // setPolicy sets a policy until the cell ends, because the whole table has more cells than a broker has policies.
 func (c *cell) setPolicy(pattern string, settings map[string]any) {
 	c.broker.setPolicy(pattern, settings)
-	if c.site.known("the policy " + pattern) {
+	if slices.Contains(c.policies, pattern) {
 		return
 	}
+	c.policies = append(c.policies, pattern)
 	c.t.Cleanup(func() {
 		check(admin.Call(c.ctx, c.Nodes[0].Admin, http.MethodDelete, "/api/v1/policies/"+pattern, nil, nil))
 	})
@@ -81,7 +87,7 @@ func (c *cell) start(from, subscription string) {
 	w := command{
 		Worker: newName(), Library: c.way.library, Database: c.way.database, DSN: c.site.dsn(c.way),
 		Nodes: c.URLs(), From: from, Subscription: subscription, Inbox: c.name, Concurrency: c.concurrency,
-		CreateTable: c.site.bare, Table: c.table,
+		CreateTable: c.site.bare, Table: c.table, Outbox: c.outbox,
 	}
 	c.driver.start(w)
 	c.workers = append(c.workers, running{w, c.driver})
@@ -90,11 +96,18 @@ func (c *cell) start(from, subscription string) {
 // stop stops the workers, and waits for them.
 func (c *cell) stop() {
 	for _, w := range c.workers {
-		if err := w.driver.stop(w.Worker); err != "" {
+		if err := c.stopWorker(w); err != "" {
 			c.t.Errorf("the worker of %s has ended with %s", w.From, err)
 		}
 	}
 	c.workers = nil
+}
+
+// stopWorker returns the worker's error, or "".
+func (c *cell) stopWorker(w running) string {
+	err := w.driver.stop(w.Worker)
+	c.workerEnded = c.workerEnded || err != ""
+	return err
 }
 
 // owe returns the message of a new payment, which must be booked once. Payments are numbered from 1.
@@ -116,16 +129,26 @@ func (c *cell) dead() int { return c.depth("DLQ." + c.name) }
 // await fails the test if a condition does not come true, or if a worker ends with an error.
 func (c *cell) await(what string, holds func() bool) {
 	c.t.Helper()
-	failed := func() bool { return slices.ContainsFunc(c.workers, running.hasFailed) }
-	// It asks less and less often, or waiting cells would take a busy machine away from the workers.
+	held := false
+	comesTrue(func() bool {
+		held = holds()
+		return held || slices.ContainsFunc(c.workers, running.hasFailed)
+	})
+	if !held {
+		c.t.Fatalf("waiting until %s: bookings %v, want %v; %d dead letters", what, c.bookings(), c.owed, c.dead())
+	}
+}
+
+// comesTrue asks less and less often, or waiting cells would take a busy machine away from the workers.
+func comesTrue(holds func() bool) bool {
 	began := time.Now()
 	for tick := time.NewTicker(10 * time.Millisecond); ; tick.Reset(10*time.Millisecond + time.Since(began)/4) {
 		<-tick.C
 		if holds() {
-			return
+			return true
 		}
-		if failed() || time.Since(began) > 2*testkit.Patience { // a driver may have to import its library first
-			c.t.Fatalf("waiting until %s: bookings %v, want %v; %d dead letters", what, c.bookings(), c.owed, c.dead())
+		if time.Since(began) > *patience {
+			return false
 		}
 	}
 }
@@ -152,8 +175,15 @@ func (c *cell) bookings() map[int]int {
 }
 
 // booked returns the payments in the order of their bookings.
-func (c *cell) booked() (payments []int) {
-	rows := must(c.site.db.Query("SELECT n FROM bookings WHERE account = '" + c.name + "' ORDER BY seq"))
+func (c *cell) booked() []int {
+	if c.tenantDB != nil {
+		return append(c.bookedIn(c.site.db), c.bookedIn(*c.tenantDB)...)
+	}
+	return c.bookedIn(c.site.db)
+}
+
+func (c *cell) bookedIn(db database) (payments []int) {
+	rows := must(db.Query("SELECT n FROM bookings WHERE account = '" + c.name + "' ORDER BY seq"))
 	for rows.Next() {
 		var n int
 		check(rows.Scan(&n))
@@ -207,6 +237,7 @@ func (c *cell) finish() {
 		c.deadLetters = 1
 		c.owed[1] = min(bookings[1], 1)
 	}
+	bookings[1] -= c.repeats
 	if !maps.Equal(bookings, c.owed) || dead != c.deadLetters {
 		c.t.Errorf("bookings %v, want %v; %d dead letters, want %d", bookings, c.owed, dead, c.deadLetters)
 	}

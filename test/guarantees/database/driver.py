@@ -16,9 +16,10 @@ import sys
 import threading
 from importlib import import_module
 
+import integrations
 import oncemq.aio
 import oncemq.sql
-from libraries import LIBRARIES
+from libraries import open_library, run_aside
 from oncemq._waiting import block
 
 logging.disable()  # most scenarios cause errors
@@ -43,10 +44,12 @@ async def entered(manager):
 class Worker:
     def __init__(self, command):
         self.command = command
-        self.library = LIBRARIES[command["Library"]](command["Database"], command["DSN"])
+        self.library = open_library(command["Library"], command["Database"], command["DSN"])
         sql = import_module("oncemq.sql.aio") if self.library.awaited else oncemq.sql
         self.inbox = sql.Inbox(command["Inbox"], table=command["Table"] or "oncemq_inbox")
-        self.new_outbox = lambda: sql.Outbox()
+        self.outbox = sql.Outbox(table=command["Outbox"] or "oncemq_outbox")
+        self.own = contextlib.AsyncExitStack()  # closes the connections that the handler keeps
+        self.connections = {}  # those connections, by DSN
         self.attempts = collections.Counter()
         self.plays = {}  # by the id of a message in hand
         self.stopping = False
@@ -68,9 +71,11 @@ class Worker:
             if command["CreateTable"]:
                 with contextlib.closing(self.library.connect()) as db:
                     self.inbox.create_table(db)
-            self.behind_inbox = self.inbox.handler(self.library.connect, adapt(self.work))
+            self.function = adapt(self.work)
+            self.behind_inbox = self.inbox.handler(self.library.connect, self.function)
             options = {"subscription": command["Subscription"] or None, "concurrency": command["Concurrency"]}
-            await done(client.consume(command["From"], adapt(self.handle), **options))
+            async with self.own:
+                await done(client.consume(command["From"], adapt(self.handle), **options))
 
     async def handle(self, tx, message):
         """Play the steps of one attempt. Those after "then" follow the inbox's commit, outside it."""
@@ -80,8 +85,29 @@ class Worker:
         inside, _, outside = "\n".join(steps).partition("then\n")
         self.plays[id(message)] = functools.partial(self.play, tx, inside)
         if inside != "skip\n":
-            await done(self.behind_inbox(tx, message))
+            with integrations.span():
+                await self.call_inbox(tx, message, steps[0])
         await self.play(tx, outside, None, message)
+
+    async def call_inbox(self, tx, message, first):
+        """The attempt's first step may choose a tenant, on a connection that the handler keeps."""
+        verb, _, argument = first.partition(" ")
+        if verb not in ("enter", "connect"):
+            await done(self.behind_inbox(tx, message))
+            return
+        db = await self.connection(argument if verb == "connect" else self.command["DSN"])
+        if verb == "enter":
+            await done(self.library.run(db, argument))
+        await done(self.inbox.handle(db, message, self.function))
+
+    async def connection(self, dsn):
+        if dsn not in self.connections:
+            library = open_library(self.command["Library"], self.command["Database"], dsn)
+            await self.own.enter_async_context(entered(library.connector()))
+            db = await done(library.connect())
+            self.own.push_async_callback(lambda: done(db.close()))
+            self.connections[dsn] = db
+        return self.connections[dsn]
 
     async def work(self, db, message):
         await self.plays[id(message)](db, message)
@@ -96,6 +122,14 @@ class Worker:
         if verb in ("run", "try"):
             argument = argument.replace("{book}", book)
         match verb:
+            case "enter" | "connect":  # call_inbox has played it
+                pass
+            case "aside":
+                run_aside(self.command["Database"], self.command["DSN"], argument)
+            case "report" | "cache" | "enqueue" | "copy":
+                getattr(integrations, verb)(db, message)
+            case "successor":
+                await done(self.outbox.add(db, self.command["From"], message.body))
             case "book":
                 await done(self.library.run(db, book))
             case "run":
@@ -118,7 +152,7 @@ class Worker:
                 address, _, body = argument.partition(" ")
                 part = dataclasses.replace(message, body=body) if body else message
                 sender = tx if verb == "send" else self.client
-                await done(self.new_outbox().add(db, address, part) if verb == "outbox" else sender.send(address, part))
+                await done(self.outbox.add(db, address, part) if verb == "outbox" else sender.send(address, part))
             case "send-same" | "send-rebuilt":
                 copy = message if verb == "send-same" else oncemq.Message(message.body)
                 await done(tx.send(argument, copy, duplicate_id=message.duplicate_id))
@@ -149,15 +183,28 @@ def serve(worker):
         asyncio.run(worker.run()) if worker.library.awaited else block(worker.run)
     except Exception as caught:
         error = repr(caught)
-    sys.stdout.write(json.dumps({"Worker": worker.command["Worker"], "Error": error}) + "\n")
+    report(worker.command, error)
+
+
+def report(command, error):
+    sys.stdout.write(json.dumps({"Worker": command["Worker"], "Error": error}) + "\n")
     sys.stdout.flush()
 
 
+def start(command):
+    try:
+        workers[command["Worker"]] = Worker(command)
+    except ImportError as error:  # a release may have no inbox for asyncio
+        report(command, repr(error))
+    else:
+        threading.Thread(target=serve, args=[workers[command["Worker"]]], daemon=True).start()
+
+
+integrations.instrument(sys.argv[1])
 workers = {}
 for line in sys.stdin:
     command = json.loads(line)
     if command["From"]:
-        workers[command["Worker"]] = Worker(command)
-        threading.Thread(target=serve, args=[workers[command["Worker"]]], daemon=True).start()
-    else:
+        start(command)
+    elif command["Worker"] in workers:
         workers.pop(command["Worker"]).stop()

@@ -16,8 +16,10 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/XSAM/otelsql"
 	_ "github.com/go-sql-driver/mysql"
-	_ "github.com/jackc/pgx/v5/stdlib"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/jackc/pgx/v5/stdlib"
 	_ "modernc.org/sqlite"
 
 	"github.com/oncemq/oncemq"
@@ -27,7 +29,8 @@ import (
 // command starts a worker or, if it has only a Worker, stops it.
 type command struct {
 	Worker                           string
-	Library, Database, DSN, Table    string
+	Library, Database, DSN           string
+	Table, Outbox                    string
 	Nodes, From, Subscription, Inbox string
 	Concurrency                      int
 	CreateTable                      bool
@@ -86,8 +89,24 @@ type goWorker struct {
 	attempts map[string]int // by body
 }
 
+// open opens a database in the worker's way. A pool behind it is closed when ctx ends.
+func (w *goWorker) open(ctx context.Context, dsn string) (*sql.DB, error) {
+	if name, traced := strings.CutSuffix(w.Library, "+otel"); traced {
+		return otelsql.Open(name, dsn)
+	}
+	if w.Library != "pgx/pgxpool" {
+		return sql.Open(w.Library, dsn)
+	}
+	pool, err := pgxpool.New(ctx, dsn)
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, pool.Close)
+	return stdlib.OpenDBFromPool(pool), nil
+}
+
 func (w *goWorker) run(ctx context.Context) error {
-	db, err := sql.Open(w.Library, w.DSN)
+	db, err := w.open(ctx, w.DSN)
 	if err != nil {
 		return err
 	}
@@ -97,6 +116,7 @@ func (w *goWorker) run(ctx context.Context) error {
 	w.inbox.Consumer = w.Inbox
 	w.inbox.Table = w.Table
 	w.outbox.DB = db
+	w.outbox.Table = w.Outbox
 	if w.CreateTable {
 		if err := w.inbox.CreateTable(ctx); err != nil {
 			return err
@@ -138,12 +158,48 @@ func (w *goWorker) handle(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery
 	if inside == "skip\n" {
 		return play(ctx, nil, outside)
 	}
-	if err := w.inbox.Handle(ctx, d, func(ctx context.Context, db *sql.Tx) error {
+	if err := w.callInbox(ctx, d, steps[0], func(ctx context.Context, db *sql.Tx) error {
 		return play(ctx, db, inside)
 	}); err != nil {
 		return err
 	}
 	return play(ctx, nil, outside)
+}
+
+// callInbox runs fn behind the inbox. The attempt's first step may choose a tenant.
+func (w *goWorker) callInbox(
+	ctx context.Context, d *oncemq.Delivery, first string, fn func(context.Context, *sql.Tx) error,
+) error {
+	switch verb, argument, _ := strings.Cut(first, " "); verb {
+	case "enter":
+		w.inbox.DB.SetMaxOpenConns(1)
+		if _, err := w.inbox.DB.ExecContext(ctx, argument); err != nil {
+			return err
+		}
+	case "connect":
+		db, err := w.open(ctx, argument)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = db.Close() }()
+		return (&oncesql.Inbox{DB: db, Consumer: w.Inbox}).Handle(ctx, d, fn)
+	}
+	return w.inbox.Handle(ctx, d, fn)
+}
+
+// aside runs a statement twice on another connection. It rolls back the first time, and commits the second.
+func (w *goWorker) aside(ctx context.Context, statement string) error {
+	for _, end := range []func(*sql.Tx) error{(*sql.Tx).Rollback, (*sql.Tx).Commit} {
+		tx, err := w.inbox.DB.BeginTx(ctx, nil)
+		if err != nil {
+			return err
+		}
+		_, err = tx.ExecContext(ctx, statement)
+		if err := errors.Join(err, end(tx)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (w *goWorker) step(
@@ -156,6 +212,18 @@ func (w *goWorker) step(
 	}
 	verb, argument, _ := strings.Cut(line, " ")
 	switch verb {
+	case "enter", "connect": // callInbox has played it
+		return nil
+	case "aside":
+		return w.aside(ctx, argument)
+	case "peek":
+		rows, err := db.QueryContext(ctx, argument)
+		if err == nil {
+			rows.Next()
+		}
+		return err
+	case "successor":
+		return w.outbox.Add(ctx, db, &oncemq.Message{To: w.From, Value: d.Message.Value})
 	case "book":
 		return run(book)
 	case "run":

@@ -17,7 +17,12 @@ import (
 func TestJTARecoversOnAnotherNode(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
-	for _, client := range clients.Pick(clients.OpenMQ, clients.HornetQ, clients.Artemis, clients.ActiveMQ) {
+	var picked []string
+	for _, family := range [][]string{clients.OpenMQ, clients.HornetQ, clients.Artemis, clients.ActiveMQ} {
+		newest := family[len(family)-1:]
+		picked = append(picked, testkit.ByNight(newest, family)...)
+	}
+	for _, client := range picked {
 		t.Run(client, func(t *testing.T) {
 			t.Parallel()
 			db, c, log := newDatabase(t, "pgx"), cluster.Start(t, 3), t.TempDir()
@@ -25,7 +30,7 @@ func TestJTARecoversOnAnotherNode(t *testing.T) {
 				return clients.Command(t, client, "XaBank", c.Nodes[node%3].AMQP, jdbcURL(db), log).Args
 			}
 			e := startExample(t, c, postgres(), db, args(0))
-			stops := []int32{2, 3, 4, 2, 3, 4}
+			stops := testkit.ByNight([]int32{2, 3, 4}, []int32{2, 3, 4, 2, 3, 4})
 			for i, stop := range stops {
 				e.pay(3)
 				e.audit()
@@ -41,7 +46,7 @@ func TestJTARecoversOnAnotherNode(t *testing.T) {
 				e.awaitBooked(e.sent)
 				c.Nodes[i%3].StartAndWait()
 			}
-			kills := 6
+			kills := testkit.ByNight(1, 6)
 			for i := range kills {
 				e.pay(100)
 				e.awaitBooked(e.sent - 90)
@@ -69,7 +74,8 @@ func TestExampleSpringArtemis(t *testing.T) {
 				"-cp", target + "/classes:" + target + "/lib/*", "example.bank.Bank",
 			}, "BROKER_NODES="+strings.ReplaceAll(c.URLs(), "amqp://", "tcp://"), "SPRING_DATASOURCE_URL="+jdbcURL(db),
 				"SPRING_PROFILES_ACTIVE="+profile, "NARAYANA_LOG_DIR="+t.TempDir())
-			const rounds, batch = 5, 100
+			const batch = 100
+			rounds := testkit.ByNight(1, 5)
 			for range rounds {
 				for _, n := range c.Nodes {
 					e.pay(batch)

@@ -15,13 +15,13 @@ import (
 )
 
 // underKills is how long the long form injects random faults.
-const underKills = 10 * time.Minute
+var underKills = testkit.ByNight(5*time.Second, 10*time.Minute)
 
 func TestDemoWithADatabase(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
 	db := newDatabase(t, "pgx")
-	durations := map[string]time.Duration{db.DSN: time.Second, "local": underKills}
+	durations := map[string]time.Duration{db.DSN: time.Second, "local": max(underKills, 30*time.Second)}
 	for where, duration := range durations {
 		cmd := exec.Command(cluster.Binary(t), "demo", "--json", "--rate=200", "--kill-every=1s-2s",
 			"--database", where, "--duration", duration.String())
@@ -65,7 +65,7 @@ func TestJavaExampleBooksEachPaymentOnce(t *testing.T) {
 func payments(t *testing.T, server *localcluster.Postgres, db database, dsn string, args ...string) {
 	c := cluster.Start(t, 3)
 	e := startExample(t, c, server, db, append(args, c.URLs()), "DATABASE_URL="+dsn)
-	const batch = 400
+	batch := testkit.ByNight(100, 400)
 	startBatch := func() {
 		e.pay(batch)
 		e.awaitBooked(e.sent - batch*3/4)

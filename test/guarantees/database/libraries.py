@@ -20,6 +20,20 @@ def library(*names):
     return register
 
 
+def open_library(name, database, dsn):
+    """The name may end with a tracer, which the process has installed already."""
+    return LIBRARIES[name.partition("+")[0]](database, dsn)
+
+
+def run_aside(database, dsn, statement):
+    """Run a statement twice on a new connection. Roll back the first time, and commit the second."""
+    plain = open_library("psycopg" if dsn.startswith("postgres") else "pymysql", database, dsn)
+    with contextlib.closing(plain.connect()) as db:
+        for end in (db.rollback, db.commit):
+            plain.run(db, statement)
+            end()
+
+
 class Library:
     awaited = False
 
@@ -49,27 +63,35 @@ class Library:
             raise
 
 
-@library("sqlite3", "sqlite3/autocommit")
+@library("sqlite3", "sqlite3/autocommit", "sqlite3/dict-row")
 class SQLite(Library):
     def connect(self):
-        return sqlite3.connect(self.dsn, timeout=600, isolation_level=None if self.variant else "")
+        db = sqlite3.connect(self.dsn, timeout=600, isolation_level=None if self.variant == "autocommit" else "")
+        if self.variant == "dict-row":
+            db.row_factory = lambda cursor, row: dict(sqlite3.Row(cursor, row))
+        return db
 
 
-@library("pymysql", "pymysql/autocommit")
+@library("pymysql", "pymysql/autocommit", "pymysql/dict-row")
 class PyMySQL(Library):
     def load(self):
         url = urlsplit(self.dsn)
-        options = dict(parse_qsl(url.query), database=url.path[1:], autocommit=bool(self.variant))
+        options = dict(parse_qsl(url.query), database=url.path[1:], autocommit=self.variant == "autocommit")
+        if self.variant == "dict-row":
+            options["cursorclass"] = import_module("pymysql.cursors").DictCursor
         self.connect = functools.partial(import_module("pymysql").connect, **options)
 
 
 class OtherMariaDB(Library):
-    def __init__(self, module, database, dsn):
+    def __init__(self, module, database, dsn, pooled=False):
         url = urlsplit(dsn)
         options = dict(parse_qsl(url.query), database=url.path[1:], user="root")
         if module == "mysql.connector":
             options["raise_on_warnings"] = True  # as in its manual's example
         self.connect = functools.partial(import_module(module).connect, **options)
+        if pooled:  # it raises instead of waiting
+            pool = import_module("mysql.connector.pooling").MySQLConnectionPool(pool_size=4, **options)
+            self.connect = pool.get_connection
 
     def run(self, db, statement):
         with contextlib.closing(db.cursor()) as cursor:
@@ -80,6 +102,7 @@ class OtherMariaDB(Library):
 
 for name, module in {"mysqlclient": "MySQLdb", "mysql-connector": "mysql.connector", "mariadb": "mariadb"}.items():
     LIBRARIES[name] = functools.partial(OtherMariaDB, module)
+LIBRARIES["mysql-connector/pool"] = functools.partial(OtherMariaDB, "mysql.connector", pooled=True)
 
 
 @library("pg8000")
@@ -90,12 +113,13 @@ class PG8000(Library):
         self.connect = functools.partial(import_module("pg8000").connect, url.username, ssl_context=False, **options)
 
 
-@library("psycopg2", "psycopg2/getconn", "psycopg2/dict-cursor")
+@library("psycopg2", "psycopg2/getconn", "psycopg2/dict-cursor", "psycopg2/dict-row")
 class Psycopg2(Library):
     def load(self):
         self.extras = import_module("psycopg2.extras")
         self.pools = import_module("psycopg2.pool")
-        self.connect = functools.partial(import_module("psycopg2").connect, self.dsn)
+        options = {"connection_factory": self.extras.RealDictConnection} if self.variant == "dict-row" else {}
+        self.connect = functools.partial(import_module("psycopg2").connect, self.dsn, **options)
 
     @contextlib.contextmanager
     def connector(self):
@@ -111,13 +135,14 @@ class Psycopg2(Library):
         db.cursor(**options).execute(statement)
 
 
-@library("psycopg", "psycopg/autocommit", "psycopg/connection", "psycopg/getconn")
+@library("psycopg", "psycopg/autocommit", "psycopg/connection", "psycopg/getconn", "psycopg/dict-row")
 class Psycopg(Library):
     classes = ("Connection", "ConnectionPool")
 
     def load(self):
         connect = getattr(import_module("psycopg"), self.classes[0]).connect
-        self.connect = functools.partial(connect, self.dsn, autocommit=self.variant == "autocommit")
+        options = {"row_factory": import_module("psycopg.rows").dict_row} if self.variant == "dict-row" else {}
+        self.connect = functools.partial(connect, self.dsn, autocommit=self.variant == "autocommit", **options)
         self.new_pool = getattr(import_module("psycopg_pool"), self.classes[1])
 
     def connector(self):
@@ -132,6 +157,37 @@ class Psycopg(Library):
 
     def nested(self, db):
         return db.transaction()
+
+
+@library("psycopg2/dbutils", "pymysql/dbutils")
+class DBUtils(Library):
+    """Each worker keeps the connection that it gets from this pool, so the pool has one for each."""
+
+    def load(self):
+        name = "psycopg2" if self.database == "postgres" else "pymysql"
+        plain = open_library(name, self.database, self.dsn).connect
+        new_pool = import_module("dbutils.pooled_db").PooledDB
+        options = plain.keywords or {"dsn": self.dsn}
+        self.pool = new_pool(import_module(name), maxconnections=4, blocking=True, **options)
+        self.connect = self.pool.connection
+
+    def connector(self):
+        return contextlib.closing(self.pool)
+
+
+@library("psycopg/queue-pool")
+class QueuePool(Library):
+    """SQLAlchemy's pool, whose proxies are used as plain connections."""
+
+    def load(self):
+        plain = open_library("psycopg", self.database, self.dsn)
+        self.pool = import_module("sqlalchemy.pool").QueuePool(plain.connect, pool_size=4, max_overflow=0, timeout=600)
+        self.connect = self.pool.connect
+
+    @contextlib.contextmanager
+    def connector(self):
+        yield
+        self.pool.dispose()
 
 
 @library("psycopg-async", "psycopg-async/connection", "psycopg-async/getconn")
@@ -211,31 +267,40 @@ class AsyncSQLAlchemy(SQLAlchemy):
         return engine, module.async_sessionmaker(engine)
 
 
-@library("django")
+@functools.cache
+def set_up_django():
+    import_module("django.conf").settings.configure(DATABASES={"default": {}})
+    import_module("django").setup()
+
+
+@library("django", "django/pool")
 class Django(Library):
     def load(self):
-        settings = import_module("django.conf").settings
-        if not settings.configured:
-            settings.configure(DATABASES={"default": {}})
-            import_module("django").setup()
+        set_up_django()
+        self.alias = uuid.uuid4().hex if self.variant else self.dsn  # a pool belongs to its alias
         url = urlsplit(self.dsn)
         backend, name, options = "postgresql", url.path[1:], {"conninfo": self.dsn}
         if self.database == "sqlite":
             backend, name, options = "sqlite3", self.dsn, {"timeout": 600}
-        if self.database == "mariadb":
+        if url.scheme.startswith("mysql"):
             backend, options = "mysql", dict(parse_qsl(url.query))
+        if self.variant:
+            options = {"host": url.hostname, "port": url.port, "user": url.username, "password": url.password}
+            options["pool"] = {"min_size": 1, "max_size": 4, "num_workers": 1, "timeout": 600}
         own = {"ENGINE": "django.db.backends." + backend, "NAME": name, "OPTIONS": options}
         import_module(own["ENGINE"] + ".base")
         self.connections = import_module("django.db").connections
-        self.connections.settings[self.dsn] = self.connections.configure_settings({"default": own})["default"]
+        self.connections.settings[self.alias] = self.connections.configure_settings({"default": own})["default"]
 
     def connect(self):
-        return self.connections[self.dsn]
+        return self.connections[self.alias]
 
     @contextlib.contextmanager
     def connector(self):
         yield
         self.connect().close()
+        if self.variant:
+            self.connect().close_pool()
 
     def nested(self, db):
-        return import_module("django.db.transaction").atomic(self.dsn)
+        return import_module("django.db.transaction").atomic(self.alias)

@@ -6,8 +6,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -61,26 +61,17 @@ func (s outboxSite) pythonCommand(kind string) *exec.Cmd {
 // lastWithoutMarks is the last release whose outbox table has only three columns.
 const lastWithoutMarks = "78410a60"
 
-// startReleased starts a program of that release, in "go" or "python". It has no status.
-func (s outboxSite) startReleased(language string) outboxProgram {
-	tree := oldversions.Tree(s, lastWithoutMarks)
+// startReleased starts a program of a release, in "go" or "python". It has no status.
+func (s outboxSite) startReleased(commit, language string) outboxProgram {
+	tree := oldversions.Tree(s, commit)
 	if language == "python" {
 		cmd := s.pythonCommand(language)
 		cmd.Env = append(cmd.Env, "PYTHONPATH="+tree+"/python", "PYTHONDONTWRITEBYTECODE=1")
 		return s.startProcess(cmd)
 	}
-	return s.startProcess(exec.Command(releasedGoOutbox(), s.b.URLs(), s.db.source.Driver, s.db.DSN, s.table))
+	program := buildWithRelease(commit, "outbox", string(must(os.ReadFile("testdata/outbox/main.go"))))
+	return s.startProcess(exec.Command(program, s.b.URLs(), s.db.source.Driver, s.db.DSN, s.table))
 }
-
-var releasedGoOutbox = sync.OnceValue(func() string {
-	binary := must(filepath.Abs("../../../.cache/test-bin/released-outbox"))
-	build := exec.Command("go", "build", "-trimpath", "-o", binary, must(filepath.Abs("testdata/outbox/main.go")))
-	build.Dir = must(oldversions.Export(lastWithoutMarks)) + "/test"
-	if out, err := build.CombinedOutput(); err != nil {
-		panic(fmt.Sprintf("%v: %s", err, out))
-	}
-	return binary
-})
 
 // outboxProcess is a program that answers each line with one line.
 type outboxProcess func(words ...any) string

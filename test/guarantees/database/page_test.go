@@ -28,10 +28,11 @@ func TestPageShowsTheTable(t *testing.T) {
 func wayTable() string {
 	var b strings.Builder
 	var reasons []string
-	b.WriteString("| library | postgres | pgbouncer | mariadb | sqlite |\n|---|---|---|---|---|\n")
+	b.WriteString("| library | " + strings.Join(databases, " | ") + " |\n")
+	b.WriteString(strings.Repeat("|---", 1+len(databases)) + "|\n")
 	for _, l := range libraries {
 		fmt.Fprintf(&b, "| `%s` |", l.name)
-		for _, database := range []string{"postgres", "pgbouncer", "mariadb", "sqlite"} {
+		for _, database := range databases {
 			if w := (way{l.name, database}); slices.Contains(allWays(), w) {
 				b.WriteString(" " + countRows(w, &reasons))
 			}
@@ -50,7 +51,7 @@ func wayTable() string {
 func countRows(w way, reasons *[]string) string {
 	all, fast := 0, 0
 	for _, s := range scenarios {
-		if s.lack != nil && s.lack(w) != "" {
+		if !s.suits(w) {
 			if !slices.Contains(*reasons, s.lack(w)) {
 				*reasons = append(*reasons, s.lack(w))
 			}

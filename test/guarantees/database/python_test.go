@@ -48,7 +48,8 @@ func runPytest(t *testing.T, args ...string) {
 	cmd := cluster.Python(t, args...)
 	cmd.Env = append(cmd.Env, "POSTGRES="+newDatabase(t, "pgx").forPython())
 	if testkit.Long() {
-		cmd.Env = append(cmd.Env, "MARIADB="+newDatabase(t, "mysql").forPython())
+		cmd.Env = append(cmd.Env, "MARIADB="+newDatabase(t, "mysql").forPython(),
+			"MYSQL="+newDatabase(t, "mysql9").forPython(), "MYSQL8="+newDatabase(t, "mysql8").forPython())
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
@@ -173,7 +174,8 @@ func TestPythonExampleBooksEachPaymentOnce(t *testing.T) {
 		func() { kill(api) },
 		e.killDatabase,
 	}
-	const rounds, perKill = 16, 125
+	rounds := testkit.ByNight(1, 2) * len(kills)
+	perKill := testkit.ByNight(25, 125)
 	for round := range rounds {
 		first := e.sent + 1
 		e.sent += perKill

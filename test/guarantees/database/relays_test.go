@@ -36,6 +36,7 @@ func TestRelaysKeepTheirPromises(t *testing.T) {
 	for cell, fast := range map[string]bool{
 		"go/pgx": false, "go/sqlite": true, "go/mysql": false,
 		"python/pgx": false, "python/sqlite": false, "python/mysql": false,
+		"go/mysql8": false, "go/mysql9": false, "python/mysql8": false, "python/mysql9": false,
 		"asyncpg/pgx": false, "psycopg_pool/pgx": false, "sqlalchemy/pgx": false,
 	} {
 		t.Run(cell, func(t *testing.T) {
@@ -237,10 +238,10 @@ func TestOutboxOfTheLastReleaseWorksBeforeAndAfterItsUpgrade(t *testing.T) {
 	for _, cell := range []string{"python/go", "go/python"} {
 		t.Run(cell, func(t *testing.T) {
 			before, after, _ := strings.Cut(cell, "/")
-			onEach(t, func(t *testing.T, b *broker, db database) {
+			on(t, func(t *testing.T, b *broker, db database) {
 				s := outboxSite{t, b, db, "oncemq_outbox"}
-				upgradesOutbox(s, s.startReleased(before), s.start(after))
-			})
+				upgradesOutbox(s, s.startReleased(lastWithoutMarks, before), s.start(after))
+			}, releasedKinds...)
 		})
 	}
 }
@@ -263,7 +264,33 @@ func upgradesOutbox(s outboxSite, released, current outboxProgram) {
 	})
 	until("the old rows are marked", func() bool { return current.status().BlockedRows == manyRows+1 })
 	want(s, "the old rows count as new", current.status().OldestAge < time.Hour, true)
+	sharesOutbox(s, released, current)
+}
 
+func TestReleasedProgramsShareAnOutboxWithNewOnes(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	for before, after := range map[string]string{"python": "go", "go": "python"} {
+		t.Run(before+"/"+after, func(t *testing.T) {
+			on(t, func(t *testing.T, b *broker, db database) {
+				s := outboxSite{t, b, db, "oncemq_outbox"}
+				released, current := s.startReleased(withPlaces, before), s.start(after)
+				s.fill("full", "refuse")
+				released.create()
+				released.add("full", "g", 1, manyRows+1)
+				current.create()
+				current.relay()
+				sharesOutbox(s, released, current)
+			}, releasedKinds...)
+		})
+	}
+}
+
+// releasedKinds are the kinds of database that every release supports.
+var releasedKinds = []string{"sqlite", "pgx", "mysql"}
+
+// sharesOutbox has both versions write and relay. The table already has manyRows+1 rows for a full queue.
+func sharesOutbox(s outboxSite, released, current outboxProgram) {
 	released.create()
 	released.relay()
 	next := manyRows + 2

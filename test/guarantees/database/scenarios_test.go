@@ -2,15 +2,11 @@ package database
 
 import (
 	"fmt"
-	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/testkit"
-	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
 // scenario is a row of the table. Each also ends with cell.finish.
@@ -32,7 +28,9 @@ type attempt = []string
 
 var books = attempt{"book"}
 
-var scenarios = []scenario{
+var scenarios = slices.Concat(inboxScenarios, programScenarios)
+
+var inboxScenarios = []scenario{
 	// Repeats
 	{
 		name: "redelivery", essential: true, play: booked(attempt{"book", "then", "later"}, books),
@@ -120,16 +118,16 @@ var scenarios = []scenario{
 		promise: "So it is in a new transaction, and before an error that would count no failure.",
 	},
 	{
-		name: "rollback-string", play: dies(0, attempt{"run ROLLBACK; {book}; COMMIT", "fail"}),
-		promise: "So it is in one string with `ROLLBACK`.",
+		name: "rollback-string", play: diesInDoubt(attempt{"run ROLLBACK; {book}; COMMIT", "fail"}),
+		promise: "Work in one string with `ROLLBACK` is not repeated, although the inbox cannot refuse it.",
 	},
 	{
-		name: "rollback-chain", lack: chains, play: dies(0, attempt{"run ROLLBACK AND CHAIN", "book", "try COMMIT"}),
-		promise: "So it is in the transaction that a rollback begins.",
+		name: "rollback-chain", lack: chains, play: diesInDoubt(attempt{"run ROLLBACK AND CHAIN", "book", "try COMMIT"}),
+		promise: "Nor is work in the transaction that a rollback begins.",
 	},
 	{
 		name: "rollback-retry", longOnly: true, play: booked(attempt{"run ROLLBACK", "run SELECT 1", "book"}, books),
-		promise: "The refusal counts a failure, and the next attempt does the work.",
+		promise: "A refusal counts a failure, and the next attempt does the work.",
 	},
 	{
 		name: "rollback-kill", longOnly: true, lack: ownEnds, play: isKilledAfter("rollback", "book", "commit"),
@@ -141,16 +139,16 @@ var scenarios = []scenario{
 		promise: "Nor if it is killed after `ROLLBACK` and `COMMIT` as statements.",
 	},
 	{
-		name: "routine", lack: routines, play: blameless(attempt{"run BEGIN NOT ATOMIC {book}; COMMIT; END"}),
+		name: "routine", lack: blocks, play: blameless(attempt{"run BEGIN NOT ATOMIC {book}; COMMIT; END"}),
 		promise: "A routine on MariaDB may commit.",
 	},
 	{
-		name: "routine-rollback", lack: routines, play: staysBlocked,
+		name: "routine-rollback", lack: blocks, play: staysBlocked,
 		promise: "Work that it commits after its own rollback is not repeated, even after `dlq retry`.",
 	},
 	{
 		name: "routine-kill", lack: routines, play: isKilledAfterARoutine("ROLLBACK; %s; COMMIT", 1),
-		promise: "Nor is it repeated if the process is killed right after the call.",
+		promise: "If the process is killed right after that call, the work is done again, as the manual warns.",
 	},
 	{
 		name: "routine-harmless-kill", lack: routines, play: isKilledAfterARoutine(undoesOnError+"%s", 0),
@@ -170,31 +168,31 @@ var scenarios = []scenario{
 	},
 	{
 		name: "session-schema", longOnly: true, lack: schemas, play: leavesItsSchema(),
-		promise: "If a plain `SET search_path` or `USE` hides the table from later messages, the worker ends.",
+		promise: "If a plain `SET search_path` or `USE` hides the table from later messages, no failure counts.",
 	},
 	{
 		name: "session-commit", longOnly: true, lack: schemasAndOwnEnds, play: leavesItsSchema("commit"),
-		promise: "So it does if the function then commits, and that message is consumed.",
+		promise: "Nor does one if the function then commits, and that message is consumed.",
 	},
 	{
 		name: "session-failure", longOnly: true, lack: schemas, play: leavesItsSchema("reject"),
-		promise: "So it does if the function then fails, which does not undo `USE`.",
+		promise: "Nor does one if the function then fails, which does not undo `USE`.",
 	},
 	{
-		name: "session-role", longOnly: true, lack: schemas, play: leavesItsRole,
-		promise: "So it does after a plain `SET ROLE`.",
+		name: "session-role", longOnly: true, lack: roles, play: leavesItsRole,
+		promise: "Nor does one after a plain `SET ROLE`.",
 	},
 	{
 		name: "session-twin", longOnly: true, lack: schemas, play: findsAnotherTable,
-		promise: "So it does if the new schema has another inbox table, which would miss repeats.",
+		promise: "If the new schema has another inbox table, the worker goes on.",
 	},
 	{
 		name: "session-inherited", longOnly: true, lack: sharedSessions, play: inheritsASession,
-		promise: "So it does if another process has left its search path or role in the pooler.",
+		promise: "Messages wait if another process has left its search path or role in the pooler.",
 	},
 	{
 		name: "session-qualified", longOnly: true, lack: schemas, play: namesItsSchema,
-		promise: "It goes on if the table's name has a schema, and waits while that table is missing.",
+		promise: "The worker goes on if the table's name has a schema, and waits while that table is missing.",
 	},
 	{
 		name: "session-path", longOnly: true, lack: scopes, play: extendsItsPath,
@@ -325,6 +323,14 @@ func dies(bookings int, attempts ...attempt) func(*cell) {
 	}
 }
 
+// diesInDoubt expects a dead letter, whose work may have been committed once.
+func diesInDoubt(attempts ...attempt) func(*cell) {
+	return func(c *cell) {
+		dies(0, attempts...)(c)
+		c.mayDie = true
+	}
+}
+
 // bookedOrDead leaves the outcome to the library: some refuse the steps, and for some the inbox cannot see them.
 func bookedOrDead(attempts ...attempt) func(*cell) {
 	return func(c *cell) {
@@ -393,10 +399,10 @@ func callsRoutinesWithHandlers(c *cell) {
 	c.send(c.name, c.owe(waits, waits, attempt{c.call(undoesOnError + "%s; " + conflict + "; COMMIT")}, books))
 }
 
-func isKilledAfterARoutine(body string, deadLetters int) func(*cell) {
+func isKilledAfterARoutine(body string, repeats int) func(*cell) {
 	return func(c *cell) {
 		isKilledIn(attempt{"die-after " + c.call(body)})(c)
-		c.deadLetters = deadLetters
+		c.repeats = repeats
 	}
 }
 
@@ -407,15 +413,11 @@ func isKilledAfter(steps ...string) func(*cell) {
 
 func isKilledIn(steps attempt) func(*cell) {
 	return func(c *cell) {
-		victim := cluster.Python(c.t, "driver.py")
-		if c.way.isGo() {
-			victim = exec.Command(must(os.Executable()))
-			victim.Env = append(os.Environ(), driverVariable+"=1")
-		}
+		victim := driverCommand(c.t, *release, c.way)
 		victim.Stderr = c.t.Output()
 		commands := must(victim.StdinPipe())
 		check(victim.Start())
-		defer time.AfterFunc(2*testkit.Patience, func() { _ = commands.Close() }).Stop()
+		defer time.AfterFunc(*patience, func() { _ = commands.Close() }).Stop()
 		survivor := c.driver
 		c.driver = newDriver(commands, strings.NewReader(""))
 		c.start(c.name, "")
@@ -429,7 +431,7 @@ func isKilledIn(steps attempt) func(*cell) {
 
 func losesItsConnection(c *cell) {
 	kill := "run SELECT pg_terminate_backend(pg_backend_pid())"
-	if c.way.database == "mariadb" {
+	if c.way.isMySQLOrMariaDB() {
 		kill = "run KILL CONNECTION_ID()"
 	}
 	blameless(attempt{"book", kill, "book"}, books)(c)

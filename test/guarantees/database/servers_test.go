@@ -7,13 +7,11 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"os/user"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -29,8 +27,8 @@ import (
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
-// stops has a function for each shared server.
-var stops = make(chan func() error, 8)
+// stops has a function for each shared server and folder.
+var stops = make(chan func() error, 32)
 
 // atEnd calls stop after the last test.
 func atEnd(stop func() error) { stops <- stop }
@@ -107,29 +105,13 @@ func ownPostgres(t *testing.T, settings ...string) (*localcluster.Postgres, data
 
 const mariadbd = "/usr/sbin/mariadbd"
 
-// startMariaDB starts a server without users, and returns its DSN up to the name of a database. Clients can reach it
-// only through a socket in its own directory.
+// startMariaDB starts a server without users, and returns its DSN up to the name of a database.
 func startMariaDB(flags ...string) (dsn string, stop func() error) {
-	dir := must(os.MkdirTemp("", "oncemq-mariadb-"))
-	check(os.Mkdir(dir+"/mysql", 0o700)) // the system database
-	p := &localcluster.Process{Log: dir + "/log", Args: append([]string{
-		mariadbd, "--no-defaults", "--datadir=" + dir, "--socket=" + dir + "/socket", "--skip-networking",
-		"--skip-grant-tables", "--user=" + must(user.Current()).Username,
-		"--innodb-flush-log-at-trx-commit=2", "--debug-no-sync", "--innodb-log-file-size=32M",
-	}, flags...)}
-	check(p.Start())
-	dsn = "root@unix(" + dir + "/socket)/"
-	db := must(sql.Open("mysql", dsn))
-	defer func() { check(db.Close()) }()
-	until("MariaDB serves; see "+p.Log, func() bool {
-		select {
-		case <-p.Ended():
-			panic(fmt.Sprint("MariaDB has exited: ", p.Wait()))
-		default:
-			return db.Ping() == nil
-		}
-	})
-	return dsn, func() error { return errors.Join(p.Stop(syscall.SIGKILL), os.RemoveAll(dir)) }
+	s := newMySQLServer(mariadbd,
+		append([]string{"--skip-grant-tables", "--debug-no-sync", "--innodb-log-file-size=32M"}, flags...)...)
+	check(os.MkdirAll(s.dir+"/data/mysql", 0o700)) // the system database
+	check(s.Start(context.Background()))
+	return s.dsn, s.Close
 }
 
 // mariadb is the server for all tests that do not reconfigure it.
@@ -157,15 +139,15 @@ var made atomic.Int64
 // newName returns a name that no other test has.
 func newName() string { return fmt.Sprint("d", made.Add(1)) }
 
-// newDatabase creates a database with the table "done". The table has no unique key, so duplicate work shows. For
-// MariaDB, it skips the test in the fast form.
-func newDatabase(t testing.TB, driver string) database {
+// newDatabase creates a database with the table "done". The table has no unique key, so duplicate work shows.
+// The kind is sqlite, pgx, mysql for MariaDB, mysql8 or mysql9. The last three skip the test in the fast form.
+func newDatabase(t testing.TB, kind string) database {
 	name := newName()
-	s := source{driver, filepath.Join(t.TempDir(), name) +
+	s := source{kind, filepath.Join(t.TempDir(), name) +
 		"?_pragma=busy_timeout(60000)&_pragma=journal_mode(wal)&_pragma=synchronous(off)" +
 		"&_pragma=foreign_keys(1)&_txlock=immediate"}
 	server := ""
-	switch driver {
+	switch kind {
 	case "pgx":
 		cluster.NeedSetup(t, "/usr/lib/postgresql")
 		server, s.DSN = postgres().URL, strings.Replace(postgres().URL, "/postgres?", "/"+name+"?", 1)
@@ -173,13 +155,22 @@ func newDatabase(t testing.TB, driver string) database {
 		testkit.LongOnly(t)
 		cluster.NeedSetup(t, mariadbd)
 		server, s.DSN = mariadb(), mariadb()+name
+	case "mysql8", "mysql9":
+		testkit.LongOnly(t)
+		cluster.NeedSetup(t, mysqld[kind])
+		server = sharedMySQL[kind]()
+		s = source{"mysql", server + name}
 	}
 	if server != "" {
-		db := must(sql.Open(driver, server))
-		must(db.Exec("CREATE DATABASE " + name))
-		check(db.Close())
+		createDatabase(source{s.Driver, server}, name)
 	}
 	return openDatabase(t, s)
+}
+
+func createDatabase(server source, name string) {
+	db := must(sql.Open(server.Driver, server.DSN))
+	must(db.Exec("CREATE DATABASE " + name))
+	check(db.Close())
 }
 
 // openDatabase connects to an empty database and creates the table done.

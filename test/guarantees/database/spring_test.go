@@ -43,7 +43,7 @@ func TestSpringExampleBooksEachPaymentOnce(t *testing.T) {
 	for _, n := range c.Nodes {
 		kills = append(kills, func() { restart(n) })
 	}
-	const rounds = 20
+	rounds := testkit.ByNight(1, 20)
 	for range rounds {
 		for _, kill := range kills {
 			e.pay(100)

@@ -1,15 +1,14 @@
 package database
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
-	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"net/url"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -30,10 +29,10 @@ func TestDatabaseWorkHappensOnce(t *testing.T) {
 	t.Parallel()
 	b := newBrokerFor(t, time.Hour)
 	sites := map[string]*site{}
-	drivers := map[bool]*driver{}
+	drivers := newDrivers(t, *release)
 	for _, w := range allWays() {
 		rows := slices.DeleteFunc(slices.Clone(scenarios), func(s scenario) bool {
-			return s.lack != nil && s.lack(w) != "" || !testkit.Long() && !s.isFastFor(w)
+			return !s.suits(w) || !testkit.Count(s.isFastFor(w), s.isLongFor(w), true)
 		})
 		if len(rows) == 0 {
 			continue
@@ -43,16 +42,29 @@ func TestDatabaseWorkHappensOnce(t *testing.T) {
 			if sites[w.database] == nil {
 				sites[w.database] = newSite(t, b, w.database)
 			}
-			if drivers[w.isGo()] == nil && w.isGo() {
-				drivers[true] = startGoDriver(t)
-			} else if drivers[w.isGo()] == nil {
-				drivers[false] = startDriver(t, cluster.Python(t, "driver.py"))
-			}
+			d := drivers.of(w)
 			runColumn(column, rows, func(t *testing.T) *cell {
-				return newCell(t, b, sites[w.database], drivers[w.isGo()], w)
+				return newCell(t, b, sites[w.database], d, w)
 			})
 		})
 	}
+}
+
+func TestTheLongFormPlaysEachRowInEachLanguage(t *testing.T) {
+	for _, s := range scenarios {
+		for _, w := range allWays() {
+			standsIn := func(other way) bool { return other.isGo() == w.isGo() && s.suits(other) }
+			if s.suits(w) && !slices.ContainsFunc(longWays, standsIn) {
+				t.Errorf("no way of longWays plays %s in the language of %s", s.name, w)
+			}
+		}
+	}
+}
+
+func (s scenario) suits(w way) bool { return s.lack == nil || s.lack(w) == "" }
+
+func (s scenario) isLongFor(w way) bool {
+	return s.isFastFor(w) || slices.Contains(longWays, w) || slices.Contains(basicRows, s.name)
 }
 
 func (s scenario) isFastFor(w way) bool {
@@ -64,12 +76,15 @@ func needs(t *testing.T, w way) {
 	if !w.isGo() {
 		cluster.NeedSetup(t, pythonLibraries)
 	}
-	further := []string{"mysqlclient", "mysql-connector", "mariadb", "pg8000"}
-	onFurther := []way{{"sqlalchemy-async", "sqlite"}, {"django", "mariadb"}}
-	if slices.Contains(further, w.library) || slices.Contains(onFurther, w) {
+	onFurther := w == way{"sqlalchemy-async", "sqlite"} || w.uses("django") && w.isMySQLOrMariaDB()
+	if w.uses("mysqlclient", "mysql-connector", "mariadb", "pg8000") || onFurther {
 		cluster.NeedSetup(t, "../../../.cache/proton/drivers")
 	}
+	if !w.isGo() && testkit.Long() {
+		cluster.NeedSetup(t, integrations+"/ready")
+	}
 	programs := map[string]string{"postgres": "/usr/lib/postgresql", "pgbouncer": pgbouncer, "mariadb": mariadbd}
+	maps.Copy(programs, mysqld)
 	if program, ok := programs[w.database]; ok {
 		cluster.NeedSetup(t, program)
 	}
@@ -85,6 +100,7 @@ func runColumn(t *testing.T, rows []scenario, create func(*testing.T) *cell) {
 			t.Run(s.name, func(t *testing.T) {
 				t.Log(s.promise)
 				c := create(t)
+				defer c.recordResult(s.name)
 				s.play(c)
 				c.finish()
 			})
@@ -99,6 +115,7 @@ type site struct {
 	pooled  string // the URL of its PgBouncer, or empty
 	bare    bool   // workers create the inbox's table
 	sources sync.Map
+	tenants sync.Once // creates their schemas
 }
 
 func newSite(t *testing.T, b *broker, kind string) *site {
@@ -119,19 +136,23 @@ func newSite(t *testing.T, b *broker, kind string) *site {
 
 // newBareSite creates only the application's tables.
 func newBareSite(t *testing.T, kind string) *site {
-	drivers := map[string]string{"postgres": "pgx", "pgbouncer": "pgx", "mariadb": "mysql", "sqlite": "sqlite"}
-	s := &site{db: newDatabase(t, drivers[kind]), bare: true}
-	serial := "SERIAL"
-	if kind == "sqlite" {
-		serial = "INTEGER PRIMARY KEY"
-	}
-	check(statements("CREATE TABLE bookings (seq "+serial+", account VARCHAR(20), n INT)",
-		"CREATE INDEX accounts ON bookings (account)",
-		"CREATE TABLE customers (n INT PRIMARY KEY)", conflict)(t.Context(), s.db))
+	drivers := map[string]string{"postgres": "pgx", "pgbouncer": "pgx", "mariadb": "mysql"}
+	s := &site{db: newDatabase(t, cmp.Or(drivers[kind], kind)), bare: true}
+	createBookings(s.db)
 	if kind == "pgbouncer" {
 		s.pooled = startPgBouncer(t, s.db.DSN)
 	}
 	return s
+}
+
+func createBookings(db database) {
+	serial := "SERIAL"
+	if db.source.Driver == "sqlite" {
+		serial = "INTEGER PRIMARY KEY"
+	}
+	check(statements("CREATE TABLE bookings (seq "+serial+", account VARCHAR(20), n INT)",
+		"CREATE INDEX accounts ON bookings (account)",
+		"CREATE TABLE customers (n INT PRIMARY KEY)", conflict)(context.Background(), db))
 }
 
 // known reports whether it was called with that source before.
@@ -185,70 +206,4 @@ func startPgBouncer(t *testing.T, server string) string {
 	})
 	u.Host = address
 	return u.String()
-}
-
-// driver is the test's end of a driver. It is safe for concurrent use.
-type driver struct {
-	mu       sync.Mutex
-	commands *json.Encoder
-	ended    sync.Map // by worker, its error or ""
-}
-
-func newDriver(commands io.Writer, reports io.Reader) *driver {
-	d := &driver{commands: json.NewEncoder(commands)}
-	go func() {
-		var r report
-		for input := json.NewDecoder(reports); input.Decode(&r) == nil; {
-			d.ended.Store(r.Worker, r.Error)
-		}
-	}()
-	return d
-}
-
-func startGoDriver(t *testing.T) *driver {
-	input, commands := io.Pipe()
-	reports, output := io.Pipe()
-	var driving sync.WaitGroup
-	driving.Go(func() { drive(input, output) })
-	t.Cleanup(func() {
-		check(commands.Close())
-		driving.Wait()
-		check(output.Close())
-	})
-	return newDriver(commands, reports)
-}
-
-func startDriver(t *testing.T, cmd *exec.Cmd) *driver {
-	cmd.Stderr = t.Output()
-	commands, reports := must(cmd.StdinPipe()), must(cmd.StdoutPipe())
-	check(cmd.Start())
-	t.Cleanup(func() {
-		check(commands.Close())
-		want(t, "the driver's exit", cmd.Wait(), nil)
-	})
-	return newDriver(commands, reports)
-}
-
-func (d *driver) start(c command) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	check(d.commands.Encode(c))
-}
-
-// stop stops a worker, and returns its error or "".
-func (d *driver) stop(worker string) string {
-	d.start(command{Worker: worker})
-	var err any
-	if !eventually(func() (ended bool) {
-		err, ended = d.ended.Load(worker)
-		return ended
-	}) {
-		return "no answer"
-	}
-	return err.(string)
-}
-
-func (w running) hasFailed() bool {
-	err, ended := w.driver.ended.Load(w.Worker)
-	return ended && err != ""
 }

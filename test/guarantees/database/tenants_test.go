@@ -22,10 +22,19 @@ func (c *cell) restart() {
 
 // use returns the step that makes a schema the session's.
 func (c *cell) use(schema string) string {
-	if c.way.database == "mariadb" {
+	if c.way.isMySQLOrMariaDB() {
 		return "run USE " + schema
 	}
 	return "run SET search_path = " + schema
+}
+
+// homeSchema returns the schema that has the site's tables.
+func (c *cell) homeSchema() string {
+	home := "public"
+	if c.way.isMySQLOrMariaDB() {
+		check(c.site.db.QueryRow("SELECT DATABASE()").Scan(&home))
+	}
+	return home
 }
 
 func leavesItsSchema(then ...string) func(*cell) {
@@ -35,16 +44,9 @@ func leavesItsSchema(then ...string) func(*cell) {
 }
 
 func findsAnotherTable(c *cell) {
-	twin := c.name + ".oncemq_inbox"
-	must(c.site.db.Exec("CREATE SCHEMA " + c.name))
-	must(c.site.db.Exec("CREATE VIEW " + c.name + ".bookings AS SELECT * FROM bookings"))
-	check((&oncesql.Inbox{DB: c.site.db.DB, Table: twin}).CreateTable(c.ctx))
+	c.createTenant(c.name)
 	hidesTheTable(c, attempt{"book", c.use(c.name)})
-	var rows int
-	check(c.site.db.QueryRow("SELECT count(*) FROM " + twin).Scan(&rows))
-	if rows != 0 {
-		c.t.Errorf("the tenant's table has %d rows of the inbox", rows)
-	}
+	want(c.t, "a payment has waited", c.waited, false)
 }
 
 // mariadbWithRoles is a server whose users have all their rights from a default role.
@@ -81,18 +83,22 @@ func leavesItsRole(c *cell) {
 	check((&oncesql.Inbox{DB: c.site.db.DB}).CreateTable(c.ctx))
 	must(c.site.db.Exec("CREATE ROLE " + c.name + " WITH ADMIN root@localhost"))
 	must(c.site.db.Exec("GRANT " + c.name + " TO '" + must(user.Current()).Username + "'@localhost"))
-	booked(attempt{"book", "run SET ROLE " + c.name})(c)
-	w := c.workers[0]
-	c.workers = nil
-	eventually(w.hasFailed)
-	if err := w.driver.stop(w.Worker); !strings.Contains(err, "grant the role access") {
-		c.t.Fatalf("the error is %q, want the cure", err)
-	}
+	c.start(c.name, "")
+	c.waited = c.waits(attempt{"book", "run SET ROLE " + c.name})
 	must(c.site.db.Exec("GRANT ALL ON *.* TO " + c.name))
 	c.restart()
 }
 
-// hidesTheTable expects the worker to end, unless its library resets or replaces the connection.
+// waits sends a payment, and reports whether it is still not booked after three attempts.
+func (c *cell) waits(steps attempt) bool {
+	tried := c.name + "-" + newName()
+	c.send(c.name, c.owe(steps, steps, steps, attempt{"skip", "then", "send-alone " + tried, "later"}, steps))
+	isBooked := func() bool { return c.bookings()[len(c.owed)] > 0 }
+	c.await("the payment is booked or has waited", func() bool { return isBooked() || c.depth(tried) > 0 })
+	return !isBooked()
+}
+
+// hidesTheTable expects the next payment to wait for a restart, unless its connection is reset or replaced.
 func hidesTheTable(c *cell, steps attempt) {
 	c.limitFailures(1)
 	c.restart()
@@ -102,14 +108,11 @@ func hidesTheTable(c *cell, steps attempt) {
 		c.deadLetters = 1
 	}
 	c.settle()
-	w := c.workers[0]
-	c.workers = nil
 	for range 3 { // as many as a pool has connections
-		c.send(c.name, c.owe(books))
+		c.waited = c.waited || c.waits(books)
 	}
-	ended := eventually(func() bool { return w.hasFailed() || len(c.booked()) == c.owed[1]+3 })
-	if err := w.driver.stop(w.Worker); !ended || err != "" && !strings.Contains(err, "use SET LOCAL") {
-		c.t.Fatalf("bookings %v and the error %q, want all bookings or the cure", c.bookings(), err)
+	if c.waited && c.way.reconnects() {
+		c.t.Error("the inbox has not replaced its connection")
 	}
 	c.restart()
 }
@@ -125,23 +128,15 @@ func inheritsASession(c *cell) {
 			check(tx.Commit())
 		}
 		check(other.Close())
-		c.send(c.name, c.owe(books))
-		w := c.workers[0]
-		c.workers = nil
-		eventually(w.hasFailed)
-		if err := w.driver.stop(w.Worker); !strings.Contains(err, "make any pooler reconnect") {
-			c.t.Fatalf("after %s the error is %q, want the cure", set, err)
-		}
+		c.waited = c.waits(books)
+		want(c.t, "the payment waits after "+set, c.waited, true)
 		c.restart()
 		c.settle()
 	}
 }
 
 func namesItsSchema(c *cell) {
-	home := "public"
-	if c.way.database == "mariadb" {
-		check(c.site.db.QueryRow("SELECT DATABASE()").Scan(&home))
-	}
+	home := c.homeSchema()
 	c.table = home + "." + c.name
 	outlastsItsTable(c, attempt{c.use(home), "book", c.use("information_schema")})
 }

@@ -2,51 +2,94 @@ package database
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 )
 
 // way is a column of the table: a library on a database.
 type way struct {
-	// library is a driver of database/sql, or a name from libraries.py.
+	// library is a driver of database/sql, or a name from libraries.py. A tracer may follow after a plus.
 	library string
-	// database is postgres, pgbouncer, mariadb or sqlite.
+	// database is one of databases.
 	database string
 }
 
+var databases = []string{"postgres", "pgbouncer", "mariadb", "mysql8", "mysql9", "sqlite"}
+
 func (w way) String() string { return strings.ReplaceAll(w.library, "/", ":") + "@" + w.database }
 
-func (w way) isGo() bool { return w.library == "pgx" || w.library == "mysql" || w.library == "sqlite" }
+// uses reports whether the library is one of these, in any variant and with any tracer.
+func (w way) uses(names ...string) bool {
+	untraced, _, _ := strings.Cut(w.library, "+")
+	name, _, _ := strings.Cut(untraced, "/")
+	return slices.Contains(names, name)
+}
+
+func (w way) tracer() string {
+	_, tracer, _ := strings.Cut(w.library, "+")
+	return tracer
+}
+
+func (w way) isGo() bool { return w.uses("pgx", "mysql", "sqlite") }
+
+func (w way) isMySQLOrMariaDB() bool { return w.database == "mariadb" || mysqld[w.database] != "" }
+
+// reconnects reports whether each worker has a connection to the server that no pool or pooler keeps after an error.
+func (w way) reconnects() bool {
+	return !w.isGo() && !w.uses("sqlalchemy", "sqlalchemy-async") && ownConnections(w) == ""
+}
 
 // libraries lists the databases of each library.
 var libraries = []struct{ name, databases string }{
 	{"pgx", "postgres pgbouncer"},
-	{"mysql", "mariadb"},
+	{"pgx/pgxpool", "postgres"},
+	{"pgx+otel", "postgres"},
+	{"mysql", "mariadb mysql8 mysql9"},
+	{"mysql+otel", "mariadb"},
 	{"sqlite", "sqlite"},
 	{"psycopg", "postgres pgbouncer"},
 	{"psycopg/autocommit", "postgres"},
 	{"psycopg/connection", "postgres pgbouncer"},
 	{"psycopg/getconn", "postgres"},
+	{"psycopg/dict-row", "postgres"},
+	{"psycopg/queue-pool", "postgres"},
+	{"psycopg+otel", "postgres"},
 	{"psycopg2", "postgres pgbouncer"},
 	{"psycopg2/getconn", "postgres"},
 	{"psycopg2/dict-cursor", "postgres pgbouncer"},
-	{"pymysql", "mariadb"},
-	{"pymysql/autocommit", "mariadb"},
-	{"mysqlclient", "mariadb"},
-	{"mysql-connector", "mariadb"},
+	{"psycopg2/dict-row", "postgres"},
+	{"psycopg2/dbutils", "postgres"},
+	{"psycopg2+otel", "postgres"},
+	{"pymysql", "mariadb mysql8 mysql9"},
+	{"pymysql/autocommit", "mariadb mysql9"},
+	{"pymysql/dict-row", "mariadb"},
+	{"pymysql/dbutils", "mariadb"},
+	{"pymysql+otel", "mariadb"},
+	{"mysqlclient", "mariadb mysql8"},
+	{"mysql-connector", "mariadb mysql9"},
+	{"mysql-connector/pool", "mariadb"},
 	{"mariadb", "mariadb"},
 	{"pg8000", "postgres"},
 	{"sqlite3", "sqlite"},
 	{"sqlite3/autocommit", "sqlite"},
-	{"sqlalchemy", "postgres pgbouncer mariadb sqlite"},
+	{"sqlite3/dict-row", "sqlite"},
+	{"sqlite3+otel", "sqlite"},
+	{"sqlalchemy", "postgres pgbouncer mariadb mysql9 sqlite"},
 	{"sqlalchemy/sessionmaker.begin", "postgres"},
 	{"sqlalchemy/engine.begin", "postgres"},
 	{"sqlalchemy/engine.connect", "postgres"},
-	{"django", "postgres pgbouncer mariadb sqlite"},
+	{"sqlalchemy+sentry", "postgres"},
+	{"django", "postgres pgbouncer mariadb mysql8 sqlite"},
+	{"django/pool", "postgres"},
+	{"django+otel", "postgres"},
+	{"django+sentry", "postgres"},
 	{"psycopg-async", "postgres"},
 	{"psycopg-async/connection", "postgres pgbouncer"},
 	{"psycopg-async/getconn", "postgres"},
 	{"asyncpg", "postgres"},
 	{"asyncpg/acquire", "postgres pgbouncer"},
+	{"asyncpg+otel", "postgres"},
+	{"asyncpg+sentry", "postgres"},
 	{"sqlalchemy-async", "postgres pgbouncer sqlite"},
 	{"sqlalchemy-async/sessionmaker.begin", "postgres"},
 	{"sqlalchemy-async/engine.begin", "postgres"},
@@ -67,14 +110,24 @@ var (
 	essentialWays = []way{{"psycopg", "pgbouncer"}}
 )
 
+// The long form runs all rows in these ways, and the basic rows in all others. A nightly run has every cell.
+var (
+	longWays = []way{
+		{"pgx", "postgres"}, {"pgx", "pgbouncer"}, {"mysql", "mariadb"}, {"mysql", "mysql8"}, {"sqlite", "sqlite"},
+		{"psycopg", "postgres"}, {"pymysql", "mysql9"}, {"sqlite3", "sqlite"}, {"sqlalchemy", "mariadb"},
+		{"django", "pgbouncer"}, {"asyncpg/acquire", "postgres"},
+	}
+	basicRows = []string{"redelivery", "swallowed", "commit-close", "rollback-retry", "lost-connection", "successor"}
+)
+
 // A lack returns why a way cannot play a scenario, or "" if it can.
 type lack func(way) string
 
 func ownEnds(w way) string {
 	switch {
-	case w.library == "django":
+	case w.uses("django"):
 		return "Django refuses commit and rollback in an atomic block."
-	case strings.HasPrefix(w.library, "asyncpg"):
+	case w.uses("asyncpg"):
 		return "A connection of asyncpg has no commit or rollback."
 	}
 	return ""
@@ -96,14 +149,21 @@ func chains(w way) string {
 }
 
 func routines(w way) string {
+	if !w.isMySQLOrMariaDB() {
+		return "Only MySQL and MariaDB let a routine end its caller's transaction."
+	}
+	return ""
+}
+
+func blocks(w way) string {
 	if w.database != "mariadb" {
-		return "Only MariaDB lets a routine end its caller's transaction."
+		return "Only MariaDB has `BEGIN NOT ATOMIC`."
 	}
 	return ""
 }
 
 func django(w way) string {
-	if w.library != "django" {
+	if !w.uses("django") {
 		return "Only Django has `close_old_connections`."
 	}
 	return ""
@@ -165,4 +225,41 @@ func poolers(w way) string {
 		return "These errors are PostgreSQL's."
 	}
 	return ""
+}
+
+func pythonPackages(w way) string {
+	if w.isGo() {
+		return "Sentry's SDK, DiskCache, Huey and `pickle` are Python's."
+	}
+	return ""
+}
+
+func openRows(w way) string {
+	if !w.isGo() {
+		return "Only database/sql has rows that a program must close."
+	}
+	return ""
+}
+
+func ownConnections(w way) string {
+	if strings.Contains(w.library, "/") || w.database == "pgbouncer" {
+		return "A handler that keeps a connection of its own uses the plain library, without a pooler."
+	}
+	return ""
+}
+
+func ownSessions(w way) string { return cmp.Or(schemas(w), ownConnections(w)) }
+
+func databaseSettings(w way) string {
+	if w.database != "postgres" {
+		return "The test changes a database's settings only on PostgreSQL, without a pooler."
+	}
+	return ""
+}
+
+func roles(w way) string {
+	if mysqld[w.database] != "" {
+		return "The test's MySQL has no roles."
+	}
+	return schemas(w)
 }
