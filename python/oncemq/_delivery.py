@@ -7,11 +7,10 @@ import contextlib
 import os
 import weakref
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 if TYPE_CHECKING:
     from ._lineage import Work
-    from ._message import Message
 
 _deliveries: weakref.WeakValueDictionary[str, "Delivery"] = weakref.WeakValueDictionary()  # by key
 
@@ -109,17 +108,41 @@ def new_key() -> str:
     return os.urandom(12).hex()
 
 
-def delivery_of(message: "Message") -> Delivery | None:
-    """Return the state of a received message or a copy of one."""
+class Holder:
+    """The base of Message, which keeps a Delivery alive where vars, asdict and pickle do not see it."""
+
+    __slots__ = ("_delivery",)
+
+    if TYPE_CHECKING:
+        _uses: tuple[Any, ...] | None
+
+    def __getstate__(self) -> object:
+        state = super().__getstate__()
+        if not isinstance(state, tuple):
+            return state
+        attributes, slots = state
+        return attributes | {name: value for name, value in slots.items() if name != "_delivery"}
+
+    def __setstate__(self, state: Any) -> None:
+        for attributes in state if isinstance(state, tuple) else [state]:
+            for name, value in attributes.items():
+                object.__setattr__(self, name, value)
+        if old := getattr(self._uses, "__dict__", None):  # pickled by v0.6.0
+            arrive(self, Arrival(new_key(), str(self._uses), old["message_id"], old.get("expired", False), ""), True)
+        if (delivery := delivery_of(self)) and delivery.process != os.getpid():
+            delivery.unfinished = True  # another child of that process may have tried it
+
+
+def arrive(message: Holder, arrival: Arrival, unfinished: bool) -> Delivery:
+    """Give a message the state for its arrival."""
+    delivery = _deliveries.setdefault(arrival.key, Delivery(arrival, unfinished))
+    object.__setattr__(message, "_uses", tuple(arrival))
+    object.__setattr__(message, "_delivery", delivery)
+    return delivery
+
+
+def delivery_of(message: Holder) -> Delivery | None:
+    """Return the state of a received message or a copy of one. If that is gone, its work may have been tried."""
     if not isinstance(message._uses, tuple):
         return None
-    return _deliveries.get(message._uses[0]) or hold_delivery(message, Arrival(*message._uses))
-
-
-def hold_delivery(message: "Message", arrival: Arrival, unfinished: bool = True) -> Delivery:
-    """Keep the state while the message exists. One that has come from elsewhere may have been tried there."""
-    delivery = _deliveries.setdefault(arrival.key, Delivery(arrival, unfinished))
-    delivery.unfinished |= delivery.process != os.getpid()
-    message._uses = tuple(arrival)
-    weakref.finalize(message, id, delivery).atexit = False  # it keeps its arguments alive
-    return delivery
+    return getattr(message, "_delivery", None) or arrive(message, Arrival(*message._uses), unfinished=True)

@@ -178,4 +178,4 @@ def __getattr__(name: str) -> type:
     """Let pickle load the messages of v0.6.0, which name classes of this module. Message discards their objects."""
     if name not in ("Uses", "TransactionSends", "Row"):
         raise AttributeError(name)
-    return type(name, (str,), {})
+    return type(name, (str,) if name == "Uses" else (), {})

@@ -7,7 +7,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 from uuid import UUID
 
-from ._delivery import Arrival, hold_delivery, new_key
+from ._delivery import Holder, delivery_of
 from ._values import time_of, unix_millis
 
 _DEFAULT_ID = "ID:py-"  # JMS shows an ID unchanged only if it starts with "ID:"
@@ -37,8 +37,7 @@ def _rebuildable(cls: _Class) -> _Class:
         init(self, *arguments, **options)
         for name, value in later.items():
             setattr(self, name, value)
-        if isinstance(self._uses, tuple):  # it is a copy of a received message
-            hold_delivery(self, Arrival(*self._uses))
+        delivery_of(self)  # a copy of a received message keeps its state alive too
 
     cls.__init__ = rebuild
     return cls
@@ -59,7 +58,7 @@ class DeadLetter:
 
 @_rebuildable
 @dataclass
-class Message(Generic[_Body]):
+class Message(Holder, Generic[_Body]):
     """A message. A str body is a JMS TextMessage, and a bytes body a BytesMessage.
 
     Any other body is an AMQP value, such as the dict of a MapMessage. Properties are str, int, float, bool, bytes,
@@ -118,16 +117,6 @@ class Message(Generic[_Body]):
     # Times are kept as ms since 1970, because programs pass the result of dataclasses.asdict to json.dumps.
     _created: int | None = field(default=None, repr=False, compare=False)
     _death: tuple[str, str, str, int, int] | None = field(default=None, repr=False, compare=False)
-
-    def __setstate__(self, state: Any) -> None:
-        for attributes in state if isinstance(state, tuple) else [state]:  # a subclass may have slots
-            for name, value in (attributes or {}).items():
-                object.__setattr__(self, name, value)
-        uses: Any = self._uses
-        if isinstance(uses, tuple):
-            hold_delivery(self, Arrival(*uses))
-        elif old := getattr(uses, "__dict__", None):  # pickled by v0.6.0
-            hold_delivery(self, Arrival(new_key(), str(uses), old["message_id"], old.get("expired", False), ""))
 
     def body_as(self, kind: type[_T]) -> _T:
         """Return the body, or raise TypeError if it is not of that class, such as str, bytes or dict."""

@@ -5,6 +5,8 @@ import contextlib
 import dataclasses
 import functools
 import logging
+import pathlib
+import pickle
 import signal
 import threading
 import unittest
@@ -109,6 +111,13 @@ with oncemq.connect(sys.argv[1]) as client:
         for fields in (dataclasses.asdict(message), vars(message)):
             self.assertEqual(vars(oncemq.Message(**fields)), vars(message))
         self.assertIsNone(dataclasses.replace(message).address)
+
+    def test_message_that_an_earlier_release_has_pickled_is_still_split_into_parts(self):
+        message = pickle.loads(pathlib.Path(__file__).with_name("received-by-v0.6.0.pickle").read_bytes())
+        with self.client.transaction() as tx:
+            tx.send(self.queue + ".parts", message)
+            tx.send(self.queue + ".parts", message)
+        self.assertEqual([part.body for part in self.client.browse(self.queue + ".parts")], ["x", "x"])
 
     def test_program_may_keep_its_own_values_under_the_names_of_properties(self):
         message = self.take()

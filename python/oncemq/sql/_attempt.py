@@ -90,6 +90,7 @@ class Attempt:
                     result = await result if isinstance(result, Awaitable) else NOT_ASYNC
             finally:
                 await self.watch.settle(database)
+                self.watch.resting = True
                 # A Session that has ended its transaction has also given up its connection.
                 released = isinstance(database, SQLAlchemy) and not database.blocking_db().in_transaction()
                 self._ended = released or is_idle(driver)
@@ -102,7 +103,7 @@ class Attempt:
     async def _follow(self, hooks: Hooks, database: Database, driver: object) -> object:
         """Let the watch see the function's statements, and return what the function gets as db."""
         if isinstance(database, Asyncpg):
-            return follow_asyncpg(hooks, self.watch, database)
+            return follow_asyncpg(self.watch, database)
         if isinstance(database, SQLAlchemy):
             await follow_sqlalchemy(hooks, self.watch, database)
         elif isinstance(database, Django):
@@ -121,7 +122,7 @@ class Attempt:
 
     async def _finish_later(self, borrow: Borrow) -> bool:
         """Finish on another connection if the work has committed, and has left its own unusable."""
-        if not self._has_left_its_transaction() or self.watch.fate is Fate.ROLLED_BACK:
+        if not self._has_left_its_transaction() or self.watch.refused:
             return False
         try:
             async with borrow() as database, database.transaction():
@@ -151,9 +152,9 @@ class Attempt:
             hidden = is_forbidden(error) or has_sqlstate(error, "42P01")
             hint = " (if a SET of the role or search path hides its table, use SET LOCAL)" if hidden else ""
             return excuse(error, "cannot use the inbox" + hint)
-        if watch.fate is Fate.ROLLED_BACK and watch.outage:
+        if watch.refused and watch.outage:
             return RetryLater(f"the database transaction was rolled back, and cannot go on now: {watch.outage}")
-        if watch.fate is Fate.ROLLED_BACK or self._has_left_its_transaction():
+        if watch.refused or self._has_left_its_transaction():
             return None if isinstance(error, NoTransaction) else rolled_back()  # SQLite's refusal looks transient
         if self._lost or is_transient(error):
             return RetryLater(f"the database cannot do the work now: {error}")

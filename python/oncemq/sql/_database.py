@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 
 from .._errors import Error
 from .._handler import Fatal
-from ._hooks.private import behind_asyncpg_proxy, stop_asyncpg_cache
+from ._hooks.private import behind_pool_proxy, stop_asyncpg_cache
 from ._sharing import exclusive
 
 IDLE = 0  # libpq's PQTRANS_IDLE
@@ -287,7 +287,7 @@ class Asyncpg(Database):
         return Dialect.POSTGRES
 
     async def driver(self) -> Any:
-        return behind_asyncpg_proxy(self.db)
+        return behind_pool_proxy(inspect.unwrap(self.db))
 
     async def _execute_script(self, script: str) -> None:
         await self.db.execute(script)

@@ -204,8 +204,9 @@ class Inbox(_Core):
         """Call work(db, message) and commit db, unless the message was handled before. Return whether it was new.
 
         If it raises, let the message come again: that is safe whether or not the commit happened. An error that is not
-        the message's fault, such as a deadlock or a lost connection, becomes RetryLater. work must leave the transaction
-        to the inbox. If it rolls back, the attempt fails. If it fails after a commit, later attempts raise Reject.
+        the message's fault, such as a deadlock or a lost connection, becomes RetryLater. work must leave the
+        transaction to the inbox. If it rolls back, the attempt fails. If it fails after a commit, every later attempt
+        raises Reject.
 
         work should send through an outbox. If it sends in the transaction that consumes the message, that can fail
         after the database's commit. The next attempt then returns False, and its commit raises Reject unless the

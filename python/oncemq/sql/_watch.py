@@ -48,36 +48,41 @@ class Watch:
         """Whether the function has called close, which was postponed."""
         self.outage = ""
         """Why the transaction has ended, if the message is not to blame."""
+        self.refused = False
+        """Whether check has raised."""
+        self.resting = False
+        """Whether statements pass unseen, because they are its own or the function has ended."""
         self._has_marker = has_marker
         self._must_ask = False
-        self._asking = False
         self._in_script = False  # the last text may have had several statements
         self._commits: object = None  # MySQL's counters, if a routine has run since they were read
 
     async def before(self, database: Database, statement: str) -> None:
         """Raise NoTransaction if the statement, which is about to run on the database, must not."""
-        if self._asking or self.fate is Fate.COMMITTED:
+        if self.resting or self.fate is Fate.COMMITTED:
             return
         self.has_seen_statements = True
         verb, *words = _WORD.findall(statement[:_START].upper()) or [""]
         is_script = ";" in statement.rstrip("; \r\n\t")
         rolls_back = verb in ("ROLLBACK", "ABORT") and "TO" not in words[:2]
-        if rolls_back:
+        if rolls_back and not is_script:
             await self.settle(database)
             self.note_end()
-            if not is_script:
-                return
-        elif is_idle(await database.driver()):
+            return
+        if is_idle(await database.driver()):
             self.note_end()
         if database.dialect is Dialect.MYSQL:
-            await self._before_on_mysql(database, "CALL" if rolls_back else verb)
+            await self._before_on_mysql(database, verb)
         elif verb in ("BEGIN", "START", "SET") and not (is_script or self._in_script):
             return  # it writes nothing, and may have to be the first of its transaction
         elif self._must_ask:
             await self._ask(database)
+        if rolls_back and self.fate is Fate.OPEN:  # the rest of the text would follow the rollback
+            self.note_end()
+            self.fate = Fate.ROLLED_BACK
         self.check()
-        self._in_script = is_script and (rolls_back or self.sees_rollbacks) and database.dialect is Dialect.POSTGRES
-        if rolls_back or verb in ("COMMIT", "END"):
+        self._in_script = is_script and self.sees_rollbacks and database.dialect is Dialect.POSTGRES
+        if verb in ("COMMIT", "END"):
             self.note_end()
 
     async def _before_on_mysql(self, database: Database, verb: str) -> None:
@@ -92,13 +97,19 @@ class Watch:
     def check(self) -> None:
         """Raise NoTransaction if the transaction is known to be rolled back."""
         if self.fate in (Fate.ROLLED_BACK, Fate.ESCAPED):
+            self._find_outage()
+            self.refused = True
             raise rolled_back()
 
     def note_end(self) -> None:
-        """Note that the transaction may end. Programs mostly roll back while they handle the cause."""
+        """Note that the transaction may end."""
         self.may_have_ended = True
         self._must_ask = True
-        if self.fate is Fate.OPEN and (error := transient_in_hand()):
+        self._find_outage()
+
+    def _find_outage(self) -> None:
+        """Programs mostly roll back while they handle the cause. After a refusal, errors may be due to that."""
+        if not self.refused and (error := transient_in_hand()):
             self.outage = repr(error)
 
     def note_lost_connection(self) -> None:
@@ -122,11 +133,11 @@ class Watch:
     async def _ask(self, database: Database) -> None:
         if self.fate is not Fate.OPEN:
             return
-        self._asking = True
+        self.resting = True
         try:
             self.fate = await self._find_fate(database)
         finally:
-            self._asking = False
+            self.resting = False
         self._must_ask = False
         self._commits = None
 

@@ -6,19 +6,16 @@ from typing import Any
 
 from .._database import Database
 from .._watch import Watch
-from .methods import Before, Hooks, preceded, statement_text
+from .methods import Before, preceded, statement_text
 
 _QUERIES = ("execute", "fetch", "copy_")  # how the names of the methods begin
 
 
-def follow_asyncpg(hooks: Hooks, watch: Watch, database: Database) -> object:
-    """Return what the function gets in place of the connection. It stays usable after the hooks have ended."""
-    watches = [watch]
-    hooks.callback(watches.clear)
+def follow_asyncpg(watch: Watch, database: Database) -> object:
+    """Return what the function gets in place of the connection."""
 
     async def report(statement: object = "", *_: object) -> None:
-        for each in watches:
-            await each.before(database, statement_text(statement))
+        await watch.before(database, statement_text(statement))
 
     return _Proxy(database.db, report)
 

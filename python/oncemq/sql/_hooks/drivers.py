@@ -10,6 +10,7 @@ from ..._waiting import block
 from .._database import Database, Dialect, packages_of, resolved
 from .._watch import Watch
 from .methods import Before, Hooks, preceded, statement_text
+from .private import behind_pool_proxy
 from .psycopg2 import wrap_extra_cursors
 from .sqlite import follow_sqlite
 
@@ -25,8 +26,9 @@ _reports: dict[int, Before] = {}
 
 def follow_driver(hooks: Hooks, watch: Watch, driver: Any, dialect: Dialect) -> None:
     """Hook a driver's connection."""
-    if dialect is not Dialect.MYSQL and not hasattr(driver, "execute_simple"):
-        driver = getattr(driver.cursor(), "connection", driver)  # a pool's proxy may hide it
+    driver = behind_pool_proxy(driver)
+    if set(dialect.value).isdisjoint(packages_of(driver)):  # another pool's proxy
+        driver = getattr(driver.cursor(), "connection", driver)
     database = Database(driver, dialect)
     packages = packages_of(driver)
 

@@ -29,7 +29,8 @@ def follow_django(hooks: Hooks, watch: Watch, database: Database) -> None:
     def close() -> None:
         watch.wants_close = True
 
-    hooks.enter_context(db.execute_wrapper(report))
+    db.execute_wrappers.append(report)  # execute_wrapper would remove one that the function adds for good
+    hooks.callback(db.execute_wrappers.remove, report)
     hooks.replace(db, "close", close)
 
 

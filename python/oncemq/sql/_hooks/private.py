@@ -9,9 +9,10 @@ def pool_of(db: object) -> Any:
     return getattr(getattr(db, "_holder", db), "_pool", None)
 
 
-def behind_asyncpg_proxy(db: object) -> object:
-    """Return the connection that a pool lends each time in a new proxy."""
-    return getattr(db, "_con", db)
+def behind_pool_proxy(db: object) -> Any:
+    """Return the connection that a pool of asyncpg or of MySQL's connector lends each time in a new proxy."""
+    name = {"PoolConnectionProxy": "_con", "PooledMySQLConnection": "_cnx"}.get(type(db).__name__)
+    return getattr(db, name, db) if name else db
 
 
 def stop_asyncpg_cache(connection: Any) -> None:
