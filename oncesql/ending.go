@@ -64,7 +64,8 @@ func inDoubt(cause error) error {
 // lost returns the outcome of a function after which its transaction is gone. cause is its error, or nil. The result
 // matches errInDoubt unless the database shows that nothing was committed.
 func (tx *transaction) lost(ctx context.Context, cause error) error {
-	if code, _ := codeOf(cause); code.rollsBack() {
+	interrupted := errors.Is(cause, context.Canceled) || errors.Is(cause, context.DeadlineExceeded)
+	if code, _ := codeOf(cause); code.rollsBack() || (interrupted && tx.dialect == sqlite) {
 		return cause
 	}
 	if tx.dialect != mysql { // each further statement has committed by itself

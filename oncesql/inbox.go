@@ -146,7 +146,10 @@ func (b *Inbox) record(ctx context.Context, tx *sql.Tx, e *entry, uses *received
 	if e.id == "" {
 		return false, ErrNoID
 	}
-	if err := e.checkOpen(ctx, tx); err != nil {
+	if uses != nil {
+		e.job = uses.NewWork(e.consumer, e.id, 0) // only for its lineage
+	}
+	if err := e.beginClaim(ctx, tx); err != nil {
 		return false, err
 	}
 	if e.rights, err = b.rightsOn(ctx, e.table, tx); err != nil {
@@ -165,13 +168,22 @@ func (b *Inbox) record(ctx context.Context, tx *sql.Tx, e *entry, uses *received
 	return true, nil
 }
 
-// claimAndClose is claim for a transaction of the program, in which the inbox cannot add rows after the work.
-func (e *entry) claimAndClose(ctx context.Context, tx *sql.Tx) (fresh bool, err error) {
-	if e.hasLineage() {
-		if _, err := e.exec(ctx, tx, "SAVEPOINT oncesql_claim"); err != nil {
-			return false, err
+// beginClaim checks that tx is open, and sets a savepoint if the message may turn out to be obsolete.
+func (e *entry) beginClaim(ctx context.Context, tx *sql.Tx) error {
+	if !e.hasLineage() {
+		return e.checkOpen(ctx, tx)
+	}
+	if e.dialect != postgres { // which refuses a savepoint outside a transaction
+		if err := e.checkOpen(ctx, tx); err != nil {
+			return err
 		}
 	}
+	_, err := tx.ExecContext(ctx, "SAVEPOINT oncesql_claim")
+	return explainOpenRows(ctx, tx, e.checkError(ctx, err))
+}
+
+// claimAndClose is claim for a transaction of the program, in which the inbox cannot add rows after the work.
+func (e *entry) claimAndClose(ctx context.Context, tx *sql.Tx) (fresh bool, err error) {
 	if fresh, err = e.claim(ctx, tx, e.closingRows()); fresh {
 		err = e.checkNotOvertaken()
 	}

@@ -134,7 +134,7 @@ func (tx *transaction) call(ctx context.Context, fn func(context.Context, *sql.T
 // fail rolls back, and classifies the error of the function.
 func (tx *transaction) fail(ctx context.Context, cause error) error {
 	if disconnected := tx.rollback(ctx); ctx.Err() == nil {
-		return classify(cause, disconnected)
+		return classify(cause, disconnected && !errors.Is(cause, ErrRowsOpen)) // open rows can fail the rollback too
 	}
 	return cause
 }
@@ -167,7 +167,6 @@ func (tx *transaction) run(ctx context.Context, fn func(context.Context, *sql.Tx
 		cause = errInDoubt
 	default:
 		cause = explainOpenRows(ctx, tx.Tx, tx.dialect.checkError(ctx, err))
-		tx.rollback(ctx) // its result says nothing about cause
 	}
 	return tx.fail(ctx, cause)
 }

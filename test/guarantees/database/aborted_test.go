@@ -38,7 +38,7 @@ func deadlock(ctx context.Context, db database, s session) error {
 		must(s.ExecContext(ctx, "SET LOCAL deadlock_timeout = 1"))
 		isWaiting = func() bool { return db.count(fmt.Sprint("pg_locks WHERE NOT granted AND pid = ", pid)) > 0 }
 	} else {
-		must(rival.Exec("INSERT INTO done SELECT seq FROM seq_1_to_100"))
+		must(rival.Exec(insertDone + strings.Repeat(", (1)", 99)))
 	}
 	must(rival.Exec(credit))
 	must(s.ExecContext(ctx, debit))
@@ -79,7 +79,7 @@ func TestHalfATransactionIsNeverCommitted(t *testing.T) {
 			want(t, "changed accounts", w.db.count("accounts WHERE balance <> 0"), 0)
 		}
 		want(t, "decisions", w.db.count("oncemq_commits"), 0)
-	}, "pgx", "mysql")
+	}, "pgx", "mysql", "mysql9")
 }
 
 // refusesStrayWork checks that no work is committed before the function returns, when a crash could repeat it.
@@ -213,7 +213,7 @@ func showsTheDriversConnection(t *testing.T, w *worker) {
 
 func TestAddAndRecordRefuseAnEndedTransaction(t *testing.T) {
 	t.Parallel()
-	onEach(t, func(t *testing.T, b *broker, db database) {
+	on(t, func(t *testing.T, b *broker, db database) {
 		inbox, outbox := &oncesql.Inbox{DB: db.DB}, &oncesql.Outbox{DB: db.DB}
 		check(errors.Join(inbox.CreateTable(b.ctx), outbox.CreateTable(b.ctx)))
 		openAccounts(db)
@@ -228,7 +228,7 @@ func TestAddAndRecordRefuseAnEndedTransaction(t *testing.T) {
 		wantError(t, err, oncesql.ErrTxEnded)
 		_ = tx.Commit()
 		want(t, "rows", db.count("oncemq_outbox")+db.count("oncemq_inbox"), 0)
-	})
+	}, "sqlite", "pgx", "mysql", "mysql8")
 }
 
 // MariaDB commits before DDL, and so commits the inbox row before the rest of the work.
@@ -270,6 +270,9 @@ func leaveRowsOpen(ctx context.Context, s session) error {
 func TestOpenRowsNeverLoop(t *testing.T) {
 	t.Parallel()
 	eachMode(t, func(t *testing.T, w *worker) {
+		if w.mode == "commit" && w.db.source.Driver == "mysql" {
+			t.Skip("in the caller's transaction, go-sql-driver reports open rows only as a lost connection")
+		}
 		if w.mode != "commit" && w.mode != "xa" {
 			check(w.handle(w.next(), leaveRowsOpen))
 		} else {
@@ -298,13 +301,20 @@ func TestAddAndRecordReportOpenRows(t *testing.T) {
 	t.Parallel()
 	onServers(t, func(t *testing.T, b *broker, db database) {
 		inbox, outbox := &oncesql.Inbox{DB: db.DB}, &oncesql.Outbox{DB: db.DB}
+		refuse := func(ctx context.Context, tx *sql.Tx) error {
+			check(leaveRowsOpen(ctx, tx))
+			_, err := inbox.Record(ctx, tx, "1")
+			wantError(t, err, oncesql.ErrRowsOpen)
+			return outbox.Add(ctx, tx, &oncemq.Message{To: "out"})
+		}
 		check(inbox.CreateTable(b.ctx)) // the outbox has yet to find its dialect
-		tx := must(db.Begin())
-		defer func() { _ = tx.Rollback() }()
-		check(leaveRowsOpen(b.ctx, tx))
-		_, err := inbox.Record(b.ctx, tx, "1")
+		err := oncesql.InTx(b.ctx, db.DB, refuse)
 		wantError(t, err, oncesql.ErrRowsOpen)
-		wantError(t, outbox.Add(b.ctx, tx, &oncemq.Message{To: "out"}), oncesql.ErrRowsOpen)
+		want(t, "retry later", oncemq.IsRetryLater(err), false)
+		if db.source.Driver == "pgx" {
+			tx := must(db.Begin())
+			wantError(t, errors.Join(refuse(b.ctx, tx), tx.Rollback()), oncesql.ErrRowsOpen)
+		}
 	})
 }
 

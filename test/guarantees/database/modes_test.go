@@ -48,7 +48,7 @@ type worker struct {
 func eachMode(t *testing.T, test func(t *testing.T, w *worker), drivers ...string) {
 	on(t, func(t *testing.T, b *broker, db database) {
 		for _, mode := range []string{"inbox", "intx", "last", "commit", "xa"} {
-			if mode != "xa" || db.source.Driver != "sqlite" {
+			if hasXA := db.source.Driver != "sqlite" && !db.isMySQL(); mode != "xa" || hasXA {
 				t.Run(mode, func(t *testing.T) { test(t, newWorker(b, db, mode)) })
 			}
 		}

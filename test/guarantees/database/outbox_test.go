@@ -70,7 +70,7 @@ func TestOutboxKeepsCommitOrder(t *testing.T) {
 		for _, name := range commits {
 			want(t, "the next", must(out.Receive(b.ctx)).Message.Subject, name)
 		}
-	}, "pgx", "sqlite", "mysql")
+	}, "pgx", "sqlite", "mysql", "mysql8", "mysql9")
 }
 
 // The relay neither waits for nor skips a row that commits after later ones. On PostgreSQL it does not poll
