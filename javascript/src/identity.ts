@@ -1,18 +1,14 @@
-// What makes two messages the same. docs/messaging/identity.md has the rule. Go and Python compute the same IDs.
-import { createHash, randomUUID } from "node:crypto";
+// Where a received message comes from, and how it is sent on. decide.ts has the rule for its ID.
+import { randomUUID } from "node:crypto";
 import { inspect } from "node:util";
-import { Reject } from "./errors.js";
+import { decide, digest, includes, isWildcard, nameOf, ONWARD, PREFIX, suffixNote, withNotes } from "./decide.js";
 import type { Lineage } from "./lineage.js";
 import { type Message, type MessageId, ORIGIN } from "./message.js";
 import { UUID } from "./values.js";
 
 export const DUPLICATE_ID = "_AMQ_DUPL_ID";
-/** In an ID, this is followed by the hash of an address or a queue that a message came from. */
-export const ONWARD = "#from-";
 const DEFAULT_ID = "ID:js-"; // JMS shows an ID unchanged only if it starts with "ID:"
-const PREFIX = /^(?:(?:queue|topic):\/\/|\/(?:queue|topic)\/|jms\.(?:queue|topic)\.)/;
 const MAX_NAME = 1024; // bytes of a name that a dead letter keeps
-const MAX_NOTES = 16;
 
 /** The annotations with which a received message goes on. */
 export interface Trail {
@@ -78,9 +74,8 @@ export class Origin {
     return id.includes(ONWARD) && this.trail.notes.some((note) => note.startsWith(suffixNote(id, this.here)));
   }
 
-  /** Returns whether the message was sent to the address, or has been in it. */
-  includes(address: string): boolean {
-    return [this.sentTo, this.first, this.here].map(nameOf).includes(nameOf(address));
+  get notes(): string[] {
+    return this.trail.notes;
   }
 
   [inspect.custom](): string {
@@ -88,10 +83,10 @@ export class Origin {
   }
 }
 
-type Place = [queue: string, position: bigint];
+type Slot = [queue: string, position: bigint];
 
 /** An annotation has a position as a signed number, which is negative for a high priority. */
-function placeOf(queue: unknown, position: unknown): Place | undefined {
+function placeOf(queue: unknown, position: unknown): Slot | undefined {
   if (typeof queue !== "string" || typeof position !== "bigint" && !Number.isInteger(position)) return undefined;
   return [queueOf(queue), BigInt.asUintN(64, BigInt(position as number))];
 }
@@ -100,7 +95,7 @@ function placeOf(queue: unknown, position: unknown): Place | undefined {
  * A replayed copy has the place of its original. The mark names the copy's own place, so it means nothing on a message
  * that a program has sent on.
  */
-function original(place: Place, mark: Record<string, unknown>): Place {
+function original(place: Slot, mark: Record<string, unknown>): Slot {
   const [queue, position] = placeOf(mark.queue, mark.position) ?? [];
   return queue === place[0] && position === place[1] && placeOf(mark["first-queue"], mark["first-position"]) || place;
 }
@@ -108,16 +103,6 @@ function original(place: Place, mark: Record<string, unknown>): Place {
 export function deathsOf(annotations: Record<string, unknown>): (Record<string, unknown> | null | undefined)[] {
   const deaths = annotations["x-opt-oncemq-death"];
   return Array.isArray(deaths) ? deaths : [];
-}
-
-/** Returns an address without its subscription, and without a prefix that states its kind. */
-export function nameOf(address: string): string {
-  const end = address.indexOf("::");
-  return (end < 0 ? address : address.slice(0, end)).replace(PREFIX, "");
-}
-
-export function isWildcard(address: string): boolean {
-  return /(^|\.)[*#](\.|$)/.test(nameOf(address));
 }
 
 /** Returns one name for all spellings of a queue or a subscription. "q::q" is also a spelling of the queue q. */
@@ -157,16 +142,6 @@ export function inboxId(message: Message): string {
   return other?.startsWith(`${id} `) ? other.slice(id.length + 1) : id;
 }
 
-/** Returns the first digits of a SHA-256, in hexadecimal. */
-export function digest(content: string | Buffer, digits = 32): string {
-  return createHash("sha256").update(content).digest("hex").slice(0, digits);
-}
-
-/** Returns the short form of an address or a queue. */
-export function hashName(name: string): string {
-  return digest(name, 12);
-}
-
 /** A message as it must be sent: with its field to, and its annotations. */
 export interface Outgoing {
   message: Message;
@@ -195,20 +170,33 @@ export class Parts {
     const origin = message[ORIGIN];
     const out = { message, to: address, trail: origin?.trail };
     const rebuilt = !origin && message.duplicateId ? this.consumed.get(message.duplicateId) : undefined;
-    if (rebuilt) out.trail = { notes: withSameId(rebuilt.id, rebuilt).notes };
+    if (rebuilt) {
+      const { id, working } = rebuilt;
+      out.trail = { notes: decide({ id, place: rebuilt, to: address, working, kept: true }).notes };
+    }
     if (!origin || !keepsId(message, origin)) return this.encode(out);
     const { sentTo, first, here } = origin;
     // A routed message that goes back to its queue keeps its field to, or an inbox would take it for new.
-    if (origin.includes(address) && !["", first, here, address].map(nameOf).includes(sentTo)) out.to = sentTo;
-    if (ownId) return this.encode({ ...out, trail: withSameId(ownId, origin) });
-    const number = this.#number(nameOf(address), message, origin);
-    if (number !== undefined) return this.encode({ ...out, ...part(address, message, origin, number, this.#undo) });
-    if (checkedId(message) && !origin.includes(address)) {
-      throw new Reject("another message with this received ID has gone to that address: " +
-        "give each part a duplicateId of its own, or send all in one transaction");
+    if (includes(origin, address) && !["", first, here, address].map(nameOf).includes(sentTo)) out.to = sentTo;
+    return this.encode({ ...out, ...this.#onward(address, message, origin, ownId) });
+  }
+
+  /** Returns what differs in a message that goes on under the ID that it was received with. */
+  #onward(to: string, message: Message, origin: Origin, ownId?: string): Partial<Outgoing> {
+    const { working, lineage } = origin;
+    const checked = checkedId(message) !== "";
+    const id = ownId || checkedId(message) || inboxId(message);
+    const part = ownId ? 0 : this.#number(nameOf(to), message, origin);
+    const onward = decide({ id, place: origin, to, working, checked, part, loose: part === undefined, kept: !!ownId });
+    const trail = { ...origin.trail, notes: onward.notes };
+    if (onward.id === id) return { trail };
+    if (onward.id && lineage) {
+      const [note, forget] = lineage.sends(onward.id);
+      this.#undo.push(forget);
+      trail.notes = withNotes(trail.notes.filter((each) => !each.startsWith("work:")), note);
     }
-    // The broker stores it, so only an inbox has to refuse it.
-    return this.encode({ ...out, trail: { ...origin.trail, inboxId: `${idOf(message)} ` } });
+    if (!onward.id || !checked) return { trail: { ...trail, inboxId: `${idOf(message)} ${onward.id}` } };
+    return { message: { ...message, duplicateId: onward.id }, trail: { ...trail, via: undefined } };
   }
 
   /** Returns the part's number, or undefined if another transaction has given that to another part. */
@@ -240,66 +228,4 @@ export class Parts {
 function keepsId(message: Message, origin: Origin): boolean {
   const checked = checkedId(message);
   return checked ? checked === origin.id : inboxId(message) !== "" && idOf(message) === origin.messageId;
-}
-
-/** Returns what differs in the part with that number. It adds to undo what to call if the send fails. */
-function part(
-  address: string, message: Message, origin: Origin, number: number, undo: (() => void)[],
-): Partial<Outgoing> {
-  const { first, here, position, lineage } = origin;
-  const id = checkedId(message) || inboxId(message);
-  let { trail } = origin;
-  let onward = id + suffixOf(id, origin);
-  if (lineage && (number > 0 || !origin.includes(address))) {
-    // This is new work. It must get the same ID after any client has put the message off, so neither the position nor a
-    // retry queue counts.
-    onward = digest(`${onward.split(expiryMark(here), 1)[0]} ${here} ${number}`);
-    const [note, forget] = lineage.sends(onward);
-    undo.push(forget);
-    trail = withNotes({ ...trail, notes: trail.notes.filter((each) => !each.startsWith("work:")) }, note);
-  } else if (number > 0) { // the position keeps apart the parts of a message that came back
-    onward = digest(`${id} ${first} ${position} ${number}`);
-  } else if (origin.includes(address)) {
-    return { trail: withSameId(id, origin) };
-  } else {
-    trail = withNotes(trail, suffixNote(onward, here));
-  }
-  if (onward === id) return { trail };
-  if (checkedId(message)) return { message: { ...message, duplicateId: onward }, trail: { ...trail, via: undefined } };
-  return { trail: { ...trail, inboxId: `${idOf(message)} ${onward}` } };
-}
-
-/** Returns the trail of a message that keeps its ID, with what is needed in case it comes back. */
-function withSameId(id: string, origin: Origin): Trail {
-  return withNotes(origin.trail, origin.working, suffixNote(id, origin.here) + suffixOf(id, origin));
-}
-
-/** Returns what keeps an ID apart, at the next address, from those of the other sources of its queue. */
-function suffixOf(id: string, { sentTo, first, here, position, trail, expired }: Origin): string {
-  if (!sentTo && isWildcard(first)) return ONWARD + hashName(`${first} ${position}`); // it does not name its topic
-  let suffix = "";
-  if (!["", nameOf(first), nameOf(here)].includes(sentTo)) { // a wildcard or a route
-    suffix = ONWARD + hashName(sentTo);
-  } else if (trail.notes.length > 0) {
-    const prefix = suffixNote(id, here);
-    const noted = trail.notes.find((note) => note.startsWith(prefix));
-    if (noted) return noted.slice(prefix.length);
-  }
-  if ([first, `DLQ.${first}`, sentTo].includes(here)) return suffix;
-  return suffix + (expired ? expiryMark(here) : ONWARD) + hashName(first);
-}
-
-/** Returns the start of the suffix for a queue whose messages expire into this one. */
-function expiryMark(here: string): string {
-  return `${ONWARD}${hashName(here)}-`;
-}
-
-/** Returns the start of the note of the suffix that an ID gets if it comes back to that queue, and goes on again. */
-function suffixNote(id: string, queue: string): string {
-  return `from:${digest(`${id} ${queue}`, 16)}:`;
-}
-
-function withNotes(trail: Trail, ...notes: string[]): Trail {
-  const earlier = trail.notes.filter((note) => !notes.includes(note));
-  return { ...trail, notes: [...earlier, ...notes].filter(Boolean).slice(-MAX_NOTES) };
 }

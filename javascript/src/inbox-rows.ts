@@ -2,9 +2,10 @@
 //
 // A message has two rows. Its ID row has the consumer's name and the ID, and is the lock of that ID. Its place row,
 // under another consumer, says where the message came from, and so tells apart the messages that share an ID.
-// oncesql/inbox_lineage.go describes the rows that start with "work.".
+// docs/format describes all kinds of row.
 import { Reject } from "./errors.js";
-import { digest, hashName, idOf, inboxId, ONWARD, type Origin } from "./identity.js";
+import { digest, hashName, ONWARD } from "./decide.js";
+import { idOf, inboxId, type Origin } from "./identity.js";
 import type { Database } from "./inbox.js";
 import { Lineage } from "./lineage.js";
 import { type Message, ORIGIN } from "./message.js";
@@ -97,6 +98,9 @@ export class Entry {
   /** Commits the work that has led to the message to it. It throws Reject if that was done again without sending it. */
   async #followLineage(): Promise<void> {
     const { earlier, time, isCut } = this.lineage;
+    const [root] = (earlier[0] ?? this.lineage.name).split(".");
+    const replayRow = [this.#placeRow[0], `replay.${root}`];
+    if (this.#replay) await this.#insert(replayRow);
     let counts = false;
     for (const step of [...earlier].reverse()) {
       const isFirst = step === earlier[0];
@@ -104,7 +108,8 @@ export class Entry {
       const [name] = step.split(".");
       const rows = await this.#lockWork(name);
       const hasGap: boolean = isFirst && isCut && !counts;
-      if (rows.has(`${name}.cut`) || hasGap && (this.#replay || rows.size > 0 || await this.#hasRowsBefore(time))) {
+      const followsGap = this.#replay && rows.has(`${name}.cut`);
+      if (followsGap || (hasGap && await this.#has(replayRow))) { // the replay may do the unknown steps again
         throw this.#reject(`comes from work that the inbox lacks: ${ADVICE}`);
       }
       counts ||= rows.has(step);
@@ -116,10 +121,12 @@ export class Entry {
     }
   }
 
-  /** Returns false if clean explains why rows of that time are missing. */
-  async #hasRowsBefore(time: number): Promise<boolean> {
-    const older = "WHERE consumer = $1 AND handled_at < $2 LIMIT 1";
-    return (await this.#select(older, [this.#placeRow[0], String(time)])).length > 0;
+  /** Unlike a query, an insert waits for a transaction that is adding the row. */
+  async #has(row: string[]): Promise<boolean> {
+    await this.db.query("SAVEPOINT oncemq_probe");
+    const isNew = await this.#insert(row);
+    await this.db.query("ROLLBACK TO SAVEPOINT oncemq_probe");
+    return !isNew;
   }
 
   /** Records which messages of the work count. It throws Reject if the inbox has handled another. */
@@ -214,12 +221,7 @@ export class Entry {
   /** Rejects a replayed message whose ID has already come back through a retry queue. */
   async #checkOrder(): Promise<void> {
     const row = [this.#placeRow[0], `back.${digest(`${this.#id.split(ONWARD, 1)[0]} ${this.origin.here}`)}`];
-    if (this.#replay) {
-      // Unlike a query, an insert waits for a transaction that is adding the row.
-      await this.db.query("SAVEPOINT oncemq_probe");
-      if (!await this.#insert(row)) throw this.#inDoubt();
-      await this.db.query("ROLLBACK TO SAVEPOINT oncemq_probe");
-    }
+    if (this.#replay && await this.#has(row)) throw this.#inDoubt();
     if (this.origin.mayBeBack(this.#id)) await this.#insert(row);
   }
 

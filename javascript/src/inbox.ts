@@ -2,6 +2,7 @@
 import { BadHandler, checkOptions, checkResult, describe, Reject, RetryLater } from "./errors.js";
 import { consumerKeys, Entry } from "./inbox-rows.js";
 import type { Message } from "./message.js";
+import { isTransient } from "./sql-errors.js";
 import { type Transaction, Work } from "./transaction.js";
 
 /** The connection that an inbox's function gets. Its query is that of pg. */
@@ -23,8 +24,6 @@ export interface DatabasePool extends Database {
   connect(): Promise<PoolClient>;
 }
 
-/** The SQLSTATEs of an outage, a conflict between transactions, a lack of resources, a lock and a standby. */
-const PASSING = /^(08...|40...|53...|57P..|58...|55P03|25006)$/;
 /** Comments, the three kinds of string, and quoted names. */
 const QUOTED = /--[^\r\n]*|\/\*.*?\*\/|\be'(?:[^'\\]|\\.|'')*'|'[^']*'|(?<![\w$])(\$(?!\d)\w*\$).*?\1|"[^"]*"/gis;
 /** A statement that ends a transaction. It may also follow what is left of a nested comment. */
@@ -135,8 +134,7 @@ async function inTransaction(pool: DatabasePool, work: (db: Database) => Promise
     }
   } catch (error) {
     await db.query("ROLLBACK").catch(onBroken);
-    const { code = "", severity } = Object(error) as { code?: string; severity?: string };
-    throw broken || severity && PASSING.test(code) ? retryLater(error) : error;
+    throw broken || isTransient(error) ? retryLater(error) : error;
   } finally {
     db.release(broken);
     db.off("error", onBroken);

@@ -2,7 +2,7 @@
 import type { Connection } from "./connection.js";
 import { Deadline } from "./deadline.js";
 import { describe, isBlameless, Reject } from "./errors.js";
-import { nameOf } from "./identity.js";
+import { nameOf } from "./decide.js";
 import type { Message } from "./message.js";
 import type { Pool } from "./pool.js";
 import { decode } from "./sections.js";

@@ -1,6 +1,7 @@
 // The conversion of messages to and from AMQP sections (AMQP 1.0, section 3.2).
 import { types } from "node:util";
-import { deathsOf, DUPLICATE_ID, idOf, isWildcard, nameOf, newId, Origin, type Outgoing } from "./identity.js";
+import { isWildcard, nameOf } from "./decide.js";
+import { deathsOf, DUPLICATE_ID, idOf, newId, Origin, type Outgoing } from "./identity.js";
 import { type DeadLetter, Message, ORIGIN } from "./message.js";
 import {
   decodeValue, isBytes, list, map, NULL, Reader, string, symbol, timestamp, TypedNumber, uint, ulong, UUID, Writer,

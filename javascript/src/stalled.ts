@@ -1,7 +1,7 @@
 // Reply addresses that stay full. Waiting for one would let its caller stop a service.
 // docs/messaging/request-reply.md has the rule.
 import { describe } from "./errors.js";
-import { nameOf } from "./identity.js";
+import { nameOf } from "./decide.js";
 import type { Result } from "./session.js";
 
 export const TEMPORARY_ID = /temp-(?:queue|topic):[^@]+/;

@@ -55,9 +55,10 @@ test("no statement of the work can leave its transaction", async (t) => {
   assert.equal(await booked(), 1);
 });
 
-test("a lost connection to the database is not the message's fault", async (t) => {
+test("a lost connection or a missing table is not the message's fault", async (t) => {
   const { attempt, booked } = await setUp(t);
   await assert.rejects(attempt((db) => db.query("SELECT pg_terminate_backend(pg_backend_pid())")), RetryLater);
+  await assert.rejects(attempt((db) => db.query("TABLE missing")), RetryLater);
   await assert.rejects(attempt((db) => db.query("SELECT 1/0")), { code: "22012" });
   await attempt();
   assert.equal(await booked(), 1);

@@ -69,6 +69,11 @@ func TestPackage(t *testing.T) {
 	}
 }
 
+func TestPackageAgreesWithTheExamplesOfAllLanguages(t *testing.T) {
+	t.Parallel()
+	run(t, stomp.Node(t, root+"javascript/test/examples.test.js"), "EXAMPLES="+must(filepath.Abs(root+"testdata")))
+}
+
 func TestInbox(t *testing.T) {
 	t.Parallel()
 	c, url := cluster.Start(t, 1), startPostgres(t)

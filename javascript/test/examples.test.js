@@ -1,0 +1,33 @@
+// The examples that the clients of all languages share.
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { test } from "node:test";
+
+const internal = createRequire(createRequire(import.meta.url).resolve("oncemq"));
+
+/** @param {string} file */
+function examples(file) {
+  const all = JSON.parse(readFileSync(`${process.env.EXAMPLES}/${file}`, "utf8"));
+  assert.ok(all.length > 0);
+  return all;
+}
+
+test("a message that is sent on has the identity of the examples", () => {
+  const { decide } = internal("./decide.js");
+  for (const { name, place, want, ...sending } of examples("identity.json")) {
+    if (sending.outbox || sending.recorded) continue; // this package has neither
+    const notes = place.notes?.split(" ") ?? [];
+    const got = decide({ ...sending, place: { ...place, sentTo: place.address ?? "", notes } });
+    assert.deepEqual(got, { id: want.id, notes: want.notes ? want.notes.split(" ") : notes }, name);
+  }
+});
+
+test("an error of PostgreSQL counts as in the examples, also if it is wrapped", () => {
+  const { isTransient } = internal("./sql-errors.js");
+  for (const { name, database, state, counts } of examples("sql-errors.json")) {
+    if (database !== "postgresql") continue;
+    const cause = { code: state, severity: "ERROR" };
+    assert.deepEqual([cause, new Error("failed", { cause })].map(isTransient), [!counts, !counts], name);
+  }
+});
