@@ -20,8 +20,10 @@ import (
 )
 
 var goImports = []string{
-	"context", "database/sql", "errors", "fmt", "log/slog", "testing", "time",
+	"context", "database/sql", "errors", "fmt", "log/slog", "strings", "testing", "time",
 	"github.com/oncemq/oncemq", "github.com/oncemq/oncemq/oncesql", "github.com/oncemq/oncemq/oncetest",
+	"github.com/oncemq/oncemq/oncesql/oncepgx", "github.com/jackc/pgx/v5", "github.com/jackc/pgx/v5/pgxpool",
+	"gorm.io/gorm",
 }
 
 // goScope is what a Go snippet may use without declaring it.
@@ -35,6 +37,12 @@ var (
 	delivery         *oncemq.Delivery
 	tx               *oncemq.Tx
 	messages         []*oncemq.Message
+	message          *oncemq.Message
+	inbox            *oncesql.Inbox
+	outbox           *oncesql.Outbox
+	pool             *pgxpool.Pool
+	orm              *gorm.DB
+	sale             struct{}
 	db               *sql.DB
 	sqlTx            *sql.Tx
 	password, saved  string
