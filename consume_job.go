@@ -84,6 +84,9 @@ func (j *job) enlist() {
 	if state == nil {
 		state = &amqp.Accepted{}
 	}
+	if owed := j.d.uses.Owed(); owed != nil { // the handler itself commits
+		state = failureOf(owed).Outcome()
+	}
 	if err := tx.Settle(j.d.inner, state); err != nil {
 		tx.Abort(cmp.Or(j.d.inner.Lost(), err))
 		return
@@ -102,7 +105,7 @@ var errHandlerRolledBack = errors.New("oncemq: the handler rolled its transactio
 func (j *job) commit(ctx context.Context, result error, more bool) error {
 	tx := j.tx
 	tx.s.d.do(func() {
-		result = cmp.Or(result, j.cause)
+		result = cmp.Or(result, j.cause, j.d.uses.Owed())
 		switch {
 		case tx.commitCalled:
 		case tx.ended:

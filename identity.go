@@ -34,6 +34,7 @@ func init() {
 		}
 		return d.uses
 	}
+	received.InHandler = func(delivery any) bool { return delivery.(*Delivery).job != nil }
 	received.IDOf = func(m any) string { return m.(*Message).idText() }
 	received.ContentOf = func(m any) ([]byte, error) { return m.(*Message).content() }
 }

@@ -71,7 +71,7 @@ func (tx *transaction) lost(ctx context.Context, cause error) error {
 	if tx.dialect != mysql { // each further statement has committed by itself
 		return inDoubt(cause)
 	}
-	switch now, err := tx.countEnds(ctx); {
+	switch now, err := tx.dialect.countEnds(ctx, tx.conn); {
 	case err != nil, now.commits != tx.endsBefore.commits:
 		return inDoubt(cause)
 	case cause != nil:
@@ -82,9 +82,19 @@ func (tx *transaction) lost(ctx context.Context, cause error) error {
 	return tx.dialect.ended()
 }
 
+// lostBeforeCommit is lost for a function whose own commit was refused for that reason.
+func (tx *transaction) lostBeforeCommit(ctx context.Context, cause error) error {
+	_ = tx.Rollback() // unless the refusal has done so
+	tx.endsBefore.rollbacks++
+	if errors.Is(cause, ErrTxEnded) {
+		cause = nil
+	}
+	return tx.lost(ctx, cause)
+}
+
 // hasCommitted reports whether the function is known to have committed, and may have gone on.
 func (tx *transaction) hasCommitted(ctx context.Context) bool {
-	now, err := tx.countEnds(ctx)
+	now, err := tx.dialect.countEnds(ctx, tx)
 	return tx.seen.committed || (err == nil && now.commits != tx.endsBefore.commits)
 }
 
@@ -92,15 +102,15 @@ func (tx *transaction) hasCommitted(ctx context.Context) bool {
 type endCounts struct{ commits, rollbacks int64 }
 
 // countEnds returns zeros for PostgreSQL and SQLite, whose routines cannot end a transaction.
-func (tx *transaction) countEnds(ctx context.Context) (counts endCounts, err error) {
-	if tx.dialect != mysql {
+func (d dialect) countEnds(ctx context.Context, q querier) (counts endCounts, err error) {
+	if d != mysql {
 		return counts, nil
 	}
 	type counter struct {
 		name  string
 		value int64
 	}
-	counters, err := queryAll(ctx, tx, func(c *counter) []any { return []any{&c.name, &c.value} },
+	counters, err := queryAll(ctx, q, func(c *counter) []any { return []any{&c.name, &c.value} },
 		"SHOW SESSION STATUS WHERE Variable_name IN ('Com_rollback', 'Com_commit', 'Com_begin', 'Com_lock_tables', "+
 			"'Com_truncate', 'Com_create_table', 'Com_alter_table', 'Com_rename_table', 'Com_drop_table', "+
 			"'Com_create_index', 'Com_drop_index', 'Com_create_view', 'Com_drop_view', 'Com_create_db', 'Com_drop_db', "+

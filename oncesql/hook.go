@@ -138,15 +138,16 @@ func (h *hook) QueryContext(ctx context.Context, text string, args []driver.Name
 }
 
 // saw notes the result of a statement. After a rollback it begins a transaction that is never committed, for prepared
-// statements, which bypass the hook. On SQLite any error may be a rollback, and BEGIN fails if it was none.
+// statements, which bypass the hook. On SQLite, BEGIN fails if an error was no rollback after all.
 func (h *hook) saw(ctx context.Context, err error, rollsBack bool) {
 	if errors.Is(err, driver.ErrSkip) || h.seen.committed {
 		return
 	}
-	if code, _ := codeOf(err); err != nil && code.state != postgresAborted {
+	code, _ := codeOf(err)
+	if err != nil && code.state != postgresAborted {
 		h.seen.outage = oncemq.IsRetryLater(Classify(err))
 	}
-	if rollsBack || (err != nil && h.dialect == sqlite) {
+	if rollsBack || (h.dialect == sqlite && code.rollsBack()) {
 		_, err = h.driverConn.ExecContext(context.WithoutCancel(ctx), "BEGIN", nil)
 		h.seen.rolledBack = h.seen.rolledBack || err == nil
 	}

@@ -68,7 +68,7 @@ func (b *Inbox) CreateTable(ctx context.Context) error {
 // docs/messaging/identity.md.
 //
 // fn should send through an [Outbox]. If it sends in the transaction of Consume, and that is rolled back after the
-// database's commit, the message becomes a dead letter.
+// database's commit, the message becomes a dead letter, unless the handler sends after Handle at the next attempt.
 //
 // A mistake in the program, such as an invalid Table, counts no failure. It ends Consume if the handler returns it.
 func (b *Inbox) Handle(ctx context.Context, d *oncemq.Delivery, fn func(context.Context, *sql.Tx) error) error {
@@ -97,7 +97,7 @@ func (b *Inbox) once(ctx context.Context, d *oncemq.Delivery, fn func(context.Co
 	if e.rights, err = b.rightsOn(ctx, t, b.DB); err != nil {
 		return oncemq.RetryLater(err)
 	}
-	a := attempt{entry: e, db: b.DB, uses: uses}
+	a := attempt{entry: e, db: b.DB, uses: uses, inHandler: received.InHandler(d)}
 	return a.run(ctx, fn)
 }
 

@@ -15,9 +15,10 @@ import (
 // replaces the marker. If that is still there, the rows and all of the work are committed together.
 type attempt struct {
 	*entry
-	db   *sql.DB
-	uses *received.Uses
-	tx   *transaction
+	db        *sql.DB
+	uses      *received.Uses
+	tx        *transaction
+	inHandler bool // of Consume
 }
 
 // run claims the entry, and does the work unless the message was handled before.
@@ -153,13 +154,19 @@ func (a *attempt) sentRow() string {
 	return "sent." + received.Hash(message, 32)
 }
 
-// checkSends returns an error for a handled message whose sends are lost.
+// checkSends returns an error for a handled message whose sends are lost. A handler may still make up for them, so
+// there Consume decides at the commit.
 func (a *attempt) checkSends(ctx context.Context) error {
 	if lost, err := a.probe(ctx, a.tx, a.sentRow()); !lost || a.uses.WorkHasSent() {
 		return oncemq.RetryLater(err)
 	}
-	return oncemq.Reject(fmt.Errorf("oncesql: the work for the ID %q is committed, but its sends were rolled back "+
+	err := oncemq.Reject(fmt.Errorf("oncesql: the work for the ID %q is committed, but its sends were rolled back "+
 		"with the broker's transaction: send them by hand, and make the function use an outbox", a.id))
+	if !a.inHandler {
+		return err
+	}
+	a.uses.OweSends(err)
+	return nil
 }
 
 // afterwards gives up the transaction of the work, and commits a step in a new one, even if ctx has ended.

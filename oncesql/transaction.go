@@ -115,7 +115,7 @@ func markEnvironmental(ctx context.Context, err error) error {
 
 // call calls fn. Pass its error to fail.
 func (tx *transaction) call(ctx context.Context, fn func(context.Context, *sql.Tx) error, rule commitRule) (err error) {
-	if tx.endsBefore, err = tx.countEnds(ctx); err != nil {
+	if tx.endsBefore, err = tx.dialect.countEnds(ctx, tx); err != nil {
 		return markEnvironmental(ctx, fmt.Errorf("oncesql: reading the session's status: %w", err))
 	}
 	tx.hook.rule = rule
@@ -125,8 +125,11 @@ func (tx *transaction) call(ctx context.Context, fn func(context.Context, *sql.T
 	}
 	err = fn(ctx, tx.Tx)
 	tx.Tx = tx.hook.closeRows(ctx, tx.conn, tx.Tx)
-	if tx.seen = tx.hook.remove(tx.conn); tx.seen.rolledBack {
+	switch tx.seen = tx.hook.remove(tx.conn); {
+	case tx.seen.rolledBack:
 		tx.rollback(ctx)
+	case tx.dialect == mysql && errors.Is(tx.seen.err, ErrTxEnded):
+		return tx.lostBeforeCommit(ctx, err)
 	}
 	return tx.seen.explain(err)
 }

@@ -40,6 +40,8 @@ func (p Place) IsDirect() bool {
 var (
 	// Of returns the uses of a *oncemq.Delivery.
 	Of func(delivery any) *Uses
+	// InHandler reports whether a *oncemq.Delivery is that of a handler of Consume.
+	InHandler func(delivery any) bool
 	// IDOf returns the duplicate ID of a *oncemq.Message, or else its message ID as text, or else "".
 	IDOf func(message any) string
 	// ContentOf returns what a *oncemq.Message has in common with its repeats.

@@ -21,6 +21,7 @@ type Uses struct {
 	mu       sync.Mutex
 	txSend   bool                // an inbox's function has sent in the transaction that consumes the message
 	onTxSend func()              // see OnTxSend
+	owed     error               // see OweSends
 	working  string              // while an inbox's function runs, the note of its inbox's row
 	recorded []string            // the notes of rows in the program's transactions, which it may have rolled back
 	sent     map[string][]digest // by address, the content of each part
@@ -72,6 +73,7 @@ func (u *Uses) NoteTxSend() {
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	u.owed = nil
 	u.txSend = u.txSend || u.working != ""
 	if u.onTxSend != nil {
 		u.onTxSend()
@@ -86,6 +88,23 @@ func (u *Uses) OnTxSend(f func()) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.onTxSend = f
+}
+
+// OweSends notes that the message must be rejected for that reason, unless its handler makes a further such send.
+func (u *Uses) OweSends(reason error) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.owed = reason
+}
+
+// Owed returns the reason of OweSends if no send has followed it, and otherwise nil. u may be nil.
+func (u *Uses) Owed() error {
+	if u == nil {
+		return nil
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.owed
 }
 
 // WorkHasSent reports whether an inbox's function has made such a send.

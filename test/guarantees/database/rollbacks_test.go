@@ -113,3 +113,24 @@ func TestAFunctionOfInTxMayEndWithItsOwnCommit(t *testing.T) {
 		want(t, "rows", db.count("done"), 1)
 	})
 }
+
+func TestAHandlersOwnCommitDoesNotHideALostSend(t *testing.T) {
+	t.Parallel()
+	b, db := newBroker(t), newDatabase(t, "sqlite")
+	inbox := &oncesql.Inbox{DB: db.DB}
+	check(inbox.CreateTable(b.ctx))
+	b.send("in", &oncemq.Message{ID: "1"})
+	ctx, stop := context.WithCancel(b.ctx)
+	defer stop()
+	_ = oncemq.Consume(ctx, b.client, "in", 1, func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
+		check(inbox.Handle(ctx, d, func(ctx context.Context, _ *sql.Tx) error {
+			return tx.Send(ctx, must(tx.Session().Sender(ctx, "out")), &oncemq.Message{})
+		}))
+		if !d.Redelivered() {
+			return errWork
+		}
+		defer stop()
+		return tx.Commit(ctx)
+	})
+	until("it is a dead letter", func() bool { return b.depth("DLQ.in") == 1 })
+}
