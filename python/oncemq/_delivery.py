@@ -82,12 +82,17 @@ class Delivery:
 
     def __init__(self, arrival: Arrival, unfinished: bool) -> None:
         self.arrival = arrival
-        self.unfinished = unfinished  # its work may be done in part, although it does not count as redelivered
-        self.process = os.getpid()
+        self._unfinished = unfinished
         self.tx_sends = TransactionSends()  # shared with the transaction that consumes it
         self.recorded: list[str] = []  # the notes of the rows that record has added; a rollback may have removed them
         self.rows: dict[str, list[Row]] = {}  # by address
         self.sent: dict[str, list[str]] = {}  # by address, the hash of each part
+
+    def may_have_tried(self, message: "Holder") -> bool:
+        """Return whether the work for this copy may be done in part, although it does not count as redelivered."""
+        assert message._uses
+        was_pickled = message._uses[0] is not self.arrival.key  # any other copy shares the string itself
+        return self._unfinished or was_pickled
 
     @contextlib.contextmanager
     def in_function(self, note: str, work: "Work | None") -> Iterator[None]:
@@ -129,8 +134,7 @@ class Holder:
                 object.__setattr__(self, name, value)
         if old := getattr(self._uses, "__dict__", None):  # pickled by v0.6.0
             arrive(self, Arrival(new_key(), str(self._uses), old["message_id"], old.get("expired", False), ""), True)
-        if (delivery := delivery_of(self)) and delivery.process != os.getpid():
-            delivery.unfinished = True  # another child of that process may have tried it
+        delivery_of(self)
 
 
 def arrive(message: Holder, arrival: Arrival, unfinished: bool) -> Delivery:

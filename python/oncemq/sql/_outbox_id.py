@@ -31,7 +31,7 @@ def name_work(table: str, consumer: str, id: str, message: Message) -> str:
     if not delivery or not message._place:
         return ""
     delivery.inbox_calls += 1  # one handler may make several, as for two databases
-    if message.redelivered or delivery.unfinished:
+    if message.redelivered or delivery.may_have_tried(message):
         return secrets.token_hex(16)
     _, first, _, position = message._place
     return repr((table, consumer, id, first, position, delivery.inbox_calls, delivery.arrival.deaths))

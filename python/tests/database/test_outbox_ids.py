@@ -70,6 +70,18 @@ def test_each_load_of_a_pickled_message_gives_other_ids(site, client, records):
 
 
 @pytest.mark.parametrize("site", ["sqlite-dbapi"], indirect=True)
+def test_so_it_does_with_one_handler_while_the_original_exists(site, client):
+    handler = site.inbox.handler(site.connect, lambda db, message: site.outbox.add(db, "out", "done"))
+    client.send(site.queue, "1")
+    with client.transaction() as tx:
+        message = tx.receive(site.queue, timeout=600)
+        for _ in range(2):
+            site.ask("DELETE FROM oncemq_inbox")
+            handler(tx, pickle.loads(pickle.dumps(message)))
+    assert len(set(ids(site))) == 2
+
+
+@pytest.mark.parametrize("site", ["sqlite-dbapi"], indirect=True)
 @pytest.mark.parametrize("way", ["purged", "consumed", "copy"])
 def test_replay_of_unfinished_work_gives_other_ids(site, client, cluster, way):
     cluster.run("policy", "set", site.queue, "history=1h")
