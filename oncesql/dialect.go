@@ -28,7 +28,8 @@ const (
 var placeholders = [...]*strings.Replacer{
 	postgres: strings.NewReplacer("{key}", `TEXT COLLATE "C"`, "{bytes}", "BYTEA", "{serial}", "BIGINT GENERATED ALWAYS AS IDENTITY PRIMARY KEY",
 		"{engine}", "", "{ignore}", "", "{if new}", "ON CONFLICT DO NOTHING"),
-	mysql: strings.NewReplacer("{key}", "VARBINARY(255)", "{bytes}", "LONGBLOB", "{serial}", "BIGINT AUTO_INCREMENT PRIMARY KEY",
+	mysql: strings.NewReplacer("{key}", "VARBINARY(255)", "{bytes}", "LONGBLOB",
+		"{serial}", "BIGINT AUTO_INCREMENT PRIMARY KEY",
 		"{engine}", "ENGINE=InnoDB", "{ignore}", "IGNORE", "{if new}", ""),
 	sqlite: strings.NewReplacer("{key}", "TEXT", "{bytes}", "BLOB", "{serial}", "INTEGER PRIMARY KEY AUTOINCREMENT",
 		"{engine}", "", "{ignore}", "", "{if new}", "ON CONFLICT DO NOTHING"),

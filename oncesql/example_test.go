@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -223,4 +224,44 @@ func ExampleInbox_RecordDelivery() {
 	// return-1 is new: true
 	// return-2 is new: true
 	// return-1 is new: false
+}
+
+// Print the statements for a migration tool, instead of calling CreateTable.
+func ExampleInbox_DDL() {
+	for _, statement := range must(new(oncesql.Inbox).DDL(oncesql.SQLite)) {
+		fmt.Println(strings.ReplaceAll(statement, "NULL, ", "NULL,\n  ") + ";")
+	}
+	// Output:
+	// CREATE TABLE IF NOT EXISTS oncemq_inbox (consumer TEXT NOT NULL,
+	//   id TEXT NOT NULL,
+	//   handled_at BIGINT NOT NULL,
+	//   PRIMARY KEY (consumer, id));
+	// CREATE INDEX IF NOT EXISTS oncemq_inbox_age ON oncemq_inbox (consumer, handled_at);
+}
+
+func ExampleDatabase() {
+	for _, database := range []oncesql.Database{oncesql.PostgreSQL, oncesql.MariaDB, oncesql.MySQL} {
+		migration := must(new(oncesql.Outbox).DDL(database))
+		migration = append(migration, must(new(oncesql.LastResource).DDL(database))...)
+		fmt.Println(database, "needs", len(migration), "statements")
+	}
+	// Output:
+	// postgresql needs 5 statements
+	// mariadb needs 3 statements
+	// mysql needs 3 statements
+}
+
+// What an inbox's function sends on is new work, and gets another ID unless the program keeps it.
+func ExampleInbox_Handle_keepID() {
+	inbox := &oncesql.Inbox{DB: db, Consumer: "complaints"}
+	check(inbox.CreateTable(ctx))
+	check(must(session.Sender(ctx, "complaints")).Send(ctx, &oncemq.Message{DuplicateID: "complaint-7"}))
+	delivery := must(must(session.NewReceiver(ctx, "complaints", nil)).Receive(ctx))
+	check(inbox.Handle(ctx, delivery, func(ctx context.Context, _ *sql.Tx) error {
+		voucher := *delivery.Message
+		voucher.KeepID()
+		return must(session.Sender(ctx, "vouchers")).Send(ctx, &voucher)
+	}))
+	fmt.Println(must(must(session.NewReceiver(ctx, "vouchers", nil)).Receive(ctx)).Message.DuplicateID)
+	// Output: complaint-7
 }

@@ -16,10 +16,11 @@ import (
 //
 // A function that follows the manual does not need it. It keeps three kinds of released programs working:
 //   - One that goes on after ROLLBACK, as in the scenarios rollback-retry and raw-rollback-kill.
-//   - One that leaves sql.Rows open.
+//   - One that leaves sql.Rows open, as in open-rows.
 //   - One that ends with Tx.Commit where no inbox's marker can show that, as in InTx.
 //
-// If Go moves the field, nothing is wrapped, and their messages become dead letters.
+// If Go moves the field, nothing is wrapped. Their messages then become dead letters, but work that follows a ROLLBACK
+// is repeated after a crash or in an aborted transaction, which hide it from the check after the function.
 //
 // database/sql calls it with the connection's lock held, which guards seen and returned.
 type hook struct {

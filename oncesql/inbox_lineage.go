@@ -211,7 +211,8 @@ func (e *entry) openWork(ctx context.Context, q querier, added rowSet) error {
 		_, err = e.exec(ctx, q, "UPDATE {table} SET handled_at = ?"+below, time.Now().UnixMilli(), places, from, to)
 		return err
 	}
-	if e.owed = ids; len(ids) == 0 || lock.handledAt < unfinished {
+	e.owed = ids
+	if len(ids) == 0 || lock.handledAt < unfinished {
 		return nil
 	}
 	return e.checkUndoable(ctx, q)

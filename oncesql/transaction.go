@@ -230,7 +230,8 @@ func (t *table) checkOpen(ctx context.Context, tx *sql.Tx) error {
 }
 
 func (tx *transaction) commit(ctx context.Context) (err error) {
-	if err = tx.Commit(); tx.seen.committed && !tx.hook.rule.anyTime { // the function has called Commit
+	err = tx.Commit()
+	if tx.seen.committed && !tx.hook.rule.anyTime { // the function has called Commit
 		err = nil
 	}
 	tx.release(ctx, err == nil)

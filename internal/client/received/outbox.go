@@ -16,8 +16,8 @@ type Row struct {
 	content digest
 }
 
-// AddToOutbox is Send for a message with that duplicate ID that is added to an outbox for the address. row is nil if the
-// message needs a new ID. Otherwise the caller must check the rivals of row, and forget row unless it is inserted.
+// AddToOutbox is Send for a message with that duplicate ID that is added to an outbox for the address. row is nil if
+// the message needs a new ID. Otherwise the caller must check the rivals of row, and forget row unless it is inserted.
 func (u *Uses) AddToOutbox(id, address string, content []byte) (onward Onward, row *Row, err error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()

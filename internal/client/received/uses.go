@@ -146,8 +146,8 @@ func (undo Undo) Do() {
 }
 
 // Send completes s with what the program has done so far, and notes that the message goes on with that content. It
-// returns the result of Decide, with the message's lineage. tx is the ID of the send's transaction, or nil. Call undo if
-// the message turns out not to be stored.
+// returns the result of Decide, with the message's lineage. tx is the ID of the send's transaction, or nil. Call undo
+// if the message turns out not to be stored.
 //
 // The parts of a transaction are numbered. So a repeat of that transaction has the same IDs, in whatever order it sends
 // the parts.
@@ -158,7 +158,8 @@ func (u *Uses) Send(s Sending, content []byte, tx any) (onward Onward, undo Undo
 	s.Part = u.counts[b]
 	inOutbox := s.Part == 0 && len(u.rivals(b.address, sum)) > 0
 	s.Loose = inOutbox || u.sentOther(b.address, s.Part, sum)
-	if onward, err = u.decide(s); s.Loose {
+	onward, err = u.decide(s)
+	if s.Loose {
 		return onward, nil, err
 	}
 	notes := cmp.Or(onward.Notes, u.place.Notes)
