@@ -87,7 +87,7 @@ func (c *cell) start(from, subscription string) {
 	w := command{
 		Worker: newName(), Library: c.way.library, Database: c.way.database, DSN: c.site.dsn(c.way),
 		Nodes: c.URLs(), From: from, Subscription: subscription, Inbox: c.name, Concurrency: c.concurrency,
-		CreateTable: c.site.bare, Table: c.table, Outbox: c.outbox,
+		CreateTable: c.site.bare, Table: c.table, Outbox: c.outbox, Victim: c.driver.isVictim,
 	}
 	c.driver.start(w)
 	c.workers = append(c.workers, running{w, c.driver})

@@ -34,7 +34,7 @@ async def done(result):
 @contextlib.asynccontextmanager
 async def entered(manager):
     async with contextlib.AsyncExitStack() as stack:
-        if hasattr(manager, "__aenter__"):
+        if hasattr(manager.__class__, "__aenter__"):  # a tracer's proxy always has it
             await stack.enter_async_context(manager)
         else:
             stack.enter_context(manager)
@@ -160,7 +160,7 @@ class Worker:
                 await self.step(tx, db, message, argument)
                 await self.step(tx, db, message, "die fail")
             case "die":
-                if not message.redelivered:
+                if self.command["Victim"]:
                     for step in argument.split(", "):
                         with contextlib.suppress(Exception):
                             await self.step(tx, db, message, step)

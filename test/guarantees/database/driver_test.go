@@ -33,7 +33,7 @@ type command struct {
 	Table, Outbox                    string
 	Nodes, From, Subscription, Inbox string
 	Concurrency                      int
-	CreateTable                      bool
+	CreateTable, Victim              bool
 }
 
 // report says that a worker has ended.
@@ -255,7 +255,7 @@ func (w *goWorker) step(
 		}
 		return w.step(ctx, tx, db, d, p, "die fail")
 	case "die":
-		if d.Redelivered() {
+		if !w.Victim {
 			return nil
 		}
 		for step := range strings.SplitSeq(argument, ", ") {

@@ -91,6 +91,7 @@ func buildWithRelease(commit, name, source string) string {
 type driver struct {
 	mu       sync.Mutex
 	commands *json.Encoder
+	isVictim bool     // it plays the step "die"
 	ended    sync.Map // by worker, its error or ""
 }
 

@@ -2,6 +2,7 @@ package database
 
 import (
 	"fmt"
+	"log/slog"
 	"os/exec"
 	"slices"
 	"testing"
@@ -59,7 +60,9 @@ func keepLedger(t *testing.T, db database, kind string, restartDatabase func()) 
 		check(b.WaitReady(b.ctx))
 	}
 	outbox := outboxSite{t, b, db.reopen(t, db.DSN), "oncemq_outbox"}
-	outbox.goProgram(100 * time.Millisecond).relay()
+	steady := outbox.goProgram(100 * time.Millisecond)
+	steady.Logger = slog.New(slog.DiscardHandler)
+	steady.relay()
 	startRelay := func() *exec.Cmd {
 		cmd := outbox.pythonCommand("python")
 		outbox.startProcess(cmd).relay()

@@ -159,22 +159,6 @@ class Psycopg(Library):
         return db.transaction()
 
 
-@library("psycopg2/dbutils", "pymysql/dbutils")
-class DBUtils(Library):
-    """Each worker keeps the connection that it gets from this pool, so the pool has one for each."""
-
-    def load(self):
-        name = "psycopg2" if self.database == "postgres" else "pymysql"
-        plain = open_library(name, self.database, self.dsn).connect
-        new_pool = import_module("dbutils.pooled_db").PooledDB
-        options = plain.keywords or {"dsn": self.dsn}
-        self.pool = new_pool(import_module(name), maxconnections=4, blocking=True, **options)
-        self.connect = self.pool.connection
-
-    def connector(self):
-        return contextlib.closing(self.pool)
-
-
 @library("psycopg/queue-pool")
 class QueuePool(Library):
     """SQLAlchemy's pool, whose proxies are used as plain connections."""

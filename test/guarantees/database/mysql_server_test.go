@@ -34,6 +34,7 @@ func newMySQLServer(program string, flags ...string) *mysqlServer {
 	args := []string{
 		must(filepath.Abs(program)), "--no-defaults", "--datadir=" + dir + "/data", "--socket=" + dir + "/socket",
 		"--skip-networking", "--user=" + must(user.Current()).Username, "--innodb-flush-log-at-trx-commit=2",
+		"--tmpdir=" + dir, // a starting server deletes the temporary tables of all that share its folder
 	}
 	process := localcluster.Process{Log: dir + "/log", Args: append(args, flags...)}
 	return &mysqlServer{dsn: "root@unix(" + dir + "/socket)/", dir: dir, process: process}

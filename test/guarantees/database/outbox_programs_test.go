@@ -69,8 +69,12 @@ func (s outboxSite) startReleased(commit, language string) outboxProgram {
 		cmd.Env = append(cmd.Env, "PYTHONPATH="+tree+"/python", "PYTHONDONTWRITEBYTECODE=1")
 		return s.startProcess(cmd)
 	}
-	program := buildWithRelease(commit, "outbox", string(must(os.ReadFile("testdata/outbox/main.go"))))
-	return s.startProcess(exec.Command(program, s.b.URLs(), s.db.source.Driver, s.db.DSN, s.table))
+	return s.startProcess(exec.Command(releasedGoOutbox(commit), s.b.URLs(), s.db.source.Driver, s.db.DSN, s.table))
+}
+
+// releasedGoOutbox builds the program at its first call, which should precede the time limit of a broker.
+func releasedGoOutbox(commit string) string {
+	return buildWithRelease(commit, "outbox", string(must(os.ReadFile("testdata/outbox/main.go"))))
 }
 
 // outboxProcess is a program that answers each line with one line.

@@ -142,6 +142,9 @@ func toursTheTenants(c *cell) {
 	}
 	c.send(c.name, c.owe(append(tour, attempt{c.enter(tenants[0])})...))
 	c.owed[len(c.owed)] = len(tenants)
+	for n := 10; n < 2*len(tenants); n += 10 { // one wait for the whole tour would be too short on a busy machine
+		c.await("the tour goes on", func() bool { return len(c.booked()) >= n || c.dead() > 0 })
+	}
 }
 
 // ownSite returns a database that no other cell uses. It has an inbox, but no outbox.

@@ -39,7 +39,11 @@ func TestPythonInboxAndOutbox(t *testing.T) {
 func TestReleasedPythonTestsStillPass(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
-	runPytest(t, "../../clients/python/released.py", oldversions.Tree(t, "78410a60")+"/python/tests/database")
+	for _, commit := range []string{withoutPlaces, withPlaces} {
+		t.Run(commit, func(t *testing.T) {
+			runPytest(t, "../../clients/python/released.py", oldversions.Tree(t, commit)+"/python/tests/database")
+		})
+	}
 }
 
 // runPytest runs Python with the arguments, and with new databases in its environment.

@@ -235,6 +235,7 @@ func countsTimeInTable(s outboxSite, _ outboxProgram) {
 func TestOutboxOfTheLastReleaseWorksBeforeAndAfterItsUpgrade(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
+	releasedGoOutbox(lastWithoutMarks)
 	for _, cell := range []string{"python/go", "go/python"} {
 		t.Run(cell, func(t *testing.T) {
 			before, after, _ := strings.Cut(cell, "/")
@@ -270,6 +271,7 @@ func upgradesOutbox(s outboxSite, released, current outboxProgram) {
 func TestReleasedProgramsShareAnOutboxWithNewOnes(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
+	releasedGoOutbox(withPlaces)
 	for before, after := range map[string]string{"python": "go", "go": "python"} {
 		t.Run(before+"/"+after, func(t *testing.T) {
 			on(t, func(t *testing.T, b *broker, db database) {

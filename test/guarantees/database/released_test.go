@@ -42,7 +42,11 @@ func TestReleasedWorkersShareAnInboxWithNewOnes(t *testing.T) {
 }
 
 func shareAnInbox(t *testing.T, b *broker, s *site, versions [2]version) {
-	for _, play := range []func(*cell, [2]version){takeTurns, takeTurnsOnAWildcard, workSideBySide, keepUnfinishedWork} {
+	plays := []func(*cell, [2]version){takeTurns, takeTurnsOnAWildcard, workSideBySide}
+	if old := versions[0]; old.commit != withoutPlaces || !old.way.isGo() { // that inbox takes a commit for finished work
+		plays = append(plays, keepUnfinishedWork)
+	}
+	for _, play := range plays {
 		c := newCell(t, b, s, nil, versions[0].way)
 		play(c, versions)
 		c.finish()

@@ -119,7 +119,7 @@ var inboxScenarios = []scenario{
 	},
 	{
 		name: "rollback-string", play: diesInDoubt(attempt{"run ROLLBACK; {book}; COMMIT", "fail"}),
-		promise: "Work in one string with `ROLLBACK` is not repeated, although the inbox cannot refuse it.",
+		promise: "Work in one string with `ROLLBACK` is not repeated, even if the inbox cannot refuse it.",
 	},
 	{
 		name: "rollback-chain", lack: chains, play: diesInDoubt(attempt{"run ROLLBACK AND CHAIN", "book", "try COMMIT"}),
@@ -323,11 +323,11 @@ func dies(bookings int, attempts ...attempt) func(*cell) {
 	}
 }
 
-// diesInDoubt expects a dead letter, whose work may have been committed once.
+// diesInDoubt expects a dead letter. Python's inbox refuses the work, while with Go's it may be committed once.
 func diesInDoubt(attempts ...attempt) func(*cell) {
 	return func(c *cell) {
 		dies(0, attempts...)(c)
-		c.mayDie = true
+		c.mayDie = c.way.isGo()
 	}
 }
 
@@ -403,6 +403,7 @@ func isKilledAfterARoutine(body string, repeats int) func(*cell) {
 	return func(c *cell) {
 		isKilledIn(attempt{"die-after " + c.call(body)})(c)
 		c.repeats = repeats
+		c.deadLetters = repeats // the second attempt lives to see the rollback
 	}
 }
 
@@ -420,6 +421,7 @@ func isKilledIn(steps attempt) func(*cell) {
 		defer time.AfterFunc(*patience, func() { _ = commands.Close() }).Stop()
 		survivor := c.driver
 		c.driver = newDriver(commands, strings.NewReader(""))
+		c.driver.isVictim = true
 		c.start(c.name, "")
 		c.workers = nil
 		c.send(c.name, c.owe(steps))
