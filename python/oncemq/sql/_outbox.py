@@ -76,10 +76,12 @@ class OutboxCore:
                 await check_locks(database, self._table, self._single_writer)
                 self._locks_checked = True
             await lock_group(database, self._table, order)  # before the insert assigns seq
-        insert = "INSERT INTO {table} (order_key, message) VALUES (?, ?)"
+        insert = "INSERT INTO {table} (order_key, message) VALUES (?, {bytes_value})"
         if database.dialect is Dialect.POSTGRES and self._notify:
             insert += " RETURNING pg_notify('{index}', '')"
-        await self._table.run(database, insert, order, sections)
+        # Some drivers send bytes as text, and MySQL then warns that it is not UTF-8.
+        value = sections.hex() if database.dialect is Dialect.MYSQL else sections
+        await self._table.run(database, insert, order, value)
 
 
 class Outbox(OutboxCore):
@@ -138,7 +140,7 @@ class Outbox(OutboxCore):
 
 
 async def _check_size(database: Database, size: int) -> None:
-    """Refuse a message that MySQL would answer by closing the connection. Escaping can double its size."""
+    """Refuse a message that MySQL would answer by closing the connection. Hexadecimal doubles its size."""
     if database.dialect is Dialect.MYSQL and size > _SMALL:
         packet = (await database.execute("SELECT @@max_allowed_packet")).rows[0][0]
         if (needed := 2 * size + _STATEMENT) > packet:

@@ -10,6 +10,7 @@ _WORDS = {
     Dialect.POSTGRES: {
         "key": 'TEXT COLLATE "C"',
         "bytes": "BYTEA",
+        "bytes_value": "?",
         "serial": "BIGINT GENERATED ALWAYS AS IDENTITY PRIMARY KEY",
         "engine": "",
         "ignore": "",
@@ -18,6 +19,7 @@ _WORDS = {
     Dialect.MYSQL: {
         "key": "VARBINARY(255)",
         "bytes": "LONGBLOB",
+        "bytes_value": "UNHEX(?)",
         "serial": "BIGINT AUTO_INCREMENT PRIMARY KEY",
         "engine": "ENGINE=InnoDB",
         "ignore": "IGNORE",
@@ -26,6 +28,7 @@ _WORDS = {
     Dialect.SQLITE: {
         "key": "TEXT",
         "bytes": "BLOB",
+        "bytes_value": "?",
         "serial": "INTEGER PRIMARY KEY AUTOINCREMENT",
         "engine": "",
         "ignore": "",
