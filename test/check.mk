@@ -51,7 +51,7 @@ quick: ## Start here: test the product in a few minutes; needs only Go
 
 define TEST_PLAN
 "make test" runs every test in its fast form. On two cores that takes about 12 minutes, and about
-20 more the first time. It needs 20 GiB of free disk space, besides its tools.
+20 more the first time. It needs about 12 GiB of free disk space, and up to 8 GiB for tools and caches.
 "make quick" runs most unit tests, and installs nothing.
 
 It first installs what is missing of these:

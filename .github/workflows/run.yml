@@ -38,7 +38,7 @@ jobs:
         ~/.cache/go-build
         ~/.cache/oncemq
     steps:
-      # GitHub promises 14 GB. The image, the linters and the long tests need space beyond that of "make test".
+      # GitHub promises only 14 GB, which the image, the tools and the caches would share with the tests' nodes.
       - name: Delete the runner's unused SDKs
         run: find /unused -mindepth 2 -delete && df -h /tmp
       - uses: actions/checkout@v5
