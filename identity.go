@@ -76,8 +76,8 @@ func (d *Delivery) identify() {
 
 // noteTxSend is called for each send in the transaction that consumes d. If the program itself has given m its ID,
 // it may return a copy with what inboxes need in case that comes back.
-func (d *Delivery) noteTxSend(m *Message) *Message {
-	d.uses.NoteTxSend()
+func (d *Delivery) noteTxSend(to *Sender, m *Message) *Message {
+	d.uses.NoteTxSend(cmp.Or(to.Address(), m.To))
 	if work, _ := d.uses.Work(); work != nil {
 		m = m.sentBy(work)
 	}

@@ -55,7 +55,7 @@ func (tx *Tx) Send(ctx context.Context, to *Sender, m *Message) error {
 		return err
 	}
 	if tx.job != nil {
-		m = tx.job.d.noteTxSend(m)
+		m = tx.job.d.noteTxSend(to, m)
 	}
 	payload, undo, err := m.encodeFor(to, tx.ID())
 	if err != nil {

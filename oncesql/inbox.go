@@ -35,6 +35,7 @@ type Inbox struct {
 
 	lazy         lazyTable
 	hasAllRights atomic.Bool
+	hasOtherKey  atomic.Bool // see entry.otherKey
 	warned       atomic.Bool // see warnOfLateSend
 	backoff      backoff
 }
@@ -68,7 +69,8 @@ func (b *Inbox) CreateTable(ctx context.Context) error {
 // docs/messaging/identity.md.
 //
 // fn should send through an [Outbox]. If it sends in the transaction of Consume, and that is rolled back after the
-// database's commit, the message becomes a dead letter, unless the handler sends after Handle at the next attempt.
+// database's commit, the message becomes a dead letter, unless at the next attempt the handler sends after Handle to
+// every address that fn had sent to.
 //
 // A mistake in the program, such as an invalid Table, counts no failure. It ends Consume if the handler returns it.
 func (b *Inbox) Handle(ctx context.Context, d *oncemq.Delivery, fn func(context.Context, *sql.Tx) error) error {
@@ -97,6 +99,7 @@ func (b *Inbox) once(ctx context.Context, d *oncemq.Delivery, fn func(context.Co
 	if e.rights, err = b.rightsOn(ctx, t, b.DB); err != nil {
 		return oncemq.RetryLater(err)
 	}
+	e.otherKey = b.hasOtherKey.Load()
 	a := attempt{entry: e, db: b.DB, uses: uses, inHandler: received.InHandler(d)}
 	return a.run(ctx, fn)
 }

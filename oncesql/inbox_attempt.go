@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/oncemq/oncemq"
@@ -138,8 +139,12 @@ func (a *attempt) lastRows(committed bool) []sideRow {
 	if committed && a.hasLineage() {
 		rows = append(rows, sideRow{earlyRow + a.job.Root(), now})
 	}
-	if a.uses.WorkHasSent() {
+	addresses := a.uses.WorkSentTo()
+	if len(addresses) > 0 {
 		rows = append(rows, sideRow{a.sentRow(), now})
+	}
+	for _, address := range addresses {
+		rows = append(rows, sideRow{a.sentRow() + "." + address, now})
 	}
 	return rows
 }
@@ -157,16 +162,32 @@ func (a *attempt) sentRow() string {
 // checkSends returns an error for a handled message whose sends are lost. A handler may still make up for them, so
 // there Consume decides at the commit.
 func (a *attempt) checkSends(ctx context.Context) error {
-	if lost, err := a.probe(ctx, a.tx, a.sentRow()); !lost || a.uses.WorkHasSent() {
+	if lost, err := a.probe(ctx, a.tx, a.sentRow()); !lost || len(a.uses.WorkSentTo()) > 0 {
 		return oncemq.RetryLater(err)
 	}
-	err := oncemq.Reject(fmt.Errorf("oncesql: the work for the ID %q is committed, but its sends were rolled back "+
+	addresses, err := a.lostAddresses(ctx)
+	if err != nil {
+		return oncemq.RetryLater(err)
+	}
+	err = oncemq.Reject(fmt.Errorf("oncesql: the work for the ID %q is committed, but its sends were rolled back "+
 		"with the broker's transaction: send them by hand, and make the function use an outbox", a.id))
-	if !a.inHandler {
+	if !a.inHandler || len(addresses) == 0 {
 		return err
 	}
-	a.uses.OweSends(err)
+	a.uses.OweSends(addresses, err)
 	return nil
+}
+
+// lostAddresses returns the hashes of the addresses that the committed work has sent to, or none if they are unknown.
+func (a *attempt) lostAddresses(ctx context.Context) (addresses []string, err error) {
+	if !a.rights.read {
+		return nil, nil
+	}
+	rows, err := a.rowsBelow(ctx, a.tx, a.sentRow())
+	for _, row := range rows {
+		addresses = append(addresses, strings.TrimPrefix(row.id, a.sentRow()+"."))
+	}
+	return addresses, a.wrap(err)
 }
 
 // afterwards gives up the transaction of the work, and commits a step in a new one, even if ctx has ended.

@@ -25,6 +25,7 @@ type entry struct {
 	place        received.Place // zero if only the ID is known
 	notes        received.Notes
 	rights       rights
+	otherKey     bool           // on PostgreSQL, the primary key is not that of CreateTable
 	job          *received.Work // empty if the ID is not that of a delivery
 	handledAt    int64          // of the rows that it adds: a marker, or the time
 
@@ -185,8 +186,12 @@ func (e *entry) sentBack() error {
 }
 
 func (e *entry) placesWith(ctx context.Context, q querier, id string) ([]sideRow, error) {
+	return e.rowsBelow(ctx, q, received.Hash(id, 32))
+}
+
+// rowsBelow returns the side rows whose id starts with the prefix and a dot.
+func (e *entry) rowsBelow(ctx context.Context, q querier, prefix string) ([]sideRow, error) {
 	const query = "SELECT id, handled_at FROM {table} WHERE consumer = ? AND id > ? AND id < ?"
-	prefix := received.Hash(id, 32)
 	return queryAll(ctx, q, func(p *sideRow) []any { return []any{&p.id, &p.handledAt} },
 		e.sql(query+shared[e.dialect]), placesOf(e.consumer), prefix+".", prefix+"/")
 }

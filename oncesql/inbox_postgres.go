@@ -56,19 +56,38 @@ func setOf(ids []string) rowSet {
 	return set
 }
 
-// finishAtOnce inserts the marked rows again, and replaces the marker in those that conflict.
+// finishAtOnce is finish in one round trip.
 func (e *entry) finishAtOnce(ctx context.Context, q querier, rows []sideRow) error {
-	// The aggregate makes the insert end before the scope does.
-	const template = `WITH written AS (%[1]s, %[2]s ON CONFLICT (consumer, id)
-		DO UPDATE SET handled_at = %[3]d WHERE t.handled_at = %[4]d RETURNING id, handled_at)
-		` + leaveScope + ` FROM written HAVING bool_or(id = %[5]s AND handled_at = %[3]d)`
-	insert := e.insertValues(slices.Concat(e.markedRows(), rows))
-	own := tuple(key(e.consumer), key(e.id), e.handledAt)
-	statement := fmt.Sprintf(template, insert, own, time.Now().UnixMilli(), e.handledAt, e.literal(e.placeID()))
+	// The aggregate makes the write end before the scope does.
+	const template = "%s " + leaveScope + " FROM written HAVING bool_or(id = %s AND handled_at = %d)"
+	write := e.upsertMarked
+	if e.otherKey {
+		write = e.updateMarked
+	}
+	now := time.Now().UnixMilli()
+	statement := fmt.Sprintf(template, write(rows, now), e.literal(e.placeID()), now)
 	if found, err := e.scope.find(ctx, q, statement); err != nil || found {
 		return err
 	}
 	return errNoMarker
+}
+
+// upsertMarked returns SQL that adds rows, inserts the marked rows again, and sets the time in those that conflict.
+func (e *entry) upsertMarked(rows []sideRow, now int64) string {
+	const template = `WITH written AS (%s, %s ON CONFLICT (consumer, id)
+		DO UPDATE SET handled_at = %d WHERE t.handled_at = %d RETURNING id, handled_at)`
+	return fmt.Sprintf(template, e.insertValues(slices.Concat(e.markedRows(), rows)), e.idTuple(), now, e.handledAt)
+}
+
+// updateMarked is upsertMarked for a table whose key may have further columns, which ON CONFLICT would have to name.
+func (e *entry) updateMarked(rows []sideRow, now int64) string {
+	const template = `WITH written AS (UPDATE {table} SET handled_at = %d
+		WHERE (consumer, id, handled_at) IN (%s, %s) RETURNING id, handled_at)`
+	update := fmt.Sprintf(e.sql(template), now, e.idTuple(), e.tuples(e.markedRows()))
+	if len(rows) == 0 {
+		return update
+	}
+	return e.insertValues(rows) + " ON CONFLICT DO NOTHING; " + update
 }
 
 // addInScope adds at least one row after the work, for a user who may only insert.
@@ -78,11 +97,17 @@ func (e *entry) addInScope(ctx context.Context, q querier, rows []sideRow) error
 }
 
 func (e *entry) insertValues(rows []sideRow) string {
+	return e.sql(insertInto) + "VALUES " + e.tuples(rows)
+}
+
+func (e *entry) idTuple() string { return tuple(key(e.consumer), key(e.id), e.handledAt) }
+
+func (e *entry) tuples(rows []sideRow) string {
 	var tuples []string
 	for _, row := range rows {
 		tuples = append(tuples, tuple(placesOf(e.consumer), row.id, row.handledAt))
 	}
-	return e.sql(insertInto) + "VALUES " + strings.Join(tuples, ", ")
+	return strings.Join(tuples, ", ")
 }
 
 func tuple(consumer, id string, handledAt int64) string {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 )
 
@@ -19,9 +21,10 @@ type Uses struct {
 	place Place
 
 	mu       sync.Mutex
-	txSend   bool                // an inbox's function has sent in the transaction that consumes the message
-	onTxSend func()              // see OnTxSend
-	owed     error               // see OweSends
+	sentTo   map[string]bool // see WorkSentTo
+	onTxSend func()          // see OnTxSend
+	owed     []string        // see OweSends
+	whyOwed  error
 	working  string              // while an inbox's function runs, the note of its inbox's row
 	recorded []string            // the notes of rows in the program's transactions, which it may have rolled back
 	sent     map[string][]digest // by address, the content of each part
@@ -66,15 +69,23 @@ func (u *Uses) NoteWorking(note string, w *Work) {
 	u.working, u.running = note, w
 }
 
-// NoteTxSend notes a send in the transaction that consumes the message. u may be nil.
-func (u *Uses) NoteTxSend() {
+// NoteTxSend notes a send to that address in the transaction that consumes the message. u may be nil.
+func (u *Uses) NoteTxSend(address string) {
 	if u == nil {
 		return
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.owed = nil
-	u.txSend = u.txSend || u.working != ""
+	switch {
+	case u.working != "":
+		if u.sentTo == nil {
+			u.sentTo = map[string]bool{}
+		}
+		u.sentTo[HashName(NameOf(address))] = true
+	case len(u.owed) > 0:
+		answered := HashName(NameOf(address))
+		u.owed = slices.DeleteFunc(u.owed, func(owed string) bool { return owed == answered })
+	}
 	if u.onTxSend != nil {
 		u.onTxSend()
 	}
@@ -90,28 +101,33 @@ func (u *Uses) OnTxSend(f func()) {
 	u.onTxSend = f
 }
 
-// OweSends notes that the message must be rejected for that reason, unless its handler makes a further such send.
-func (u *Uses) OweSends(reason error) {
+// OweSends notes that the message must be rejected for that reason, unless its handler makes further such sends,
+// outside any inbox's function, to all the addresses. Those are from WorkSentTo of an earlier delivery.
+func (u *Uses) OweSends(addresses []string, reason error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.owed = reason
+	u.owed = append(u.owed, addresses...)
+	u.whyOwed = reason
 }
 
-// Owed returns the reason of OweSends if no send has followed it, and otherwise nil. u may be nil.
+// Owed returns the reason of OweSends if a send is still missing, and otherwise nil. u may be nil.
 func (u *Uses) Owed() error {
 	if u == nil {
 		return nil
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return u.owed
+	if len(u.owed) == 0 {
+		return nil
+	}
+	return u.whyOwed
 }
 
-// WorkHasSent reports whether an inbox's function has made such a send.
-func (u *Uses) WorkHasSent() bool {
+// WorkSentTo returns the HashName of each address to which an inbox's function has made such a send.
+func (u *Uses) WorkSentTo() []string {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return u.txSend
+	return slices.Sorted(maps.Keys(u.sentTo))
 }
 
 // NoteRecorded notes that the row with that RowNote is in a transaction of the program. u may be nil.
@@ -165,7 +181,7 @@ func (u *Uses) Send(s Sending, content []byte, tx any) (onward Onward, undo Undo
 	notes := cmp.Or(onward.Notes, u.place.Notes)
 	switch {
 	case onward.ID == s.ID:
-	case tx != nil && u.txSend:
+	case tx != nil && len(u.sentTo) > 0:
 		onward.Notes = u.running.Sends(onward.ID, false, notes)
 	case u.running != nil:
 		// The message outlives a failed attempt. So it is never skipped, and only this queue may refuse it.
