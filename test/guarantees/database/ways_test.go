@@ -111,9 +111,17 @@ var (
 // The long form runs all rows in these ways, and the basic rows in all others. A nightly run has every cell.
 var (
 	longWays = []way{
-		{"pgx", "postgres"}, {"pgx", "pgbouncer"}, {"mysql", "mariadb"}, {"mysql", "mysql8"}, {"sqlite", "sqlite"},
-		{"psycopg", "postgres"}, {"pymysql", "mysql9"}, {"sqlite3", "sqlite"}, {"sqlalchemy", "mariadb"},
-		{"django", "pgbouncer"}, {"asyncpg/acquire", "postgres"},
+		{"pgx", "postgres"},
+		{"pgx", "pgbouncer"},
+		{"mysql", "mariadb"},
+		{"mysql", "mysql8"},
+		{"sqlite", "sqlite"},
+		{"psycopg", "postgres"},
+		{"pymysql", "mysql9"},
+		{"sqlite3", "sqlite"},
+		{"sqlalchemy", "mariadb"},
+		{"django", "pgbouncer"},
+		{"asyncpg/acquire", "postgres"},
 	}
 	basicRows = []string{"redelivery", "swallowed", "commit-close", "rollback-retry", "lost-connection", "successor"}
 )
