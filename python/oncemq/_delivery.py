@@ -9,6 +9,8 @@ import weakref
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from ._identity import hash_name, name_of
+
 if TYPE_CHECKING:
     from ._lineage import Work
 
@@ -52,16 +54,21 @@ class Row:
 class TransactionSends:
     """The sends of a transaction, as the messages that it consumes see them."""
 
-    count = 0
     ended = False
     on_send: Callable[[], None] | None = None
     work: "Work | None" = None  # that of an inbox's function that runs for one of those
-    unanswered = ""  # why its message must be rejected, unless the transaction sends something from now on
+    owed: frozenset[str] = frozenset()  # the hashes of the addresses whose lost sends the handler must make up for
+    why_owed = ""  # the reason for rejecting its message otherwise
 
-    def add(self) -> None:
-        """Note one more."""
-        self.count += 1
-        self.unanswered = ""
+    def __init__(self) -> None:
+        self.in_function: list[Delivery] = []  # those for which an inbox's function runs
+
+    def add(self, address: str) -> None:
+        """Note one more. A function's send is new work, and so makes up for no lost one."""
+        for delivery in self.in_function:
+            delivery.work_sent_to |= {hash_name(name_of(address))}
+        if self.owed and not self.in_function:
+            self.owed -= {hash_name(name_of(address))}
         if self.on_send:
             self.on_send()
 
@@ -74,7 +81,7 @@ class Delivery:
     likely_retries = 0  # those of inbox_calls that followed a failed one, with another connection
     retry_by: object = None  # the caller whose next call of an inbox would repeat the last
     random_key = ""  # that of the messages which are sent after record
-    work_has_sent = False  # an inbox's function has sent in the transaction that consumes it
+    work_sent_to: frozenset[str] = frozenset()  # the hashes of the addresses of an inbox function's tx_sends
     working = ""  # while an inbox's function runs, the note of its inbox's row
     taken = False  # an inbox has handled or recorded it
     early_work: "Work | None" = None  # for its sends before that
@@ -97,7 +104,7 @@ class Delivery:
     @contextlib.contextmanager
     def in_function(self, note: str, work: "Work | None") -> Iterator[None]:
         """Note that an inbox's function runs in the block, for the row with that note."""
-        sends = self.tx_sends.count
+        self.tx_sends.in_function.append(self)
         self.working = note
         self.tx_sends.work = work
         try:
@@ -105,7 +112,7 @@ class Delivery:
         finally:
             self.working = ""
             self.tx_sends.work = None
-            self.work_has_sent |= self.tx_sends.count > sends
+            self.tx_sends.in_function.remove(self)
 
 
 def new_key() -> str:

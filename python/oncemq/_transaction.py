@@ -44,9 +44,9 @@ class TransactionCore:
             self._consumed[message.duplicate_id] = message
 
     async def check_answered(self) -> None:
-        """Roll back and raise Reject if an inbox has found that sends were lost, and none has followed."""
-        if self._sends.unanswered and not self.state.ending:
-            error = Reject(self._sends.unanswered)
+        """Roll back and raise Reject if an inbox has found that sends were lost, and one is still missing."""
+        if self._sends.owed and not self.state.ending:
+            error = Reject(self._sends.why_owed)
             await self.abort(Failure.of(error))
             raise error
 
@@ -75,7 +75,7 @@ class TransactionCore:
     def add(self, send: Send) -> None:
         """Add an encoded message, or raise and add nothing."""
         self.borrowed.check_process()
-        self._sends.add()
+        self._sends.add(send.address)
         ticket = object()
         try:
             if not self.state.add(ticket, send):

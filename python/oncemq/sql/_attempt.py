@@ -8,7 +8,7 @@ from .._errors import Reject, RetryLater
 from .._handler import NOT_ASYNC, Fatal, check_result
 from .._message import Message
 from .._pool import log
-from ._classify import excuse, has_sqlstate, is_forbidden, is_transient
+from ._classify import excuse, has_sqlstate, is_forbidden, is_mysql_rollback, is_transient
 from ._connections import is_closed
 from ._database import Asyncpg, Database, Dialect, Django, NoTransaction, SQLAlchemy
 from ._hooks.asyncpg import follow_asyncpg
@@ -28,8 +28,8 @@ class Attempt:
 
     def __init__(self, entry: Entry, message: Message, work: Callable[[Any, Message], object], awaited: bool) -> None:
         self.watch = Watch(entry.has_marker)
-        self.lost_sends = False
-        """Whether the message is a repeat, and the sends of its work were rolled back."""
+        self.lost_sends: set[str] | None = None
+        """For a repeat, the result of Entry.lost_sends."""
         self._entry = entry
         self._message = message
         self._work = work
@@ -48,7 +48,8 @@ class Attempt:
                     keep_session(lasting, database)
                     return await self._transact(database)
             except Exception as error:
-                if self.watch.fate is Fate.ESCAPED:
+                # MySQL's counters take a temporary table for a commit, so its own word counts for more.
+                if self.watch.fate is Fate.ESCAPED and not is_mysql_rollback(error):
                     await self._block(borrow)
                     raise self._entry.in_part() from error
                 if await self._finish_later(borrow):
@@ -60,7 +61,7 @@ class Attempt:
     async def _transact(self, database: Database) -> bool:
         entry, watch = self._entry, self.watch
         if not await entry.claim(database):
-            self.lost_sends = await entry.has_lost_sends(database)
+            self.lost_sends = await entry.lost_sends(database)
             return False
         self._claimed = True
         driver = await database.driver()

@@ -83,6 +83,11 @@ def is_forbidden(error: BaseException) -> bool:
     return has_sqlstate(error, "42501") or any(mysql_number(cause) in (1142, 1143) for cause in _causes(error))
 
 
+def is_mysql_rollback(error: BaseException) -> bool:
+    """Return whether the error is one with which MySQL or MariaDB rolls back a transaction, such as a deadlock."""
+    return any(mysql_number(cause) in (1020, 1205, 1206, 1213, 3101) for cause in _causes(error))
+
+
 def has_sqlstate(error: BaseException, state: str) -> bool:
     """Return whether PostgreSQL has caused the error with that code."""
     return state in map(_sqlstate, _causes(error))

@@ -19,6 +19,7 @@ from ._hooks.private import behind_pool_proxy, stop_asyncpg_cache
 from ._sharing import exclusive
 
 IDLE = 0  # libpq's PQTRANS_IDLE
+_TEXT_FORMAT = 0  # libpq's; a query with binary results can have only one statement
 
 
 class NoTransaction(Error):
@@ -170,10 +171,11 @@ class Database:
             await resolved(cursor.close())
 
     def _cursor(self) -> Any:
-        """Return a cursor without the application's row factory."""
+        """Return a cursor without the application's row factory and format."""
         cursor = self.db.cursor()
         if "psycopg" in packages_of(cursor):
             cursor.row_factory = lambda _: tuple
+            cursor.format = _TEXT_FORMAT
         elif "sqlite3" in packages_of(cursor):
             cursor.row_factory = None
         return cursor

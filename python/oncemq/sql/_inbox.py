@@ -51,15 +51,16 @@ def _note_caller(message: Message, caller: object) -> None:
         delivery.retry_by = caller
 
 
-def _demand_sends(entry: Entry, may_answer: bool) -> None:
+def _demand_sends(entry: Entry, addresses: set[str], may_answer: bool) -> None:
     """Reject a repeat whose sends were lost: now, or at its commit if the handler can still make up for them."""
     problem = (
         f"the work for the ID {entry.id!r} is committed, but its sends were rolled back with the "
         "broker's transaction: send them by hand, and make the function use an outbox"
     )
-    if not may_answer or not entry.delivery or not entry.delivery.consumed:
+    if not may_answer or not addresses or not entry.delivery or not entry.delivery.consumed:
         raise Reject(problem)
-    entry.delivery.tx_sends.unanswered = problem
+    entry.delivery.tx_sends.owed |= addresses
+    entry.delivery.tx_sends.why_owed = problem
 
 
 class _Core:
@@ -120,8 +121,8 @@ class _Core:
         finally:
             if attempt.watch.wants_close and callers_db is not None:
                 await close_connection(callers_db)
-        if attempt.lost_sends:
-            _demand_sends(entry, may_answer=callers_db is not None)
+        if attempt.lost_sends is not None:
+            _demand_sends(entry, attempt.lost_sends, may_answer=callers_db is not None)
         self._conclude(entry, message, new)
         return new
 

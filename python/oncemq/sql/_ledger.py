@@ -187,19 +187,28 @@ class Entry:
     async def finish(self, database: Database, may_have_committed: bool) -> bool:
         """Replace the marker. It disappears with its transaction, so True proves that none of the work is lost."""
         closing = self._work_rows.at_finish(may_have_committed) if self._work_rows else {}
-        if self.delivery and self.delivery.work_has_sent:
-            closing[self._sent_row()] = now()
+        if self.delivery and self.delivery.work_sent_to:
+            places, sent = self._sent_row()
+            closing[places, sent] = now()
+            for address in self.delivery.work_sent_to:
+                closing[places, f"{sent}.{address}"] = now()
         return await self._rows.finish(database, self._own, closing)
 
     async def block(self, database: Database) -> None:
         """Leave a marker, so that no inbox tries the message again."""
         await self._rows.add(database, dict.fromkeys([self._row, self._own], self._rows.marker))
 
-    async def has_lost_sends(self, database: Database) -> bool:
-        """Return whether the work for a repeated message has sent in a transaction of the broker that then failed."""
-        if self.delivery and self.delivery.work_has_sent:
-            return False
-        return bool(await self._rows.read(database, self._sent_row()))
+    async def lost_sends(self, database: Database) -> set[str] | None:
+        """Return None unless the work for a repeated message has sent in a transaction of the broker that then failed.
+
+        Otherwise return the hashes of the addresses, or an empty set if they are unknown.
+        """
+        if self.delivery and self.delivery.work_sent_to:
+            return None
+        places, sent = self._sent_row()
+        if not await self._rows.read(database, (places, sent)):
+            return None
+        return {id.removeprefix(sent + ".") for id in await self._rows.below(database, sent)}
 
     def _sent_row(self) -> Key:
         _, first, _, position = self._message._place or ("", "", "", 0)

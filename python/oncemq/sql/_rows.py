@@ -28,9 +28,20 @@ _SESSION = "current_setting('role') AS who, current_setting('search_path') AS pa
 _ENTER = """SELECT set_config('oncesql.role', current_setting('role'), true) AS old_role,
     set_config('oncesql.path', current_setting('search_path'), true) AS old_path,
     set_config('role', ?, true) AS who, set_config('search_path', ?, true) AS path"""
+_HAS_USUAL_KEY = """EXISTS (SELECT FROM pg_constraint
+    WHERE conrelid = to_regclass('{table}') AND pg_get_constraintdef(oid) = 'PRIMARY KEY (consumer, id)') AS usual"""
+_UPSERT_MARKED = """WITH done AS (INSERT INTO {table} AS t (consumer, id, handled_at) VALUES {rows}
+    ON CONFLICT (consumer, id) DO UPDATE SET handled_at = ? WHERE t.handled_at = ? RETURNING id, handled_at)"""
+# The same for a table whose key may have further columns, which ON CONFLICT would have to name.
+_UPDATE_MARKED = """WITH given (consumer, id, handled_at) AS (VALUES {rows}),
+    times (finished, marker) AS (VALUES (CAST(? AS bigint), CAST(? AS bigint))),
+    unmarked AS (UPDATE {table} SET handled_at = (SELECT finished FROM times)
+        WHERE (consumer, id, handled_at) IN (TABLE given) RETURNING id, handled_at),
+    added AS (INSERT INTO {table} (consumer, id, handled_at) SELECT given.* FROM given, times
+        WHERE handled_at <> marker ON CONFLICT DO NOTHING RETURNING id, handled_at),
+    done AS (TABLE unmarked UNION ALL TABLE added)"""
 # Without the marker, this divides by zero. Only an error undoes the inserts if the work has left no transaction open.
-_FINISH = """WITH done AS (INSERT INTO {table} AS t (consumer, id, handled_at) VALUES {rows}
-    ON CONFLICT (consumer, id) DO UPDATE SET handled_at = ? WHERE t.handled_at = ? RETURNING id, handled_at)
+_FINISH = """
 SELECT 1 / count(*) AS marker_was_there, set_config('role', NULLIF(current_setting('oncesql.role'), ''), true) AS who,
     set_config('search_path', current_setting('oncesql.path'), true) AS path
 FROM done WHERE id = ? AND handled_at <> ?"""
@@ -73,7 +84,12 @@ class Rows:
     async def claim(self, database: Database, key: Key, further: dict[Key, int]) -> bool:
         """Insert the ID row, and return whether it is new. Only then insert the further rows."""
         if database.dialect is Dialect.POSTGRES:
-            role, path, self._transaction_id = await self._add_at_once(database, {key: self.marker} | further, True)
+            asks = self.marks and self.table.has_usual_key is None
+            columns = [_SESSION, _HAS_USUAL_KEY] if asks else [_SESSION]
+            values = await self._add_at_once(database, {key: self.marker} | further, *columns, if_first_is_new=True)
+            role, path, self._transaction_id = values[:3]
+            if asks:
+                self.table.has_usual_key = values[3]
             self._scope = [text_of(role), text_of(path)]
             return key in self.added
         if database.dialect is Dialect.MYSQL and self.marks:  # the work may run USE
@@ -93,14 +109,16 @@ class Rows:
             if await self._insert(database, key, at):
                 self._note_added(key, at)
 
-    async def _add_at_once(self, database: Database, rows: dict[Key, int], if_first_is_new: bool) -> tuple[Any, ...]:
-        """Return the values of _SESSION. Each row has its own INSERT, because RETURNING id needs a further right."""
+    async def _add_at_once(
+        self, database: Database, rows: dict[Key, int], *columns: str, if_first_is_new: bool
+    ) -> tuple[Any, ...]:
+        """Return the columns' values. Each row has its own INSERT, because RETURNING id needs a further right."""
         inserts, results = [], []
         for number in range(len(rows)):
             source = " FROM r0" if number and if_first_is_new else ""
             inserts.append(f"r{number} AS ({_INSERT}SELECT {_VALUES}{source} {{if_new}} RETURNING 1)")
             results.append(f"EXISTS (SELECT FROM r{number}) AS new{number}")
-        statement = f"WITH {', '.join(inserts)} SELECT {', '.join(results)}, {_SESSION}"
+        statement = f"WITH {', '.join(inserts)} SELECT {', '.join([*results, *columns])}"
         found = (await self.table.run(database, statement, *_flat(rows))).rows
         if not found:  # as in psycopg's pipeline mode
             raise Fatal("the database connection does not report how many rows a statement has changed")
@@ -186,7 +204,9 @@ class Rows:
         return (await self.table.run(database, _UPDATE + " AND handled_at = ?", at, *key, self.marker)).changed == 1
 
     async def _finish_at_once(self, database: Database, key: Key, rows: dict[Key, int]) -> bool:
-        text = self.table.fill(database.dialect, _FINISH.replace("{rows}", ", ".join(["(?, ?, ?)"] * len(rows))))
+        write = _UPSERT_MARKED if self.table.has_usual_key else _UPDATE_MARKED
+        values = ", ".join([f"({_VALUES})"] * len(rows))
+        text = self.table.fill(database.dialect, write.replace("{rows}", values) + _FINISH)
         finish = Statement(text, [*_flat(rows), now(), self.marker, key[1], self.marker])
         try:
             await database.execute_together(Statement(_ENTER, self._scope), finish)

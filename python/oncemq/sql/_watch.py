@@ -10,12 +10,19 @@ import enum
 import re
 from collections.abc import Awaitable, Callable
 
-from ._classify import transient_in_hand
+from ._classify import has_sqlstate, transient_in_hand
 from ._connections import is_closed
 from ._database import IDLE, Database, Dialect, NoTransaction
 
-_START = 80  # the characters of a statement that hold its first words
-_WORD = re.compile("[A-Z]+")
+# Space or a comment. The databases disagree on where a nested comment ends, so no word after one is read.
+_GAP = r"(?:\s|(?:--|#)[^\r\n]*+(?:\r?\n|\Z)|/\*(?:(?!/\*|\*/).)*+\*/)"
+_VERB = re.compile(rf"{_GAP}*+(\w*)", re.DOTALL)
+# Only the whole statement counts, because ROLLBACK TO and the name of a routine can start in the same way.
+_ROLLBACK = re.compile(
+    rf"(?:ROLLBACK|ABORT)(?:{_GAP}++(?:WORK|TRANSACTION|AND|NO|CHAIN|RELEASE))*{_GAP}*+(?:;|\Z)",
+    re.DOTALL | re.IGNORECASE,
+)
+_IN_FAILED_TRANSACTION = "25P02"
 # MySQL's drivers do not show that a deadlock has ended a transaction. These would commit what has followed it.
 _MYSQL_ROUTINES = {"CALL", "EXECUTE", "BEGIN"}
 _MYSQL_COMMITS = {"COMMIT", "START", "LOCK", "ALTER", "CREATE", "DROP", "RENAME", "TRUNCATE", *_MYSQL_ROUTINES}
@@ -62,9 +69,7 @@ class Watch:
         if self.resting or self.fate is Fate.COMMITTED:
             return
         self.has_seen_statements = True
-        verb, *words = _WORD.findall(statement[:_START].upper()) or [""]
-        is_script = ";" in statement.rstrip("; \r\n\t")
-        rolls_back = verb in ("ROLLBACK", "ABORT") and "TO" not in words[:2]
+        verb, is_script, rolls_back = _read(statement)
         if rolls_back and not is_script:
             await self.settle(database)
             self.note_end()
@@ -76,7 +81,7 @@ class Watch:
         elif verb in ("BEGIN", "START", "SET") and not (is_script or self._in_script):
             return  # it writes nothing, and may have to be the first of its transaction
         elif self._must_ask:
-            await self._ask(database)
+            await self._ask_unless_failed(database)
         if rolls_back and self.fate is Fate.OPEN:  # the rest of the text would follow the rollback
             self.note_end()
             self.fate = Fate.ROLLED_BACK
@@ -130,6 +135,14 @@ class Watch:
         self._in_script = False
         self._commits = None
 
+    async def _ask_unless_failed(self, database: Database) -> None:
+        """After an error, PostgreSQL answers no question. The function must still be able to return to a savepoint."""
+        try:
+            await self._ask(database)
+        except Exception as error:
+            if not has_sqlstate(error, _IN_FAILED_TRANSACTION):
+                raise
+
     async def _ask(self, database: Database) -> None:
         if self.fate is not Fate.OPEN:
             return
@@ -151,6 +164,14 @@ class Watch:
         if self._commits and self._commits != (await database.execute(_COUNT_COMMITS)).rows:
             return Fate.ESCAPED
         return Fate.ROLLED_BACK
+
+
+def _read(text: str) -> tuple[str, bool, bool]:
+    """Return a text's first word, whether it may have several statements, and whether the first is a full rollback."""
+    verb = _VERB.match(text)
+    assert verb  # it matches an empty text too
+    statements = text[verb.start(1) :].rstrip("; \r\n\t")
+    return verb[1].upper(), ";" in statements, bool(_ROLLBACK.match(statements))
 
 
 def rolled_back() -> NoTransaction:

@@ -311,3 +311,30 @@ def test_send_that_may_depend_on_the_result_is_warned_of_once(site, client, capl
                 if site.inbox.handle(db, message, site.insert) and late:
                     tx.send(site.queue + ".out", "late")
             assert caplog.text.count("it must also send") == warnings
+
+
+@on_postgres
+def test_cursors_may_default_to_binary_results(site):
+    class Binary(psycopg.Cursor):
+        def __init__(self, *arguments, **options):
+            super().__init__(*arguments, **options)
+            self.format = psycopg.pq.Format.BINARY
+
+    site.db.cursor_factory = Binary
+    assert [site.inbox.handle(site.db, ONE, site.insert) for _ in range(2)] == [True, False]
+
+
+@on_postgres
+@pytest.mark.parametrize("prepare_threshold", [0, None])
+def test_key_may_have_a_tenant_column(site, client, prepare_threshold):
+    site.ask(f"""CREATE TABLE {site.queue} (
+        tenant text DEFAULT current_user, LIKE oncemq_inbox, PRIMARY KEY (tenant, consumer, id))""")
+    site.db.prepare_threshold = prepare_threshold
+    inbox = oncemq.sql.Inbox("tests", table=site.queue)
+    client.send(site.queue, "1")
+    with client.transaction() as tx:
+        message = tx.receive(site.queue, timeout=600)
+        with pytest.raises(NoTransaction):
+            inbox.handle(site.db, message, lambda db, message: db.rollback())
+        assert [inbox.handle(site.db, message, lambda *_: tx.send("ship", "it")) for _ in range(2)] == [True, False]
+    assert site.ask(f"SELECT count(*) FROM {site.queue} WHERE starts_with(id, 'sent.')") == [2]

@@ -237,3 +237,58 @@ def test_connection_behind_a_pools_proxy_is_refused_after_a_rollback(site):
     with pytest.raises(NoTransaction):
         site.inbox.handle(Proxy(), ONE, work)
     assert site.done() == []
+
+
+@on("postgres-dbapi")
+@pytest.mark.parametrize(
+    "comment", ["-- Abort; it stays\n", "/* rollback_it */", "-- End it\n", "/* /* */ ROLLBACK; */", " " * 100]
+)
+def test_comment_ends_no_transaction(site, comment):
+    def work(db, message):
+        site.run(db, f"{comment} SELECT 'a;b'; SAVEPOINT a")
+        with pytest.raises(Exception, match="division by zero"):
+            site.run(db, f"{comment} SELECT 1/0")
+        site.run(db, f"ROLLBACK {comment} TO a; {INSERT}")
+
+    assert site.inbox.handle(site.db, ONE, work)
+    assert site.done() == [1]
+
+
+@on("postgres-psycopg2")
+def test_nor_does_the_name_of_a_routine(site):
+    def work(db, message):
+        site.run(db, "SAVEPOINT a")
+        with pytest.raises(Exception, match="does not exist"):
+            db.cursor().callproc("abort")
+        site.run(db, "ROLLBACK TO a")
+
+    assert site.inbox.handle(site.db, ONE, work)
+
+
+@on("postgres-dbapi")
+def test_comment_hides_no_rollback(site):
+    with pytest.raises(NoTransaction):
+        site.inbox.handle(site.db, ONE, lambda db, _: site.run(db, f"-- undo\nROLLBACK /* to */; {INSERT}; COMMIT"))
+    assert site.done() == []
+
+
+@on("mariadb-dbapi", "mysql-dbapi", "mysql-session")
+def test_deadlock_after_a_routine_with_a_temporary_table_is_retried(site, pool):
+    table = site.queue
+    site.ask(f"CREATE TABLE {table} (id INT PRIMARY KEY)")
+    site.ask(f"CREATE PROCEDURE {table}() BEGIN CREATE TEMPORARY TABLE t (n INT); DROP TEMPORARY TABLE t; END")
+
+    def work(db, message):
+        site.run(db, f"CALL {table}()")
+        site.run(db, f"INSERT INTO {table} VALUES (0)")
+        with site.transaction() as rival:  # it writes more, so it wins
+            site.run(rival, f"INSERT INTO {table} VALUES " + ", ".join(f"({n})" for n in range(1, 100)))
+            waiting = pool.submit(site.run, rival, f"INSERT INTO {table} VALUES (0)")
+            try:
+                site.run(db, f"INSERT INTO {table} VALUES (1)")
+            finally:
+                waiting.result()
+
+    with pytest.raises(RetryLater, match="Deadlock"):
+        site.inbox.handle(site.db, ONE, work)
+    assert site.inbox.handle(site.db, ONE, site.insert)
