@@ -35,7 +35,6 @@ type Inbox struct {
 
 	lazy         lazyTable
 	hasAllRights atomic.Bool
-	hasOtherKey  atomic.Bool // see entry.otherKey
 	warned       atomic.Bool // see warnOfLateSend
 	backoff      backoff
 }
@@ -99,7 +98,6 @@ func (b *Inbox) once(ctx context.Context, d *oncemq.Delivery, fn func(context.Co
 	if e.rights, err = b.rightsOn(ctx, t, b.DB); err != nil {
 		return oncemq.RetryLater(err)
 	}
-	e.otherKey = b.hasOtherKey.Load()
 	a := attempt{entry: e, db: b.DB, uses: uses, inHandler: received.InHandler(d)}
 	return a.run(ctx, fn)
 }

@@ -108,7 +108,7 @@ func (e *entry) followLineage(ctx context.Context, q querier, added rowSet) erro
 		return nil
 	}
 	if replayed {
-		if err := e.checkAbsent(ctx, q, lockOf(steps[0])+cutRow); err != nil {
+		if err := e.checkNotPassed(ctx, q, lockOf(steps[0])+cutRow); err != nil {
 			return err
 		}
 	}
@@ -132,15 +132,24 @@ func (e *entry) followLineage(ctx context.Context, q querier, added rowSet) erro
 		return nil
 	}
 	// Steps are missing after the first, and a replay may undo them. So only one of the two may go on.
-	if err := e.checkAbsent(ctx, q, replayRow+e.job.Root()); err != nil {
+	if err := e.checkNoReplay(ctx, q); err != nil {
 		return err
 	}
 	_, err = e.addRows(ctx, q, sideRow{lockOf(steps[0]) + cutRow, time.Now().UnixMilli()})
 	return err
 }
 
-func (e *entry) checkAbsent(ctx context.Context, q querier, row string) error {
-	if found, err := e.probe(ctx, q, row); !found {
+// checkNotPassed rejects a replayed message if its chain has gone on without it, as the row cut records.
+func (e *entry) checkNotPassed(ctx context.Context, q querier, cut string) error {
+	if found, err := e.probe(ctx, q, cut); !found {
+		return err
+	}
+	return oncemq.Reject(fmt.Errorf("oncesql: a later step was handled before this replayed one: if this work is "+
+		"needed and will send the same messages as before, DELETE FROM %s WHERE id = '%s', and retry", e.name, cut))
+}
+
+func (e *entry) checkNoReplay(ctx context.Context, q querier) error {
+	if found, err := e.probe(ctx, q, replayRow+e.job.Root()); !found {
 		return err
 	}
 	return oncemq.Reject(fmt.Errorf("oncesql: the inbox lacks the work that led to the ID %q: after a "+

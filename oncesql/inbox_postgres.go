@@ -16,20 +16,24 @@ const (
 	insertInto  = "INSERT INTO {table} AS t (consumer, id, handled_at) "
 	insertLists = insertInto + "SELECT ?::text, r.id, r.handled_at " +
 		"FROM unnest(string_to_array(?, ' '), string_to_array(?, ' ')::bigint[]) AS r (id, handled_at)"
+	hasOtherKey = "NOT EXISTS (SELECT FROM pg_constraint " +
+		"WHERE conrelid = to_regclass('{table}') AND pg_get_constraintdef(oid) = 'PRIMARY KEY (consumer, id)')"
 	claimSQL = "WITH own AS (" + insertRow + " RETURNING 1), " +
 		"side AS (" + insertLists + ", own {if new} RETURNING id) " +
-		"SELECT EXISTS (SELECT 1 FROM own), COALESCE(string_agg(id, ' '), ''), " + scopeColumns + " FROM side"
+		"SELECT EXISTS (SELECT 1 FROM own), COALESCE(string_agg(id, ' '), ''), " +
+		scopeColumns + ", " + hasOtherKey + " FROM side"
 )
 
 func (e *entry) addsAtOnce(rows []sideRow) bool {
 	return e.dialect == postgres && e.rights.read && len(rows) > 0
 }
 
-// addIDAtOnce also notes the scope.
+// addIDAtOnce also notes the scope and the table's key.
 func (e *entry) addIDAtOnce(ctx context.Context, q querier, rows []sideRow) (isNew bool, added rowSet, err error) {
 	var ids string
 	args := append([]any{key(e.consumer), key(e.id), e.handledAt}, e.lists(rows)...)
-	err = q.QueryRowContext(ctx, e.sql(claimSQL), args...).Scan(&isNew, &ids, &e.scope.role, &e.scope.searchPath)
+	row := q.QueryRowContext(ctx, e.sql(claimSQL), args...)
+	err = row.Scan(&isNew, &ids, &e.scope.role, &e.scope.searchPath, &e.otherKey)
 	return isNew, setOf(strings.Fields(ids)), classifyOwn(ctx, e.wrap(err))
 }
 

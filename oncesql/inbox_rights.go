@@ -16,20 +16,14 @@ type rights struct{ read, update bool }
 var allRights = rights{read: true, update: true}
 
 // rightsOn asks PostgreSQL in advance, because a refused statement would abort the transaction. It asks each time
-// until it finds all rights, so that a GRANT takes effect at once. It also sets hasOtherKey.
+// until it finds all rights, so that a GRANT takes effect at once.
 func (b *Inbox) rightsOn(ctx context.Context, t *table, q querier) (r rights, err error) {
 	if t.dialect != postgres || b.hasAllRights.Load() {
 		return allRights, nil
 	}
 	const query = `SELECT has_column_privilege('{table}', 'handled_at', 'SELECT'),
-		has_column_privilege('{table}', 'handled_at', 'UPDATE'),
-		NOT EXISTS (SELECT FROM pg_constraint
-			WHERE conrelid = to_regclass('{table}') AND pg_get_constraintdef(oid) = 'PRIMARY KEY (consumer, id)')`
-	var otherKey bool
-	err = q.QueryRowContext(ctx, t.sql(query)).Scan(&r.read, &r.update, &otherKey)
-	if otherKey {
-		b.hasOtherKey.Store(true)
-	}
+		has_column_privilege('{table}', 'handled_at', 'UPDATE')`
+	err = q.QueryRowContext(ctx, t.sql(query)).Scan(&r.read, &r.update)
 	if r == allRights {
 		b.hasAllRights.Store(true)
 	}

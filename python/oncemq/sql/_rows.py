@@ -80,16 +80,14 @@ class Rows:
         self._marked: list[Key] = []
         self._scope: list[str | int] = []  # PostgreSQL's role and search path before the work
         self._transaction_id = 0
+        self._has_usual_key = True  # on PostgreSQL, the primary key is that of create_table
 
     async def claim(self, database: Database, key: Key, further: dict[Key, int]) -> bool:
         """Insert the ID row, and return whether it is new. Only then insert the further rows."""
         if database.dialect is Dialect.POSTGRES:
-            asks = self.marks and self.table.has_usual_key is None
-            columns = [_SESSION, _HAS_USUAL_KEY] if asks else [_SESSION]
-            values = await self._add_at_once(database, {key: self.marker} | further, *columns, if_first_is_new=True)
-            role, path, self._transaction_id = values[:3]
-            if asks:
-                self.table.has_usual_key = values[3]
+            rows = {key: self.marker} | further
+            values = await self._add_at_once(database, rows, _SESSION, _HAS_USUAL_KEY, if_first_is_new=True)
+            role, path, self._transaction_id, self._has_usual_key = values
             self._scope = [text_of(role), text_of(path)]
             return key in self.added
         if database.dialect is Dialect.MYSQL and self.marks:  # the work may run USE
@@ -204,7 +202,7 @@ class Rows:
         return (await self.table.run(database, _UPDATE + " AND handled_at = ?", at, *key, self.marker)).changed == 1
 
     async def _finish_at_once(self, database: Database, key: Key, rows: dict[Key, int]) -> bool:
-        write = _UPSERT_MARKED if self.table.has_usual_key else _UPDATE_MARKED
+        write = _UPSERT_MARKED if self._has_usual_key else _UPDATE_MARKED
         values = ", ".join([f"({_VALUES})"] * len(rows))
         text = self.table.fill(database.dialect, write.replace("{rows}", values) + _FINISH)
         finish = Statement(text, [*_flat(rows), now(), self.marker, key[1], self.marker])

@@ -50,8 +50,6 @@ class Table:
                 "optionally after a schema and a dot"
             )
         self.name = name
-        self.has_usual_key: bool | None = None
-        """For an inbox on PostgreSQL, whether the primary key is that of create_table. The first claim finds out."""
         schema, dot, base = name.rpartition(".")
         index = name.replace(".", "_")
         self._names = {"table": name, "index": index, "schema": schema, "prefix": schema + dot, "base": base}

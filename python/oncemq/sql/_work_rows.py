@@ -61,6 +61,8 @@ class WorkRows:
         work = self._work
         if self._existed(work.lineage[-1]) and not work.is_replayed:
             return True
+        if work.is_replayed:
+            await self._check_not_passed(database)
         await self._rows.add(database, self._with_locks(work.lineage[:-1]))
         for step in reversed(work.lineage):
             if step == work.lineage[0] and work.is_cut:
@@ -70,9 +72,16 @@ class WorkRows:
             if await self._was_done_without(database, step):
                 await self._discard(database)
                 return False
-        if work.is_replayed and await self._rows.has(database, self._key(work.root + ".cut")):
-            raise self._lacks_work()
         return True
+
+    async def _check_not_passed(self, database: Database) -> None:
+        """Reject a replayed message if its chain has gone on without it."""
+        cut = self._key(self._work.root + ".cut")
+        if await self._rows.has(database, cut):
+            raise Reject(
+                "a later step was handled before this replayed one: if this work is needed and will send the same "
+                f"messages as before, DELETE FROM {self._rows.table.name} WHERE id = '{cut[1]}', and retry"
+            )
 
     async def _was_done_without(self, database: Database, step: str) -> bool:
         """Lock the work of a step that had no row, and return whether that work is complete."""
@@ -108,7 +117,10 @@ class WorkRows:
     async def _cross_gap(self, database: Database) -> None:
         """Accept a lineage with unknown steps, unless a replay may do those again."""
         if self._work.is_replayed or await self._rows.has(database, (self._rows.places, "replay." + self._work.root)):
-            raise self._lacks_work()
+            raise Reject(
+                f"the inbox lacks the work that led to the ID {self._id!r}: after a restore, retry once the replay is "
+                "handled; otherwise send it again with a new ID"
+            )
         await self._rows.add(database, {self._key(self._work.root + ".cut"): now()})
 
     async def _read_earlier_attempt(self, database: Database) -> None:
@@ -143,9 +155,3 @@ class WorkRows:
 
     def _key(self, name: str) -> Key:
         return self._rows.places, "work." + name
-
-    def _lacks_work(self) -> Reject:
-        return Reject(
-            f"the inbox lacks the work that led to the ID {self._id!r}: after a restore, retry once the replay is "
-            "handled; otherwise send it again with a new ID"
-        )

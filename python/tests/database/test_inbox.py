@@ -327,10 +327,13 @@ def test_cursors_may_default_to_binary_results(site):
 @on_postgres
 @pytest.mark.parametrize("prepare_threshold", [0, None])
 def test_key_may_have_a_tenant_column(site, client, prepare_threshold):
+    inbox = oncemq.sql.Inbox("tests", table=site.queue)
+    inbox.create_table(site.db)
+    assert inbox.handle(site.db, ONE, site.insert)  # the same inbox may also meet the usual key
+    site.ask(f"DROP TABLE {site.queue}")
     site.ask(f"""CREATE TABLE {site.queue} (
         tenant text DEFAULT current_user, LIKE oncemq_inbox, PRIMARY KEY (tenant, consumer, id))""")
     site.db.prepare_threshold = prepare_threshold
-    inbox = oncemq.sql.Inbox("tests", table=site.queue)
     client.send(site.queue, "1")
     with client.transaction() as tx:
         message = tx.receive(site.queue, timeout=600)

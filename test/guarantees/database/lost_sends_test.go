@@ -53,9 +53,11 @@ func TestOnlySendsToTheSameAddressesMakeUpForLostOnes(t *testing.T) {
 func TestAnInboxsKeyMayHaveATenantColumn(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t, "pgx")
+	w := newWorker(newBroker(t), db, "inbox")
+	wantError(t, w.inbox.Handle(w.ctx, w.next(), work), nil) // the same inbox may also meet the usual key
+	must(db.Exec("DROP TABLE oncemq_inbox; DELETE FROM done"))
 	must(db.Exec(`CREATE TABLE oncemq_inbox (tenant text DEFAULT current_user, consumer text COLLATE "C",
 		id text COLLATE "C", handled_at bigint, PRIMARY KEY (tenant, consumer, id))`))
-	w := newWorker(newBroker(t), db, "inbox")
 	for range 2 {
 		w.send(w.queue, &oncemq.Message{ID: "1"})
 		wantError(t, w.inbox.Handle(w.ctx, must(w.in.Receive(w.ctx)), work), nil)

@@ -26,6 +26,7 @@ import (
 //	commits         the function commits by itself
 //	retry           through a retry queue, and not straight back
 //	rebuilt, own    as a new message; with a duplicate ID of the worker's
+//	job             every round makes a booking
 //	default         the payment has a default ID of Python's
 type putOff struct {
 	*books
@@ -51,6 +52,7 @@ func restoreWhatWasPutOff(b *books, w worker) {
 		p.afterALongChain()
 		p.afterCleaning()
 		p.afterALongWait()
+		p.afterALongJob()
 	}
 	for _, way := range ways {
 		p.throughRestores(way)
@@ -139,6 +141,34 @@ func (p *putOff) afterALongWait() {
 	p.replay("round = 3", false)
 	p.run(fmt.Sprintf("msg move %s.held %[1]s", p.name), "^1 ")
 	p.want("a long chain, with a late end", 1, 1)
+}
+
+// afterALongJob loses more steps of a job than its waiting message lists.
+func (p *putOff) afterALongJob() {
+	const rounds = 36
+	loseSteps := func() {
+		p.run(fmt.Sprintf("route add hold --from %s --to %[1]s.held --selector round=%d", p.name, rounds), "")
+		p.n++
+		p.restore(rounds)
+		p.pay("outbox job")
+		p.run("route rm hold", "")
+		p.restore(rounds)
+	}
+	moveBack := fmt.Sprintf("msg move %s.held %[1]s", p.name)
+	lost := fmt.Sprint("round < ", rounds)
+
+	loseSteps()
+	p.replay(lost, false)
+	p.run(moveBack, "^1 ")
+	p.want("a job whose waiting message comes last", rounds+1, 0)
+
+	loseSteps()
+	p.run(moveBack, "^1 ")
+	p.replay(lost, false)
+	advice := p.run("msg browse DLQ."+p.name+" -o json", "DELETE FROM [^,]+")
+	must(p.db.Exec(advice[0]))
+	p.run("dlq retry DLQ."+p.name, "")
+	p.want("a job whose waiting message comes first", rounds+1, 0)
 }
 
 func (p *putOff) afterADeadLetter() {
@@ -235,6 +265,8 @@ func putOffInGo(b *books, queue string) func() {
 					return db.Commit()
 				}
 				return err
+			case strings.Contains(way, "job"):
+				must(db.ExecContext(ctx, "INSERT INTO booked VALUES ($1)", d.Message.Value))
 			case strings.Contains(way, "apart"):
 				return must(tx.Session().Sender(ctx, next.To)).Send(ctx, next)
 			case strings.Contains(way, "inside"):

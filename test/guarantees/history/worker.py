@@ -83,6 +83,8 @@ def put_off(tx: oncemq.Transaction, message: oncemq.Message) -> None:
         elif "inside" in way:
             tx.send(*next_round(message, way))
         else:
+            if "job" in way:
+                book(db, message)
             oncemq.sql.Outbox().add(db, *next_round(message, way))
 
     if "twice" in way and not due:
