@@ -2,6 +2,7 @@
 
 import contextlib
 import ipaddress
+import math
 import time
 import uuid
 from collections.abc import Callable
@@ -14,13 +15,14 @@ from ._amqp.scram import HASHES
 from ._deadline import POLL, Deadline
 from ._dial import dial
 from ._driver import call_blocking
-from ._errors import UNAUTHORIZED, ConnectionLost, Misconfigured, Overdue, Refused
+from ._errors import FULL, UNAUTHORIZED, ConnectionLost, Misconfigured, Overdue, Refused, TooManyConnections
 from ._settings import Node, Settings
 from ._wire import Wire
 from .types import uint
 
 SILENCE = 3.0
 """Seconds after which a node that sends nothing is left."""
+_LONGEST_NAME = 255  # a node keeps no more
 
 
 class Channel:
@@ -49,8 +51,10 @@ class Channel:
             self.password = await call_blocking(settings.tokens.get)
         hello = {"product": "oncemq-python", "oncemq:nonce": identity, "oncemq:attempt": uint(attempt)}
         hello["oncemq:reconnects"] = len(settings.nodes) > 1
+        if settings.name:
+            hello["oncemq:name"] = settings.name[:_LONGEST_NAME]
         opening = open_frame(f"oncemq-python-{identity}", self.node.host, SILENCE / 3, "oncemq:client-1", hello)
-        connected, peer = await dial(self.node, settings.tls, SILENCE)
+        connected, peer = await dial(self.node, settings.tls, lambda: Deadline(SILENCE, deadline.passed))
         self.wire = Wire(connected)
         private = bool(settings.tls) or ipaddress.ip_address(peer).is_loopback
         login = Login(self._mechanisms(private) if user else ["EXTERNAL", "ANONYMOUS"], user, self.password)
@@ -62,7 +66,7 @@ class Channel:
             if isinstance(error, LoginFailed):
                 raise self._explain(login, user, private) from None
             raise
-        self.wire.heartbeat_interval = self._engine.idle_timeout / 2 or 10
+        self.wire.heartbeat_interval = min(self._engine.idle_timeout / 2 or 10, settings.heartbeat or math.inf)
 
     def _mechanisms(self, private: bool) -> list[str]:
         plain = ["PLAIN"] if private or self._settings.allow_cleartext else []
@@ -140,6 +144,8 @@ class Channel:
         if error := self._engine.ended:
             if not self._links and error.name == UNAUTHORIZED:
                 raise refused(error)
+            if not self._links and error.name == FULL:
+                raise TooManyConnections(error.description)
             raise ConnectionLost(error.description)
         for link in self._links:
             if link.ended:
@@ -170,4 +176,6 @@ class Channel:
 
 def refused(error: Condition) -> Refused:
     """Return the exception for a node's refusal."""
-    return Refused(f"{error.description} ({error.name})", error.name)
+    refusal = Refused(f"{error.description} ({error.name})", error.name)
+    refusal._full_address = error.full_address
+    return refusal

@@ -38,6 +38,8 @@ def connect(
     allow_cleartext: bool = False,
     timeout: float = 30,
     datetimes: bool = False,
+    name: str | None = None,
+    heartbeat: float | None = None,
 ) -> "Client":
     """Connect to the first node of urls that answers, such as "amqps://mq1,mq2,mq3:5671".
 
@@ -52,9 +54,15 @@ def connect(
     allow_cleartext sends the password without TLS to a node that has this client in its setting cleartext-networks.
     datetimes turns the timestamps in other clients' bodies and properties into datetimes, instead of ms since 1970.
 
+    Operators see name in the list of connections; it need not be unique. heartbeat is the most seconds for which a
+    connection sends nothing. The client sends more often if the node demands that.
+
     Raises ValueError for a bad argument, Refused for a bad login or certificate, and Unavailable.
     """
-    return Client(read_settings(urls, user, password, ca_file, tls, token, plain, allow_cleartext, datetimes), timeout)
+    settings = read_settings(
+        urls, user, password, ca_file, tls, token, plain, allow_cleartext, datetimes, name, heartbeat
+    )
+    return Client(settings, timeout)
 
 
 class Client:
@@ -113,6 +121,7 @@ class Client:
         subscription: str | None = None,
         concurrency: int = 1,
         prefetch: int = 1,
+        on_subscribed: Callable[[], object] | None = None,
     ) -> None:
         """Call handler(tx, message) for one message after the other, each in a transaction, until stop or SIGTERM.
 
@@ -126,15 +135,16 @@ class Client:
         prefetch is how many messages each worker may receive ahead, up to 10,000. Above 1, a worker does not wait for
         the commit of a handler that only consumes, so a crash or failover can repeat that many handlers.
 
+        on_subscribed() is called once, when all workers have subscribed, by the last of them. That worker waits for
+        it, and its exception ends consume.
+
         It outlasts failovers and outages. It raises Refused for a bad login, address, selector or permission, and
         TypeError for a handler that cannot run, such as an async function or a generator. An exception from a signal
         handler ends it, unless that is an Exception and arrives while the handler runs.
         """
         source = Source(address, selector, subscription)
         check_handler(handler)
-        workers = WorkerGroup(
-            self._core, source, lambda tx, message: partial(handler, Transaction(tx), message), concurrency, prefetch
-        )
+        workers = WorkerGroup(self._core, source, partial(_bind, handler), concurrency, prefetch, on_subscribed)
         sigterm = StopOnSigterm(self.stop)
         try:
             sigterm.install()
@@ -171,6 +181,10 @@ class Client:
         self.stop()
         while closing := self._core.pool.close():
             cast(ThreadDriver, closing[0]).thread.join(POLL)
+
+
+def _bind(handler: Handler, tx: TransactionCore, message: Message) -> Callable[[], object]:
+    return partial(handler, Transaction(tx), message)
 
 
 def _run_in_threads(workers: WorkerGroup, count: int) -> None:

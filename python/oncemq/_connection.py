@@ -1,7 +1,6 @@
 """The links and transactions of one connection to one node."""
 
 import contextlib
-import json
 import logging
 import math
 import time
@@ -126,10 +125,11 @@ class Connection(Channel):
         super().__init__(node, settings)
         self.reply_address = ""
         """The temporary queue for replies, after open_replies."""
-        self._log = log
+        self.log = log
         self._senders: dict[str, Sender] = {}
         self._receivers: dict[Source, Receiver] = {}
         self._held: dict[Received, int] = {}  # with their delivery IDs
+        self._loss_reported = False
 
     async def prepare(self, deadline: Deadline) -> None:
         """Attach the links that every transaction needs, and declare the first. Raises Refused."""
@@ -212,6 +212,18 @@ class Connection(Channel):
     def reads(self, source: Source) -> bool:
         """Return whether the source is subscribed."""
         return source in self._receivers
+
+    def new_loss(self, source: Source) -> str:
+        """Return once why the node has taken back a held message, as at a settle-timeout, or else an empty string."""
+        oldest = next(iter(self._held), None)
+        if not oldest or self._loss_reported or time.monotonic() < oldest.arrived + POLL:  # spares fast handlers a read
+            return ""
+        self._read_all()
+        link = self._receivers.get(source)
+        if not link or not link.ended:
+            return ""
+        self._loss_reported = True
+        return link.ended.description
 
     def may_work_ahead(self, source: Source) -> bool:
         """Return whether the broker would not blame the oldest message if a later one's handler crashed or hung."""
@@ -411,10 +423,12 @@ class Connection(Channel):
         if await granted(Deadline(_REPORT_FULL, patience.passed)):
             return link.ended
         if not patience.passed():
-            self._log(logging.WARNING, f"a commit has to wait: {full}")
+            self.log(logging.WARNING, f"a commit has to wait: {full}")
         if await granted(patience):
             return link.ended
-        return Condition(FULL, f"{json.dumps(link.address, ensure_ascii=False)} is full" if link.held else full)
+        if link.held:
+            return Condition(FULL, f'"{link.address}" is full', full_address=link.address)
+        return Condition(FULL, full)
 
     async def roll_back(self, handle: bytes) -> None:
         """Discard a staged transaction, and count no failure for its messages."""
@@ -426,7 +440,9 @@ class Connection(Channel):
         if then:  # not before, or the next message could overtake one that the commit returns
             then(self)
         if isinstance(refusal := await self._outcome(discharge, deadline), Condition):
-            raise RolledBack(refusal.description, refusal.cause or refusal.name)
+            error = RolledBack(refusal.description, refusal.cause or refusal.name)
+            error._full_address = refusal.full_address
+            raise error
 
     def _declare(self) -> None:
         """Declare the next transaction ahead, which saves it a round trip. An empty one never times out."""

@@ -1,5 +1,7 @@
 """The application's side of a client, for both interfaces. oncemq.Client documents the calls."""
 
+import inspect
+import itertools
 import re
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
@@ -79,7 +81,15 @@ def check_timeout(timeout: float) -> float:
 class WorkerGroup:
     """The workers of one call of consume. The interface gives each a thread or a task."""
 
-    def __init__(self, client: ClientCore, source: Source, bind: Bind, size: int, prefetch: int) -> None:
+    def __init__(
+        self,
+        client: ClientCore,
+        source: Source,
+        bind: Bind,
+        size: int,
+        prefetch: int,
+        on_subscribed: Callable[[], object] | None,
+    ) -> None:
         """Raises Error if the client is closed."""
         if not isinstance(size, int) or size < 1:
             raise ValueError(f"the concurrency is {size!r}: want a whole number from 1")
@@ -92,6 +102,8 @@ class WorkerGroup:
         self._source = replace(source, shared=size > 1)
         self._bind = bind
         self._prefetch = prefetch
+        self._on_subscribed = on_subscribed
+        self._workers_to_come = itertools.count(size - 1, -1)  # next is a single step for threads
 
     async def work(self) -> None:
         """Be one worker. Its end halts the others."""
@@ -102,6 +114,8 @@ class WorkerGroup:
             borrowed = BorrowedSession(self._client.pool, reuse=False)
             arguments = (borrowed, self._source, self._bind, self._client.timeout, self._stopping)
             worker = Worker(*arguments) if self._prefetch == 1 else PrefetchingWorker(*arguments, self._prefetch)
+            if self._on_subscribed and await worker.subscribe() and next(self._workers_to_come) == 0:
+                await self._call(self._on_subscribed)
             await worker.run()
             await borrowed.end()
         except BaseException:  # unlike finally, this also covers an interruption of the clean-up
@@ -109,6 +123,11 @@ class WorkerGroup:
             if borrowed:
                 await borrowed.end()
             raise
+
+    async def _call(self, function: Callable[[], object]) -> None:
+        result = function()
+        if inspect.iscoroutine(result) and not self._client.pool.waiter.threads:
+            await result
 
     def _stopping(self) -> bool:
         return self.halted or self._client.stopping

@@ -5,22 +5,26 @@ import os
 import socket
 import ssl
 import weakref
+from collections.abc import Callable
 from typing import Any
 
-from ._deadline import Deadline
+from ._deadline import POLL, Deadline
 from ._driver import call_blocking, is_ready, pause
 from ._errors import ConnectionLost, Misconfigured
 from ._settings import Node
 
 _TLS_MISTAKES = ("VERIFY_FAILED", "HANDSHAKE_FAILURE", "UNKNOWN_CA", "BAD_CERTIFICATE")
 
+Patience = Callable[[], Deadline]
+"""Returns the deadline of one step."""
+
 _sockets: weakref.WeakSet[socket.socket] = weakref.WeakSet()
 
 
-async def dial(node: Node, tls: ssl.SSLContext | None, patience: float) -> tuple[socket.socket, str]:
+async def dial(node: Node, tls: ssl.SSLContext | None, patience: Patience) -> tuple[socket.socket, str]:
     """Return a non-blocking socket and its peer's IP address, or raise ConnectionLost.
 
-    Each of the host's addresses, and each step of TLS, may take patience seconds.
+    Each of the host's addresses, and each round trip of TLS, is a step.
     """
     try:
         *others, last = await _look_up(node)
@@ -50,7 +54,7 @@ async def _look_up(node: Node) -> list[Any]:
     return await call_blocking(lambda: socket.getaddrinfo(*node, type=socket.SOCK_STREAM))
 
 
-async def _connect(address: Any, patience: float) -> tuple[socket.socket, str]:
+async def _connect(address: Any, patience: Patience) -> tuple[socket.socket, str]:
     family, kind, protocol, _, peer = address
     plain = socket.socket(family, kind, protocol)
     try:
@@ -68,7 +72,7 @@ async def _connect(address: Any, patience: float) -> tuple[socket.socket, str]:
         raise
 
 
-async def _secure(plain: socket.socket, tls: ssl.SSLContext, host: str, patience: float) -> ssl.SSLSocket:
+async def _secure(plain: socket.socket, tls: ssl.SSLContext, host: str, patience: Patience) -> ssl.SSLSocket:
     with plain:
         secure = tls.wrap_socket(plain, server_hostname=host, do_handshake_on_connect=False)
     try:
@@ -84,12 +88,12 @@ async def _secure(plain: socket.socket, tls: ssl.SSLContext, host: str, patience
         raise
 
 
-async def _await_ready(on: socket.socket, writing: bool, patience: float) -> None:
-    deadline = Deadline(patience)
+async def _await_ready(on: socket.socket, writing: bool, patience: Patience) -> None:
+    deadline = patience()
     while not is_ready(on, writing):
         if deadline.passed():
             raise ConnectionLost("timed out")
-        await pause(deadline.left(), on, writing)
+        await pause(min(deadline.left(), POLL), on, writing)
 
 
 def _close_inherited() -> None:

@@ -2,6 +2,8 @@
 
 from typing import NamedTuple, TypeVar
 
+from ._compat import like_0_5
+
 UNAUTHORIZED = "amqp:unauthorized-access"
 FULL = "amqp:resource-limit-exceeded"
 FORCED = "amqp:connection:forced"
@@ -28,6 +30,7 @@ class Error(Exception):
     """The base of this package's exceptions. condition is the AMQP error condition of the cause, or empty."""
 
     _address = ""  # the target of a send, if the broker refuses it for another reason than lack of space
+    _full_address = ""  # the target of a send, if it is full and the node says so in a field
 
     def __init__(self, description: str = "", condition: str = "") -> None:
         super().__init__(description)
@@ -90,6 +93,10 @@ class Overdue(ConnectionLost):
     """A deadline passed. A late answer would be taken for the next one, so the connection is usually given up."""
 
 
+class TooManyConnections(ConnectionLost):
+    """The user or the node is at its limit."""
+
+
 class Misconfigured(ConnectionLost):
     """The scheme, the port or a certificate is wrong."""
 
@@ -132,17 +139,28 @@ def refused_address(error: BaseException) -> str:
 def is_blameless(error: BaseException) -> bool:
     """Return whether the error comes from the state of the broker or the process, rather than from a message.
 
-    Its causes do not matter: an application that raises another exception instead has made its own choice.
+    By default its causes do not matter: an application that raises another exception has made its own choice.
     """
     if not isinstance(error, Exception):
         return True
     if isinstance(error, ExceptionGroup):  # as from an asyncio.TaskGroup
         return all(map(is_blameless, error.exceptions))
+    if like_0_5():
+        error = _own_cause(error)
     if isinstance(error, RetryLater | Unavailable | OutcomeUnknown | NoReply):
         return True
     if not isinstance(error, Error) or isinstance(error, Reject):
         return False
     return error.condition in ENVIRONMENTAL and not is_temporary_gone(error)
+
+
+def _own_cause(error: BaseException) -> BaseException:
+    """Return the outermost of this package's exceptions in a chain of "raise ... from", or else the chain's end."""
+    seen = set()
+    while not isinstance(error, Error) and error.__cause__ is not None and id(error) not in seen:
+        seen.add(id(error))
+        error = error.__cause__
+    return error
 
 
 def is_temporary_gone(error: Error) -> bool:

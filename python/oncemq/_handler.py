@@ -28,11 +28,11 @@ def check_handler(handler: Callable[..., object], awaited: bool = False, argumen
     except ValueError:
         outer = None
     try:
-        # A decorator that takes *args is assumed to pass them on. Any other may supply arguments of its own.
-        if outer and all(each.kind != each.VAR_POSITIONAL for each in outer.parameters.values()):
+        if outer:
             outer.bind("tx", "message")
-        else:
-            inspect.signature(handler).bind("tx", "message")
+        # A decorator that takes *args is assumed to pass them on, perhaps with arguments of its own.
+        if not outer or any(each.kind == each.VAR_POSITIONAL for each in outer.parameters.values()):
+            inspect.signature(handler).bind_partial("tx", "message")
     except (TypeError, ValueError) as error:
         # ValueError is for a built-in without a signature, but also for a partial or method that nothing can call.
         if isinstance(error, TypeError) or isinstance(error.__cause__, TypeError) or inspect.ismethod(handler):

@@ -114,6 +114,8 @@ class Message(Holder, Generic[_Body]):
     """What inboxes need to know if it comes back, as words that _identity makes."""
     _uses: tuple[Any, ...] | None = field(default=None, repr=False, compare=False)
     """The fields of its _delivery.Arrival."""
+    _unshown: tuple[Any, ...] | None = field(default=None, repr=False, compare=False)
+    """A checksum, and the fields of its _unshown.Unshown."""
     # Times are kept as ms since 1970, because programs pass the result of dataclasses.asdict to json.dumps.
     _created: int | None = field(default=None, repr=False, compare=False)
     _death: tuple[str, str, str, int, int] | None = field(default=None, repr=False, compare=False)

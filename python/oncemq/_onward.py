@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from dataclasses import replace
 
+from ._compat import like_0_5
 from ._delivery import Delivery, Row, delivery_of
 from ._identity import Onward, Sending, decide, digest, is_queue_of, name_of
 from ._message import Message, is_default_id
@@ -60,7 +61,7 @@ class Parts:
 def content_of(address: str, message: Message) -> str:
     """Return a hash without what may differ in a repeat: a default ID, the time and the trace context."""
     properties = {key: each for key, each in message.properties.items() if key not in ("traceparent", "tracestate")}
-    return digest(encode(address, replace(message, id=0, _created=0, properties=properties)))
+    return digest(encode(address, replace(message, id=0, _created=0, _unshown=None, properties=properties)))
 
 
 def with_same_id(message: Message, id: str) -> Message:
@@ -85,6 +86,8 @@ def for_outbox(
         content = content_of(address, message)
         loose = delivery.sent.get(name_of(address), [])[:1] not in ([], [content])
         onward = decide(_sending(address, message, delivery)._replace(outbox=True, loose=loose))
+        if onward.id and like_0_5():
+            return _apply(message, onward), None
         if onward.id:
             return _apply(message, onward), Row(content, delivery.rows.setdefault(name_of(address), []))
     elif message.duplicate_id and not is_queue_of(message._source, address):
@@ -119,7 +122,8 @@ def _id(message: Message) -> str:
 
 def _sending(address: str, message: Message, delivery: Delivery) -> Sending:
     checked = bool(checked_id(message))
-    return Sending(_id(message), place_of(message), address, delivery.working, delivery.recorded, checked)
+    place = place_of(message)
+    return Sending(_id(message), place, address, delivery.working, delivery.recorded, checked, compat=like_0_5())
 
 
 def _apply(message: Message, onward: Onward) -> Message:

@@ -20,6 +20,7 @@ from typing import Any, TypeVar, cast
 from ._deadline import POLL, Deadline
 from ._driver import Driver, pause
 from ._errors import FORCED, Error, TransactionEnded, without_frames
+from ._handover import Line, Recipient
 from ._session import Session
 from ._settings import Settings
 from ._waiting import Mailbox, Waiter
@@ -70,6 +71,7 @@ class Pool:
         self.runners: list[_Runner] = []
         self.claims: dict[_Runner, _Claim | None] = {}
         """The runners in use, with None for one that is exiting. setdefault takes a free one in a single step."""
+        self.line = Line(self._wake_free_sessions)
         self._client = weakref.ref(client)
         self._closed = False
 
@@ -92,6 +94,11 @@ class Pool:
                 if runner.driver.suits_caller():
                     closing.append(runner.driver)
         return closing
+
+    def _wake_free_sessions(self) -> None:
+        for runner in self.runners.copy():
+            if runner.session.node and runner not in self.claims:
+                runner.driver.wake(None)
 
 
 class BorrowedSession:
@@ -216,10 +223,10 @@ class _Runner:
     """A session and its routine, which runs the jobs and sends heartbeats between them."""
 
     def __init__(self, pool: Pool) -> None:
-        self.session = Session(pool.settings, self._log)
         self.jobs: deque[Job] = deque()
         """A job stays at the head until its caller has been told, so a routine that starts again loses none."""
         self.driver = pool.waiter.driver(self._serve, "oncemq-connection")
+        self.session = Session(pool.settings, self._log, pool.line, Recipient(self.driver.wake))
         self._process = os.getpid()
         self._pool = pool
         self._lines: deque[tuple[int, str]] = deque()  # for the log of the next job that has a caller
@@ -285,12 +292,16 @@ class _Runner:
 
     async def _free_if_over(self) -> None:
         claim = self._pool.claims.get(self)
+        if not claim:
+            self.session.hand_over()
         if not claim or not claim.over():
             return
+        self.session.when_idle = None
         if not claim.reuse or self._pool.closed():
             await self.session.close()
         elif self.session.connection:
             self.session.connection.unsubscribe()
+        self.session.hand_over()  # now, or a busy caller would keep the connection from those that wait
         claim.release()
         del self._pool.claims[self]
 

@@ -12,6 +12,7 @@ from uuid import UUID
 from ._identity import is_wildcard, name_of
 from ._message import Message, is_default_id, new_id
 from ._received import DUPLICATE_ID, id_of, inbox_id, locate
+from ._unshown import Unshown, keep_unshown, unshown_of
 from ._values import NULL, Reader, Writer, binary, fields, string
 from .types import symbol
 
@@ -44,7 +45,7 @@ _BY_NAME = {
 }
 _SECTION = b"\0\x53%c%b"
 _USUAL_HEADER = _SECTION % (_HEADER, b"\xc0\x02\x01\x41")  # durable
-_ABSENT = [None] * 11
+_ABSENT = [None] * 13
 # The start of a first delivery whose only fields are a default ID, the address and the time. A pattern is much faster
 # than a Reader.
 _USUAL_START = re.compile(
@@ -61,10 +62,11 @@ def encode(address: str, message: Message, duplicate_id: str | None = None) -> b
     """Return the message's sections. Raises TypeError or ValueError for a field that cannot be sent."""
     check_target(address)
     writer = Writer()
-    properties = _properties(address, message, writer)
+    unshown = unshown_of(message)
+    properties = _properties(address, message, unshown, writer)
     application = _application_properties(message, duplicate_id, writer)
-    body = _body(message.body, writer)
-    return _joined(_header(message), _annotations(message, writer), properties, application, body)
+    body = _body(message.body, unshown.is_sequence, writer)
+    return _joined(_header(message), _annotations(message, unshown, writer), properties, application, body)
 
 
 def encode_body(address: str, body: str | bytes) -> bytes:
@@ -116,8 +118,8 @@ def _seconds(value: object) -> float:
     return value
 
 
-def _annotations(message: Message, writer: Writer) -> bytes:
-    annotations: dict[symbol, str | int] = {}
+def _annotations(message: Message, unshown: Unshown, writer: Writer) -> bytes:
+    annotations = unshown.annotations()
     if message._via:
         annotations[_VIA] = message._via
     if message._inbox_id and inbox_id(message) != id_of(message):
@@ -135,11 +137,12 @@ def _annotations(message: Message, writer: Writer) -> bytes:
     return _SECTION % (_ANNOTATIONS, writer.value(annotations)) if annotations else b""
 
 
-def _properties(address: str, message: Message, writer: Writer) -> bytes:
+def _properties(address: str, message: Message, unshown: Unshown, writer: Writer) -> bytes:
     for text in (message.subject, message.reply_to, message.content_type, message.group_id):
         if text is not None and not isinstance(text, str):
             raise TypeError(f"subject, reply_to, content_type and group_id must be text, not {type(text).__name__}")
     created = time.time_ns() // 1_000_000 if message._created is None else message._created
+    expires = unshown.expires_millis if message.ttl is None else 0
     values = [
         string(new_id()) if _needs_id(address, message) else _id(message.id, writer),
         NULL,  # user-id
@@ -148,12 +151,15 @@ def _properties(address: str, message: Message, writer: Writer) -> bytes:
         string(message.reply_to),
         NULL if message.correlation_id is None else _id(message.correlation_id, writer),
         writer.value(symbol(str.__str__(message.content_type))) if message.content_type else NULL,
-        NULL,  # content-encoding
-        NULL,  # absolute-expiry-time
+        writer.value(symbol(unshown.content_encoding)) if unshown.content_encoding else NULL,
+        b"\x83" + expires.to_bytes(8, signed=True) if expires else NULL,
         b"\x83" + created.to_bytes(8, signed=True),
     ]
-    if message.group_id is not None:
-        values += [string(message.group_id), b"\x43"]  # with the group-sequence 0
+    if message.group_id is not None or unshown.group_sequence or unshown.reply_to_group_id:
+        values.append(string(message.group_id))
+        values.append(b"\x70" + unshown.group_sequence.to_bytes(4) if unshown.group_sequence else b"\x43")
+    if unshown.reply_to_group_id:
+        values.append(string(unshown.reply_to_group_id))
     return _SECTION % (_PROPERTIES, fields(*values))
 
 
@@ -191,10 +197,10 @@ def _application_properties(message: Message, duplicate_id: str | None, writer: 
     return _SECTION % (_APPLICATION_PROPERTIES, writer.value(properties)) if properties else b""
 
 
-def _body(body: object, writer: Writer) -> bytes:
+def _body(body: object, is_sequence: bool, writer: Writer) -> bytes:
     if isinstance(body, (bytes, bytearray, memoryview)):
         return _SECTION % (_DATA, binary(bytes(body)))
-    return b"" if body is None else _SECTION % (_VALUE, writer.value(body))
+    return b"" if body is None else _SECTION % (_SEQUENCE if is_sequence else _VALUE, writer.value(body))
 
 
 def command(body: bytes, annotations: dict[symbol, str] | None = None) -> bytes:
@@ -229,6 +235,7 @@ def _read_sections(message: Message, sections: bytes, datetimes: bool) -> dict[s
     """Fill the message in, and return its annotations."""
     reader = Reader(sections)
     parts: list[Any] = []
+    properties = _ABSENT
     annotations: dict[str, Any] = {}
     while (descriptor := reader.section()) is not None:
         kind = _BY_NAME.get(descriptor, descriptor)
@@ -237,7 +244,8 @@ def _read_sections(message: Message, sections: bytes, datetimes: bool) -> dict[s
         if kind == _HEADER:
             _read_header(message, value + _ABSENT)
         elif kind == _PROPERTIES:
-            _read_properties(message, value + _ABSENT)
+            properties = value + _ABSENT
+            _read_properties(message, properties)
         elif kind in (_DATA, _SEQUENCE):
             parts.append(value)
         elif kind == _VALUE:
@@ -253,6 +261,7 @@ def _read_sections(message: Message, sections: bytes, datetimes: bool) -> dict[s
         message.body = b"".join(parts) if isinstance(parts[0], bytes) else [item for part in parts for item in part]
     if isinstance(message.properties.get(DUPLICATE_ID), str):
         message.duplicate_id = message.properties.pop(DUPLICATE_ID)
+    keep_unshown(message, properties, annotations, is_sequence=bool(parts) and isinstance(message.body, list))
     return annotations
 
 

@@ -9,6 +9,7 @@ import uuid
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
+from ._compat import like_0_5
 from ._connection import Connection, Source
 from ._deadline import POLL, Deadline, back_off
 from ._driver import sleep
@@ -19,14 +20,17 @@ from ._errors import (
     OutcomeUnknown,
     Overdue,
     Refused,
+    TooManyConnections,
     Unavailable,
     without_frames,
 )
+from ._handover import Handover, Line, Recipient
 from ._renewal import keep_renewed
 from ._settings import Node, Settings
 from ._transaction_token import TransactionToken
 
 _T = TypeVar("_T")
+_LONGEST_PAUSE = 1.0  # seconds between two rounds of attempts to connect
 
 
 class Outcome(enum.Enum):
@@ -39,7 +43,7 @@ class Outcome(enum.Enum):
 class Session:
     """A series of connections, and the transaction token that outlives them. Only its own routine may use it."""
 
-    def __init__(self, settings: Settings, log: Callable[[int, str], None]) -> None:
+    def __init__(self, settings: Settings, log: Callable[[int, str], None], line: Line, recipient: Recipient) -> None:
         self.log = log
         self.connection: Connection | None = None
         self.node: Node | None = None
@@ -49,6 +53,8 @@ class Session:
         """Called between jobs, at least once a second."""
         self._identity, self._attempts = uuid.uuid4(), 0
         self._token: TransactionToken | None = None
+        self._line = line
+        self._recipient = recipient
 
     async def run(self, work: Callable[[Connection], Awaitable[_T]], deadline: Deadline) -> _T:
         """Call work, which must be safe to repeat, on one node after the other until it returns.
@@ -59,7 +65,7 @@ class Session:
         problems: dict[Node, Exception] = {}
         for failures in itertools.count(1):
             try:
-                return await work(self.connection or await self._connect(deadline))
+                return await work(self.connection or await self._get_connection(deadline))
             except ConnectionLost as error:
                 problems[nodes[(self._attempts - 1) % len(nodes)]] = without_frames(error)
                 await self._give_up(error, deadline)
@@ -68,12 +74,56 @@ class Session:
             if failures == 2 * len(nodes):
                 self.log(logging.WARNING, f"no node is available, still trying: {_list(problems)}")
             if failures % len(nodes) == 0:
-                await sleep(back_off(failures // len(nodes), longest=1), deadline.passed)
+                await self._pause(back_off(failures // len(nodes), _LONGEST_PAUSE), deadline)
             if deadline.passed():
                 break
         raise Unavailable(f"no node with a majority answered in time: {_list(problems)}")
 
-    async def _connect(self, deadline: Deadline) -> Connection:
+    async def _pause(self, seconds: float, deadline: Deadline) -> None:
+        await sleep(seconds, lambda: deadline.passed() or bool(self._recipient.handovers))
+
+    async def _get_connection(self, deadline: Deadline) -> Connection:
+        if not self._attempts and not self._line.is_empty():  # a login would probably be in vain
+            self._line.join(self._recipient)
+            await self._pause(min(_LONGEST_PAUSE, deadline.left() / 2), deadline)
+        try:
+            if not self._recipient.handovers:
+                await self._connect(deadline)
+        except TooManyConnections:
+            self._line.join(self._recipient)
+            raise
+        self._leave_line()
+        assert self.connection
+        return self.connection
+
+    def _leave_line(self) -> None:
+        """Stop waiting, and take a connection that has been handed over."""
+        self._line.leave(self._recipient)
+        while self._recipient.handovers:
+            given = self._recipient.handovers.popleft()
+            self._token = self._token or given.token
+            if self.connection:
+                given.connection.leave()
+                continue
+            given.connection.log = self.log
+            self._identity, self._attempts = given.identity, given.attempts
+            self.connection = given.connection
+            self.node = given.connection.node
+
+    def hand_over(self) -> None:
+        """Give the connection of this free session to one that waits for it, if there is any."""
+        self._leave_line()
+        if not self.connection or not (recipient := self._line.take_first()):
+            return
+        given = Handover(self.connection, self._identity, self._attempts, self._token)
+        self.connection = None
+        self.node = None
+        self._identity, self._attempts = uuid.uuid4(), 0  # with the old one, a login would end that connection
+        self._token = None
+        recipient.handovers.append(given)
+        recipient.wake(None)
+
+    async def _connect(self, deadline: Deadline) -> None:
         nodes = self.settings.nodes
         self._attempts += 1
         connection = Connection(nodes[(self._attempts - 1) % len(nodes)], self.settings, self.log)
@@ -87,7 +137,6 @@ class Session:
         self.node = connection.node
         await keep_renewed(connection, self.settings)
         self.log(logging.INFO, f"connected to {connection.node}")
-        return connection
 
     async def subscribe(self, source: Source, deadline: Deadline, request: int) -> Connection:
         """Return a connection after Connection.subscribe on it. Raises Refused and Unavailable."""
@@ -115,6 +164,7 @@ class Session:
 
     async def close(self, wait: float = 1) -> None:
         """Give the token back unless it is in doubt, and close the connection. Each waits some seconds for the node."""
+        self._leave_line()
         if self.connection:
             with contextlib.suppress(ConnectionLost):
                 await self._give_token_back(self.connection, Deadline(wait))
@@ -141,6 +191,7 @@ class Session:
 
     def keep_alive(self) -> float:
         """Send a heartbeat if one is due, and return the seconds until the next."""
+        self._leave_line()
         if self.when_idle:
             self.when_idle(self)
         return self.connection.keep_alive() if self.connection else math.inf
@@ -156,7 +207,7 @@ class Session:
 
     async def _give_token_back(self, connection: Connection, deadline: Deadline) -> None:
         token = self._token
-        if not token or token.in_doubt():
+        if not token or token.in_doubt() or like_0_5():
             return
         self._token = None  # without an answer, it may be closed
         if not await connection.close_token(token.text, deadline):

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 from urllib.parse import unquote
 
+from ._deadline import POLL
 from ._tokens import AccessTokens
 
 _PORTS = {"amqp": 5672, "amqps": 5671}
@@ -39,6 +40,9 @@ class Settings:
     """True allows only PLAIN, None prefers it to SCRAM, and False prefers SCRAM."""
     allow_cleartext: bool = False
     datetimes: bool = False
+    name: str | None = None
+    heartbeat: float | None = None
+    """The most seconds between two frames of a connection."""
     heartbeat_thread: bool = False
     """Whether connections that receive need _heartbeats."""
 
@@ -53,12 +57,18 @@ def read_settings(
     plain: bool | None = None,
     allow_cleartext: bool = False,
     datetimes: bool = False,
+    name: str | None = None,
+    heartbeat: float | None = None,
 ) -> Settings:
     """Check the arguments of connect. The errors quote no part of urls but the scheme, as it may hold a password."""
+    if not isinstance(name, str | None):
+        raise ValueError(f"the name must be text, not {type(name).__name__}")
+    if heartbeat is not None and not heartbeat >= POLL:
+        raise ValueError(f"the heartbeat is {heartbeat} s: want at least {POLL} s, or None")
     scheme, login, nodes = _parse(urls if isinstance(urls, str) else ",".join(urls))
     if login and user is None:
-        name, colon, secret = login.partition(":")
-        user, password = unquote(name), unquote(secret) if colon else password
+        account, colon, secret = login.partition(":")
+        user, password = unquote(account), unquote(secret) if colon else password
     if token is not None and (not callable(token) or inspect.iscoroutinefunction(token)):
         raise ValueError("token must be a plain function that returns the current access token")
     if token and (user or password):
@@ -76,7 +86,8 @@ def read_settings(
             raise ValueError(f"cannot read CA certificates from {ca_file}: {error}") from error
         tls.minimum_version = ssl.TLSVersion.TLSv1_3
     tokens = AccessTokens(token) if token else None
-    return Settings(nodes, tls, user, password, tokens, True if token else plain, allow_cleartext, datetimes)
+    plain = True if token else plain
+    return Settings(nodes, tls, user, password, tokens, plain, allow_cleartext, datetimes, name, heartbeat)
 
 
 def _parse(urls: str) -> tuple[str, str, list[Node]]:

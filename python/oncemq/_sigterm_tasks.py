@@ -2,14 +2,19 @@
 
 The worker takes the signal, to finish its messages. If nothing waits for that worker, the program would live on without
 it. So the signal is raised again, unless the program's main task has moved on.
+
+The manual has promised that since v0.6.0, and asyncio has no call for it. So this module finds the main task by its
+repr, and compares the lines at which it waits, through attributes that the module inspect documents.
 """
 
 import asyncio
 import contextlib
+import inspect
 import signal
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from ._compat import like_0_5
 from ._deadline import POLL
 from ._sigterm import StopOnSigterm, take_signal
 
@@ -26,23 +31,29 @@ def stop_on_sigterm(stop: Callable[[], None]) -> Iterator[None]:
         yield
     finally:
         sigterm.remove()
-        if sigterm.signalled:
+        if sigterm.signalled and not like_0_5():
             _watch_main_task(take_signal())
 
 
 def _watch_main_task(workers_left: Callable[[], bool]) -> None:
     loop = asyncio.get_running_loop()
-    # Only its callback shows which task the loop was started for. With run_forever, there is none.
-    main = next((task for task in asyncio.all_tasks() if "run_until_complete" in repr(task)), None)
-    if main is asyncio.current_task():
+    tasks = asyncio.all_tasks()
+    main = [task for task in tasks if "run_until_complete" in repr(task)]
+    if asyncio.current_task() in main:
         return
-    before = _position(main)
+    # Without a main task, as with run_forever, any task may be the one that cleans up.
+    watched = {task: _lines(task) for task in main or tasks}
 
     def check() -> None:
-        if _position(main) == before:
+        if any(task.done() for task in main):
+            return
+        for task, lines in watched.copy().items():
+            if task.done() or (lines and _lines(task) == lines):
+                del watched[task]
+        if watched:
+            loop.call_later(POLL, check)  # a task that runs in a loop comes back to its line
+        else:
             signal.raise_signal(signal.SIGTERM)
-        elif main and not main.done():
-            loop.call_later(POLL, check)  # if it runs in a loop, it comes back there
 
     def await_workers() -> None:
         if workers_left():
@@ -53,11 +64,11 @@ def _watch_main_task(workers_left: Callable[[], bool]) -> None:
     await_workers()
 
 
-def _position(task: asyncio.Task[Any] | None) -> list[tuple[object, int]]:
-    """Return the instructions at which a task's nested coroutines are waiting."""
-    position = []
-    coroutine: object = task and task.get_coro()
-    while frame := getattr(coroutine, "cr_frame", None):
-        position.append((frame.f_code, frame.f_lasti))
-        coroutine = getattr(coroutine, "cr_await", None)
-    return position
+def _lines(task: asyncio.Task[Any]) -> list[tuple[str, int]]:
+    """Return the names of a task's nested coroutines, and the lines at which they wait."""
+    lines = []
+    awaited: object = task.get_coro()
+    while inspect.iscoroutine(awaited) and awaited.cr_frame:
+        lines.append((awaited.__qualname__, awaited.cr_frame.f_lineno))
+        awaited = awaited.cr_await
+    return lines

@@ -6,6 +6,7 @@ docs/messaging/request-reply.md has the rule.
 import re
 import time
 
+from ._errors import Error
 from ._identity import name_of
 
 TEMPORARY_ID = re.compile(r"temp-(?:queue|topic):[^@]+")
@@ -14,7 +15,7 @@ _STALLED_AFTER = 5.0  # seconds of failed attempts
 _RETRY_EVERY = 10.0
 _LONGEST_PAUSE = 300.0
 _FORGOTTEN_AFTER = 60.0  # how many seconds more than that pause attempts may be apart, and still count together
-# Only a refusal's text tells a full address from a full cluster or a quota.
+# Nodes before v0.7.0 name a full address only in a refusal's text.
 _FULL_ADDRESS = re.compile(r'"((?:[^"\\]|\\.)*)" is full')
 _ESCAPE = re.compile(r"\\(u[0-9a-f]{4}|U00[0-9a-f]{6}|.)")
 
@@ -49,11 +50,12 @@ class StalledCallers:
 def _says_full(error: Exception, address: str) -> bool:
     if isinstance(error, ExceptionGroup):
         return any(_says_full(each, address) for each in error.exceptions)
-    return any(_names(quoted, address) for quoted in _FULL_ADDRESS.findall(str(error)))
+    if isinstance(error, Error) and error._full_address:
+        return _is_same(error._full_address, address)
+    return any(_is_same(_ESCAPE.sub(_unescape, quoted), address) for quoted in _FULL_ADDRESS.findall(str(error)))
 
 
-def _names(quoted: str, address: str) -> bool:
-    name = _ESCAPE.sub(_unescape, quoted)
+def _is_same(name: str, address: str) -> bool:
     if id := TEMPORARY_ID.search(name):
         return id[0] in address
     return name_of(name) == name_of(address)

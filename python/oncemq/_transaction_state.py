@@ -174,6 +174,7 @@ class TransactionState:
 
     async def undo_receive(self, job: Job, ticket: object) -> None:
         """Take back a receive, if it happened."""
+        self._unclaimed.pop(ticket, None)
         self._return(job.session, ticket)
 
     def _return(self, session: Session, ticket: object) -> None:
@@ -228,6 +229,7 @@ class TransactionState:
             except (Refused, Unavailable) as error:
                 refusal = rolled_back(error, error.condition)
                 refusal._address = error._address
+                refusal._full_address = error._full_address
                 return refusal
             unknown = OutcomeUnknown(f"the commit of transaction {id} was interrupted", id)
             self._publish(id, unknown)

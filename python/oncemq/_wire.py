@@ -56,7 +56,10 @@ class Wire:
     def _send(self) -> None:
         try:
             while self._output and not self._failure:
-                del self._output[: self._socket.send(self._output[:_CHUNK])]
+                sent = self._socket.send(self._output[:_CHUNK])
+                if not sent:  # gevent's TLS socket says in this way that it is full
+                    return
+                del self._output[:sent]
         except _NOT_READY:
             return
         except OSError as error:

@@ -2,7 +2,8 @@
 
 import contextlib
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Any, NamedTuple
 
 from ._connection import Received, Source
@@ -24,7 +25,7 @@ from ._errors import (
 from ._handler import Fatal, check_result
 from ._message import Message
 from ._pool import BorrowedSession, Job, log
-from ._session import Outcome
+from ._session import Outcome, Session
 from ._stalled import TEMPORARY_ID, StalledCallers
 from ._transaction import TransactionCore
 from ._transaction_state import TransactionState
@@ -70,22 +71,35 @@ class Worker:
         self._setbacks = 0  # refusals, and different messages to retry, in a row
         self._ahead: tuple[TransactionState, Message | None] | None = None  # what the last commit's job has received
 
+    async def subscribe(self) -> bool:
+        """Subscribe ahead of run, and take no message. Return False if the worker stops first. Raises as run does."""
+        while not self._stopping():
+            if await self._attempt(lambda: self._borrowed.run(lambda job: self._subscribe(job, request=0))):
+                return True
+        return False
+
     async def run(self) -> None:
         """Work until stopping returns true. Raises Refused if trying again cannot help.
 
         The caller must end the borrowed session, which returns a message that an exception has left there.
         """
         while not self._stopping():
-            try:
-                await self._next()
-            except Unavailable:
-                continue
-            except Refused as error:
-                if error.condition not in self._passing:
-                    raise
-                self._report(error)
-                self._setbacks += 1
-                await self._pause()
+            await self._attempt(self._next)
+
+    async def _attempt(self, step: Callable[[], Awaitable[None]]) -> bool:
+        """Return whether the step has succeeded. Raises Refused if trying again cannot help."""
+        try:
+            await step()
+        except Unavailable:
+            return False
+        except Refused as error:
+            if error.condition not in self._passing:
+                raise
+            self._report(error)
+            self._setbacks += 1
+            await self._pause()
+            return False
+        return True
 
     def _stopping(self) -> bool:
         return self._interrupted or self._told_to_stop()
@@ -143,8 +157,9 @@ class Worker:
         self._setbacks = 0
         return True
 
-    async def _subscribe(self, job: Job) -> None:
-        await job.session.subscribe(self._source, job.deadline(None, self._stopping), request=1)
+    async def _subscribe(self, job: Job, request: int = 1) -> None:
+        await job.session.subscribe(self._source, job.deadline(None, self._stopping), request)
+        job.session.when_idle = partial(_report_loss, self._source)
         self._passing = ENVIRONMENTAL - {UNAUTHORIZED}  # a missing queue is no longer a typo, and may come back
 
     async def _receive(self, job: Job) -> tuple[TransactionState, Message | None]:
@@ -229,3 +244,9 @@ class Worker:
 
     def _report(self, error: Exception) -> None:
         log.warning("consuming %r: %s", self._source.address, error)
+
+
+def _report_loss(source: Source, session: Session) -> None:
+    """Log from the session's routine, because a handler that hangs would never pass the line on."""
+    if session.connection and (why := session.connection.new_loss(source)):
+        log.warning("consuming %r: the node has taken back the message of a running handler: %s", source.address, why)

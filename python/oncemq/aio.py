@@ -32,7 +32,6 @@ from ._settings import Settings, read_settings
 from ._sigterm_tasks import stop_on_sigterm
 from ._transaction import TransactionCore
 from ._transaction_state import TransactionState, rolled_back
-from ._unread import TaskResult
 
 __all__ = ["Client", "Transaction", "connect"]
 
@@ -51,6 +50,8 @@ def connect(
     allow_cleartext: bool = False,
     timeout: float = 30,
     datetimes: bool = False,
+    name: str | None = None,
+    heartbeat: float | None = None,
     max_in_flight: int = 32,
     heartbeat_thread: bool = True,
 ) -> "Client":
@@ -62,7 +63,9 @@ def connect(
     Once a client receives, one thread for the whole process sends the heartbeats that a blocked loop would miss. With
     heartbeat_thread=False there is none, and blocking the loop for the node's idle-timeout counts as a crash.
     """
-    settings = read_settings(urls, user, password, ca_file, tls, token, plain, allow_cleartext, datetimes)
+    settings = read_settings(
+        urls, user, password, ca_file, tls, token, plain, allow_cleartext, datetimes, name, heartbeat
+    )
     return Client(replace(settings, heartbeat_thread=heartbeat_thread), timeout, max_in_flight)
 
 
@@ -119,17 +122,18 @@ class Client:
         subscription: str | None = None,
         concurrency: int = 1,
         prefetch: int = 1,
+        on_subscribed: Callable[[], object] | None = None,
     ) -> None:
         """Await handler(tx, message) for each message, in concurrency tasks, until stop or SIGTERM.
 
         Cancelling it cancels the running handlers, whose messages go back with no failure counted. If the main task
-        still waits for the same thing 5 s after SIGTERM has ended consume, that signal ends the process.
+        still waits at the same line 5 s after SIGTERM has ended consume, that signal ends the process.
+
+        on_subscribed may be a plain or an async function.
         """
         source = Source(address, selector, subscription)
         check_handler(handler, awaited=True)
-        workers = WorkerGroup(
-            self._core, source, lambda tx, message: partial(_call, handler, tx, message), concurrency, prefetch
-        )
+        workers = WorkerGroup(self._core, source, partial(_bind, handler), concurrency, prefetch, on_subscribed)
         with stop_on_sigterm(self.stop):
             await _run_in_tasks(workers, concurrency)
 
@@ -150,6 +154,10 @@ class Client:
         self.stop()
         while self._core.pool.close():
             await asyncio.sleep(0.005)
+
+
+def _bind(handler: Handler, tx: TransactionCore, message: Message) -> Callable[[], object]:
+    return partial(_call, handler, tx, message)
 
 
 async def _call(handler: Handler, tx: TransactionCore, message: Message) -> object:
@@ -212,7 +220,6 @@ class Transaction:
         """Use Client.transaction instead."""
         self._core = core
         self._rollback_wanted = False
-        self._task_results: list[TaskResult] = []
 
     @property
     def id(self) -> str | None:
@@ -223,8 +230,7 @@ class Transaction:
         return self
 
     async def __aexit__(self, kind: object, error: BaseException | None, traceback: TracebackType | None) -> None:
-        if error is None or self._rollback_wanted:
-            await self._roll_back_if_due()
+        await self._roll_back_if_due()
         await self._core.leave(error)
 
     def send(
@@ -242,7 +248,10 @@ class Transaction:
     async def receive(
         self, address: str, *, timeout: float | None = None, selector: str | None = None
     ) -> Message | None:
-        """Return a queue's next message, or None after timeout seconds. A cancelled call takes no message."""
+        """Return a queue's next message, or None after timeout seconds. A cancelled call takes no message.
+
+        Once the call has returned a message, the commit consumes it, even if nobody takes the result of its task.
+        """
         return next(iter(await self.receive_batch(address, 1, timeout=timeout, selector=selector)), None)
 
     async def receive_batch(
@@ -251,11 +260,7 @@ class Transaction:
         """Wait for one message as receive does, and return it with those that are there too, up to max_messages."""
         ticket = object()
         try:
-            messages = await self._core.receive(ticket, address, max_messages, timeout, selector)
-            task = asyncio.current_task()
-            if messages and task and getattr(task.get_coro(), "cr_code", None) in _RECEIVES:
-                self._task_results.append(TaskResult(task, messages))
-            return messages
+            return await self._core.receive(ticket, address, max_messages, timeout, selector)
         except BaseException:
             await self._core.undo_receive(ticket)
             raise
@@ -279,12 +284,6 @@ class Transaction:
     async def _roll_back_if_due(self) -> None:
         if self._rollback_wanted and not self._core.state.ending:
             await self._core.rollback()
-        if self._task_results and not self._core.state.ending and any(map(TaskResult.abandoned, self._task_results)):
-            why = "a task has received a message that the program has not read: use the timeout of receive instead"
-            await self._core.abort(None, rolled_back(why))
-
-
-_RECEIVES = (Transaction.receive.__code__, Transaction.receive_batch.__code__)
 
 
 async def _sent() -> None:

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import inspect
 import itertools
+import os
 import signal
 import socket
 import threading
@@ -127,64 +128,17 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
             self.assertTrue(task.cancelled() or task.result() is None)
         self.assertEqual(await self.take_all(), ["x"])
 
-    async def receive_late(self, tx):
-        """Return a task that has received a message after the wait for it timed out."""
-        task = asyncio.create_task(tx.receive(self.queue))
-        await asyncio.wait([task], timeout=0)
-        await self.client.send(self.queue, "x")
-        while not task.done():
-            await asyncio.sleep(0)
-        return task
-
-    async def test_late_message_of_a_task_is_consumed_only_if_it_is_read(self):
-        with self.assertRaisesRegex(oncemq.RolledBack, "has not read"):
-            async with self.client.transaction() as tx:
-                await self.receive_late(tx)
-        self.assertEqual(await self.take_all(), ["x"])
-        async with self.client.transaction() as tx:
-            task = await self.receive_late(tx)
-            self.assertEqual(await task, oncemq.Message("x"))
-            self.assertIs(type(task.result()), oncemq.Message)
-        self.assertEqual(cluster.depth(self.queue), 0)
-
-    async def test_message_that_a_timed_out_gather_discards_is_not_consumed(self):
-        await self.client.send(self.queue, "x")
-        tx = self.client.transaction()
-        first = asyncio.create_task(tx.receive(self.queue))
-        both = asyncio.gather(first, tx.receive(self.queue))
-        await asyncio.wait([first])
-        with self.assertRaises(TimeoutError):
-            await asyncio.wait_for(both, 0)
-        with self.assertRaisesRegex(oncemq.RolledBack, "has not read"):
-            await tx.commit()
-        self.assertEqual(await self.take_all(), ["x"])
-
-    async def test_message_that_is_ignored_after_wait_is_not_consumed(self):
-        await self.client.send(self.queue, "x")
-        with self.assertRaisesRegex(oncemq.RolledBack, "has not read"):
-            async with self.client.transaction() as tx:
-                await asyncio.wait([asyncio.create_task(tx.receive(self.queue))])
-        self.assertEqual(await self.take_all(), ["x"])
-
-    async def test_message_that_a_clean_up_discards_is_not_consumed(self):
-        for wrap in (asyncio.create_task, asyncio.shield, asyncio.gather):
-            await self.client.send(self.queue, "x")
-            with self.assertRaisesRegex(oncemq.RolledBack, "has not read"):
-                async with self.client.transaction() as tx:
-                    late = wrap(tx.receive(self.queue))
-                    await asyncio.wait([late])
-                    if not late.done():
-                        late.cancel()
-                    await late
-            self.assertEqual(await self.take_all(), ["x"])
-
     async def test_message_that_is_taken_from_its_task_is_consumed_unread(self):
         async def take_and_cancel(task):
             await asyncio.wait([task])
             task.result()
             task.cancel()
 
-        for take in (lambda task: task, asyncio.gather, asyncio.shield, take_and_cancel):
+        async def await_when_done(task):
+            await asyncio.wait([task])
+            await task
+
+        for take in (lambda task: task, asyncio.gather, asyncio.shield, take_and_cancel, await_when_done):
             await self.client.send(self.queue, "x")
             async with self.client.transaction() as tx:
                 await take(asyncio.create_task(tx.receive(self.queue)))
@@ -329,7 +283,7 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
         del tx
         self.assertEqual(await self.take_all(), ["x"])
 
-    async def exit_code_after_sigterm(self, main):
+    async def exit_code_after_sigterm(self, main, run="asyncio.run(main())"):
         await self.client.send(self.queue, "x")
         program = f"""import asyncio, signal, oncemq.aio
 oncemq._sigterm_tasks.GRACE = 0.01
@@ -339,7 +293,7 @@ async def main():
     async with oncemq.aio.connect(sys.argv[1]) as client:
         worker = asyncio.create_task(client.consume(sys.argv[2], handle))
         {main}
-asyncio.run(main())"""
+{run}"""
         code = nodes.python(self.addCleanup, program, cluster.urls, self.queue).wait(WAIT)
         self.assertEqual(cluster.depth(self.queue), 0)
         return code
@@ -351,6 +305,18 @@ asyncio.run(main())"""
     async def test_sigterm_lets_a_program_that_waits_for_its_worker_clean_up(self):
         main = "await asyncio.gather(worker); await asyncio.sleep(0.3)"
         self.assertEqual(await self.exit_code_after_sigterm(main), 0)
+
+    async def test_sigterm_in_a_loop_without_a_main_task_ends_only_a_program_that_has_not_moved_on(self):
+        run = "loop = asyncio.new_event_loop()\ntask = loop.create_task(main())\nloop.run_forever()"
+        self.assertEqual(await self.exit_code_after_sigterm("await asyncio.Event().wait()", run), -signal.SIGTERM)
+        main = "await worker; await asyncio.sleep(0.3); await client.close(); loop.stop()"
+        self.assertEqual(await self.exit_code_after_sigterm(main, run), 0)
+
+    async def test_sigterm_only_stops_the_worker_of_a_program_for_0_5(self):
+        self.enterContext(mock.patch.dict(os.environ, ONCEMQ_COMPAT="0.5"))
+        main = "await asyncio.create_task(clean_up_after(worker))"
+        run = "async def clean_up_after(worker): await worker; await asyncio.sleep(0.3)\nasyncio.run(main())"
+        self.assertEqual(await self.exit_code_after_sigterm(main, run), 0)
 
     async def test_sigterm_stops_the_workers_of_every_client(self):
         async def handle(tx, message):

@@ -81,6 +81,13 @@ with oncemq.connect(sys.argv[1]) as client:
         self.client.consume(self.queue, functools.wraps(handle)(lambda tx, m: asyncio.run(handle(tx, m, self.out))))
         self.assertEqual(self.take(self.out).body, "x")
 
+    def test_decorator_that_takes_any_arguments_may_add_its_own(self):
+        def handle(tx, message, client):
+            client.stop()
+
+        self.client.consume(self.queue, functools.wraps(handle)(lambda *arguments: handle(*arguments, self.client)))
+        self.assertEqual(cluster.depth(self.queue), 0)
+
     def test_exception_that_is_false_and_has_no_text_rolls_back(self):
         class Errors(Exception):
             def __len__(self):

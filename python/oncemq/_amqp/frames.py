@@ -55,6 +55,8 @@ class Condition(NamedTuple):
     name: str
     description: str
     cause: str = ""
+    full_address: str = ""
+    """The address of a send that it was too full for. Nodes before v0.7.0 name it only in the description."""
 
 
 def uint(number: int) -> bytes:
@@ -113,8 +115,10 @@ def condition(error: object, default: Condition) -> Condition:
     if error is None:
         return default
     symbol, description, info = unpack(error)[1][:3]
-    cause = expect(info, dict, {}).get("cause", "")
-    return Condition(str(expect(symbol, str)), expect(description, str, symbol), str(cause))
+    info = expect(info, dict, {})
+    cause = str(info.get("cause", ""))
+    full_address = str(info.get("oncemq:full", ""))
+    return Condition(str(expect(symbol, str)), expect(description, str, symbol), cause, full_address)
 
 
 class FrameReader:

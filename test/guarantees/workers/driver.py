@@ -10,7 +10,8 @@ import signal
 import sys
 import threading
 import time
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 import oncemq
 from oncemq import _channel
@@ -48,8 +49,13 @@ def outcome_of(tx: oncemq.Transaction) -> str:
     return "committed"
 
 
+def seconds(settings: dict[str, str], name: str) -> float | None:
+    """Return a setting that is given in ms, or None if it is absent or 0."""
+    return int(settings.get(name, 0)) / 1000 or None
+
+
 class Worker:
-    """One consume command."""
+    """One consume or produce command."""
 
     connect = staticmethod(oncemq.connect)
 
@@ -57,9 +63,14 @@ class Worker:
         self.settings = settings
         self.steps: dict[str, queue.SimpleQueue[list[str]]] = {}
         self.transactions: dict[str, oncemq.Transaction] = {}
-        _channel.SILENCE = int(settings.get("silence", 0)) / 1000 or SILENCE  # connect has no such option
+        _channel.SILENCE = seconds(settings, "silence") or SILENCE  # connect has no such option
         self.client = self.connect(
-            "amqp://" + settings["nodes"], user=settings.get("user"), password=settings.get("password")
+            "amqp://" + settings["nodes"],
+            user=settings.get("user"),
+            password=settings.get("password"),
+            name=settings.get("name"),
+            heartbeat=seconds(settings, "heartbeat"),
+            timeout=seconds(settings, "timeout") or 30,
         )
         self.stop_client = self.client.stop
         self.client.stop = self.stop  # shows when the client has noticed SIGTERM
@@ -85,7 +96,19 @@ class Worker:
         get = self.settings.get
         handler = getattr(self, get("handler", "handle"))
         options = {"selector": get("selector"), "subscription": get("subscription"), "concurrency": int(get("workers"))}
-        return self.client.consume(get("from"), handler, **options)
+        address = "topic://" + get("from") if get("listen") == "true" else get("from")
+        return self.client.consume(address, handler, on_subscribed=lambda: say("subscribed"), **options)
+
+    def targets(self) -> list[str]:
+        return [f"{self.settings['to']}{number}" for number in range(int(self.settings["count"]))]
+
+    def produce(self) -> None:
+        targets = self.targets()
+        with self.client, ThreadPoolExecutor(len(targets)) as threads:
+            list(threads.map(self.client.send, targets, itertools.repeat("text")))
+
+    def is_connected(self) -> bool:
+        return self.client.is_connected()
 
     def generator(self, tx: oncemq.Transaction, message: oncemq.Message) -> Iterator[None]:
         yield self.handle(tx, message)
@@ -103,7 +126,8 @@ class Worker:
         attempt = str(next(numbers))
         self.steps[attempt] = steps
         self.transactions[attempt] = tx
-        say("handling", attempt, message.body.split()[0], message.delivery_count, str(message.redelivered).lower())
+        order = message.properties["order"] if "order" in message.properties else message.body.split()[0]
+        say("handling", attempt, order, message.delivery_count, str(message.redelivered).lower())
         return attempt
 
     def handle(self, tx: oncemq.Transaction, message: oncemq.Message) -> None:
@@ -163,17 +187,19 @@ def do_without_client(attempt: str, words: list[str]) -> None:
             raise ERRORS[step](*text)
 
 
-def read_commands(kind: type[Worker], workers: queue.SimpleQueue[Worker | None]) -> None:
+def read_commands(kind: type[Worker], tasks: queue.SimpleQueue[Callable[[], None] | None]) -> None:
     # A forked child closes sys.stdin, and would wait for ever for the lock that this thread holds.
     with open(os.dup(0), "rb", buffering=0) as lines:
         for line in lines:
             match line.decode().split():
-                case ["consume", *settings]:
+                case ["consume" | "produce" as command, *settings]:
                     try:
                         worker = kind(dict(setting.split("=", 1) for setting in settings))
-                        workers.put(worker)
+                        tasks.put(worker.run if command == "consume" else worker.produce)
                     except oncemq.Error as error:
                         say("stopped", repr(error))
+                case ["connected"]:
+                    say("connected", str(worker.is_connected()).lower())
                 case ["stop"]:
                     worker.stop()
                 case ["interrupt"]:
@@ -182,16 +208,16 @@ def read_commands(kind: type[Worker], workers: queue.SimpleQueue[Worker | None])
                     worker.send_late(*words)
                 case [attempt, *step]:
                     worker.give_step(attempt, step)
-    workers.put(None)
+    tasks.put(None)
 
 
 def main(kind: type[Worker]) -> None:
     logging.getLogger("oncemq").addHandler(Reporter())
-    workers: queue.SimpleQueue[Worker | None] = queue.SimpleQueue()
-    threading.Thread(target=read_commands, args=[kind, workers], daemon=True).start()
-    while worker := workers.get():
+    tasks: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
+    threading.Thread(target=read_commands, args=[kind, tasks], daemon=True).start()
+    while task := tasks.get():
         try:
-            worker.run()
+            task()
             say("stopped")
         except (oncemq.Error, TypeError) as error:
             say("stopped", repr(error))

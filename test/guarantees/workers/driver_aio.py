@@ -39,6 +39,16 @@ class Worker(driver.Worker):
             for attempt, tx in self.transactions.items():
                 say("outcome", attempt, await outcome_of(tx))
 
+    def produce(self) -> None:
+        asyncio.run(self.send_all())
+
+    async def send_all(self) -> None:
+        async with self.client:
+            await asyncio.gather(*(self.client.send(target, "text") for target in self.targets()))
+
+    def is_connected(self) -> bool:
+        return asyncio.run_coroutine_threadsafe(self.client.is_connected(), self.loop).result()
+
     async def unawaited(self, tx: oncemq.aio.Transaction, message: oncemq.Message) -> object:
         return self.handle(tx, message)
 
