@@ -13,14 +13,11 @@ import { Sender } from "./sender.js";
 import type { Result } from "./session.js";
 import { type ConnectOptions, readSettings } from "./settings.js";
 import { type Transaction, Work } from "./transaction.js";
-import { Worker } from "./worker.js";
+import { type Handler, Worker } from "./worker.js";
 
 export type Outcome = "committed" | "rolled back";
 
 export interface SendOptions extends MessageFields, WaitOptions {}
-
-/** Handles one message. It may be async, and must await all of its work. */
-export type Handler<Body = unknown> = (tx: Transaction, message: Message<Body>) => unknown;
 
 export interface ConsumeOptions {
   /** How many handlers run at once, each with a connection of its own; 1 by default. */
@@ -29,8 +26,13 @@ export interface ConsumeOptions {
   selector?: string;
   /** For a topic, the name of a durable subscription, which its consumers share. */
   subscription?: string;
-  /** With false, a topic needs no subscription, and its waiting messages end with the connection. */
+  /**
+   * With false, a topic needs no subscription, and its waiting messages end with the connection. A new name then
+   * becomes a topic.
+   */
   durable?: boolean;
+  /** Called once, when all handlers have subscribed. Its error goes to onError. */
+  onSubscribed?: () => unknown;
   /** Stops this call as Client.stop does. */
   signal?: AbortSignal;
 }
@@ -65,6 +67,11 @@ export class Client {
   constructor(pool: Pool) {
     this.#pool = pool;
     this.#replies = new Replies(pool);
+  }
+
+  /** Whether it has a connection to a node now. Without one, it connects again by itself. */
+  get connected(): boolean {
+    return this.#pool.isConnected();
   }
 
   /**
@@ -131,16 +138,18 @@ export class Client {
   consume<Body = unknown>(address: string, handler: Handler<Body>, options: ConsumeOptions = {}): Promise<void> {
     return this.#run(async () => {
       checkAddress(address);
-      checkOptions(options, ["concurrency", "selector", "subscription", "durable", "signal"]);
-      const { concurrency = 1, selector, subscription, durable = true, signal } = options;
+      checkOptions(options, ["concurrency", "selector", "subscription", "durable", "onSubscribed", "signal"]);
+      const { concurrency = 1, selector, subscription, durable = true, onSubscribed = () => {}, signal } = options;
       if (subscription && !durable) throw new TypeError("a subscription with a name is always durable");
       if (typeof handler !== "function" || handler.length > 2) {
         throw new TypeError("the handler must be a function of (tx, message). It gets no callback, but may be async");
       }
+      if (typeof onSubscribed !== "function") throw new TypeError("onSubscribed must be a function");
       if (!Number.isInteger(concurrency) || concurrency < 1) throw new RangeError("concurrency must be 1 or more");
       const stopping = new Deadline(Infinity, signal, this.#stopping);
       const handle: Handler = (tx, message) => callFor(this, () => handler(tx, message as Message<Body>));
-      const task = { source: { address, selector, subscription }, handler: handle, concurrency, durable, stopping };
+      const source = { address, selector, subscription };
+      const task = { source, handler: handle, concurrency, durable, stopping, onSubscribed, subscribed: 0 };
       const workers = Array.from({ length: concurrency }, () => new Worker(this.#pool, task).run());
       try {
         await Promise.all(workers);
@@ -179,7 +188,7 @@ export class Client {
   /** Returns the queue for the reply. That ends with its connection, so a repeat of the request needs another. */
   async #storeRequest(address: string, request: Message, deadline: Deadline): Promise<ReplyQueue> {
     for (;;) {
-      const queue = await deadline.race(this.#replies.queue()).catch((error) => {
+      const queue = await this.#replies.queue(deadline).catch((error) => {
         throw rolledBack(this.#pool.explain(error));
       });
       const ttl = request.ttl ?? Math.min(Math.max(deadline.left(), 1), MAX_TTL);

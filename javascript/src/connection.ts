@@ -6,8 +6,7 @@ import type { Node, Settings } from "./settings.js";
 import { Socket } from "./socket.js";
 
 const TICK_MS = 500;
-/** The node waits for two of the client's heart-beats, so a handler can block the event loop for this long. */
-const HEARTBEAT_MS = 20_000;
+const MAX_NAME = 255; // a node keeps no more
 const ESCAPES: Record<string, string> = { "\\": "\\\\", "\r": "\\r", "\n": "\\n", ":": "\\c" };
 
 /** The scheme, the port, a certificate or the node's version is wrong. Another node may do better. */
@@ -45,17 +44,18 @@ export class Connection {
     this.stomp = new Client({
       webSocketFactory: () => this.#socket,
       stompVersions: new Versions([Versions.V1_2]),
-      connectHeaders,
+      connectHeaders: { ...connectHeaders, ...settings.name && { "oncemq-name": settings.name.slice(0, MAX_NAME) } },
       reconnectDelay: 0,
       heartbeatIncoming: 2 * TICK_MS, // a node sends twice as often as it is asked to
-      heartbeatOutgoing: HEARTBEAT_MS,
+      heartbeatOutgoing: settings.heartbeat,
       heartbeatToleranceMultiplier: Infinity, // see #watch
       onStompError: ({ headers }) => {
         if (headers["oncemq-outcome"] === "rolled-back") this.refusedCommit = headers["receipt-id"];
         const code = headers["oncemq-condition"];
         const destination = this.#addresses[Number(headers["oncemq-send"]) - 1];
+        const details = { destination, fullAddress: headers["oncemq-full"] };
         const text = String(headers.message).replaceAll("\\c", ":"); // stompjs reads no escapes before the login
-        this.abandon(code ? brokerError(text, code, destination) : new Misconfigured(`${node.url}: ${text}`));
+        this.abandon(code ? brokerError(text, code, details) : new Misconfigured(`${node.url}: ${text}`));
       },
     });
     this.ready = this.ended.race(new Promise((resolve) => {

@@ -13,7 +13,7 @@ export interface WaitOptions {
 export const LONGEST = 2 ** 31 - 1;
 
 // Each signal gets one listener, because Node.js warns of more than ten.
-const bySignal = new WeakMap<AbortSignal, Deadline>();
+const waitsBySignal = new WeakMap<AbortSignal, { waits: Set<() => void>; listener: () => void }>();
 
 /** Passes after a time, when one of its parents does, or when it is told to. Its owner must call release. */
 export class Deadline {
@@ -27,11 +27,11 @@ export class Deadline {
   constructor(ms = Infinity, ...parents: (AbortSignal | Deadline | undefined)[]) {
     checkMillis("timeout", ms);
     this.#at = performance.now() + ms;
-    for (const each of parents) {
-      if (!each) continue;
-      const parent = each instanceof Deadline ? each : deadlineOf(each);
-      this.#at = Math.min(this.#at, parent.#at);
-      this.#undo.push(parent.onPassed(() => this.pass(parent.reason)));
+    for (const parent of parents) {
+      if (parent instanceof Deadline) this.#at = Math.min(this.#at, parent.#at);
+      if (!parent || this.passed) continue;
+      const follow = () => this.pass(parent.reason);
+      this.#undo.push(parent instanceof Deadline ? parent.onPassed(follow) : onAbort(parent, follow));
     }
     this.passIn(ms);
   }
@@ -70,9 +70,9 @@ export class Deadline {
     });
   }
 
-  /** Waits for that many ms, or until it passes. */
-  sleep(ms: number): Promise<void> {
-    return new Promise((resolve) => new Deadline(ms, this).onPassed(resolve));
+  /** Waits for that many ms, or until this deadline or the other passes. */
+  sleep(ms: number, other?: Deadline): Promise<void> {
+    return new Promise((resolve) => new Deadline(ms, this, other).onPassed(resolve));
   }
 
   /** Runs work, and then releases the deadline. */
@@ -90,14 +90,23 @@ export class Deadline {
   }
 }
 
-function deadlineOf(signal: AbortSignal): Deadline {
-  const known = bySignal.get(signal);
-  if (known) return known;
-  const deadline = new Deadline();
-  if (signal.aborted) deadline.pass(signal.reason);
-  signal.addEventListener("abort", () => deadline.pass(signal.reason), { once: true });
-  bySignal.set(signal, deadline);
-  return deadline;
+/** Does for a signal what onPassed does for a deadline. */
+function onAbort(signal: AbortSignal, end: () => void): () => void {
+  if (signal.aborted) {
+    end();
+    return () => {};
+  }
+  const known = waitsBySignal.get(signal);
+  const waits = known?.waits ?? new Set();
+  const listener = known?.listener ?? (() => waits.forEach((each) => each()));
+  waitsBySignal.set(signal, { waits, listener });
+  if (waits.size === 0) signal.addEventListener("abort", listener);
+  waits.add(end);
+  return () => {
+    waits.delete(end);
+    // Node.js keeps a signal of AbortSignal.any or AbortSignal.timeout for as long as it has a listener.
+    if (waits.size === 0) signal.removeEventListener("abort", listener);
+  };
 }
 
 export function checkMillis(name: string, ms: number): void {

@@ -34,6 +34,8 @@ export class Refused extends OncemQError {
   override name = "Refused";
   /** @internal The address of the refused send, as the client wrote it. */
   declare destination?: string;
+  /** @internal The address that is full, by the broker's name for it. */
+  declare fullAddress?: string;
 }
 
 /** No node with a majority behind it answered in time. */
@@ -81,10 +83,10 @@ export class Reject extends OncemQError {
 }
 
 /** Returns the error for an ERROR frame, whose condition lacks the prefix that other clients see. */
-export function brokerError(text: string, code: string, destination?: string): Refused | Unavailable {
+export function brokerError(text: string, code: string, details: Partial<Refused>): Refused | Unavailable {
   const condition = OTHER_PREFIXES.find((each) => each.endsWith(`:${code}`)) ?? `amqp:${code}`;
   if ([FORCED, INTERNAL].includes(condition)) return lost(text);
-  return Object.assign(new Refused(text, { condition }), { destination });
+  return Object.assign(new Refused(text, { condition }), details);
 }
 
 /** Returns the error for a connection that has ended. Another node may do better. */
@@ -109,6 +111,11 @@ export function outcomeUnknown(id: string, cause: unknown): OutcomeUnknown {
 export function isBlameless(error: unknown): boolean {
   if ([RetryLater, Unavailable, OutcomeUnknown, NoReply].some((kind) => error instanceof kind)) return true;
   return error instanceof OncemQError && !(error instanceof Reject) && ENVIRONMENTAL.has(error.condition);
+}
+
+/** Returns whether the refusal of a login is for too many connections. */
+export function isOverLimit(error: unknown): boolean {
+  return error instanceof Refused && error.condition === FULL;
 }
 
 /** Returns the text of anything that a program can throw. */

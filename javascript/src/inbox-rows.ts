@@ -3,12 +3,13 @@
 // A message has two rows. Its ID row has the consumer's name and the ID, and is the lock of that ID. Its place row,
 // under another consumer, says where the message came from, and so tells apart the messages that share an ID.
 // docs/format describes all kinds of row.
+import type { Database } from "./database.js";
 import { Reject } from "./errors.js";
 import { digest, hashName, ONWARD } from "./decide.js";
-import { idOf, inboxId, type Origin } from "./identity.js";
-import type { Database } from "./inbox.js";
+import { idOf, inboxId } from "./identity.js";
 import { Lineage } from "./lineage.js";
 import { type Message, ORIGIN } from "./message.js";
+import type { Origin } from "./origin.js";
 
 /** From here on, handled_at marks work of Go or Python that was committed in part. */
 const UNFINISHED = 1n << 62n;
@@ -108,9 +109,14 @@ export class Entry {
       const [name] = step.split(".");
       const rows = await this.#lockWork(name);
       const hasGap: boolean = isFirst && isCut && !counts;
-      const followsGap = this.#replay && rows.has(`${name}.cut`);
-      if (followsGap || (hasGap && await this.#has(replayRow))) { // the replay may do the unknown steps again
-        throw this.#reject(`comes from work that the inbox lacks: ${ADVICE}`);
+      if (this.#replay && rows.has(`${name}.cut`)) {
+        const [, cut] = this.#workRow(`${name}.cut`);
+        throw this.#reject("replays work that the inbox lacks, but a later step was handled first: if this work is " +
+          `needed and will send the same messages as before, DELETE FROM ${this.table} WHERE id = '${cut}', and retry`);
+      }
+      if (hasGap && await this.#has(replayRow)) { // the replay may do the unknown steps again
+        throw this.#reject("comes from work that the inbox lacks: after a restore, retry once the replay is handled; " +
+          "otherwise send it again with a new ID");
       }
       counts ||= rows.has(step);
       // An older row is left over from another message with the same ID.

@@ -1,33 +1,10 @@
 // An inbox in PostgreSQL, for a pool of the package pg.
+import { type Database, type DatabasePool, guarded, type InboxConnection } from "./database.js";
 import { BadHandler, checkOptions, checkResult, describe, Reject, RetryLater } from "./errors.js";
 import { consumerKeys, Entry } from "./inbox-rows.js";
 import type { Message } from "./message.js";
 import { isTransient } from "./sql-errors.js";
 import { type Transaction, Work } from "./transaction.js";
-
-/** The connection that an inbox's function gets. Its query is that of pg. */
-export interface Database {
-  // eslint-disable-next-line @typescript-eslint/no-explicit-any -- as in the types of pg
-  query<Row = any>(query: string | { text: string; name?: string; values?: unknown[] }, values?: unknown[]):
-    Promise<{ rows: Row[]; rowCount: number | null; command: string }>;
-}
-
-interface PoolClient extends Database {
-  on(event: "error", listener: () => void): unknown;
-  off(event: "error", listener: () => void): unknown;
-  release(destroy: boolean): void;
-}
-
-/** What an inbox needs of a pg.Pool. */
-export interface DatabasePool extends Database {
-  readonly totalCount: number;
-  connect(): Promise<PoolClient>;
-}
-
-/** Comments, the three kinds of string, and quoted names. */
-const QUOTED = /--[^\r\n]*|\/\*.*?\*\/|\be'(?:[^'\\]|\\.|'')*'|'[^']*'|(?<![\w$])(\$(?!\d)\w*\$).*?\1|"[^"]*"/gis;
-/** A statement that ends a transaction. It may also follow what is left of a nested comment. */
-const ENDING = /(?:^|;|\*\/)\s*(commit|end|abort|prepare\s+transaction|rollback(?!\s+(\w+\s+)?to\b))\b/i;
 
 /** Stores each message's ID in the SQL transaction of its work, to recognize a redelivery. */
 export class Inbox {
@@ -61,7 +38,7 @@ export class Inbox {
    * before. An outage of the database counts no failure.
    */
   handler<Body = unknown>(
-    pool: DatabasePool, work: (db: Database, message: Message<Body>) => unknown,
+    pool: DatabasePool, work: (db: InboxConnection, message: Message<Body>) => unknown,
   ): (tx: Transaction, message: Message<Body>) => Promise<void> {
     if (pool?.totalCount === undefined || typeof work !== "function") {
       throw new TypeError("an inbox's handler needs a pg.Pool and a function");
@@ -80,7 +57,7 @@ export class Inbox {
     };
   }
 
-  async #once(db: Database, message: Message, work: (db: Database) => Promise<void>): Promise<void> {
+  async #once(db: Database, message: Message, work: (db: InboxConnection) => Promise<void>): Promise<void> {
     const entry = new Entry(db, this.#table, this.#consumer, message);
     if (!await entry.claim().catch(retryLater)) return;
     entry.origin.working = entry.note();
@@ -138,25 +115,5 @@ async function inTransaction(pool: DatabasePool, work: (db: Database) => Promise
   } finally {
     db.release(broken);
     db.off("error", onBroken);
-  }
-}
-
-/** Calls work with a connection on which no statement can run outside the transaction that has the inbox's rows. */
-async function guarded(db: Database, work: (db: Database) => Promise<void>): Promise<void> {
-  let refusal: Error | undefined;
-  const guard: Database = {
-    query(query, ...rest) {
-      const text = typeof query === "string" ? query : query.text;
-      if (ENDING.test(text.replace(QUOTED, " "))) {
-        refusal ??= new Error("an inbox's function must not commit or roll back: return or throw, or use a savepoint");
-      }
-      return refusal ? Promise.reject(refusal) : db.query(query, ...rest);
-    },
-  };
-  try {
-    await work(guard);
-    if (refusal) throw refusal; // the function has caught it
-  } finally {
-    refusal = new Error("the inbox's transaction has ended: its function must await all its work");
   }
 }

@@ -1,15 +1,16 @@
 // The client for OncemQ. docs/clients/javascript.md is its manual.
 export { Client, connect } from "./client.js";
-export type { ConsumeOptions, Handler, Outcome, SendOptions } from "./client.js";
+export type { ConsumeOptions, Outcome, SendOptions } from "./client.js";
+export type { Database, DatabasePool, InboxConnection } from "./database.js";
 export type { WaitOptions } from "./deadline.js";
 export {
   NoReply, OncemQError, OutcomeExpired, OutcomeUnknown, Refused, Reject, RetryLater, RolledBack, TransactionEnded,
   Unavailable,
 } from "./errors.js";
 export { Inbox } from "./inbox.js";
-export type { Database, DatabasePool } from "./inbox.js";
 export { Message } from "./message.js";
 export type { DeadLetter, MessageFields, MessageId, Property } from "./message.js";
 export type { ConnectOptions } from "./settings.js";
 export type { ReceiveOptions, Transaction } from "./transaction.js";
 export { TypedNumber, UUID } from "./values.js";
+export type { Handler } from "./worker.js";

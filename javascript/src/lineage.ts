@@ -1,7 +1,7 @@
 // A database restore undoes work, but not the messages that it has sent. So such a message names that work in a note,
 // which docs/reference/amqp-extensions.md describes. Go and Python find the same values.
 import { digest, hashName, ONWARD } from "./decide.js";
-import type { Origin } from "./identity.js";
+import type { Origin } from "./origin.js";
 
 const MAX_STEPS = 32;
 const DIGITS = 16;

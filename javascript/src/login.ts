@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { Connection } from "./connection.js";
 import { Deadline } from "./deadline.js";
-import { describe, lost } from "./errors.js";
+import { describe, isOverLimit, lost } from "./errors.js";
 import type { Node, Settings } from "./settings.js";
 
 const TIMEOUT_MS = 10_000; // for the token source, and for showing a token
@@ -61,7 +61,13 @@ export class Login {
 
   async #show(node: Node, login: Record<string, string>, until: Deadline): Promise<void> {
     const second = new Connection(node, this.#settings, { ...login, "oncemq-client": `${randomName()}/1` }, TIMEOUT_MS);
-    await until.race(second.ready).finally(() => second.close(this.#settings.silence));
+    try {
+      await until.race(second.ready);
+    } catch (error) {
+      if (!isOverLimit(error)) throw error; // a node takes the token before it counts the connections
+    } finally {
+      await second.close(this.#settings.silence);
+    }
   }
 }
 

@@ -1,6 +1,6 @@
 // Messages.
 import { checkOptions } from "./errors.js";
-import type { Origin } from "./identity.js";
+import type { Origin } from "./origin.js";
 import type { TypedNumber, UUID } from "./values.js";
 
 export type Property = string | number | bigint | boolean | Uint8Array | Date | UUID | TypedNumber | null | undefined;
@@ -74,6 +74,20 @@ export class Message<Body = unknown> {
 export function asMessage(content: unknown, fields: MessageFields = {}): Message {
   if (typeof content !== "object" || content === null || !(ORIGIN in content)) return new Message(content, fields);
   checkOptions(fields, FIELDS);
+  warnOfUnknownKeys(content);
   const given = Object.entries(fields).filter(([, value]) => value !== undefined);
   return { ...(content as Message), ...Object.fromEntries(given) };
+}
+
+const MAX_QUIET_KEYS = 1000;
+/** The keys of a message, and those that have had their warning. */
+const quietKeys = new Set([...FIELDS, "body", "address", "deliveryCount", "redelivered", "userId", "deadLetter"]);
+
+function warnOfUnknownKeys(message: object): void {
+  for (const key of Object.keys(message)) {
+    if (quietKeys.has(key) || quietKeys.size >= MAX_QUIET_KEYS) continue;
+    quietKeys.add(key);
+    process.emitWarning(`oncemq: a message has no field ${JSON.stringify(key)}, so that is not sent: ` +
+      "put your data into its body or properties", { code: "ONCEMQ_UNKNOWN_FIELD" });
+  }
 }

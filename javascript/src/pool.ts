@@ -8,6 +8,7 @@ import type { Settings } from "./settings.js";
 
 const MAX_BORROWED = 32;
 const IDLE_MS = 60_000;
+const TICK_MS = 1000;
 
 /** A client's sessions. */
 export class Pool {
@@ -21,10 +22,19 @@ export class Pool {
   /** Why the latest logins have failed, or empty. */
   outage = "";
   readonly #all = new Set<Session>();
+  /** Those that have a place come last, in the order in which they were put back. */
   readonly #idle: { session: Session; since: number }[] = [];
+  /** The calls that wait to borrow. */
   readonly #waiting = new Set<() => void>();
-  readonly #sweeper = setInterval(() => this.#sweep(), IDLE_MS).unref();
+  /** The sessions that wait for a place within the user's connection limit. */
+  readonly #queue: { session: Session; turn: Deadline }[] = [];
+  /** It also keeps the process alive while no connection does. */
+  readonly #ticker = setInterval(() => this.#tick(), TICK_MS);
   #borrowed = 0;
+  /** When a login was last refused for that limit. */
+  #refusedAt = -Infinity;
+  /** It is false after a login that no call has asked for was refused. Repeats could lock the user out. */
+  #mayRestore = false;
 
   constructor(readonly settings: Settings) {
     this.login = new Login(settings);
@@ -41,6 +51,19 @@ export class Pool {
     return reason instanceof Unavailable && this.outage ? lost(`${reason.message}: ${this.outage}`) : reason;
   }
 
+  isConnected(): boolean {
+    return [...this.#all].some((session) => session.isConnected);
+  }
+
+  /** Notes that the node with that index has accepted a login. */
+  noteLogin(index: number): void {
+    this.preferred = index;
+    this.hasConnected = true;
+    this.outage = "";
+    this.#mayRestore = true;
+    this.#probe();
+  }
+
   /** Returns a session, which the caller must put back without subscriptions. */
   take(): Session {
     const session = this.#idle.pop()?.session ?? new Session(this);
@@ -48,8 +71,58 @@ export class Pool {
     return session;
   }
 
+  /** Takes a session for an unlimited time. */
+  keep(): Session {
+    const session = this.take();
+    session.isKept = true;
+    return session;
+  }
+
   putBack(session: Session): void {
-    this.#idle.push({ session, since: performance.now() });
+    const entry = { session, since: performance.now() };
+    session.isKept = false;
+    if (session.hasPlace) this.#idle.push(entry);
+    else this.#idle.unshift(entry);
+    this.#passOn();
+  }
+
+  /**
+   * At the user's connection limit, it waits until the session has an idle one's connection, until it may try a login,
+   * or until the deadline.
+   */
+  async awaitTurn(session: Session, deadline: Deadline, wasRefused: boolean): Promise<void> {
+    if (wasRefused) this.#refusedAt = performance.now();
+    if (this.#queue.length === 0 && performance.now() - this.#refusedAt > TICK_MS) return;
+    const entry = { session, turn: new Deadline(Infinity, deadline) };
+    if (wasRefused) this.#queue.unshift(entry); // it was at the front, or came before those that have not tried
+    else this.#queue.push(entry);
+    entry.turn.onPassed(() => this.#queue.splice(this.#queue.indexOf(entry), 1));
+    this.#passOn();
+    await entry.turn.sleep(Infinity);
+  }
+
+  /** Gives an idle connection to the first session that waits for one. */
+  #passOn(): void {
+    const spare = this.#idle.at(-1);
+    if (!spare?.session.hasPlace) return;
+    const next = this.#queue.find(({ session }) => !session.isKept || this.#mayKeepAnother());
+    if (!next) return;
+    next.session.tradeWith(spare.session);
+    this.#idle.pop();
+    this.#idle.unshift(spare);
+    next.turn.pass("it has a connection");
+    if (this.#queue.length === 0) this.outage = "";
+  }
+
+  /** A further worker must not take the last connection that the short calls have. */
+  #mayKeepAnother(): boolean {
+    const placed = [...this.#all].filter(({ hasPlace }) => hasPlace);
+    return placed.length === 1 || placed.filter(({ isKept }) => !isKept).length > 1;
+  }
+
+  /** Lets one session find out whether the limit has a free place. */
+  #probe(): void {
+    this.#queue[0]?.turn.pass("it may try a login");
   }
 
   /** Lends a session for a short call. Such calls take turns, so that a burst opens only so many connections. */
@@ -67,10 +140,11 @@ export class Pool {
     }
   }
 
-  /** Asks for an outcome, which is final. It throws Refused or OutcomeUnknown. */
-  async isCommitted(id: string, deadline: Deadline): Promise<boolean> {
+  /** Asks for a final outcome, on the caller's own session if it has one. It throws Refused or OutcomeUnknown. */
+  async isCommitted(id: string, deadline: Deadline, own?: Session): Promise<boolean> {
+    const ask = (session: Session) => session.isCommitted(id, deadline);
     try {
-      return await this.borrow(deadline, (session) => session.isCommitted(id, deadline));
+      return await (own ? ask(own) : this.borrow(deadline, ask));
     } catch (error) {
       throw error instanceof Refused ? error : outcomeUnknown(id, error);
     }
@@ -91,16 +165,37 @@ export class Pool {
     });
   }
 
+  #tick(): void {
+    this.#probe();
+    this.#sweep();
+    // A running call connects by itself.
+    if (this.#mayRestore && this.#idle.length === this.#all.size && !this.isConnected()) void this.#restore();
+  }
+
+  /** Closes unused connections but one. Near the limit it does so soon, because other processes may need them. */
   #sweep(): void {
-    while (this.#idle.length > 1 && performance.now() - this.#idle[0].since > IDLE_MS) {
-      const [{ session }] = this.#idle.splice(0, 1);
-      this.#all.delete(session);
-      void session.close();
+    const now = performance.now();
+    const idleMs = now - this.#refusedAt < IDLE_MS ? TICK_MS : IDLE_MS;
+    for (const entry of this.#idle.slice(0, -1)) {
+      if (now - entry.since <= idleMs) continue;
+      this.#idle.splice(this.#idle.indexOf(entry), 1);
+      this.#all.delete(entry.session);
+      void entry.session.close();
+    }
+  }
+
+  /** Connects an idle client again. A program that waits for Client.connected would otherwise wait for ever. */
+  async #restore(): Promise<void> {
+    this.#mayRestore = false;
+    try {
+      await this.borrow(this.closed, (session) => session.connect(this.closed));
+    } catch (error) {
+      if (error instanceof Refused) this.settings.onError(error);
     }
   }
 
   async close(): Promise<void> {
-    clearInterval(this.#sweeper);
+    clearInterval(this.#ticker);
     this.closed.pass(lost("the client is closed"));
     await Promise.all([...this.#all].map((session) => session.close()));
   }

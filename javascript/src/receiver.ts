@@ -13,6 +13,8 @@ export interface Source {
   address: string;
   selector?: string;
   subscription?: string;
+  /** Whether the address must be a topic, or become one. A subscription implies that. */
+  isTopic?: boolean;
 }
 
 /** A message that the client holds. */
@@ -48,9 +50,10 @@ export class Receiver {
   #wake = () => {};
 
   constructor(readonly connection: Connection, readonly source: Source, pool: Pool) {
-    const { address, selector = "", subscription } = source;
-    const shared = subscription && { "subscription-type": "MULTICAST", "x-queue-name": subscription, durable: "true" };
-    const headers = { id: this.#id, ack: "client-individual", selector, ...shared };
+    const { address, selector = "", subscription, isTopic = Boolean(subscription) } = source;
+    const kind = isTopic && { "subscription-type": "MULTICAST" };
+    const shared = subscription && { "x-queue-name": subscription, durable: "true" };
+    const headers = { id: this.#id, ack: "client-individual", selector, ...kind, ...shared };
     this.#pool = pool;
     this.ready = connection.subscribe(address, headers, (...frame) => this.#onMessage(...frame)).then((answer) => {
       this.isPrivate = answer.destination.startsWith("/topic/") && !subscription && !address.includes("::");

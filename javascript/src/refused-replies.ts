@@ -1,9 +1,16 @@
 // Requests whose reply address the broker refuses. The caller has chosen that address, so the refusal counts as a
 // failure of its request. Otherwise the request would come again for ever, and hold up all other callers.
 import { FULL, HELD_BACK, isBlameless, Refused, RolledBack } from "./errors.js";
-import type { Delivery } from "./receiver.js";
+import type { Message } from "./message.js";
 
 const REMEMBERED = 1000;
+
+/** The parts of a receiver's delivery that identify a request. */
+interface Delivery {
+  receiver: { source: { address: string; subscription?: string } };
+  headers: Record<string, string>;
+  message: Message;
+}
 
 /** Returns the failure to count for a request, if its reply address has caused an error that otherwise counts none. */
 export function replyFailure({ message: { replyTo } }: Delivery, error: unknown): Error | undefined {

@@ -1,11 +1,10 @@
 // The temporary queue in which a client gets the replies to all of its requests.
 import type { Connection } from "./connection.js";
-import type { Deadline } from "./deadline.js";
+import { Deadline } from "./deadline.js";
 import { describe, OncemQError } from "./errors.js";
 import type { Message } from "./message.js";
 import type { Pool } from "./pool.js";
 import { decode } from "./sections.js";
-import type { Session } from "./session.js";
 
 /** A temporary queue. It is deleted when its connection ends. */
 export interface ReplyQueue {
@@ -16,21 +15,30 @@ export interface ReplyQueue {
 export class Replies {
   /** The requests that wait, by correlation ID. Any other reply is late, and is dropped. */
   readonly waiting = new Map<unknown, (reply: Message) => void>();
-  #session?: Session;
-  #queue?: Promise<ReplyQueue>;
+  #current?: { queue: Promise<ReplyQueue>; settled: Deadline };
 
   constructor(readonly pool: Pool) {}
 
-  /** Returns the current queue. It tries until the client closes, or throws Refused. */
-  queue(): Promise<ReplyQueue> {
-    if (this.#queue) return this.#queue;
+  /** Returns the current queue. It throws Refused, or the deadline's reason. */
+  async queue(deadline: Deadline): Promise<ReplyQueue> {
+    this.#current ??= this.#start();
+    const { queue, settled } = this.#current;
+    // During an outage, the promise would keep every request that has ever waited for it.
+    await deadline.sleep(Infinity, settled);
+    if (deadline.passed) throw deadline.reason;
+    return queue;
+  }
+
+  #start(): { queue: Promise<ReplyQueue>; settled: Deadline } {
+    const session = this.pool.keep();
+    const settled = new Deadline();
     const forget = () => {
-      this.#queue = undefined;
+      this.#current = undefined;
+      this.pool.putBack(session);
     };
-    this.#session ??= this.pool.take();
-    this.#queue = this.#session.run(this.pool.closed, (connection) => this.#open(connection));
-    this.#queue.then(({ ended }) => ended.onPassed(forget), forget);
-    return this.#queue;
+    const queue = session.run(this.pool.closed, (connection) => this.#open(connection));
+    void queue.then(({ ended }) => ended.onPassed(forget), forget).then(() => settled.pass("the attempt has ended"));
+    return { queue, settled };
   }
 
   async #open(connection: Connection): Promise<ReplyQueue> {

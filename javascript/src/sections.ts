@@ -1,10 +1,12 @@
 // The conversion of messages to and from AMQP sections (AMQP 1.0, section 3.2).
-import { types } from "node:util";
+import { isDeepStrictEqual, types } from "node:util";
 import { isWildcard, nameOf } from "./decide.js";
-import { deathsOf, DUPLICATE_ID, idOf, newId, Origin, type Outgoing } from "./identity.js";
+import { DUPLICATE_ID, idOf, labelOf, newId, type Outgoing } from "./identity.js";
 import { type DeadLetter, Message, ORIGIN } from "./message.js";
+import { deathsOf, Origin } from "./origin.js";
 import {
-  decodeValue, isBytes, list, map, NULL, Reader, string, symbol, timestamp, TypedNumber, uint, ulong, UUID, Writer,
+  binary, decodeValue, entriesOf, isBytes, itemsOf, list, map, NULL, Reader, string, symbol, timestamp, TypedNumber,
+  uint, ulong, UUID, Writer,
 } from "./values.js";
 
 /** The limit on a message, and on the messages of a transaction together, in bytes. */
@@ -25,6 +27,11 @@ const BY_NAME = new Map<unknown, number>([
 const DURABLE = Buffer.of(0x41);
 const JMS_TYPE = "x-opt-jms-msg-type";
 const JMS_MAP = new TypedNumber("byte", 2);
+/** The annotations that say how to read a body. */
+const OF_BODY = /^x-opt-(jms-msg-type|oncemq-(core-type|core-large|surrogates))$/;
+/** The annotations that describe one send, or what the broker has done since. */
+const OF_JOURNEY = /^x-opt-(oncemq-|delivery-|history-|ORIG-|ACTUAL-EXPIRY$|jms-dest$)/;
+const REPLY_TO = 4; // its index among the properties
 
 /** Returns a message's sections. It throws TypeError or RangeError for a field that cannot be sent. */
 export function encode(out: Outgoing): Buffer {
@@ -72,8 +79,33 @@ function annotations({ message, trail }: Outgoing, writer: Writer): Buffer[] {
     "x-opt-oncemq-decimals": received?.["x-opt-oncemq-decimals"],
     [JMS_TYPE]: isJmsMap(message.body) && JMS_MAP, // or Qpid JMS makes an ObjectMessage of it
   }).filter(([, value]) => value);
-  if (entries.length === 0) return [];
-  return section(ANNOTATIONS, map(entries.flatMap(([name, value]) => [symbol(name), writer.value(value)])));
+  const all = keptAnnotations(message);
+  for (const [name, value] of entries) {
+    if (!all.has(name)) all.set(name, [symbol(name), writer.value(value)]);
+  }
+  return all.size === 0 ? [] : section(ANNOTATIONS, map([...all.values()].flat()));
+}
+
+/** Returns the encoded annotations of a received message that are still true of this copy. */
+function keptAnnotations(message: Message): Map<unknown, Buffer[]> {
+  const sections = message[ORIGIN]?.sections;
+  const isKept = (name: string) => {
+    if (name === "x-opt-jms-reply-to") return message.replyTo === decodeValue(receivedProperties(message)[REPLY_TO]);
+    return OF_BODY.test(name) ? hasReceivedBody(message) : !OF_JOURNEY.test(name);
+  };
+  return new Map([...entriesOf(sections?.get(ANNOTATIONS))].filter(([name]) => isKept(String(name))));
+}
+
+function receivedProperties(message: Message): (Buffer | undefined)[] {
+  return itemsOf(message[ORIGIN]?.sections.get(PROPERTIES));
+}
+
+function hasReceivedBody({ body, [ORIGIN]: origin }: Message): boolean {
+  return origin !== undefined && isDeepStrictEqual(body, decodeValue(bodyOf(origin.sections)));
+}
+
+function bodyOf(sections: Map<number, Buffer>): Buffer | undefined {
+  return sections.get(DATA) ?? sections.get(SEQUENCE) ?? sections.get(VALUE);
 }
 
 function isJmsMap(value: unknown): boolean {
@@ -89,6 +121,10 @@ function isScalar(value: unknown): boolean {
 function properties({ message, to }: Outgoing): Buffer[] {
   const created = message.timestamp ?? new Date();
   if (!types.isDate(created)) throw new TypeError("timestamp must be a Date");
+  // Message has no fields for four of these. Each stays unless the program has changed what it belongs to.
+  const [, , , , replyTo, , , encoding = NULL, expiry = NULL, , group, sequence = NULL, replyGroup = NULL] =
+    receivedProperties(message);
+  const [, , receivedTtl] = itemsOf(message[ORIGIN]?.sections.get(HEADER));
   return section(PROPERTIES, list([
     id(message.id ?? newId()),
     NULL, // user-id
@@ -97,10 +133,12 @@ function properties({ message, to }: Outgoing): Buffer[] {
     text("replyTo", message.replyTo),
     id(message.correlationId),
     text("contentType", message.contentType, symbol),
-    NULL, // content-encoding
-    NULL, // absolute-expiry-time
+    decodeValue(encoding) && hasReceivedBody(message) ? encoding : NULL,
+    message.ttl === undefined && !decodeValue(receivedTtl) ? expiry : NULL,
     timestamp(created),
     text("groupId", message.groupId),
+    (message.groupId ?? null) === decodeValue(group) ? sequence : NULL,
+    (message.replyTo ?? null) === decodeValue(replyTo) ? replyGroup : NULL,
   ]));
 }
 
@@ -123,14 +161,14 @@ function applicationProperties(message: Message, writer: Writer): Buffer[] {
 function body({ body, [ORIGIN]: origin }: Message, writer: Writer): Buffer[] {
   if (body === undefined) throw new TypeError("the body is undefined: pass null for a message without one");
   if (body === null) return [];
-  if (isBytes(body)) return section(DATA, writer.value(body));
+  if (isBytes(body)) return section(DATA, binary(body));
   const code = Array.isArray(body) && origin?.sections.has(SEQUENCE) ? SEQUENCE : VALUE;
   return section(code, writer.value(body, origin?.sections.get(code)));
 }
 
 /** Returns the message of a MESSAGE frame. source is its queue, or its topic, "::" and its subscription. */
 export function decode(headers: Record<string, string>, data: Buffer, source: string): Message {
-  const { sections, content } = split(data);
+  const sections = split(data);
   const [, priority, ttl] = (decodeValue(sections.get(HEADER)) ?? []) as (number | null)[];
   const [id, userId, to, subject, replyTo, correlationId, contentType, , , created, groupId] =
     (decodeValue(sections.get(PROPERTIES)) ?? []) as unknown[];
@@ -149,28 +187,30 @@ export function decode(headers: Record<string, string>, data: Buffer, source: st
     userId: userId?.toString() || null,
     deadLetter: deadLetterOf(annotations),
   };
-  const message = new Message(content) as Message & Record<string, unknown>;
+  const message = new Message(decodeValue(bodyOf(sections))) as Message & Record<string, unknown>;
   for (const name in fields) {
     if (fields[name] !== null && fields[name] !== undefined) message[name] = fields[name];
   }
-  message[ORIGIN] = new Origin(message, source, BigInt(headers["oncemq-position"]), annotations, sections);
+  message[ORIGIN] = new Origin(labelOf(message), source, BigInt(headers["oncemq-position"]), annotations, sections);
   return message.address || isWildcard(source) ? message : Object.assign(message, { address: nameOf(source) });
 }
 
-/** Returns the encoded value of each section, and the decoded body. */
-function split(data: Buffer): { sections: Map<number, Buffer>; content: unknown } {
+/** Returns the encoded value of each section. The sections of the body become one. */
+function split(data: Buffer): Map<number, Buffer> {
   const sections = new Map<number, Buffer>();
-  const parts: unknown[] = [];
+  const parts: Buffer[] = [];
   const reader = new Reader(data);
   while (reader.at < data.length) {
     reader.at++; // the mark of a descriptor
     const descriptor = reader.value();
     const code = BY_NAME.get(descriptor) ?? Number(descriptor);
-    sections.set(code, reader.encoded());
-    if (code >= DATA && code <= VALUE) parts.push(decodeValue(sections.get(code)));
+    const value = reader.encoded();
+    sections.set(code, value);
+    if (code === DATA || code === SEQUENCE) parts.push(value);
   }
-  if (parts.length <= 1) return { sections, content: parts[0] ?? null };
-  return { sections, content: sections.has(DATA) ? Buffer.concat(parts as Buffer[]) : parts.flat() };
+  if (parts.length <= 1) return sections;
+  if (sections.has(DATA)) return sections.set(DATA, binary(Buffer.concat(parts.map(decodeValue) as Buffer[])));
+  return sections.set(SEQUENCE, list(parts.flatMap(itemsOf)));
 }
 
 function recordOf(encoded?: Buffer): Record<string, unknown> {

@@ -1,10 +1,12 @@
 // The address list, the credentials and the TLS settings of a client.
 import { readFileSync } from "node:fs";
 import type { ConnectionOptions } from "node:tls";
-import { checkMillis } from "./deadline.js";
+import { checkMillis, LONGEST } from "./deadline.js";
 import { checkOptions, OncemQError } from "./errors.js";
 
 export interface ConnectOptions {
+  /** What operators see in the list of connections. It need not be unique. */
+  name?: string;
   user?: string;
   password?: string;
   /**
@@ -22,6 +24,11 @@ export interface ConnectOptions {
   timeout?: number;
   /** The ms for which a node may send nothing before the client leaves it; 3,000 by default, and at least 1,000. */
   silence?: number;
+  /**
+   * The ms between the client's heartbeats; 20,000 by default, and at least 500. A node waits for two of them, so a
+   * handler can block the event loop for this long.
+   */
+  heartbeat?: number;
   /** Ends the wait of connect. It has no effect afterwards. */
   signal?: AbortSignal;
   /** Gets each error that the client recovers from, such as a failover or a handler's. The default prints it. */
@@ -39,11 +46,13 @@ export interface Settings extends ConnectOptions {
   nodes: Node[];
   timeout: number;
   silence: number;
+  heartbeat: number;
   onError: (error: Error) => void;
 }
 
 const OPTIONS = [
-  "user", "password", "token", "caFile", "tls", "allowCleartext", "timeout", "silence", "signal", "onError",
+  "user", "password", "token", "caFile", "tls", "allowCleartext", "timeout", "silence", "heartbeat", "signal",
+  "onError", "name",
 ];
 const PORTS = new Map([["stomp", 5672], ["stomps", 5671], ["ws", 80], ["wss", 443]]);
 const HOST = /^(\[[0-9a-f:.]+\]|[\w.-]+)(?::(\d+))?(\/[\w./~-]*)?$/i;
@@ -54,12 +63,18 @@ export function readSettings(urls: string | readonly string[], options: ConnectO
   checkOptions(options, OPTIONS);
   if (!urls?.length) throw new TypeError("give the address of at least one node");
   const { nodes, login, secure } = parse([urls].flat().join(","));
-  const [name, secret] = options.user ? [] : login.split(/:(.*)/s).map(decodeURIComponent);
-  const { token, caFile, timeout = 30_000, silence = 3000, onError = print } = options;
-  const user = options.user || name;
+  const [urlUser, secret] = options.user ? [] : login.split(/:(.*)/s).map(decodeURIComponent);
+  const { name, token, caFile, timeout = 30_000, silence = 3000, heartbeat = 20_000, onError = print } = options;
+  const user = options.user || urlUser;
   const password = secret || options.password;
   checkMillis("timeout", timeout);
   if (!(silence >= 1000)) throw new RangeError("silence must be a number of ms, from 1,000");
+  if (!Number.isInteger(heartbeat) || heartbeat < 500 || heartbeat > LONGEST) {
+    throw new RangeError(`heartbeat must be a whole number of ms, from 500 to ${LONGEST}`);
+  }
+  if (name !== undefined && (typeof name !== "string" || /[\r\n\0]/.test(name))) {
+    throw new TypeError("name must be a string without line breaks");
+  }
   if (token !== undefined && typeof token !== "function") throw new TypeError("token must be a function");
   if (token && (user || password)) throw new TypeError("give either a token source, or a user and a password");
   if (!user !== !password) throw new TypeError("give both a user and a password, or neither");
@@ -71,7 +86,7 @@ export function readSettings(urls: string | readonly string[], options: ConnectO
   const tls = secure ? { ...options.tls, ...(caFile && { ca: readFileSync(caFile) }) } : undefined;
   // A callback that throws must not break off a commit.
   const report = (error: Error) => void Promise.resolve(error).then(onError).catch(print);
-  return { nodes, user, password, token, tls, timeout, silence, onError: report };
+  return { nodes, name, user, password, token, tls, timeout, silence, heartbeat, onError: report };
 }
 
 function print(error: unknown): void {

@@ -34,7 +34,9 @@ export class Socket implements IStompSocket {
   /** onEnd may be called more than once. */
   constructor(node: Node, secure: tls.ConnectionOptions | undefined, onEnd: (error: Error) => void) {
     this.url = node.url;
-    this.#stream = open(node, secure);
+    this.#stream = open(node, secure, () => {
+      this.heard = true;
+    });
     this.#stream.on("data", (chunk: Buffer) => this.#read(chunk));
     this.#stream.on("error", onEnd);
     for (const event of ["end", "close"]) this.#stream.on(event, () => onEnd(new Error("the connection was lost")));
@@ -89,10 +91,14 @@ export class Socket implements IStompSocket {
   }
 }
 
-function open({ url, host, port }: Node, secure?: tls.ConnectionOptions): Duplex {
+/** A WebSocket passes on only whole messages, so it calls onBytes for their parts. */
+function open({ url, host, port }: Node, secure: tls.ConnectionOptions | undefined, onBytes: () => void): Duplex {
   if (url.startsWith("ws")) {
     const options = { ...secure, perMessageDeflate: false } as ClientOptions;
-    return createWebSocketStream(new WebSocket(url, "v12.stomp", options));
+    const webSocket = new WebSocket(url, "v12.stomp", options);
+    // An earlier listener could take bytes away from ws.
+    webSocket.once("upgrade", ({ socket }) => webSocket.once("open", () => socket.on("data", onBytes)));
+    return createWebSocketStream(webSocket);
   }
   const target = { host, port, autoSelectFamily: true };
   const servername = net.isIP(host) ? undefined : host;

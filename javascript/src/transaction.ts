@@ -247,6 +247,7 @@ export class Work implements Transaction {
     const connection = this.#received[0]?.receiver.connection;
     if (!connection || !this.#session) {
       if (this.#sends.length === 0) return "committed";
+      await this.#release(); // at the connection limit, the sender needs that session
       const { id, result } = await new Sender(this.#pool).add(this.#sends, deadline);
       this.id = id;
       return result;
@@ -273,12 +274,12 @@ export class Work implements Transaction {
   }
 
   /** Returns the result of a transaction that has ended. If that is unknown, it asks the broker. */
-  async askAgain(options: WaitOptions, until?: Deadline): Promise<Result> {
+  async askAgain(options: WaitOptions, until?: Deadline, session?: Session): Promise<Result> {
     const result = await this.finish();
     if (!(result instanceof OutcomeUnknown)) return result;
     const deadline = this.#pool.deadline(options, until);
     try {
-      const committed = await this.#pool.isCommitted(result.id, deadline);
+      const committed = await this.#pool.isCommitted(result.id, deadline, session);
       if (!committed) this.#parts.undo();
       this.#result = Promise.resolve(committed ? "committed" : rolledBack(result.cause));
       return await this.#result;
@@ -323,11 +324,17 @@ export class Work implements Transaction {
     await this.#receiving;
     const result = await decide();
     if (result instanceof RolledBack) this.#parts.undo();
-    const own = this.#receivers.splice(this.#job ? 1 : 0);
-    await Promise.all(own.map((receiver) => receiver.close(this.#pool.settings.silence)));
-    if (this.#session && !this.#job) this.#pool.putBack(this.#session);
+    await this.#release();
     this.#sends.length = 0;
     this.#received.length = 0;
     return result;
+  }
+
+  /** Gives up the receivers and the session, except those of its worker. */
+  async #release(): Promise<void> {
+    const own = this.#receivers.splice(this.#job ? 1 : 0);
+    await Promise.all(own.map((receiver) => receiver.close(this.#pool.settings.silence)));
+    if (this.#session && !this.#job) this.#pool.putBack(this.#session);
+    this.#session = undefined;
   }
 }

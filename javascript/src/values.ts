@@ -2,6 +2,7 @@
 import { isDeepStrictEqual, types } from "node:util";
 
 const MAX_DEPTH = 32; // the broker's limit
+const SHORT_TEXT = 64; // up to this length, a loop is faster than the native calls of Buffer
 const DESCRIBED = 0x00;
 const BINARY = 0xb0;
 const STRING = 0xb1;
@@ -47,52 +48,154 @@ export class TypedNumber {
 /** Encodes the values of one message. It throws TypeError or RangeError for a value that would not arrive as it is. */
 export class Writer {
   hasDates = false;
+  /** All values share one buffer, because allocating costs far more than encoding. */
+  #out = Buffer.allocUnsafe(256);
+  #end = 0;
 
   /**
    * received is the encoded value that this one may have been made from. Its unchanged parts keep their bytes, and with
    * them the types that JavaScript cannot tell apart.
    */
-  value(value: unknown, received?: Buffer, depth = 0): Buffer {
-    if (received && isDeepStrictEqual(value, decodeValue(received))) return received;
-    if (value === null || value === undefined) return NULL;
-    if (typeof value === "string") return string(value);
-    if (typeof value === "boolean") return Buffer.of(value ? 0x41 : 0x42);
-    if (typeof value === "number") return number(Number.isSafeInteger(value) ? "long" : "double", value);
-    if (typeof value === "bigint") return value < 2n ** 63n ? long(0x81, value) : ulong(value);
-    if (value instanceof TypedNumber) return number(value.type, value.value);
-    if (value instanceof UUID) return Buffer.from(`98${value.text.replaceAll("-", "")}`, "hex");
-    if (isBytes(value)) return sized(BINARY, types.isUint8Array(value) ? value : new Uint8Array(value));
-    if (types.isDate(value)) {
-      this.hasDates = true;
-      return timestamp(value);
-    }
-    if (depth >= MAX_DEPTH) throw new RangeError(`the message has a value with more than ${MAX_DEPTH} levels`);
-    return this.#compound(value, received, depth + 1);
+  value(value: unknown, received?: Buffer): Buffer {
+    const start = this.#end;
+    this.#write(value, received, 0);
+    return this.#out.subarray(start, this.#end);
   }
 
-  #compound(value: { toJSON?: unknown }, received: Buffer | undefined, depth: number): Buffer {
-    if (Array.isArray(value)) {
-      const earlier = itemsOf(received);
-      return list(Array.from(value, (item, i) => this.value(item, earlier[i], depth)));
-    }
-    if (typeof value.toJSON === "function") return this.value(value.toJSON(), received, depth);
-    const kind = Object.prototype.toString.call(value).slice(8, -1);
-    if (kind !== "Object" && kind !== "Map") throw new TypeError(`a message cannot carry a value of the type ${kind}`);
-    const earlier = new Map(pairs(itemsOf(received)).map((pair) => [decodeValue(pair[0]), pair]));
-    const entries: [unknown, unknown][] = types.isMap(value) ? [...value] : Object.entries(value);
-    return map(entries.filter(([, item]) => item !== undefined).flatMap((entry) =>
-      entry.map((part, i) => this.value(part, earlier.get(entry[0])?.[i], depth))));
+  #write(value: unknown, received: Buffer | undefined, depth: number): void {
+    if (received && isDeepStrictEqual(value, decodeValue(received))) this.#append(received);
+    else if (typeof value === "string") this.#string(value);
+    else if (typeof value === "number") this.#number(value);
+    else if (typeof value === "boolean") this.#begin(value ? 0x41 : 0x42, 0);
+    else if (value === null || value === undefined) this.#begin(NULL[0], 0);
+    else if (Array.isArray(value) || isPlain(value)) this.#compound(value, received, depth + 1);
+    else if (typeof value === "bigint") this.#append(value < 2n ** 63n ? long(0x81, value) : ulong(value));
+    else if (value instanceof TypedNumber) this.#append(number(value.type, value.value));
+    else if (value instanceof UUID) this.#append(Buffer.from(`98${value.text.replaceAll("-", "")}`, "hex"));
+    else if (types.isDate(value)) this.#date(value);
+    else if (isBytes(value)) this.#append(binary(value));
+    else this.#compound(value, received, depth + 1);
   }
+
+  /** Writes a type's code, and returns where its content of that size goes. It may replace the buffer. */
+  #begin(code: number, size: number): number {
+    const start = this.#end;
+    this.#end += 1 + size;
+    if (this.#end > this.#out.length) {
+      const larger = Buffer.allocUnsafe(this.#end + start + 256);
+      this.#out.copy(larger, 0, 0, start);
+      this.#out = larger;
+    }
+    this.#out[start] = code;
+    return start + 1;
+  }
+
+  #append(encoded: Buffer): void {
+    const at = this.#begin(encoded[0], encoded.length - 1);
+    this.#out.set(encoded, at - 1);
+  }
+
+  #string(text: string): void {
+    if (text.length <= SHORT_TEXT && this.#ascii(text)) return;
+    checkText(text);
+    const size = Buffer.byteLength(text);
+    const width = size > 255 ? 4 : 1;
+    const at = this.#begin(width === 4 ? STRING : STRING & ~WIDE, width + size);
+    this.#out.writeUIntBE(size, at, width);
+    this.#out.write(text, at + width);
+  }
+
+  /** Writes a short string and returns true, unless it is not ASCII. */
+  #ascii(text: string): boolean {
+    const at = this.#begin(STRING & ~WIDE, 1 + text.length);
+    const out = this.#out;
+    out[at] = text.length;
+    for (let i = 0; i < text.length; i++) {
+      const unit = text.charCodeAt(i);
+      if (unit > 0x7f) {
+        this.#end = at - 1;
+        return false;
+      }
+      out[at + 1 + i] = unit;
+    }
+    return true;
+  }
+
+  #number(value: number): void {
+    const isWhole = Number.isSafeInteger(value);
+    const at = this.#begin(isWhole ? NUMBER_CODES.long : NUMBER_CODES.double, 8);
+    if (isWhole) {
+      this.#out.writeInt32BE(Math.floor(value / 2 ** 32), at);
+      this.#out.writeUInt32BE(value >>> 0, at + 4);
+    } else {
+      this.#out.writeDoubleBE(value, at);
+    }
+  }
+
+  #date(value: Date): void {
+    this.hasDates = true;
+    this.#append(timestamp(value));
+  }
+
+  #compound(value: object, received: Buffer | undefined, depth: number): void {
+    if (depth > MAX_DEPTH) throw new RangeError(`the message has a value with more than ${MAX_DEPTH} levels`);
+    const isList = Array.isArray(value);
+    const { toJSON } = value as { toJSON?: unknown };
+    if (!isList && typeof toJSON === "function") return this.#write(toJSON.call(value), received, depth);
+    const at = this.#begin(isList ? LIST : MAP, 8);
+    const count = isList ? this.#items(value, received, depth) : this.#entries(value, received, depth);
+    this.#out.writeUInt32BE(this.#end - at - 4, at);
+    this.#out.writeUInt32BE(count, at + 4);
+  }
+
+  /** Returns how many values it has written, as #entries does. */
+  #items(items: unknown[], received: Buffer | undefined, depth: number): number {
+    const earlier = received && itemsOf(received);
+    for (let i = 0; i < items.length; i++) this.#write(items[i], earlier?.[i], depth);
+    return items.length;
+  }
+
+  #entries(value: object, received: Buffer | undefined, depth: number): number {
+    const kind = Object.prototype.toString.call(value);
+    if (kind !== "[object Object]" && kind !== "[object Map]") {
+      throw new TypeError(`a message cannot carry a value of the type ${kind.slice(8, -1)}`);
+    }
+    const earlier = received && entriesOf(received);
+    const isMap = !isPlain(value) && types.isMap(value);
+    let count = 0;
+    for (const key of isMap ? [...value.keys()] : Object.keys(value)) {
+      const item: unknown = isMap ? value.get(key) : (value as Record<string, unknown>)[key as string];
+      if (item === undefined) continue;
+      const pair = earlier?.get(key);
+      this.#write(key, pair?.[0], depth);
+      this.#write(item, pair?.[1], depth);
+      count += 2;
+    }
+    return count;
+  }
+}
+
+/** It spares the common case the slower checks of node:util. */
+function isPlain(value: unknown): boolean {
+  return Object.getPrototypeOf(value) === Object.prototype;
 }
 
 export function isBytes(value: unknown): value is Uint8Array | ArrayBuffer {
   return types.isUint8Array(value) || types.isArrayBuffer(value);
 }
 
+export function binary(bytes: Uint8Array | ArrayBuffer): Buffer {
+  return sized(BINARY, types.isUint8Array(bytes) ? bytes : new Uint8Array(bytes));
+}
+
 export function string(text: string): Buffer {
+  checkText(text);
+  return sized(STRING, Buffer.from(text));
+}
+
+function checkText(text: string): void {
   // UTF-8 would turn it into U+FFFD, and so two IDs into one.
   if (/\p{Surrogate}/u.test(text)) throw new RangeError("the message has a string with half of a surrogate pair");
-  return sized(STRING, Buffer.from(text));
 }
 
 export function symbol(text: string): Buffer {
@@ -156,16 +259,23 @@ export function map(items: Buffer[]): Buffer {
 }
 
 function pairs<T>(items: T[]): [T, T][] {
-  return Array.from({ length: items.length >> 1 }, (_, i) => [items[2 * i], items[2 * i + 1]]);
+  const result: [T, T][] = [];
+  for (let i = 1; i < items.length; i += 2) result.push([items[i - 1], items[i]]);
+  return result;
 }
 
 /** Returns the encoded items of a list or map, and none for any other value. */
-function itemsOf(encoded?: Buffer): Buffer[] {
+export function itemsOf(encoded?: Buffer): Buffer[] {
   if (!encoded || ![LIST, MAP].includes(encoded[0] | WIDE)) return [];
   const reader = new Reader(encoded, encoded[0] & WIDE ? 9 : 3);
   const items = [];
   while (reader.at < encoded.length) items.push(reader.encoded());
   return items;
+}
+
+/** Returns the encoded keys and values of a map, by their decoded keys. */
+export function entriesOf(encoded?: Buffer): Map<unknown, [Buffer, Buffer]> {
+  return new Map(pairs(itemsOf(encoded)).map((pair) => [decodeValue(pair[0]), pair]));
 }
 
 /** Bytes in the result share their memory with encoded. */

@@ -1,20 +1,24 @@
 // The loop of consume.
-import type { Handler } from "./client.js";
 import { backOff, type Deadline } from "./deadline.js";
+import { nameOf } from "./decide.js";
 import {
   BadHandler, checkResult, describe, ENVIRONMENTAL, FULL, isBlameless, lost, OutcomeExpired, OutcomeUnknown, Refused,
-  Reject, RetryLater, UNAUTHORIZED, Unavailable,
+  Reject, RetryLater, RolledBack, UNAUTHORIZED, Unavailable,
 } from "./errors.js";
+import type { Message } from "./message.js";
 import type { Pool } from "./pool.js";
 import { type Delivery, Receiver, type Source } from "./receiver.js";
 import type { Session } from "./session.js";
 import { StalledCallers, TEMPORARY_ID } from "./stalled.js";
-import { Work } from "./transaction.js";
+import { type Transaction, Work } from "./transaction.js";
 
 const LONGEST_PAUSE_MS = 5000;
 /** An exclusive queue or an older broker sends the same request again. */
 const BYPASS_PAUSE_MS = 100;
 const REMEMBERED_RETRIES = 1000;
+
+/** Handles one message. It may be async, and must await all of its work. */
+export type Handler<Body = unknown> = (tx: Transaction, message: Message<Body>) => unknown;
 
 /** What the workers of one call of consume share. */
 export interface Task {
@@ -23,6 +27,9 @@ export interface Task {
   concurrency: number;
   durable: boolean;
   stopping: Deadline;
+  onSubscribed: () => unknown;
+  /** How many of them have ever subscribed. */
+  subscribed: number;
 }
 
 /**
@@ -42,10 +49,14 @@ export class Worker {
   #setbacks = 0;
   #hasSubscribed = false;
   #lastBypassed = "";
+  /** Whether it asks for a topic. It gives that up if the name is that of a queue. */
+  #wantsTopic: boolean;
 
   constructor(readonly pool: Pool, readonly task: Task) {
-    this.#session = pool.take();
+    this.#session = pool.keep();
     this.#report = pool.settings.onError;
+    const { source: { address }, durable, concurrency } = task;
+    this.#wantsTopic = !durable && concurrency === 1 && nameOf(address) === address;
   }
 
   /** Works until the task stops. It throws if trying again cannot help. */
@@ -58,7 +69,8 @@ export class Worker {
   }
 
   async #recover(error: unknown): Promise<void> {
-    if (error instanceof Refused && this.#mayPass(error.condition)) this.#report(error);
+    if (this.#wantsTopic && error instanceof Refused && !ENVIRONMENTAL.has(error.condition)) this.#wantsTopic = false;
+    else if (error instanceof Refused && this.#mayPass(error.condition)) this.#report(error);
     else if (!(error instanceof Unavailable) && error !== this.task.stopping.reason) throw error;
     await this.#noteSetback();
   }
@@ -77,7 +89,7 @@ export class Worker {
   async #subscribe(): Promise<void> {
     const { source, concurrency, durable, stopping } = this.task;
     const connection = await this.#session.connect(stopping);
-    const receiver = new Receiver(connection, source, this.pool);
+    const receiver = new Receiver(connection, this.#wantsTopic ? { ...source, isTopic: true } : source, this.pool);
     try {
       await stopping.race(receiver.ready);
       if (receiver.isPrivate && durable) {
@@ -90,7 +102,7 @@ export class Worker {
       if (receiver.isPrivate && this.#hasSubscribed) {
         this.#report(lost(`messages of the topic ${source.address} may have been missed: name a subscription`));
       }
-      this.#hasSubscribed = true;
+      this.#noteSubscribed();
       if (this.#retries.size === 0) this.#setbacks = 0;
       while (!stopping.passed && !connection.ended.passed && connection.doubts === 0) {
         const delivery = await receiver.next(stopping).catch((error) => {
@@ -101,6 +113,14 @@ export class Worker {
     } finally {
       await receiver.close(this.pool.settings.silence);
     }
+  }
+
+  #noteSubscribed(): void {
+    if (this.#hasSubscribed) return;
+    const { task } = this;
+    this.#hasSubscribed = true;
+    task.subscribed++;
+    if (task.subscribed === task.concurrency) Promise.resolve().then(task.onSubscribed).catch(this.#report);
   }
 
   async #take(delivery: Delivery): Promise<void> {
@@ -143,11 +163,11 @@ export class Worker {
 
   /** Runs the handler, and ends its transaction. Returns whether the message must be retried after a pause. */
   async #handle(subject: Delivery, replyTo: string): Promise<boolean> {
-    const { handler, stopping } = this.task;
+    const { stopping } = this.task;
     const tx = new Work(this.pool, { session: this.#session, subject, stopping });
     let failure: Error | undefined;
     try {
-      checkResult(await handler(tx, subject.message));
+      checkResult(await this.#call(tx, subject));
       tx.checkComplete();
     } catch (error) {
       failure = this.#failureOf(error);
@@ -159,12 +179,29 @@ export class Worker {
     while (result instanceof OutcomeUnknown && !(result instanceof OutcomeExpired) && !stopping.passed) {
       if (result !== failure) this.#report(result);
       await stopping.sleep(1000);
-      result = await tx.askAgain({}, stopping);
+      result = await tx.askAgain({}, stopping, this.#session);
     }
     if (this.task.concurrency > 1 || TEMPORARY_ID.test(replyTo)) this.#callers.note(replyTo, result);
     if (result === "committed" || tx.declined) return false;
     if (!failure) this.#report(result);
     return !tx.replyRefused && isBlameless(failure ?? result);
+  }
+
+  /** Calls the handler. That may never return, so the loss of its message is reported at once. */
+  async #call(tx: Work, { receiver, message }: Delivery): Promise<unknown> {
+    const { ended } = receiver.connection;
+    const cancel = ended.onPassed(() => {
+      const cause = ended.reason;
+      // The session reports a lost connection, and a commit reports its own refusal.
+      if (!(cause instanceof Refused) || tx.id) return;
+      const text = `a handler of ${receiver.source.address} still runs, but has lost its message: ${cause.message}`;
+      this.#report(new RolledBack(text, { cause, condition: cause.condition }));
+    });
+    try {
+      return await this.task.handler(tx, message);
+    } finally {
+      cancel();
+    }
   }
 
   #failureOf(error: unknown): Error {

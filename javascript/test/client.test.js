@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
+import { EventEmitter, getEventListeners, once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { test } from "node:test";
@@ -72,6 +73,9 @@ test("connect says what is wrong", async () => {
   await assert.rejects(connect("shop:secret@mq1.invalid", { signal }), /in clear/);
   for (const urls of ["", "http://a", "a:0", "a,,b", "ws://a,wss://b", "shop:sec/ret@a", "shop:sec%0Aret@localhost"]) {
     await assert.rejects(connect(urls, { signal }), /^TypeError(?!.*sec)/);
+  }
+  for (const options of [{ name: "a\nlogin:b" }, { name: 7 }, { heartbeat: 10 }, { heartbeat: Infinity }]) {
+    await assert.rejects(connect(site.tcp, { ...Object(options), signal }), /(name|heartbeat) must be/);
   }
   await assert.rejects(connect(site.tcp, { signal }), { name: "AbortError" });
   await assert.rejects(connect(site.tcp, { token: () => new Promise(() => {}), timeout: 1 }), Unavailable);
@@ -211,17 +215,61 @@ test("a handler with the wrong parameters consumes nothing", async (t) => {
 
 test("a handler needs a subscription to use its transaction on a topic", async (t) => {
   const [client, topic, queue] = [await open(t), `topic://${newQueue()}`, newQueue()];
-  let handled = false;
-  const refused = assert.rejects(client.consume(topic, async (tx) => {
-    handled = true;
+  await assert.rejects(client.consume(topic, async (tx) => {
     client.stop();
     tx.send(queue, "y");
-  }, { durable: false }), /the option subscription/);
-  while (!handled) await client.send(topic, "x"); // nothing tells when it has subscribed
-  await refused;
+  }, { durable: false, onSubscribed: () => client.send(topic, "x") }), /the option subscription/);
 });
 
 test("a send to a temporary queue that is gone is rolled back", async (t) => {
   const client = await open(t);
   await assert.rejects(client.send("temp-queue:gone", "x"), { name: "RolledBack", condition: "amqp:not-found" });
+});
+
+test("values at the borders of their encodings arrive as they were sent", async (t) => {
+  const [client, queue] = [await open(t), newQueue()];
+  const numbers = [1, 2 ** 31, 2 ** 32 - 1, 2 ** 32, 2 ** 32 + 1, 2 ** 53 - 1, 2 ** 53].flatMap((n) => [n, -n]);
+  const texts = [63, 64, 253, 254, 255, 70_000].flatMap((n) => [..."\x7f\x80🍐"].map((end) => "a".repeat(n) + end));
+  const body = texts.map((text) => ({ [text]: text, numbers }));
+  await client.send(queue, body);
+  assert.deepEqual(await bodies(client, queue), [body]);
+});
+
+test("an unknown key in a copy of a message gets one warning", async (t) => {
+  const [client, queue] = [await open(t), newQueue()];
+  const { mock } = t.mock.method(process, "emitWarning", () => {});
+  await client.send(queue, "x");
+  const [message] = await drain(client, queue);
+  await client.send(queue, { ...message, dellay: 1 });
+  await client.send(queue, { ...message, dellay: 1 });
+  assert.equal(mock.calls.length, 1);
+  assert.match(String(mock.calls[0].arguments[0]), /"dellay"/);
+  assert.deepEqual(await bodies(client, queue), ["x", "x"]);
+});
+
+test("calls share one listener of a signal, and remove it", async (t) => {
+  const [client, queue] = [await open(t), newQueue()];
+  const { signal } = new AbortController();
+  const sends = [1, 2].map((n) => client.send(queue, n, { signal }));
+  assert.equal(getEventListeners(signal, "abort").length, 1);
+  await Promise.all(sends);
+  assert.equal(getEventListeners(signal, "abort").length, 0);
+});
+
+test("an idle client connects again by itself", { timeout: 120_000 }, async (t) => {
+  const [proxy, events] = [await startProxy(t), new EventEmitter()];
+  const client = await open(t, proxy.url, { onError: () => events.emit("lost") });
+  proxy.cut();
+  await once(events, "lost");
+  assert.equal(client.connected, false);
+  while (!client.connected) await sleep(20, 0, { signal: t.signal });
+  await client.close();
+  assert.equal(client.connected, false);
+});
+
+test("a refusal names its full address in a field", async (t) => {
+  const [client, queue] = [await open(t), newQueue()];
+  await cli("policy", "set", queue, "max-messages=1", "when-full=refuse");
+  await client.send(queue, 1);
+  assert.equal(await client.send(queue, 2).catch(({ cause }) => cause.fullAddress), queue);
 });

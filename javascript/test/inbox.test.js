@@ -4,7 +4,7 @@ import { Inbox, RetryLater } from "oncemq";
 import pg from "pg";
 import { cli, drain, newQueue, open, site } from "./nodes.js";
 
-/** @import { Database, Message, Transaction } from "oncemq" */
+/** @import { Database, InboxConnection, Message, Transaction } from "oncemq" */
 
 /**
  * Receives a message, for which attempt books a row and then calls more.
@@ -19,7 +19,7 @@ async function setUp(t) {
   await client.send(name, "x");
   const [message] = await drain(client, name);
   const book = `INSERT INTO ${name} DEFAULT VALUES`;
-  /** @param {(db: Database, tx: Transaction) => unknown} more */
+  /** @param {(db: InboxConnection, tx: Transaction) => unknown} more */
   const attempt = (more = () => {}) => client.transaction((tx) => inbox.handler(pool, async (db) => {
     await db.query(book);
     await more(db, tx);
@@ -158,4 +158,34 @@ test("a job that has sent itself on many times outlasts clean, and a replay does
   await handle(chain[36]);
   await assert.rejects(handle({ ...chain[2], properties: { oncemq_replay: "r" } }), /the inbox lacks/);
   assert.equal(await booked(), 1);
+});
+
+test("work that goes on after its function has returned is not committed in part", async (t) => {
+  const { book, attempt, booked } = await setUp(t);
+  /** @type {((db: Pick<pg.PoolClient, "query"> & Pick<pg.Pool, "query">) => Promise<unknown>)[]} */
+  const firstHalves = [
+    (db) => db.query(book),
+    (db) => db.query(book).catch(assert.ifError),
+    (db) => new Promise((resolve) => db.query(book, resolve)),
+  ];
+  for (const firstHalf of firstHalves) {
+    const transfer = async (/** @type {InboxConnection} */ db) => {
+      await firstHalf(db);
+      await db.query(book);
+    };
+    await assert.rejects(attempt((db) => void transfer(db).catch(() => {})), /TypeError.*query was running/);
+  }
+  assert.equal(await booked(), 0);
+  await attempt((db) => Promise.all(firstHalves.map((half) => half(db))));
+  assert.equal(await booked(), 4);
+});
+
+test("a running statement that no code waits for is committed, unless it fails", async (t) => {
+  const { book, attempt, booked } = await setUp(t);
+  await assert.rejects(attempt((db) => void db.query("SELECT 1/0").catch(() => {})), /aborted/);
+  await attempt((db) => {
+    db.query(book);
+    db.query(book).catch(assert.ifError);
+  });
+  assert.equal(await booked(), 3);
 });

@@ -60,7 +60,7 @@ export async function bodies(client, queue) {
  * @param {TestContext} t
  */
 export async function startProxy(t) {
-  const proxy = { url: "", lose: "", onCut() {}, connections: 0 };
+  const proxy = { url: "", lose: "", onCut() {}, connections: 0, cut: () => cut() };
   /** @type {net.Socket[]} */
   const sockets = [];
   const cut = () => {

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { EventEmitter, once } from "node:events";
 import { test } from "node:test";
 import { TransactionEnded } from "oncemq";
 import { bodies, cli, drain, newQueue, open, site } from "./nodes.js";
@@ -94,4 +95,24 @@ test("a late send is reported even if the program swallows its error", async (t)
   await consuming;
   assert.deepEqual(await bodies(client, queue), []);
   assert.match(reported.join(), new RegExp(`^TransactionEnded: nothing is sent to ${queue}`));
+});
+
+test("listeners make a topic of a new name, and each gets what is sent once it has subscribed", async (t) => {
+  const [client, topic, events] = [await open(t), newQueue(), new EventEmitter()];
+  for (const name of ["first", "second"]) {
+    client.consume(topic, () => events.emit(name), { durable: false, onSubscribed: () => events.emit("subscribed") });
+    await once(events, "subscribed");
+  }
+  await assert.rejects(client.send(`queue://${topic}`, 0), /is a topic/);
+  await Promise.all([once(events, "first"), once(events, "second"), client.send(topic, 1)]);
+});
+
+test("a queue can be consumed with durable: false", async (t) => {
+  const [client, queue] = [await open(t), newQueue()];
+  for (const address of [queue, `queue://${queue}`, `/amq/queue/${queue}`, `${queue}::${queue}`]) {
+    const abort = new AbortController();
+    await client.send(queue, 1);
+    await client.consume(address, () => abort.abort(), { durable: false, signal: abort.signal });
+  }
+  assert.deepEqual(await bodies(client, queue), []);
 });

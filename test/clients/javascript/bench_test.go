@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -19,6 +20,17 @@ var (
 	rabbitHome = flag.String("rabbitmq", "", "the conda environment with RabbitMQ")
 	messages   = flag.String("messages", "1000", "the messages of a short run")
 )
+
+func BenchmarkEncoding(b *testing.B) {
+	run(b, stomp.Node(b, "encoding.js", cluster.Start(b, 1).URLs()))
+}
+
+func BenchmarkMemory(b *testing.B) {
+	_, port, _ := strings.Cut(cluster.Start(b, 1).Nodes[0].AMQP, ":")
+	cmd := stomp.Node(b, "memory.js", port)
+	cmd.Args = slices.Insert(cmd.Args, len(cmd.Args)-2, "--expose-gc")
+	run(b, cmd)
+}
 
 func BenchmarkBesideAmqplib(b *testing.B) {
 	if *rabbitHome == "" || os.Getpid() != 1 {

@@ -64,7 +64,10 @@ func TestPackage(t *testing.T) {
 	cluster.CLI(t, c.Nodes[0].Admin, site["password"], "user", "add", "shop", "--role", "client", "--password-file", "-")
 	cluster.CLI(t, c.Nodes[0].Admin, site["password"], "user", "add", "service", "--password-file", "-")
 	cluster.CLI(t, c.Nodes[0].Admin, "", "grant", "set", "service", "service.#=send,consume,create")
-	for _, name := range []string{"client", "receive", "reply"} {
+	cluster.CLI(t, c.Nodes[0].Admin, site["password"],
+		"user", "add", "limited", "--role", "client", "--password-file", "-")
+	cluster.CLI(t, c.Nodes[0].Admin, "", "limit", "set", "limited", "connections=2")
+	for _, name := range []string{"client", "receive", "reply", "limit"} {
 		t.Run(name, func(t *testing.T) { runTests(t, name+".test.js", c, site) })
 	}
 }
@@ -72,6 +75,11 @@ func TestPackage(t *testing.T) {
 func TestPackageAgreesWithTheExamplesOfAllLanguages(t *testing.T) {
 	t.Parallel()
 	run(t, stomp.Node(t, root+"javascript/test/examples.test.js"), "EXAMPLES="+must(filepath.Abs(root+"testdata")))
+}
+
+func TestPackageHasNoImportCircle(t *testing.T) {
+	t.Parallel()
+	run(t, stomp.Node(t, root+"javascript/test/imports.test.js"), "SOURCE="+must(filepath.Abs(root+"javascript/src")))
 }
 
 func TestInbox(t *testing.T) {
@@ -102,5 +110,7 @@ func TestPackageInstallsWithoutACompiler(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
 	cluster.NeedSetup(t, root+".cache/stomp/ready")
-	run(t, stomp.Command("bash", "install.sh", cluster.Start(t, 1).URLs()))
+	ws := must(localcluster.FreeAddrs(1))[0]
+	c := cluster.StartWith(t, localcluster.Config{Dir: t.TempDir(), Nodes: 1, Flags: []string{"--listen-ws", ws}})
+	run(t, stomp.Command("bash", "install.sh", c.URLs(), "ws://"+ws))
 }

@@ -67,6 +67,28 @@ func TestValuesCrossToGoPythonAndJMS(t *testing.T) {
 	wantEqual(t, "the reply", []any{reply.Value, reply.Properties}, []any{body, values})
 }
 
+func TestMessageKeepsWhatJavaScriptHasNoFieldFor(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 1)
+	s := must(c.Dial(c.URLs(), nil).OpenSession(t.Context(), nil))
+	sent := &oncemq.Message{
+		Data: []byte("packed"), ContentEncoding: "gzip", GroupID: "g", GroupSequence: 7,
+		ReplyTo: "replies", ReplyToGroupID: "r", ExpiresAt: time.UnixMilli(1 << 42),
+		Annotations: map[string]any{"x-opt-own": int16(1), "x-opt-jms-msg-type": int8(1), "x-opt-jms-reply-to": int8(1)},
+	}
+	withJourney := *sent
+	withJourney.DeliveryTime = time.UnixMilli(1)
+	c.Check(must(s.Sender(t.Context(), "in")).Send(t.Context(), &withJourney))
+	run(t, stomp.Node(t, "forward.js", c.URLs()))
+	hidden := func(m *oncemq.Message) []any {
+		delete(m.Annotations, "x-opt-oncemq-inbox-notes")
+		return []any{m.ContentEncoding, m.GroupSequence, m.ReplyToGroupID, m.ExpiresAt, m.DeliveryTime, m.Annotations}
+	}
+	changed := &oncemq.Message{Annotations: map[string]any{"x-opt-own": int16(1)}}
+	wantEqual(t, "the same message", hidden(receiveAll(t, s, "same", false)[0].Message), hidden(sent))
+	wantEqual(t, "the changed copy", hidden(receiveAll(t, s, "changed", false)[0].Message), hidden(changed))
+}
+
 // receiveAll returns the messages of a source, and settles none.
 func receiveAll(t *testing.T, s *oncemq.Session, source string, browse bool) (all []*oncemq.Delivery) {
 	receiver := must(s.NewReceiver(t.Context(), source, &oncemq.ReceiverOptions{Prefetch: 1000, Browse: browse}))

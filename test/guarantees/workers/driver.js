@@ -32,7 +32,8 @@ const lazyHandlers = {
 async function handle(tx, message) {
   const id = String(++attempts);
   transactions.set(id, tx);
-  console.log("handling", id, String(message.body).split(" ")[0], message.deliveryCount, message.redelivered);
+  const order = String(message.properties.order ?? message.body).split(" ")[0];
+  console.log("handling", id, order, message.deliveryCount, message.redelivered);
   for await (const [step, first, second] of on(steps, id)) {
     switch (step) {
       case "send":
@@ -96,13 +97,34 @@ async function report(id, tx) {
 }
 
 /** @param {Record<string, string>} settings */
-async function work({ nodes, user, password, silence, from, handler, workers, selector, subscription }) {
-  const { signal } = stopping;
+async function open({ nodes, user, password, name, silence, heartbeat, timeout }) {
   client = await connect(`${process.argv[2]}://${nodes}`, {
-    user, password, silence: Number(silence) || undefined, onError: (error) => console.log("error", error.message),
+    user, password, name,
+    silence: Number(silence) || undefined,
+    heartbeat: Number(heartbeat) || undefined,
+    timeout: Number(timeout) || undefined,
+    onError: (error) => console.log("error", error.message),
   });
+}
+
+/** @param {Record<string, string>} settings */
+async function produce(settings) {
+  await open(settings);
+  const sends = Array.from({ length: Number(settings.count) }, (_, i) => client.send(settings.to + i, String(i)));
+  await Promise.all(sends).finally(() => client.close());
+}
+
+/** @param {Record<string, string>} settings */
+async function work(settings) {
+  const { from, handler, workers, selector, subscription, listen } = settings;
+  const { signal } = stopping;
+  await open(settings);
   try {
-    const options = { concurrency: Number(workers), selector, subscription, signal };
+    const options = {
+      concurrency: Number(workers), selector, subscription, signal,
+      durable: listen !== "true",
+      onSubscribed: () => console.log("subscribed"),
+    };
     await client.consume(from, lazyHandlers[handler] ?? handle, options);
     for (const [id, tx] of transactions) await report(id, tx);
   } finally {
@@ -114,7 +136,16 @@ async function work({ nodes, user, password, silence, from, handler, workers, se
 function consume(settings) {
   stopping = new AbortController();
   transactions.clear();
-  work(settings).then(() => console.log("stopped"), (error) => console.log("stopped", String(error)));
+  reportEnd(work(settings));
+}
+
+function reportConnected() {
+  console.log("connected", client?.connected ?? false);
+}
+
+/** @param {Promise<void>} running */
+function reportEnd(running) {
+  running.then(() => console.log("stopped"), (error) => console.log("stopped", String(error)));
 }
 
 function stop() {
@@ -136,7 +167,11 @@ process.on("SIGTERM", stop);
 process.on("SIGINT", stop);
 for await (const line of createInterface({ input: process.stdin })) {
   const [command, ...words] = line.split(" ");
-  if (command === "consume") consume(Object.fromEntries(words.map((word) => word.split(/=(.*)/))));
+  const settings = Object.fromEntries(words.map((word) => word.split(/=(.*)/)));
+  if (command === "consume") consume(settings);
+  else if (command === "produce") reportEnd(produce(settings));
+  else if (command === "open") open(settings).then(reportConnected);
+  else if (command === "connected") reportConnected();
   else if (command === "stop" || command === "interrupt") stop();
   else if (command === "late") sendLate(words);
   else steps.emit(command, ...words);

@@ -6,7 +6,7 @@ import typescript from "typescript-eslint";
 
 export default [
   js.configs.recommended,
-  ...typescript.configs.recommended.map((config) => ({ ...config, files: ["**/*.ts"] })),
+  ...typescript.configs.recommended.map((config) => ({ ...config, files: ["**/*.ts", "**/*.mts"] })),
   {
     linterOptions: { reportUnusedDisableDirectives: "error" },
     rules: {
