@@ -13,6 +13,7 @@ import (
 	"filippo.io/age"
 	"github.com/spf13/cobra"
 
+	"github.com/oncemq/oncemq/internal/compat"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 
@@ -135,17 +136,35 @@ func TestEncryptedBackupNamesItsClusterWithoutItsChecksumFile(t *testing.T) {
 	d.wantAfterPrune("1", 1, 3, 4)
 }
 
-// The encrypted backups of release 0.5.0 do not name their cluster.
+// createWithoutOrigin writes an encrypted backup that names no cluster, like those of v0.5.0.
+func (d backupDir) createWithoutOrigin(n testNode, day int) {
+	d.create(n, day)
+	testkit.Must(d.t, os.Remove(d.checksumFile(day)))
+	content, err := os.ReadFile(d.file(day))
+	testkit.Must(d.t, err)
+	testkit.Must(d.t, os.WriteFile(d.file(day), bytes.Replace(content, []byte("oncemq-origin"), []byte("x"), 1), 0o600))
+}
+
+func TestScriptOfV05PrunesBackupsOfAnUnknownCluster(t *testing.T) {
+	t.Setenv(compat.Variable, "0.5")
+	n, other := startNode(t, t.TempDir()), startNode(t, t.TempDir())
+	d := newBackupDir(t, true)
+	for day := 1; day <= 4; day++ {
+		d.createWithoutOrigin(n, day)
+	}
+	d.wantAfterPrune("3", 2, 3, 4)
+	d.create(n, 5)
+	d.wantAfterPrune("3", 3, 4, 5)
+	d.create(other, 6)
+	d.wantAfterPrune("1", 4, 5, 6)
+}
+
 func TestBackupsOfAnUnknownClusterArePrunedOnlyOnRequest(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, t.TempDir())
 	d := newBackupDir(t, true)
 	for day := 1; day <= 3; day++ {
-		d.create(n, day)
-		testkit.Must(t, os.Remove(d.checksumFile(day)))
-		content, err := os.ReadFile(d.file(day))
-		testkit.Must(t, err)
-		testkit.Must(t, os.WriteFile(d.file(day), bytes.Replace(content, []byte("oncemq-origin"), []byte("x"), 1), 0o600))
+		d.createWithoutOrigin(n, day)
 	}
 	d.wantAfterPrune("1", 1, 2, 3)
 	execute(t, exitOK, "backup", "prune", d.path, "--keep", "2", "--one-cluster")

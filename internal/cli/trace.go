@@ -14,6 +14,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
 	"github.com/oncemq/oncemq/internal/admin/trace"
+	"github.com/oncemq/oncemq/internal/compat"
 	"github.com/oncemq/oncemq/internal/config"
 )
 
@@ -63,6 +64,9 @@ func traceMessage(c *call) error {
 
 // search asks a node for the chain, and shows its progress.
 func (c *call) search(q admin.ChainQuery) (traced, error) {
+	if compat.V05() {
+		return c.scanWaiting(q)
+	}
 	var searched, total atomic.Uint64
 	defer redraw(c.Command, func(since time.Duration) string {
 		if n, of := searched.Load(), total.Load(); of != 0 {

@@ -4,9 +4,11 @@ import (
 	"errors"
 	"regexp"
 	"strings"
+	"testing"
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/compat"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 
@@ -60,4 +62,22 @@ func traceListsAllWaitingMessagesDespiteItsLimit(o operator, _ testNode) {
 	o.all("queue create twins", "msg send twins a --id twin", "msg send twins b --id twin")
 	wantText(o.T, "JSON", o.run(exitOK, "trace twin --max-steps 1 -o json"), `"body":"b"`, `"truncated":true`)
 	wantText(o.T, "text", o.run(exitOK, "trace twin --max-steps 1"), "some messages are left out")
+}
+
+func TestScriptOfV05TracesOnlyWaitingMessages(t *testing.T) {
+	n := startNode(t, t.TempDir())
+	run := func(status int, line string) {
+		t.Helper()
+		execute(t, status, append(strings.Fields(line), "--admin", n.admin)...)
+	}
+	t.Setenv(compat.Variable, "0.5")
+	run(exitOK, "policy set jobs history=1h")
+	run(exitOK, "queue create jobs")
+	run(exitOK, "queue create parked")
+	run(exitOK, "msg send jobs figs --id job-1")
+	run(exitOK, "trace job-1 --in jobs")
+	run(exitOK, "msg move jobs parked --limit 1")
+	run(exitFailed, "trace job-1 --in jobs")
+	t.Setenv(compat.Variable, "")
+	run(exitOK, "trace job-1 --in jobs")
 }

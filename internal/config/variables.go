@@ -32,6 +32,7 @@ func UnknownVariables(environ []string) (all []string) {
 		known = append(known, s.Names()...)
 	}
 	known = append(known, commandFlags...)
+	known = append(known, "compat") // for the clients and commands that share a node's environment
 	for _, pair := range slices.Sorted(slices.Values(environ)) {
 		name, value, _ := strings.Cut(pair, "=")
 		typed, ours := strings.CutPrefix(strings.ToUpper(name), envPrefix)

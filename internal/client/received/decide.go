@@ -25,6 +25,8 @@ type Sending struct {
 	Checked bool
 	// Outbox is set if it goes through an outbox, and Kept if the program has made the ID its own.
 	Outbox, Kept bool
+	// Compat asks for the rule of v0.5.0, which derived no ID and refused no part.
+	Compat bool
 }
 
 // Onward says how a received message goes on.
@@ -39,15 +41,16 @@ type Onward struct {
 }
 
 // Decide is the rule of docs/messaging/identity.md. It is a pure function, whose error is ErrLoosePart. The clients of
-// all languages are tested with the examples in testdata/identity.json.
+// all languages are tested with the examples in testdata/identity*.json.
 func Decide(s Sending) (Onward, error) {
 	p := s.Place
 	goesBack := p.includes(s.To)
 	usedUp := s.Working != "" || len(s.Recorded) > 0 || p.isQueueOf(s.To)
 	brokerWouldSkip := s.Outbox || (s.Checked && !goesBack)
 	onward := Onward{Readdress: s.Named != "" && NameOf(s.Named) == p.Address && !goesBack}
+	putOff := s.Outbox && p.isQueueOf(s.To)
 	switch {
-	case s.Kept:
+	case s.Kept, s.Compat && !putOff:
 		return Onward{ID: s.ID, Notes: s.notesForReturn()}, nil
 	case s.Outbox && usedUp:
 		return Onward{}, nil

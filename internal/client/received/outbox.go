@@ -4,6 +4,8 @@ import (
 	"crypto/sha256"
 	"slices"
 	"sync/atomic"
+
+	"github.com/oncemq/oncemq/internal/compat"
 )
 
 // Row is a row of an outbox that has a received ID. Its transaction may have been rolled back.
@@ -17,13 +19,14 @@ type Row struct {
 }
 
 // AddToOutbox is Send for a message with that duplicate ID that is added to an outbox for the address. row is nil if
-// the message needs a new ID. Otherwise the caller must check the rivals of row, and forget row unless it is inserted.
+// the message needs a new ID, or may share its ID. Otherwise the caller must check the rivals of row, and forget row
+// unless it is inserted.
 func (u *Uses) AddToOutbox(id, address string, content []byte) (onward Onward, row *Row, err error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	row = &Row{uses: u, address: NameOf(address), content: sha256.Sum256(content)}
 	onward, err = u.decide(Sending{ID: id, To: address, Outbox: true, Loose: u.sentOther(row.address, 0, row.content)})
-	if onward.ID == "" {
+	if onward.ID == "" || compat.V05() {
 		return onward, nil, err
 	}
 	u.rows = append(u.rows, row)
