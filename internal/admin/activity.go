@@ -73,7 +73,7 @@ func showActivity(node uint64, all gateway.Activity, key string) (x activity) {
 		for _, c := range all.Connections {
 			x.Connections[showID(c.Conn)] = Socket{
 				Address: c.Address, Since: timeOf(c.Since.UnixMilli()), BytesIn: c.BytesIn, BytesOut: c.BytesOut,
-				TLS: c.TLS, Certificate: c.Certificate, Login: c.Login,
+				TLS: c.TLS, Certificate: c.Certificate, Login: c.Login, Name: c.Name,
 			}
 		}
 	case "sessions":

@@ -27,6 +27,8 @@ type Connection struct {
 // Socket holds the details that only the connection's node knows. It is zero if that node does not respond, or
 // runs an older version.
 type Socket struct {
+	// Name is what the program calls itself, if anything. Nothing verifies it, and it need not be unique.
+	Name string `json:"name"`
 	// Address is the client's host and port, and Since when it connected.
 	Address string    `json:"address"`
 	Since   time.Time `json:"since,omitzero"`

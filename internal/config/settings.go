@@ -177,7 +177,7 @@ func (f *ServeFlags) operationSettings() []Setting {
 			"whose host does not answer, is disconnected, " +
 			"1s to 24h; raise it for clients that block while they work (default: 40s)"},
 		{"tx-idle-timeout", "", 0, &f.TxIdleTimeout, "`TIME` without an operation after which a transaction is rolled " +
-			"back, 100ms or more; an empty transaction never times out (default: 60s; for the clients of " +
+			"back, 100ms or more; an empty transaction never times out (default: 60s; for our JMS factory and the clients of " +
 			"ActiveMQ, Artemis, HornetQ, Open MQ and STOMP, 5m in XA and otherwise never)"},
 		{
 			"tx-timeout", "", 0, &f.TxTimeout,

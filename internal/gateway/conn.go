@@ -29,6 +29,7 @@ type Conn struct {
 	phase      phase
 	id         command.ConnID
 	clientID   string
+	name       string // see Hello.Name
 	claimedID  string // see Catalog.ClaimClientID
 	resumed    bool
 	mobility   mobility
@@ -66,6 +67,8 @@ type Hello struct {
 	// ClientID names the client. With Sole, a second connection that uses this ID and also sets Sole is refused.
 	ClientID string
 	Sole     bool
+	// Name is what the client calls itself for operators. It has no effect, and may be any text. Open copies it.
+	Name string
 	// Nonce, if not zero, identifies one instance of a client across its connections. A connection with the same nonce
 	// and an Attempt that is not lower ends the previous one in the step that opens it [1.4].
 	Nonce   [16]byte
@@ -77,6 +80,8 @@ type Hello struct {
 	// ChainsTxs means that a session of the client does no work in its next transaction until the previous one is
 	// decided. The answers about both can then share one write.
 	ChainsTxs bool
+	// LongTxs means that the client's local transactions have an idle time-out only if the operator has set one.
+	LongTxs bool
 	// Expect specifies whether the state must already know the client. If that check fails, Unexpected is
 	// called unless it is nil. It may call Open again; if it does not, the connection is refused.
 	Expect     command.Expect
@@ -90,6 +95,7 @@ func (c *Conn) Open(h Hello) {
 	}
 	c.phase = phaseOpening
 	c.clientID = h.ClientID
+	c.name = printableName(h.Name)
 	c.mobility.failover = h.Failover
 	c.unexpected = h.Unexpected
 	c.access.adoptCredential()
@@ -104,6 +110,7 @@ func (c *Conn) Open(h Hello) {
 		}
 	}
 	c.txs.chained = h.ChainsTxs
+	c.txs.long = h.LongTxs
 	c.timers.heartbeats, c.timers.openBy = h.Heartbeats, c.now.Add(c.node.cfg.OpenTimeout)
 	c.wakeBy(c.timers.openBy)
 	c.records.add(open)

@@ -17,6 +17,7 @@ type txTable struct {
 	byID     map[command.TxID]*Tx
 	deciding int   // how many have their decision in the log
 	chained  bool  // see Hello.ChainsTxs
+	long     bool  // see Hello.LongTxs
 	bytes    int   // of their messages
 	held     int64 // the bytes that they take of the node's budget
 	// working has those with a send or a delivery. An idle session often has an empty one, which the end of a link then

@@ -3,7 +3,9 @@ package gateway
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
+	"unicode"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
@@ -80,9 +82,11 @@ type Activity struct {
 	Transactions []TxInfo
 }
 
-// ConnInfo describes a connection. The gateway sets only Conn; the rest is for the owner of the socket.
+// ConnInfo describes a connection. The gateway sets only Conn and Name; the rest is for the owner of the socket.
 type ConnInfo struct {
 	Conn command.ConnID
+	// Name is the printable form of Hello.Name.
+	Name string
 	// Address is the client's host and port, and Since when the socket was accepted.
 	Address string
 	Since   time.Time
@@ -90,6 +94,20 @@ type ConnInfo struct {
 	BytesIn, BytesOut uint64
 	// TLS, Certificate and Login are as in the admin API's list of connections.
 	TLS, Certificate, Login string
+}
+
+// maxNameBytes limits the name that a client gives itself.
+const maxNameBytes = 255
+
+// printableName returns a copy of the start of a client's name, without anything that a terminal would act on.
+func printableName(name string) string {
+	start := strings.ToValidUTF8(name[:min(len(name), maxNameBytes)], "")
+	return strings.Clone(strings.Map(func(r rune) rune {
+		if unicode.IsGraphic(r) {
+			return r
+		}
+		return '?'
+	}, start))
 }
 
 // Owner identifies a session and its connection.
@@ -135,7 +153,7 @@ func (e *Endpoint) Activity(now time.Time) (a Activity) {
 	if c.phase != phaseOpen {
 		return a
 	}
-	a.Connections = []ConnInfo{{Conn: c.id}}
+	a.Connections = []ConnInfo{{Conn: c.id, Name: c.name}}
 	links := map[*Session]int{}
 	txs := map[*Session]int{}
 	addresses := map[command.Incarnation]string{}

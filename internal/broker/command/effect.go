@@ -106,6 +106,9 @@ const (
 type Refusal struct {
 	Condition   string // an AMQP error condition, such as amqp:not-found
 	Description string // what happened, to which object, and what to do next
+	// Full is the address of a send that is refused because it, or an address that it leads to, is at its own limit.
+	// It is not stored.
+	Full string
 }
 
 // Effect is one result of an applied entry, for one connection or for a node itself. All kinds share one flat

@@ -1,6 +1,10 @@
 package state
 
-import "github.com/oncemq/oncemq/internal/broker/command"
+import (
+	"cmp"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
 
 // This file checks sends against the limits that policies put on an address's messages and bytes. In a last-value
 // queue, a message replaces the waiting message with the same key, so it may need no further capacity. A prepared
@@ -125,7 +129,7 @@ func (am *admission) checkSendLimits(
 		in.read(s.message, &am.cluster.wall)
 		am.addDemand(&d, &in)
 		if refused := am.checkDemand(&d, credited); refused != nil {
-			return refused
+			return markFull(refused, a)
 		}
 	}
 	return nil
@@ -251,9 +255,17 @@ func (rs reservations) remove(sends []command.TxSend) {
 // nameEntrance adds the address that the sender knows to the refusal of a full one. A service recognizes a reply
 // address by it.
 func (am *admission) nameEntrance(refused *command.Refusal, d *demand) *command.Refusal {
-	if d.entrance == nil || d.entrance == d.address || refused.Condition != command.CondLimit ||
-		!am.cluster.has(command.BypassesCallers) {
-		return refused
+	entrance := cmp.Or(d.entrance, d.address)
+	if entrance != d.address && refused.Condition == command.CondLimit && am.cluster.has(command.BypassesCallers) {
+		refused = refusal(command.CondLimit, "%s; until then, %+.300q is full too", refused.Description, entrance.name)
 	}
-	return refusal(command.CondLimit, "%s; until then, %+.300q is full too", refused.Description, d.entrance.name)
+	return markFull(refused, entrance)
+}
+
+// markFull sets Full in the refusal of a demand, unless the message would not fit into an empty address either.
+func markFull(refused *command.Refusal, entrance *address) *command.Refusal {
+	if refused.Condition == command.CondLimit {
+		refused.Full = entrance.name
+	}
+	return refused
 }

@@ -141,7 +141,9 @@ func (sn *senderTable) changeSend(c *command.Send, p *plan) {
 	if c.Number != 0 && !p.repeat {
 		st := p.sender.stream
 		if refused != nil {
-			sn.refuseSend(st, refusedSend{number: c.Number, refusal: refused})
+			// A resend must get the same answer from a node that has restarted, so only the stored fields are kept.
+			stored := &command.Refusal{Condition: refused.Condition, Description: refused.Description}
+			sn.refuseSend(st, refusedSend{number: c.Number, refusal: stored})
 		}
 		st.last = c.Number
 		sn.markStream(st)

@@ -7,6 +7,12 @@ const (
 	// PropTxIdleTimeout and PropTxTimeout, in Open.Properties, are the node's transaction time-outs in ms.
 	PropTxIdleTimeout message.Symbol = "oncemq:tx-idle-timeout"
 	PropTxTimeout     message.Symbol = "oncemq:tx-timeout"
+	// PropLongTransactions, in a client's Open.Properties, turns the default idle time-out of its transactions off.
+	PropLongTransactions message.Symbol = "oncemq:long-transactions"
+	// PropName, in a client's Open.Properties, is the name that operators see.
+	PropName message.Symbol = "oncemq:name"
+	// InfoFull, in Error.Info, is the address of a send that was refused because that address is full.
+	InfoFull message.Symbol = "oncemq:full"
 	// PropSettleTimeout, in Attach.Properties, is the queue's settle-timeout in ms, or 0 if it has none.
 	PropSettleTimeout message.Symbol = "oncemq:settle-timeout"
 	// PropHeld, in Flow.Properties, says that a sender has no credit because its address is full.

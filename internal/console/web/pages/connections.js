@@ -49,7 +49,8 @@ function askClose(c) {
 const connectionColumns = [
   {
     title: "Client", sort: "client",
-    cell: (c) => h("div", { class: "stack" }, name(c.client, href(["connections", "links"], { search: c.id })),
+    cell: (c) => h("div", { class: "stack" }, c.name && name(c.name),
+      name(c.client, href(["connections", "links"], { search: c.id })),
       h("small", {}, `${c.id} on node ${c.node}`)),
   },
   { title: "User, login", sort: "user", cell: loginOf },

@@ -24,7 +24,15 @@ func amqpError(r *gateway.Refusal) *amqp.Error {
 	if r == nil {
 		return nil
 	}
-	return refuse(message.Symbol(r.Condition), r.Description)
+	return &amqp.Error{Condition: message.Symbol(r.Condition), Description: r.Description, Info: infoOf(r)}
+}
+
+// infoOf returns the details of a refusal that a program can act on.
+func infoOf(r *gateway.Refusal) message.Map {
+	if r.Full == "" {
+		return nil
+	}
+	return message.Map{{Key: amqp.InfoFull, Value: r.Full}}
 }
 
 func refusalOf(err *amqp.Error) *gateway.Refusal {
@@ -51,6 +59,7 @@ func (c *conn) rolledBack(why gateway.Cause) *amqp.Error {
 	}
 	err.Description = fmt.Sprintf("%s: %s (%s)", err.Description, detail, why.Refusal.Condition)
 	err.Info = append(err.Info, message.Pair{Key: amqp.InfoCause, Value: message.Symbol(why.Refusal.Condition)})
+	err.Info = append(err.Info, infoOf(why.Refusal)...)
 	return err
 }
 

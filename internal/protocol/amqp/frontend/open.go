@@ -35,6 +35,10 @@ func (c *conn) onOpen(o *amqp.Open) {
 	c.quirks = quirksOf(o.Properties)
 	hello := gateway.Hello{ClientID: o.ContainerID, Sole: symbolIn(o.DesiredCapabilities, amqp.CapSoleConnection)}
 	hello.ChainsTxs = c.quirks.chainsTxs
+	name, _ := o.Properties.Lookup(string(amqp.PropName))
+	hello.Name, _ = name.(string)
+	long, _ := o.Properties.Lookup(string(amqp.PropLongTransactions))
+	hello.LongTxs, _ = long.(bool)
 	nonce, _ := o.Properties.Lookup(string(amqp.PropNonce))
 	bridge, _ := o.Properties.Lookup(string(amqp.PropBridge))
 	if raw, ok := bridge.([]byte); ok && len(raw) == len(message.UUID{}) {

@@ -127,7 +127,7 @@ func (c *conn) onConnect(f *stomp.Frame) *gateway.Refusal {
 	}
 	c.wantsToken = f.Is(headerToken)
 	c.clientID = strings.Clone(f.Get("client-id"))
-	hello := gateway.Hello{ClientID: c.clientID}
+	hello := gateway.Hello{ClientID: c.clientID, Name: f.Get("oncemq-name")}
 	if _, c.extended = f.Lookup(headerClient); c.extended {
 		c.out.byCause = true
 		if no = extendHello(&hello, f); no != nil {

@@ -133,7 +133,10 @@ func (s *sender) checkWait(now time.Time) (next time.Time) {
 	case now.Before(s.waitEnd):
 		return s.waitEnd
 	case s.gw.HeldByPolicy():
-		s.c.Refused(refusal(condHeldBack, "%+.300q is full, and takes no message now", s.c.in.Frame.Get("destination")))
+		to := s.c.in.Frame.Get("destination")
+		no := refusal(condHeldBack, "%+.300q is full, and takes no message now", to)
+		no.Full = strings.Clone(to)
+		s.c.Refused(no)
 	default:
 		s.c.Refused(refusal(condHeldBack, "%.300q takes no message now: the cluster is full or busy",
 			s.c.in.Frame.Get("destination")))

@@ -116,3 +116,29 @@ func TestTransactionThatIsTooLargeBeforeItsAckCountsAFailure(t *testing.T) {
 	}
 	puller(t, b, "1").pull("1", "2")
 }
+
+func TestErrorNamesAFullAddressInAHeader(t *testing.T) {
+	b := gatewaytest.NewBroker(t, adapter)
+	limit := command.PolicyValue{Setting: command.MaxMessages, Number: 1}
+	b.Operate(&command.PolicyPut{Pattern: "q", Values: []command.PolicyValue{limit}})
+	connect(t, b).fill("q", "first")
+	send := connect(t, b).refused("is full", "SEND", "destination:/queue/q")
+
+	u := connect(t, b)
+	u.ok("BEGIN", "transaction:t")
+	u.ok("SEND", "destination:q", "transaction:t")
+	commit := u.refused("is full", "COMMIT", "transaction:t")
+
+	hold := command.PolicyValue{Setting: command.WhenFull, Number: command.FullHold}
+	b.Operate(&command.PolicyPut{Pattern: "q", Values: []command.PolicyValue{limit, hold}})
+	held := connect(t, b, extendedClient+"1")
+	held.tell(frame("SEND", "destination:q", "oncemq-wait:500", sections("x")))
+	b.Wait(time.Second)
+	held.tell()
+
+	for _, f := range []*stomp.Frame{send, commit, held.answers[0]} {
+		if f.Get("oncemq-full") != "q" {
+			t.Errorf("got %v", f.Headers)
+		}
+	}
+}

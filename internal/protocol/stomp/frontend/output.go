@@ -96,6 +96,9 @@ func errorFrame(no *gateway.Refusal) *stomp.Frame {
 	f := &stomp.Frame{Command: "ERROR", Body: []byte(no.Description + "\n")}
 	f.Add("message", no.Description)
 	f.Add("oncemq-condition", no.Condition[strings.LastIndexByte(no.Condition, ':')+1:])
+	if no.Full != "" {
+		f.Add("oncemq-full", no.Full)
+	}
 	if no.Condition == condVersion {
 		f.Add("version", stomp.AllVersions)
 	}

@@ -218,7 +218,11 @@ func (c *conn) rolledBack(cause gateway.Cause) *gateway.Refusal {
 	if c.extended {
 		condition = causeOf(cause)
 	}
-	return refusal(condition, "the transaction was rolled back: %s", why)
+	no := refusal(condition, "the transaction was rolled back: %s", why)
+	if cause.Refusal != nil {
+		no.Full = cause.Refusal.Full
+	}
+	return no
 }
 
 // No transaction is numbered, and each delivery is settled once.
