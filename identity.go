@@ -195,6 +195,7 @@ func (m *Message) setAnnotation(key, value string) {
 // content returns m's encoding without its annotations, creation time and trace context, which may differ in a repeat.
 func (m *Message) content() ([]byte, error) {
 	bare := *m
+	bare.foreignBody = nil // outboxes derive IDs from the result, so it must stay as in earlier releases
 	bare.Annotations = nil
 	bare.CreatedAt = time.Time{}
 	bare.Properties = maps.Clone(m.Properties)

@@ -15,6 +15,9 @@ import (
 // float64, string, []byte, time.Time (with millisecond precision), Symbol, UUID, []any, map[string]any and map[any]any.
 // They arrive as they were sent, except where AMQP has no such type: int arrives as int64, uint as uint64, and a
 // map[any]any whose keys are all strings or symbols as map[string]any.
+//
+// Other AMQP types arrive as the nearest of these, such as a char as a string. A received body keeps its original types
+// if it is sent on unchanged, in its message or a copy of that.
 type Message struct {
 	// ID and CorrelationID are each a string, uint64, UUID, []byte or nil. ID is not used for duplicate detection.
 	ID, CorrelationID any
@@ -60,7 +63,8 @@ type Message struct {
 	Properties  map[string]any
 	Annotations map[string]any
 
-	encoded []byte // set by ParseMessage
+	encoded     []byte // set by ParseMessage
+	foreignBody []byte // the received body's sections, if they have a type that the fields above lack
 }
 
 // Symbol is an AMQP symbol: an ASCII string used as a name.

@@ -155,6 +155,8 @@ func (m *Message) dropAnnotation(key string) {
 // understands.
 func (m *Message) appendBody(b []byte) ([]byte, error) {
 	switch {
+	case m.keepsForeignBody():
+		return append(b, m.foreignBody...), nil
 	case m.Value != nil:
 		v, err := toValue(m.Value, 0)
 		if err != nil {
@@ -340,6 +342,7 @@ func (m *Message) readBody(s *message.Sections, lim message.Limits) error {
 		}
 		m.Sequence = []any{}
 		for _, l := range lists {
+			m.noteForeignBody(s.Body, l)
 			for _, v := range l {
 				m.Sequence = append(m.Sequence, fromValue(v))
 			}
@@ -350,6 +353,7 @@ func (m *Message) readBody(s *message.Sections, lim message.Limits) error {
 			return err
 		}
 		m.Value = fromValue(v)
+		m.noteForeignBody(s.Body, v)
 	default: // no body: a plain JMS message
 	}
 	return nil
