@@ -33,8 +33,11 @@ type Config struct {
 	// If a process restarts with the same ClientID, the broker immediately releases the deliveries that were reserved
 	// for its predecessor. Durable subscriptions require a ClientID unless they are Global.
 	ClientID string
+	// Name is what operators see in the list of connections, such as "billing 2.1". It has no other effect, and any
+	// number of clients may share it. A node shows up to 255 bytes.
+	Name string
 	// IdleTimeout is how long a node may be silent, while no reply is pending, before the client fails over. The
-	// default is 20 s.
+	// default is 20 s. The node sends at least two heartbeats in that time.
 	IdleTimeout time.Duration
 	// Failover controls reconnection.
 	Failover Failover

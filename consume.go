@@ -45,6 +45,9 @@ type ConsumeOptions struct {
 	// OnError receives every error that Consume recovers from. Calls do not overlap, and delay the worker that makes
 	// them. If OnError is nil, the errors are logged to Config.Logger or slog.Default().
 	OnError func(*ConsumeError)
+	// OnSubscribed, if not nil, is called once, when all workers have attached their receivers. They get what is sent
+	// to a topic from then on. The call delays one worker; the others may already be running handlers.
+	OnSubscribed func()
 	// ShutdownGrace is how long running handlers keep their context after Consume's context has ended. The default is
 	// 8 s; a negative value ends their context at once.
 	ShutdownGrace time.Duration
@@ -131,10 +134,10 @@ type pool struct {
 	address string
 	opts    ConsumeOptions
 	handler Handler
-	// unordered lets a worker go on to later messages while one waits for its next attempt.
+	// unordered lets a worker go on to messages of other groups while one waits for its next attempt.
 	unordered bool
 
-	started   atomic.Bool // a worker has attached its receiver
+	attached  atomic.Int64 // how many workers have had a receiver
 	retries   retries
 	callers   stalledCallers
 	reporting sync.Mutex
@@ -155,7 +158,8 @@ func (p *pool) run(ctx context.Context, opts *ConsumeOptions) error {
 	defer cancel(nil)
 	var wg sync.WaitGroup
 	for range p.opts.Workers {
-		wg.Go(func() { cancel((&worker{pool: p}).run(ctx)) })
+		w := &worker{pool: p, piles: map[string]*pile{}}
+		wg.Go(func() { cancel(w.run(ctx)) })
 	}
 	p.watchConnection(ctx)
 	wg.Wait()
@@ -163,6 +167,14 @@ func (p *pool) run(ctx context.Context, opts *ConsumeOptions) error {
 }
 
 var errNilHandler = errors.New("oncemq: the handler is nil")
+
+// noteAttached counts a worker's first receiver.
+func (p *pool) noteAttached() {
+	count := p.attached.Add(1)
+	if count == int64(p.opts.Workers) && p.opts.OnSubscribed != nil {
+		p.opts.OnSubscribed()
+	}
+}
 
 // watchConnection reports an outage that lasts longer than a failover, and again every minute, until ctx ends.
 func (p *pool) watchConnection(ctx context.Context) {

@@ -2,6 +2,7 @@ package oncemq
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -11,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/client"
 	"github.com/oncemq/oncemq/internal/client/received"
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
@@ -30,24 +32,32 @@ const (
 )
 
 var (
-	// Only a refusal's text tells a full address from a full cluster or a quota.
+	// Only the text names a full address if the node is v0.6.0 or older, or the handler has formatted the error with %v.
 	fullAddress = regexp.MustCompile(`("(?:[^"\\]|\\.)*") is full`)
 	temporaryID = regexp.MustCompile(`temp-(?:queue|topic):[^@]+`)
 )
 
 func errFull(address string) error {
-	return fmt.Errorf("oncemq: the reply address %q is full", address)
+	return &client.FullError{Address: address, Err: fmt.Errorf("oncemq: the reply address %q is full", address)}
 }
 
 // saysFull reports whether err says that the address is full.
 func saysFull(err error, address string) bool {
+	if full, ok := errors.AsType[*client.FullError](err); ok && isSameAddress(full.Address, address) {
+		return true
+	}
 	return slices.ContainsFunc(fullAddress.FindAllStringSubmatch(err.Error(), -1), func(match []string) bool {
 		name, _ := strconv.Unquote(match[1]) // an empty name matches nothing
-		if id := temporaryID.FindString(name); id != "" {
-			return strings.Contains(address, id)
-		}
-		return received.NameOf(name) == received.NameOf(address)
+		return isSameAddress(name, address)
 	})
+}
+
+// isSameAddress reports whether the broker's name stands for an address as a caller has spelt it.
+func isSameAddress(name, address string) bool {
+	if id := temporaryID.FindString(name); id != "" {
+		return strings.Contains(address, id)
+	}
+	return received.NameOf(name) == received.NameOf(address)
 }
 
 // stalledCallers finds the reply addresses that stay full. Waiting for one would let its caller stop a service.

@@ -26,6 +26,8 @@ const (
 	slowHandler = 250 * time.Millisecond
 	// starvedAfter is how long a handler may wait for credit before that is reported.
 	starvedAfter = time.Second
+	// lostAfter is how long a handler may go on without its message before that is reported.
+	lostAfter = time.Second
 	// settleMargin is how long before the settle-timeout a wait for credit is ended.
 	settleMargin = 2 * time.Second
 	// overdueAfter is how long a handler may ignore its time-out before it loses its message.
@@ -51,6 +53,8 @@ type watch struct {
 	// starved is how long the handler has been waiting for credit.
 	starved                  time.Duration
 	starvedReported, revoked bool
+	// lost is how long the handler has gone on since the broker took its message back.
+	lost time.Duration
 }
 
 // supervise runs the job's handler and returns its error. Meanwhile it keeps the transaction alive, and ends the
@@ -93,6 +97,7 @@ func (w *worker) supervise(ctx context.Context, j *job) error {
 			x.checkDoomed()
 		case <-tick.C:
 			x.checkDoomed()
+			x.reportLoss()
 			x.keepAlive(handling)
 			x.checkLimit()
 		}
@@ -128,6 +133,24 @@ func (x *watch) checkDoomed() {
 	})
 	if cause != nil {
 		x.cancel(cause)
+	}
+}
+
+// reportLoss reports once that the handler goes on without its message, because it may never return. A handler that
+// heeds its context returns first, and only its error is reported.
+func (x *watch) reportLoss() {
+	var cause error
+	x.w.c.d.do(func() {
+		if !x.j.tx.inner.EndRequested() {
+			cause = x.j.d.inner.Lost()
+		}
+	})
+	if cause == nil || x.lost >= lostAfter {
+		return
+	}
+	x.lost += x.interval
+	if x.lost >= lostAfter {
+		x.w.report(x.j.d, fmt.Errorf("%w; the handler is still running", cause))
 	}
 }
 

@@ -21,8 +21,10 @@ type worker struct {
 	// receiverFailures counts failed receivers since the last message. blocked counts consecutive messages that
 	// must be retried later.
 	receiverFailures, blocked int
-	parked                    atomic.Int32 // messages that an unordered pool holds until they are due
-	lastBypassed              string       // a reply address
+	aside                     atomic.Int32     // messages that an unordered pool holds until they are due
+	piles                     map[string]*pile // those of them that have a group, by its ID
+	hasAttached               bool
+	lastBypassed              string // a reply address
 	// leaveBy is when a worker that is shutting down stops waiting for the broker. It is zero until a handler sets it.
 	leaveBy time.Time
 }
@@ -32,7 +34,6 @@ const (
 	finishTimeout = 3 * time.Second
 	// closeTimeout is how long it waits for its session to close. The closing continues in the background.
 	closeTimeout = time.Second
-	maxParked    = 100
 )
 
 // run works until ctx ends, and returns an error only if trying again cannot help.
@@ -79,7 +80,11 @@ func (w *worker) attach(ctx context.Context) (err error) {
 	if w.receiver, err = w.session.NewReceiver(ctx, w.address, &opts); err != nil {
 		return err
 	}
-	w.started.Store(true)
+	clear(w.piles) // their messages have returned with the previous receiver
+	if !w.hasAttached {
+		w.hasAttached = true
+		w.noteAttached()
+	}
 	return nil
 }
 
@@ -89,15 +94,16 @@ func (w *worker) isPermanent(err error) bool {
 	closed := false
 	w.c.d.do(func() { closed = w.c.d.machine.IsClosed() })
 	refusal, refused := errors.AsType[*Error](err)
+	started := w.attached.Load() > 0
 	switch {
 	case closed, errors.Is(err, ErrClosed):
 		return true
 	case !refused:
-		return !w.started.Load() && !errors.Is(err, context.DeadlineExceeded)
+		return !started && !errors.Is(err, context.DeadlineExceeded)
 	}
 	condition := message.Symbol(refusal.Condition)
 	return condition != amqp.ErrCondResourceLimitExceeded &&
-		(!w.started.Load() || condition == amqp.ErrCondUnauthorizedAccess || !amqp.Environmental(condition))
+		(!started || condition == amqp.ErrCondUnauthorizedAccess || !amqp.Environmental(condition))
 }
 
 // next receives one message and deals with it. It returns an error if the receiver or session cannot go on.
@@ -107,6 +113,9 @@ func (w *worker) next(ctx context.Context) error {
 		return err
 	}
 	w.receiverFailures = 0
+	if w.followPile(ctx, d) {
+		return nil
+	}
 	isStalled := d.replyTo != "" && w.callers.has(d.replyTo)
 	if isStalled && !temporaryID.MatchString(d.replyTo) {
 		w.bypass(ctx, d)
@@ -131,7 +140,7 @@ func (w *worker) next(ctx context.Context) error {
 	if err = w.finish(ctx, j, err); err == nil {
 		w.retries.forget(d)
 		w.blocked = 0
-		if quick && w.opts.Prefetch > 1 {
+		if quick && w.opts.Prefetch > 1 && len(w.piles) == 0 {
 			w.c.d.do(func() { w.receiver.inner.SetPrefetch(w.opts.Prefetch) })
 		}
 		return nil
@@ -182,14 +191,12 @@ func (w *worker) hold(ctx context.Context, d *Delivery, wait time.Duration) {
 			wait = min(wait, limit/4)
 		}
 	})
-	release := func() { w.c.d.do(func() { d.inner.Settle(&amqp.Released{}) }) }
-	if w.unordered && w.parked.Load() < maxParked {
-		w.parked.Add(1)
-		time.AfterFunc(wait, func() { release(); w.parked.Add(-1) })
+	if w.unordered && w.aside.Load() < maxAside {
+		w.setAside(d, wait)
 		return
 	}
 	pause(ctx, wait)
-	release()
+	w.c.d.do(func() { d.inner.Settle(&amqp.Released{}) })
 }
 
 // close ends the session, which returns the messages that the worker still holds.

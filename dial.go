@@ -115,6 +115,7 @@ func newClient(c Config, addrs []string, web bool, dialTLS func() (*tls.Config, 
 	}
 	d.machine = client.New(client.Config{
 		Addrs: addrs, ContainerID: c.ClientID, Nonce: [16]byte(seed[:16]), Seed: binary.BigEndian.Uint64(seed[16:]),
+		Name:        strings.ToValidUTF8(c.Name, "?"),
 		Mechanisms:  func() []engine.SASLMechanism { return mechanisms(d.binding) },
 		IdleTimeout: c.IdleTimeout, Silence: c.Failover.Silence, IgnoreServerList: c.Failover.IgnoreServerList,
 		MinBackoff: c.Failover.MinBackoff, MaxBackoff: c.Failover.MaxBackoff, MaxElapsed: c.Failover.MaxElapsed,

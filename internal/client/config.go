@@ -32,8 +32,8 @@ type Config struct {
 	// IgnoreServerList restricts the client to Addrs. By default it also tries the addresses that nodes
 	// advertise.
 	IgnoreServerList bool
-	// Version, if not empty, is sent in the Open frame.
-	Version string
+	// Name and Version, if not empty, are sent in the Open frame.
+	Name, Version string
 	// Bridge makes the Open frame suit any AMQP 1.0 broker. It also asks another kind of broker to refuse the
 	// connection while an earlier one with this ContainerID is open, which may still hold messages.
 	Bridge bool

@@ -314,7 +314,7 @@ func rollbackReason(reason string, e *amqp.Error) error {
 	}
 	cause, _ := v.(message.Symbol)
 	text := strings.TrimPrefix(e.Description, "the transaction is rolled back: ")
-	return &RollbackError{Reason: reason, Cause: cause, err: errors.New("oncemq: " + text)}
+	return &RollbackError{Reason: reason, Cause: cause, err: withFull(errors.New("oncemq: "+text), e)}
 }
 
 // parseDecided extracts the outcome and the rollback reason from an oncemq:transaction:decided error, with

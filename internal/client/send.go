@@ -59,7 +59,7 @@ func refusalError(e *amqp.Error) error {
 	if e == nil {
 		return &amqp.Error{Condition: amqp.ErrCondInternalError, Description: NoReason}
 	}
-	return &amqp.Error{Condition: e.Condition, Description: e.Description}
+	return withFull(&amqp.Error{Condition: e.Condition, Description: e.Description}, e)
 }
 
 // Send queues a plain send. The client keeps payload until the send ends or is withdrawn.

@@ -29,6 +29,28 @@ func (e *RollbackError) Error() string { return e.err.Error() }
 // Unwrap returns the broker's refusal if there is one, and otherwise an error with the description.
 func (e *RollbackError) Unwrap() error { return e.err }
 
+// FullError marks Err as caused by a full address, rather than by a full cluster or a quota.
+type FullError struct {
+	// Address is where the message was sent to.
+	Address string
+	Err     error
+}
+
+// Error returns the text of Err.
+func (e *FullError) Error() string { return e.Err.Error() }
+
+// Unwrap returns Err.
+func (e *FullError) Unwrap() error { return e.Err }
+
+// withFull wraps err in a FullError if the broker's refusal names a full address.
+func withFull(err error, refusal *amqp.Error) error {
+	v, _ := refusal.Info.Lookup(string(amqp.InfoFull))
+	if address, ok := v.(string); ok {
+		return &FullError{Address: address, Err: err}
+	}
+	return err
+}
+
 // The broker's rollback reasons that need special handling.
 const (
 	reasonTooLarge = "too large"

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/client"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -177,7 +178,9 @@ func TestFullReplyQueueDoesNotStopOtherRequests(t *testing.T) {
 	p := r.launch(oncemq.ConsumeOptions{}, func(ctx context.Context, opts *oncemq.ConsumeOptions) error {
 		return oncemq.ReplyWith(ctx, r.client, r.in, opts, echo)
 	})
-	_ = p.await("resource limit")
+	if full, ok := errors.AsType[*client.FullError](p.await("resource limit")); !ok || full.Address != r.out {
+		t.Errorf("the error names the full address as %v", full)
+	}
 	if reply := must(must(r.client.NewRequester(r.ctx, r.in)).Request(r.ctx, oncemq.NewText("hi"))); reply.Value != "hi" {
 		t.Errorf("the reply is %v", reply.Value)
 	}
