@@ -28,6 +28,8 @@ type client struct {
 	guessesAfterOutage bool
 	// redelivers means that the client repeats a failed message by itself, and rejects it at its own limit.
 	redelivers bool
+	// asksForHeartbeats means that the client's heartbeat option sets how often the node sends one.
+	asksForHeartbeats bool
 	// lazyHandlers are the driver's kinds of handler whose call does not run their code.
 	lazyHandlers []string
 	// reports has patterns for errors that this client promises to report, by scenario.
@@ -53,9 +55,11 @@ const (
 	reattachment
 	namesPerTopic
 	boundedStop
+	keepsProcess
 
 	// Only a stock client may lack the features from here on.
 	leavesFrozenNodes
+	ownAPI
 
 	firstDuty = leavesFrozenNodes
 )
@@ -74,6 +78,7 @@ func (c *client) has(f feature) bool { return c.lacks[f] == "" }
 const (
 	noCancellation = "Only a Go handler has a context that its worker can end."
 	noLazyHandlers = "In Go and Java, calling a handler always runs its code."
+	noEventLoop    = "Only a Node.js process ends because it has nothing to wait for."
 )
 
 var jmsLacks = reasons{
@@ -82,17 +87,20 @@ var jmsLacks = reasons{
 	cancellation:  noCancellation,
 	lazyHandlers:  noLazyHandlers,
 	txObjects:     "JMS has no transaction object: a late send belongs to the session's next transaction.",
-	keepAlive:     "A JMS transaction begins with its receive, so the broker's time-outs are meant to apply.",
+	keepAlive:     "A JMS client sends no keep-alive, so a `tx-idle-timeout` that the operator has set applies.",
 	noBuffer:      "A JMS consumer keeps the prefetch that its program has configured.",
 	reattachment:  "In JMS, the program replaces a consumer that the broker has closed.",
 	namesPerTopic: "JMS demands that the new subscription replaces the old one.",
 	boundedStop:   "JMS has no worker to stop: `commit()` and `close()` wait for the program's own time-outs.",
+	keepsProcess:  noEventLoop,
 }
+
+var stockLacks = jmsLacks.and(reasons{ownAPI: "The manual promises this only for our own clients."})
 
 var (
 	goClient = &client{
-		name: "go", command: goDriver, newRecognizer: newAMQP, ours: true,
-		lacks: reasons{lazyHandlers: noLazyHandlers},
+		name: "go", command: goDriver, newRecognizer: newAMQP, ours: true, asksForHeartbeats: true,
+		lacks: reasons{lazyHandlers: noLazyHandlers, keepsProcess: noEventLoop},
 		reports: map[string]string{
 			"held-target":    "waits to send to ..go_held_target_out",
 			"deleted-target": "deleted",
@@ -103,7 +111,7 @@ var (
 		name: "python", newRecognizer: newAMQP, ours: true, fastFrom: essential,
 		command:      func(t *testing.T) *exec.Cmd { return cluster.Python(t, "driver.py") },
 		lazyHandlers: []string{"generator", "asyncgenerator", "coroutine", "wrapped"},
-		lacks:        reasons{cancellation: noCancellation},
+		lacks:        reasons{cancellation: noCancellation, keepsProcess: noEventLoop},
 		reports:      map[string]string{"failure": "Traceback"},
 	}
 	asyncioClient = &client{
@@ -116,7 +124,7 @@ var (
 	nodeClient = npmPackage("node", "stomp", essential)
 	qpidClient = &client{
 		name: "qpid", command: stock(clients.Qpid), newRecognizer: newAMQP, fastFrom: beyond,
-		guessesRollbacks: true, lacks: jmsLacks,
+		guessesRollbacks: true, lacks: stockLacks,
 	}
 )
 
@@ -126,24 +134,24 @@ var allClients = []*client{
 	asyncioClient,
 	nodeClient,
 	npmPackage("node-ws", "ws", beyond),
-	{name: "jms", command: layer("false"), newRecognizer: newAMQP, ours: true, fastFrom: universal, lacks: jmsLacks},
-	{name: "listener", command: layer("true"), newRecognizer: newAMQP, ours: true, fastFrom: beyond, lacks: jmsLacks},
+	jmsFactory("jms", "false", universal),
+	jmsFactory("listener", "true", beyond),
 	qpidClient,
 	{
 		name: "artemis", command: stock(clients.NewestArtemis), newRecognizer: newCore, fastFrom: beyond,
-		lacks: jmsLacks,
+		lacks: stockLacks,
 	},
 	{
 		name: "hornetq", command: stock(clients.NewestHornetQ), newRecognizer: newCore, fastFrom: beyond,
-		lacks: jmsLacks.and(reasons{leavesFrozenNodes: "HornetQ's client leaves its node only if a TCP connect fails."}),
+		lacks: stockLacks.and(reasons{leavesFrozenNodes: "HornetQ's client leaves its node only if a TCP connect fails."}),
 	},
 	{
 		name: "openmq", command: stock(clients.NewestOpenMQ), newRecognizer: newOpenMQ, fastFrom: beyond,
-		lacks: jmsLacks,
+		lacks: stockLacks,
 	},
 	{
 		name: "activemq", command: stock(clients.NewestActiveMQ), newRecognizer: newOpenWire, fastFrom: beyond,
-		redelivers: true, guessesAfterOutage: true, lacks: jmsLacks,
+		redelivers: true, guessesAfterOutage: true, lacks: stockLacks,
 	},
 }
 
@@ -157,6 +165,14 @@ func npmPackage(name, scheme string, fastFrom rank) *client {
 		lazyHandlers:  []string{"generator", "asyncgenerator", "wrapped"},
 		lacks:         reasons{cancellation: noCancellation, threadExit: "A JavaScript handler has no thread of its own."},
 		reports:       map[string]string{"held-target": "takes no message now"},
+	}
+}
+
+// jmsFactory returns a column of our JMS factory.
+func jmsFactory(name, listener string, fastFrom rank) *client {
+	return &client{
+		name: name, command: layer(listener), newRecognizer: newAMQP, ours: true, fastFrom: fastFrom,
+		asksForHeartbeats: true, lacks: jmsLacks,
 	}
 }
 

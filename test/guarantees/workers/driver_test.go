@@ -2,6 +2,7 @@ package workers
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -25,6 +27,7 @@ const goDriverVariable = "WORKERS_GO_DRIVER"
 // goWorker is one consume command of the Go driver.
 type goWorker struct {
 	settings  map[string]string
+	client    atomic.Pointer[oncemq.Client]
 	stop      context.CancelFunc
 	commits   context.Context // ends at an interrupt
 	interrupt context.CancelFunc
@@ -45,7 +48,15 @@ func driveGo() {
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		switch words := strings.Fields(lines.Text()); words[0] {
 		case "consume":
-			w = startGoWorker(words[1:])
+			w = startGoWorker(parseSettings(words[1:]))
+		case "produce":
+			if err := produce(parseSettings(words[1:])); err != nil {
+				fmt.Printf("stopped %q\n", err)
+			} else {
+				fmt.Println("stopped")
+			}
+		case "connected":
+			fmt.Println("connected", w.client.Load().IsConnected())
 		case "stop":
 			w.stop()
 		case "interrupt":
@@ -63,14 +74,56 @@ func driveGo() {
 	}
 }
 
-func startGoWorker(settings []string) *goWorker {
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
-	w := &goWorker{settings: map[string]string{}, stop: stop}
-	w.commits, w.interrupt = context.WithCancel(context.Background())
-	for _, setting := range settings {
-		name, value, _ := strings.Cut(setting, "=")
-		w.settings[name] = value
+func parseSettings(words []string) map[string]string {
+	settings := map[string]string{}
+	for _, word := range words {
+		name, value, _ := strings.Cut(word, "=")
+		settings[name] = value
 	}
+	return settings
+}
+
+func dial(ctx context.Context, settings map[string]string) (*oncemq.Client, error) {
+	return oncemq.Dial(ctx, "amqp://"+settings["nodes"], &oncemq.Config{
+		Credentials: oncemq.Credentials{User: settings["user"], Password: settings["password"]},
+		Name:        settings["name"],
+		IdleTimeout: 2 * millis(settings["heartbeat"]),
+		Failover:    oncemq.Failover{Silence: millis(settings["silence"])},
+	})
+}
+
+func produce(settings map[string]string) error {
+	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(millis(settings["timeout"]), time.Hour))
+	defer cancel()
+	client, err := dial(ctx, settings)
+	if err != nil {
+		return err
+	}
+	errs := make([]error, number(settings["count"]))
+	var sends sync.WaitGroup
+	for i := range errs {
+		sends.Go(func() { errs[i] = sendText(ctx, client, fmt.Sprint(settings["to"], i)) })
+	}
+	sends.Wait()
+	return errors.Join(append(errs, client.Close(ctx))...)
+}
+
+func sendText(ctx context.Context, client *oncemq.Client, address string) error {
+	session, err := client.OpenSession(ctx, nil)
+	if err != nil {
+		return err
+	}
+	sender, err := session.Sender(ctx, address)
+	if err != nil {
+		return err
+	}
+	return sender.Send(ctx, oncemq.NewText("text"))
+}
+
+func startGoWorker(settings map[string]string) *goWorker {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
+	w := &goWorker{settings: settings, stop: stop}
+	w.commits, w.interrupt = context.WithCancel(context.Background())
 	result := make(chan error)
 	go func() { result <- w.consume(ctx) }()
 	go func() {
@@ -99,22 +152,28 @@ func sayStopped(ctx context.Context, err error) {
 }
 
 func (w *goWorker) consume(ctx context.Context) error {
-	client, err := oncemq.Dial(ctx, "amqp://"+w.settings["nodes"], &oncemq.Config{
-		Credentials: oncemq.Credentials{User: w.settings["user"], Password: w.settings["password"]},
-		Failover:    oncemq.Failover{Silence: millis(w.settings["silence"])},
-	})
+	client, err := dial(ctx, w.settings)
 	if err != nil {
 		return err
 	}
+	w.client.Store(client)
 	opts := &oncemq.ConsumeOptions{
 		Workers: number(w.settings["workers"]), Prefetch: number(w.settings["prefetch"]),
 		HandlerTimeout: millis(w.settings["handler-timeout"]), ShutdownGrace: millis(w.settings["grace"]),
-		Selector: w.settings["selector"], OnError: w.report,
+		Selector: w.settings["selector"], OnError: w.report, OnSubscribed: func() { fmt.Println("subscribed") },
 	}
 	if name := w.settings["subscription"]; name != "" {
 		opts.Subscription = &oncemq.Subscription{Name: name, Durable: true, Shared: true, Global: true}
 	}
-	err = oncemq.ConsumeWith(ctx, client, w.settings["from"], opts, w.handle)
+	from := w.settings["from"]
+	if w.settings["listen"] == "true" {
+		from = "topic://" + from
+	}
+	if w.settings["reply"] == "true" {
+		err = oncemq.ReplyWith(ctx, client, from, opts, w.respond)
+	} else {
+		err = oncemq.ConsumeWith(ctx, client, from, opts, w.handle)
+	}
 	for id := range w.attempts.Range {
 		if !w.attempt(id).failed { // Consume reports a commit by reporting no error
 			fmt.Println("outcome", id, committed)
@@ -154,13 +213,17 @@ func outcomeOf(err error) string {
 func (w *goWorker) handle(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
 	a := &goAttempt{id: fmt.Sprintf("%p", d), tx: tx, delivery: d, steps: make(chan []string, 2*burst)}
 	w.attempts.Store(a.id, a)
-	fmt.Println("handling", a.id, firstWord(d), d.DeliveryCount(), d.Redelivered())
+	fmt.Println("handling", a.id, labelOf(d), d.DeliveryCount(), d.Redelivered())
 	for step := <-a.steps; step[0] != "return"; step = <-a.steps {
 		if err := w.perform(ctx, a, step[0], step[1:]); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (w *goWorker) respond(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) (*oncemq.Message, error) {
+	return oncemq.NewText("done"), w.handle(ctx, tx, d)
 }
 
 func (w *goWorker) perform(ctx context.Context, a *goAttempt, step string, args []string) error {

@@ -42,25 +42,45 @@ func timesOut(r *run) {
 	w.stop() // on a busy machine, no handler can keep to this time-out
 }
 
-func outlastsSettleTimeout(r *run) {
+// loseMessage returns a running handler whose message the settle-timeout has taken back.
+func (r *run) loseMessage() *attempt {
+	r.Helper()
 	r.order(1)
-	w := r.start()
-	a := w.next(1).send().sync()
+	a := r.start().next(1).send().sync()
 	r.policy(r.in, settings{"max-failures": 1, "settle-timeout": 1000})
 	r.awaitDeadLetter("max-failures", "")
 	r.maxFailures(1)
-	a.fail("return")
-	w.awaitError("settle-timeout")
+	return a
 }
 
-func outlastsIdleTimeout(r *run) {
-	r.order(2)
-	w := r.start()
-	a := w.next(1).send().sync()
-	r.pass(testkit.ByNight(16_000, 180_000))
-	a.succeed()
-	w.next(2).succeed()
-	w.wantNoErrors()
+func outlastsSettleTimeout(r *run) {
+	r.loseMessage().fail("return")
+	r.worker.awaitError("settle-timeout")
+}
+
+func reportsLostMessage(r *run) {
+	a := r.loseMessage()
+	if r.client.has(reattachment) {
+		a.w.awaitError("settle-timeout")
+		a.fail("return")
+		return
+	}
+	a.fail("return")
+	a.w.awaitError("settle-timeout")
+	a.w.say("stop")
+	a.w.awaitEnd() // it may have failed by now, because its consumer is closed
+}
+
+func worksFor(millis int) func(*run) {
+	return func(r *run) {
+		r.order(2)
+		w := r.start()
+		a := w.next(1).send().sync()
+		r.pass(millis)
+		a.succeed()
+		w.next(2).succeed()
+		w.wantNoErrors()
+	}
 }
 
 // worksSlowly has a backlog that is larger than the sockets' buffers. In a nightly run it lasts for longer than the

@@ -105,20 +105,26 @@ func (r *run) order(n int) { r.orderLike(n, oncemq.Message{}, 0) }
 // orderLike sends n orders with the fields of m, each with that many bytes of padding after its number.
 func (r *run) orderLike(n int, m oncemq.Message, padding int) {
 	r.Helper()
-	sender, err := r.session.Sender(r.Context(), r.in)
-	r.check(err)
 	var receipts []*oncemq.Receipt
 	for range n {
-		r.sent++
-		m.Value = strconv.Itoa(r.sent) + strings.Repeat(" ", padding)
-		receipt, err := sender.SendAsync(r.Context(), &m)
-		r.check(err)
-		receipts = append(receipts, receipt)
-		r.ledger.orders = append(r.ledger.orders, r.sent)
+		m.Value = strconv.Itoa(r.sent+1) + strings.Repeat(" ", padding)
+		receipts = append(receipts, r.post(&m))
 	}
 	for _, receipt := range receipts {
 		r.check(receipt.Wait(r.Context()))
 	}
+}
+
+// post starts to send the next order, which must have its number in its body or in the property "order".
+func (r *run) post(m *oncemq.Message) *oncemq.Receipt {
+	r.Helper()
+	sender, err := r.session.Sender(r.Context(), r.in)
+	r.check(err)
+	receipt, err := sender.SendAsync(r.Context(), m)
+	r.check(err)
+	r.sent++
+	r.ledger.orders = append(r.ledger.orders, r.sent)
+	return receipt
 }
 
 // queue returns an address's counters. It asks the nodes in turn until one answers.
@@ -176,12 +182,16 @@ func (r *run) browse(name string) (all []*oncemq.Delivery) {
 func (r *run) bodies(name string) (all []string) {
 	r.Helper()
 	for _, d := range r.browse(name) {
-		all = append(all, firstWord(d))
+		all = append(all, labelOf(d))
 	}
 	return all
 }
 
-func firstWord(d *oncemq.Delivery) string {
+// labelOf returns the number of an order, or the body of a receipt.
+func labelOf(d *oncemq.Delivery) string {
+	if order, ok := d.Message.Properties["order"]; ok {
+		return fmt.Sprint(order)
+	}
 	word, _, _ := strings.Cut(fmt.Sprint(d.Message.Value), " ")
 	return word
 }

@@ -53,6 +53,14 @@ var scenarios = []scenario{
 		promise: "A rollback keeps the order of a group.",
 	},
 	{
+		name: "reply-order", play: repliesInOrder, needs: verdicts,
+		promise: "So does a request that a service must retry later.",
+	},
+	{
+		name: "pass-through", play: passesMessagesOn, needs: ownAPI,
+		promise: "A message that is sent on keeps its body, fields and types.",
+	},
+	{
 		name: "lazy-handler", play: refusesLazyHandlers, needs: lazyHandlers, rank: essential,
 		promise: "A generator or unawaited coroutine is refused, and consumes nothing.",
 	},
@@ -73,6 +81,14 @@ var scenarios = []scenario{
 	{
 		name: "second-topic", play: usesNameOnSecondTopic, needs: namesPerTopic,
 		promise: "A subscription's name on a second topic deletes no backlog.",
+	},
+	{
+		name: "new-topic", play: listensToNewTopic, needs: ownAPI,
+		promise: "Two listeners of a topic that does not exist yet each get every message.",
+	},
+	{
+		name: "subscribed", play: reportsSubscription, needs: ownAPI,
+		promise: "The program learns, once, that all its workers have attached.",
 	},
 	{
 		name: "bad-source", play: stopsAtBadSource, rank: essential,
@@ -149,6 +165,40 @@ var scenarios = []scenario{
 		promise: "A child that outlives its killed worker holds no message.",
 	},
 
+	// Connections
+	{
+		name: "name", play: showsName, needs: ownAPI,
+		promise: "Operators see a name that two processes share, and that is no client ID.",
+	},
+	{
+		name: "connected", play: knowsWhetherConnected, needs: ownAPI,
+		promise: "The program can ask whether it is connected.",
+	},
+	{
+		name: "burst", play: takesTurns, needs: ownAPI, flags: withUsers, rank: lengthy,
+		promise: "Twenty sends at once succeed for a user with three connections.",
+	},
+	{
+		name: "first-connect", play: limitsFirstConnect, needs: ownAPI, rank: lengthy,
+		promise: "A time limit ends the wait for a first connection.",
+	},
+	{
+		name: "send-timeout", play: limitsHeldSend, needs: ownAPI, rank: lengthy,
+		promise: "A time limit ends the wait for a full queue.",
+	},
+	{
+		name: "open-client", play: keepsProcessAlive, needs: keepsProcess, rank: lengthy,
+		promise: "An open client keeps its process alive.",
+	},
+	{
+		name: "slow-link", play: crossesSlowLink, needs: ownAPI, rank: lengthy,
+		promise: "A message that takes 6 s each way causes no error.",
+	},
+	{
+		name: "heartbeat", play: setsHeartbeat, needs: ownAPI, rank: lengthy,
+		promise: "An idle connection has the heartbeat that the program has set.",
+	},
+
 	// Time
 	{
 		name: "shutdown-grace", play: endsGrace, needs: cancellation,
@@ -163,7 +213,15 @@ var scenarios = []scenario{
 		promise: "A handler that lost its message commits nothing; the worker goes on.",
 	},
 	{
-		name: "long-handler", play: outlastsIdleTimeout, needs: keepAlive,
+		name: "lost-message", play: reportsLostMessage, needs: ownAPI, rank: lengthy,
+		promise: "That loss is reported while the handler runs, or in JMS by the commit.",
+	},
+	{
+		name: "minute-handler", play: worksFor(65_000), needs: ownAPI, rank: lengthy,
+		promise: "With the default settings, a handler may work for over a minute.",
+	},
+	{
+		name: "long-handler", play: worksFor(testkit.ByNight(16_000, 180_000)), needs: keepAlive,
 		flags:   testkit.ByNight([]string{"--tx-idle-timeout", "15s"}, nil),
 		promise: "A running handler outlasts `tx-idle-timeout`.",
 	},

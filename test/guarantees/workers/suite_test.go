@@ -39,7 +39,9 @@ type scenario struct {
 type rank int
 
 const (
-	ordinary rank = iota
+	// lengthy is below all clients, so only the long form runs such a scenario.
+	lengthy rank = iota - 1
+	ordinary
 	essential
 	universal
 	// beyond is above all scenarios. The packages under test/clients have fast tests of these clients' lost commits.
@@ -67,9 +69,11 @@ func runColumn(t *testing.T, c *client, shared *site) {
 	rows := slices.DeleteFunc(slices.Clone(scenarios), func(s scenario) bool { return !c.has(s.needs) })
 	slices.Reverse(rows) // the slowest are at the end of the table
 	limit := cellsAtOnce
-	if c.fastFrom > ordinary && !testkit.Long() {
+	if !testkit.Long() {
 		rows = slices.DeleteFunc(rows, func(s scenario) bool { return !s.isFastFor(c) })
-		limit = 1 // one process serves them all
+		if c.fastFrom > ordinary {
+			limit = 1 // one process serves them all
+		}
 	}
 	if len(rows) == 0 {
 		testkit.LongOnly(t)

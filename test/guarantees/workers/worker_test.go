@@ -13,16 +13,18 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 
-// worker is the test's side of one consume command. It reads the driver's lines only while the scenario waits.
+// worker is the test's side of one run of a driver. It reads the driver's lines only while the scenario waits.
 type worker struct {
 	*process
 	r *run
 
-	attempts map[string]*attempt
-	waiting  []*attempt // handlers that have had no step yet
-	errors   []string
-	late     string // the answer to the command "late"
-	result   string // the error at which the worker stopped by itself
+	attempts   map[string]*attempt
+	waiting    []*attempt // handlers that have had no step yet
+	errors     []string
+	late       string // the answer to the command "late"
+	connected  string // the answer to the command "connected"
+	subscribed int    // how often it has said so
+	result     string // the error at which the worker stopped by itself
 
 	stopping, stopped, exited, signalled bool
 }
@@ -39,15 +41,21 @@ type attempt struct {
 
 // start starts a worker on the input queue. Each setting is name=value, and replaces an earlier one.
 func (r *run) start(settings ...string) *worker {
+	own := []string{"from=" + r.in, "workers=1"}
+	if r.client.redelivers {
+		own = append(own, fmt.Sprint("max-failures=", r.failureLimit))
+	}
+	return r.launch("consume", append(own, settings...))
+}
+
+// launch gives an idle driver a command that opens a client.
+func (r *run) launch(command string, settings []string) *worker {
 	w := &worker{process: r.drivers.take(), r: r, attempts: map[string]*attempt{}}
-	all := []string{"nodes=" + strings.Join(r.site.addrs(r.client), ","), "from=" + r.in, "workers=1"}
+	all := []string{"nodes=" + strings.Join(r.site.addrs(r.client), ",")}
 	if r.site.traps == nil { // a busy machine must not cause a failover that the scenario does not expect
 		all = append(all, fmt.Sprint("silence=", testkit.Patience.Milliseconds()))
 	}
-	if r.client.redelivers {
-		all = append(all, fmt.Sprint("max-failures=", r.failureLimit))
-	}
-	w.say("consume", strings.Join(append(all, settings...), " "))
+	w.say(command, strings.Join(append(all, settings...), " "))
 	r.worker = w
 	r.Cleanup(func() {
 		if r.Failed() {
@@ -101,6 +109,10 @@ func (w *worker) read(line string) {
 		w.errors = append(w.errors, rest)
 	case "late":
 		w.late = rest
+	case "connected":
+		w.connected = rest
+	case "subscribed":
+		w.subscribed++
 	case "stopping":
 		w.stopping = len(w.attempts) > 0 // an earlier one can be meant for the previous worker of this process
 	case "stopped":
