@@ -22,13 +22,14 @@ type pacing struct {
 	unapplied, lastSize int
 	queued              bool // it is in inflow.paced
 	announced           bool // what its HoldPort was last told
-	// overfills has the full addresses to which routes have taken its messages. They hold it until pauseEnd.
+	// overfills has the full addresses to which routes have taken its messages. They hold it until pauseEnd, or
+	// with Holds until they have room.
 	overfills []command.Overfill
 	pauseEnd  time.Time
 }
 
-// overfillPause is the longest wait after a message that routes have taken to a full target. The wait must end, because
-// the next message may go elsewhere, and its sender may be the worker that has to empty that target.
+// overfillPause is the wait after a message that routes have taken to a target that is only a little too full. It is
+// short, because the next message may go elsewhere, and its sender may be the worker that has to empty that target.
 const overfillPause = time.Second
 
 // anonymousWindow is an anonymous producer's first window if any policy holds producers: its addresses are not known.
@@ -38,7 +39,7 @@ func (x *pacing) active() bool { return x.window != command.HoldWindow{} }
 
 // HeldByPolicy reports whether a full address holds the producer's next message.
 func (p *Producer) HeldByPolicy() bool {
-	if p.overfilling() && p.c.now.Before(p.pacing.pauseEnd) {
+	if slowed, held := p.overfilling(); held || slowed && p.c.now.Before(p.pacing.pauseEnd) {
 		return true
 	}
 	if p.credit.aimed {
@@ -63,18 +64,23 @@ func (p *Producer) announceHold() {
 	}
 }
 
-// overfilling reports whether an earlier message to the same address has gone to a target that is still full. A
-// session that consumes from that target is exempt, because slowing it would only keep the target full.
-func (p *Producer) overfilling() bool {
+// overfilling reports whether an earlier message to the same address has gone to a target that is still full, and
+// whether that holds the producer. A session that consumes from that target is exempt, because slowing it would only
+// keep the target full.
+func (p *Producer) overfilling() (slowed, held bool) {
 	x := &p.pacing
 	if len(x.overfills) == 0 {
-		return false
+		return false, false
 	}
 	x.overfills = slices.DeleteFunc(x.overfills, func(o command.Overfill) bool { return !p.c.log.HoldsAt(o.Full) })
-	return slices.ContainsFunc(x.overfills, func(o command.Overfill) bool {
+	for _, o := range x.overfills {
 		sameAddress := !p.credit.aimed || o.Address == p.credit.aim || strings.HasSuffix(o.Address, "::"+p.credit.aim)
-		return sameAddress && !p.s.consumesFrom(o.Full)
-	})
+		if sameAddress && !p.s.consumesFrom(o.Full) {
+			slowed = true
+			held = held || o.Holds
+		}
+	}
+	return slowed, held
 }
 
 func (s *Session) consumesFrom(address string) bool {
@@ -189,7 +195,7 @@ func (in *inflow) reviewPaced() {
 			continue
 		}
 		size := p.windowSize()
-		if p.overfilling() {
+		if slowed, _ := p.overfilling(); slowed {
 			size = 1
 		}
 		free := uint32(max(0, size-p.pacing.unapplied))

@@ -300,4 +300,8 @@ const (
 	KeepsHistory Feature = Level6
 	// BypassesCallers lets a consumer leave out the messages with one reply address for a while.
 	BypassesCallers Feature = Level6
+
+	// OverfullTargetsHold lets a route's target at over twice its limit hold the sender of a message; before, it refuses
+	// the message.
+	OverfullTargetsHold Feature = Level7
 )

@@ -14,10 +14,13 @@ const (
 	maxCopiedHeads = 64 << 20
 	// routesPerOperation is how many examined routes count as one operation of a transaction.
 	routesPerOperation = 10
-	// A target that cannot hold all senders takes twice its limit and this much more. That leaves room for the messages
-	// that were on their way when it became full.
+	// A target that cannot hold all senders only slows them, up to twice its limit and this much more. That leaves room
+	// for the messages that were on their way when it became full.
 	overfillMessages = 1000
 	overfillBytes    = 16 << 20
+	// It refuses messages at twice its limit and this much more. That leaves room for each held sender's last transaction.
+	floodMessages = 100_000
+	floodBytes    = 256 << 20
 )
 
 func (way *routing) copies() int { return len(way.arrivals) - 1 }
@@ -54,16 +57,24 @@ func (am *admission) checkRoutedDemand(p *plan, d *demand) *command.Refusal {
 		!am.addresses.shouldThrottle(a, 5) {
 		return nil
 	}
-	r := am.policies.rulesOf(a)
-	messages, bytes := am.addresses.usage(a)
-	overfull := r.maxMessages != 0 && (messages-min(messages, overfillMessages))/2 >= r.maxMessages ||
-		r.maxBytes != 0 && (bytes-min(bytes, overfillBytes))/2 >= r.maxBytes
-	if overfull && !am.addresses.holdsAllOf(a, d.source) {
+	overfull := am.exceedsTwiceItsLimit(a, overfillMessages, overfillBytes) && !am.addresses.holdsAllOf(a, d.source)
+	mayHold := am.cluster.has(command.OverfullTargetsHold) && !am.exceedsTwiceItsLimit(a, floodMessages, floodBytes)
+	if overfull && !mayHold {
 		return refusal(command.CondLimit, "the %s %+.300q is full: routes have filled it to over twice its limit; "+
 			"send again when some messages are consumed", a.routing(), a.name)
 	}
-	p.overfills = append(p.overfills, command.Overfill{Target: d.sentTo.inc, Address: d.sentTo.name, Full: a.name})
+	p.overfills = append(p.overfills, command.Overfill{
+		Target: d.sentTo.inc, Address: d.sentTo.name, Full: a.name, Holds: overfull,
+	})
 	return nil
+}
+
+// exceedsTwiceItsLimit reports whether a has at least twice one of its limits, and the margin for that limit.
+func (am *admission) exceedsTwiceItsLimit(a *address, marginMessages, marginBytes uint64) bool {
+	r := am.policies.rulesOf(a)
+	messages, bytes := am.addresses.usage(a)
+	return r.maxMessages != 0 && (messages-min(messages, marginMessages))/2 >= r.maxMessages ||
+		r.maxBytes != 0 && (bytes-min(bytes, marginBytes))/2 >= r.maxBytes
 }
 
 // missedRoute returns a suspended route without which a message that is sent to a could be lost, or nil. A queue keeps

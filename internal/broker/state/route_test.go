@@ -11,6 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 func moving(from, to string) command.Route {
@@ -331,7 +332,23 @@ func originScenario(b *testBroker) {
 	p.wantDepths("0111")
 }
 
-func TestFullTargetHoldsOnlyTheSendersThatReachIt(t *testing.T) { overfillScenario(newBroker(t)) }
+func TestFullTargetHoldsOnlyTheSendersThatReachIt(t *testing.T) {
+	overfillScenario(newBrokerAt(t, command.Level6))
+	overfillScenario(newBroker(t))
+}
+
+func TestTargetRefusesSendersThatEvadeItsHold(t *testing.T) {
+	testkit.LongOnly(t)
+	b := newBroker(t)
+	overfillScenario(b)
+	p, routed := b.connect(1, "flood"), withProperty("k", int64(1))
+	for range 10 {
+		p.send("a", routed)
+		p.commit(command.Commit{Sends: slices.Repeat([]command.TxSend{send("a", routed)}, floodMessages/10)})
+	}
+	p.trySend("a", routed)
+	p.wantRefusal(`"b" is full`)
+}
 
 func overfillScenario(b *testBroker) {
 	b.queues("a", "b")
@@ -349,7 +366,11 @@ func overfillScenario(b *testBroker) {
 	p.commit(command.Commit{Sends: slices.Repeat([]command.TxSend{send("a", routed)}, overfillMessages-1)})
 	p.send("a", routed)
 	p.trySend("a", routed)
-	p.wantRefusal(`"b" is full`)
+	if !b.m.cluster.has(command.OverfullTargetsHold) {
+		p.wantRefusal(`"b" is full`)
+	} else if told, _ := p.one(command.EffectSent).Detail.([]command.Overfill); len(told) != 1 || !told[0].Holds {
+		b.Fatalf("the sender is told %+v, want a hold", told)
+	}
 	p.send("a", staying)
 }
 

@@ -229,25 +229,46 @@ func fullTargetHoldsOnlyItsSends(n *node) {
 	n.sendBesideFullTarget(func(c client) error { return c.Send("orders", "m") })
 }
 
-func fullTargetHoldsOnlyItsCommits(n *node) {
-	commit := func(c client) error {
-		n.ok(c.Begin())
-		if err := c.Send("orders", "m"); err != nil {
-			return err
-		}
-		return c.Commit()
+func (n *node) commitOrder(c client) error {
+	n.ok(c.Begin())
+	if err := c.Send("orders", "m"); err != nil {
+		return err
 	}
-	n.sendBesideFullTarget(commit)
+	return c.Commit()
+}
+
+func fullTargetHoldsOnlyItsCommits(n *node) {
+	n.sendBesideFullTarget(n.commitOrder)
 	reader := n.dialAs(user) // its session has to empty the target, so it does not wait for it
 	n.ok(reader.Consume("check", 1))
 	for range 2 {
-		n.ok(commit(reader))
+		n.ok(n.commitOrder(reader))
 		n.wait(300 * time.Millisecond)
 	}
 }
 
-// sendBesideFullTarget fills the target of a route that takes only one user's messages.
-func (n *node) sendBesideFullTarget(send func(client) error) {
+func overfullTargetHoldsItsSenders(n *node) {
+	other := n.dial()
+	for range 1004 {
+		n.ok(other.Send("check", "m"))
+	}
+	n.routeToHoldingTarget()
+	loader, sender, patient := n.dialAs(user), n.dialAs(user), n.dialAs(user)
+	n.ok(n.commitOrder(loader))
+	n.ok(sender.Send("orders", "m"))
+	n.ok(patient.Send("orders", "m"))
+	n.wait(3 * time.Second)
+	n.ok(n.dial().Send("orders", "m"))
+	n.fails(n.commitOrder(loader), ErrNoAnswer)
+	n.fails(sender.Send("orders", "m"), ErrNoAnswer)
+	n.depth("check", 1007)
+	n.operate(&command.QueuePurge{Name: "check"})
+	n.wait(time.Second)
+	n.ok(patient.Send("orders", "m"))
+}
+
+// routeToHoldingTarget adds a route that takes only one user's messages, to a queue with room for two.
+func (n *node) routeToHoldingTarget() {
 	n.setAccess(command.Limits{}, use("orders"), use("check"))
 	n.operate(&command.QueueCreate{Name: "orders"})
 	n.operate(&command.QueueCreate{Name: "check"})
@@ -258,6 +279,10 @@ func (n *node) sendBesideFullTarget(send func(client) error) {
 	n.ok(err)
 	route := command.Route{Name: "r", From: "orders", To: "check"}
 	n.operate(&command.RoutePut{Route: route, Filter: byUser.AppendTo(nil)})
+}
+
+func (n *node) sendBesideFullTarget(send func(client) error) {
+	n.routeToHoldingTarget()
 	shop, worker := n.dialAs(user), n.dial()
 	for range 3 { // the last one finds the target full
 		n.ok(send(shop))

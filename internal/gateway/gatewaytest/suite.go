@@ -42,6 +42,7 @@ var cases = map[string]func(*node){
 	"limits/full queue holds only its sends":        fullQueueHoldsOnlyItsSends,
 	"limits/full target holds only its sends":       fullTargetHoldsOnlyItsSends,
 	"limits/full target holds only its commits":     fullTargetHoldsOnlyItsCommits,
+	"limits/overfull target holds its senders":      overfullTargetHoldsItsSenders,
 	"limits/full queue holds only its commits":      fullQueueHoldsOnlyItsCommits,
 	"limits/full cluster":                           fullClusterRefusesSends,
 	"shortage/heaviest address waits first":         heaviestAddressWaitsFirst,
