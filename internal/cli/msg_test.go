@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // Messages can be exported and imported, starting at any line. A missing queue, an invalid line and an invalid
@@ -111,4 +112,20 @@ func TestScheduledMessageSurvivesExportAndImport(t *testing.T) {
 	execute(t, exitOK, "msg", "import", "copy", file, "--url", n.url)
 	out, _ := execute(t, exitOK, "msg", "export", "copy", "--admin", n.admin)
 	wantText(t, "a topic without subscriptions", out, "reminder", "x-opt-oncemq-publish-when-due")
+}
+
+// v0.5.0 stored and exported such messages.
+func TestImportKeepsSchedulesThatANewMessageMayNotHave(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, t.TempDir())
+	file := filepath.Join(t.TempDir(), "old.jsonl")
+	const lines = `{"application-properties":[["AMQ_SCHEDULED_REPEAT","3"]],"value":{"is":"a"}}
+{"application-properties":[["AMQ_SCHEDULED_DELAY","5"],["_AMQ_DUPL_ID","b"]],"value":{"is":"b"}}
+`
+	testkit.Must(t, os.WriteFile(file, []byte(lines), 0o600))
+	for _, skip := range []string{"false", "true"} {
+		execute(t, exitOK, "msg", "import", "q."+skip, file, "--url", n.url, "--skip-duplicates="+skip)
+		got, _ := execute(t, exitOK, "msg", "export", "q."+skip, "-", "--admin", n.admin)
+		wantText(t, "the queue", got, `["AMQ_SCHEDULED_REPEAT","3"]`, `["AMQ_SCHEDULED_DELAY","5"]`)
+	}
 }

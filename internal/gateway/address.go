@@ -141,7 +141,7 @@ func (c *Conn) CheckSource(s Source) (Source, *Refusal) {
 	if strings.HasPrefix(name, command.EventsPrefix) {
 		s.Routing, name = command.Multicast, name[1:]
 	}
-	if r := cmp.Or(checkAddress(name), checkForeignSource(s)); r != nil {
+	if r := checkAddress(name); r != nil {
 		return s, r
 	}
 	if !s.existing() && s.Routing == command.AnyRouting && command.IsWildcard(s.Address) {

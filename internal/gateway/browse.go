@@ -146,6 +146,8 @@ func (b *browser) open(s *command.BrowseSlice) {
 		b.k.accept(&command.LinkOpened{Address: q.Queue, Routing: command.Anycast})
 	case q.Reads.Existing && q.Reads.Name != q.Queue:
 		b.fail(refuse(command.CondNotFound, "there is no such topic"))
+	case b.k.ifMissing != nil:
+		b.fail(b.k.ifMissing)
 	case c.access.mayCreate(q.Queue):
 		b.creating = true
 		c.records.add(&command.QueueCreate{

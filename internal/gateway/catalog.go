@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -200,7 +201,8 @@ func (cat Catalog) CreateSubscription(o SubscriptionOptions, done func(existed b
 		Filter: o.Filter, FilterText: o.FilterText,
 	}
 	cat.ask(cmd, func() *Refusal {
-		_, r := cat.c.CheckSource(Source{Address: o.Topic, Routing: command.Multicast})
+		from, r := cat.c.CheckSource(Source{Address: o.Topic, Routing: command.Multicast})
+		r = cmp.Or(checkForeignSource(from), r) // these clients create any missing topic first
 		cmd.Create = r == nil && (command.IsWildcard(o.Topic) || cat.c.access.mayCreate(o.Topic))
 		return r
 	}, func(e *command.Effect) { done(e.Existed, e.Refusal) })

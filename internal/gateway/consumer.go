@@ -47,6 +47,9 @@ type Consumer struct {
 	drain      drain
 	// Each of these is set while the consumer is in the outflow's list of that name.
 	inDirty, inReady, inBusy bool
+
+	// ifMissing is set if only another broker gives the source's name a meaning. See checkForeignSource.
+	ifMissing *Refusal
 }
 
 // ConsumerOptions describe a consumer.
@@ -97,6 +100,7 @@ func (s *Session) AddConsumer(o ConsumerOptions, port ConsumerPort) (*Consumer, 
 	}
 	c, from := s.c, o.Source
 	k := s.newConsumer(o.Name, port)
+	k.ifMissing = checkForeignSource(from)
 	if from.existing() {
 		o.Subscription.Name, o.Subscription.Existing = from.Queue, true
 	}
@@ -115,7 +119,7 @@ func (s *Session) AddConsumer(o ConsumerOptions, port ConsumerPort) (*Consumer, 
 		Presettled: o.Presettled, Resume: s.Resumable() && o.Resume, Unsettled: o.Unsettled,
 		Filter: o.Filter, Subscription: o.Subscription, SubscriptionID: from.SubscriptionID, NoTakeOver: o.NoTakeOver,
 		// A wildcard is only a way to subscribe, so it needs no create permission.
-		Create: !o.Temporary.wanted() && !from.isVirtualQueue() &&
+		Create: !o.Temporary.wanted() && !from.isVirtualQueue() && k.ifMissing == nil &&
 			(command.IsWildcard(from.Address) || c.access.mayCreate(from.Address)),
 		Dynamic: s.temporaryKind(o.Temporary), Lifetime: o.Temporary.Lifetime,
 	}
@@ -190,8 +194,15 @@ func (k *Consumer) onOpened(e *command.Effect) {
 	detail, ok := e.Detail.(*command.LinkOpened)
 	if e.Refusal != nil || !ok {
 		k.forget()
-		k.port.Refused(refusalOr(e, command.CondInternal, "the link can't be attached"))
+		r := refusalOr(e, command.CondInternal, "the link can't be attached")
+		if k.ifMissing != nil && r.Condition == command.CondNotFound {
+			r = k.ifMissing
+		}
+		k.port.Refused(r)
 		return
+	}
+	if k.ifMissing != nil {
+		k.c.LogRefusal("a consumer gets only what is sent to that very name: " + k.ifMissing.Description)
 	}
 	k.durable, k.address = detail.Subscription.Durable, detail.Address
 	k.topic = detail.Routing == command.Multicast

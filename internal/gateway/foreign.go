@@ -17,14 +17,14 @@ func (p *Producer) checkSchedule(m *Message) *Refusal {
 	if m.Step.Number != 0 || p.c.opts.Principal == command.BridgePrincipal {
 		return nil
 	}
-	if err := jms.CheckSchedule(m.Payload, command.RestoreAnnotation); err != nil {
+	if err := jms.CheckSchedule(m.Payload, command.RestoreAnnotation, command.NoReturnAnnotation); err != nil {
 		return refuse(command.CondNotImplemented, err.Error())
 	}
 	return nil
 }
 
-// checkForeignSource refuses a consumer of a name on which only another broker delivers messages. A queue that really
-// has such a name can be read as NAME::NAME.
+// checkForeignSource returns the refusal for a name on which only another broker delivers messages. A consumer gets it
+// only if the address does not exist, because a program may have a queue that really has such a name.
 func checkForeignSource(s Source) *Refusal {
 	var why string
 	switch name := s.Address; {

@@ -6,15 +6,20 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
+	"github.com/oncemq/oncemq/internal/message/jms"
 )
 
 // markImported adds the delivery annotations that tell the broker whether to skip a message whose duplicate ID it
-// remembers, and whether to skip routes. Such annotations in the file itself do not count.
+// remembers, and whether to skip routes. The first also lets a schedule pass that a new message may not have. Such
+// annotations in the file itself do not count.
 func markImported(message []byte, opts ImportOptions) ([]byte, error) {
 	s, err := msgcodec.ParseSections(message, limits)
-	hasID := bytes.Contains(s.ApplicationProperties, []byte("_DUPL_ID"))
-	if err != nil || !hasID && !opts.SkipRoutes && s.DeliveryAnnotations == nil {
+	if err != nil {
 		return message, err
+	}
+	needsMark := bytes.Contains(s.ApplicationProperties, []byte("_DUPL_ID")) || jms.CheckSchedule(message) != nil
+	if !needsMark && !opts.SkipRoutes && s.DeliveryAnnotations == nil {
+		return message, nil
 	}
 	mark := msgcodec.Symbol(command.RestoreAnnotation)
 	if opts.SkipDuplicates || forward.Export.Rule(forward.DuplicateID) == forward.Checked {
@@ -22,7 +27,7 @@ func markImported(message []byte, opts ImportOptions) ([]byte, error) {
 	}
 	unmarkImported(&s)
 	notes := forward.EntriesOf(s.DeliveryAnnotations)
-	if hasID {
+	if needsMark {
 		notes.Put(mark, true)
 	}
 	if opts.SkipRoutes {

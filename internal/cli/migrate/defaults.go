@@ -30,6 +30,8 @@ var (
 		{"the limit on redeliveries", "ActiveMQ left it to its client; max-failures matches that client's default, but " +
 			"also applies to AMQP and STOMP consumers; raise it where maximumRedeliveries is higher"},
 		{"STOMP NACK", "it made a dead letter at once; now the message comes again until max-failures"},
+		{"STOMP headers", "activemq.exclusive, activemq.priority and activemq.retroactive have no effect; " +
+			"set the policy exclusive, or use a durable subscription"},
 		{"the limit on redeliveries", "a bridged message starts again with no failed deliveries"},
 		{"priorities", "without prioritizedMessages they were ignored; now a higher one is always delivered first"},
 		{"AMQP messages", "without transport.transformer=jms, other protocols got their encoded bytes; " +

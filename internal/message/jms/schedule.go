@@ -2,8 +2,10 @@ package jms
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
@@ -28,12 +30,13 @@ func (m *Message) ScheduleOnce(delay int64) {
 
 // CheckSchedule returns an error if a stored message asks the scheduler of ActiveMQ for something that it would not
 // get: repeats, an action, or a delay that its protocol has not translated. The error names the property or annotation.
-// A message with the delivery annotation exempt passes. So does one that this scheduler has already delivered.
-func CheckSchedule(stored []byte, exempt string) error {
+// A message with one of the delivery annotations exempt passes. So does one that this scheduler has already delivered.
+func CheckSchedule(stored []byte, exempt ...string) error {
 	head := message.SplitHead(stored)
 	suspect := bytes.Contains(head.ApplicationProperties, []byte("AMQ_SCHED")) ||
 		bytes.Contains(head.MessageAnnotations, []byte("x-opt-delivery-"))
-	if !suspect || message.SectionValue(head.DeliveryAnnotations).Lookup(exempt) != nil {
+	marked := func(name string) bool { return message.SectionValue(head.DeliveryAnnotations).Lookup(name) != nil }
+	if !suspect || slices.ContainsFunc(exempt, marked) {
 		return nil
 	}
 	properties := message.SectionValue(head.ApplicationProperties)
@@ -41,18 +44,21 @@ func CheckSchedule(stored []byte, exempt string) error {
 		return nil
 	}
 	annotations := message.SectionValue(head.MessageAnnotations)
+	annotation := firstSet(annotations, "x-opt-delivery-repeat", "x-opt-delivery-cron")
+	property := firstSet(properties, "AMQ_SCHEDULED_REPEAT", "AMQ_SCHEDULED_CRON", "AMQ_SCHEDULER_ACTION")
+	delayed := firstSet(annotations, forward.DeliveryDelay, forward.DeliveryTime) != ""
+	if !delayed { // beside a delay, only repeats would use the period
+		annotation = cmp.Or(annotation, firstSet(annotations, "x-opt-delivery-period"))
+		property = cmp.Or(property, firstSet(properties, "AMQ_SCHEDULED_PERIOD"))
+	}
 	const once = "the %s %s is not supported: a message can be delayed, but there is no scheduler to repeat or manage it"
-	if name := firstSet(annotations, "x-opt-delivery-repeat", "x-opt-delivery-period", "x-opt-delivery-cron"); name != "" {
-		return fmt.Errorf(once, "annotation", name)
-	}
-	name := firstSet(properties,
-		"AMQ_SCHEDULED_REPEAT", "AMQ_SCHEDULED_PERIOD", "AMQ_SCHEDULED_CRON", "AMQ_SCHEDULER_ACTION")
-	if name != "" {
-		return fmt.Errorf(once, "property", name)
-	}
-	name = firstSet(properties, "AMQ_SCHEDULED_DELAY")
-	if name != "" && firstSet(annotations, forward.DeliveryDelay, forward.DeliveryTime) == "" {
-		return fmt.Errorf("the property %s works only over OpenWire and STOMP: set the delivery delay instead", name)
+	switch delay := firstSet(properties, "AMQ_SCHEDULED_DELAY"); {
+	case annotation != "":
+		return fmt.Errorf(once, "annotation", annotation)
+	case property != "":
+		return fmt.Errorf(once, "property", property)
+	case delay != "" && !delayed:
+		return fmt.Errorf("the property %s works only over OpenWire and STOMP: set the delivery delay instead", delay)
 	}
 	return nil
 }

@@ -51,3 +51,12 @@ func TestDelayPropertyPassesBesideADeliveryTimeOrInAnImport(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestPeriodWithoutRepeatsPassesBesideADeliveryTime(t *testing.T) {
+	m := Message{DeliveryTime: 5}
+	m.Properties.Add([]byte("AMQ_SCHEDULED_PERIOD"), Long(1000))
+	m.Annotations.Add([]byte("x-opt-delivery-period"), Long(1000))
+	if err := CheckSchedule(m.Append(nil)); err != nil {
+		t.Error(err)
+	}
+}

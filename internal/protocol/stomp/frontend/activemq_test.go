@@ -14,12 +14,11 @@ func TestMissingFeaturesOfActiveMQAreRefusedByName(t *testing.T) {
 		"AMQ_SCHEDULED_REPEAT":  {"SEND", toQueue, "AMQ_SCHEDULED_DELAY:5", "AMQ_SCHEDULED_REPEAT:3"},
 		"composite destination": {"SEND", "destination:/queue/a,/topic/b"},
 		"composite":             {"SUBSCRIBE", "destination:/queue/a,b, /queue/c"},
-		"activemq.retroactive":  {"SUBSCRIBE", "destination:/topic/t", "activemq.retroactive:true"},
-		"activemq.priority":     {"SUBSCRIBE", toQueue, "activemq.priority:5"},
-		"activemq.exclusive":    {"SUBSCRIBE", toQueue, "activemq.exclusive:true"},
 		"advisories":            {"SUBSCRIBE", "destination:/topic/ActiveMQ.Advisory.Connection"},
 		"notifications":         {"SUBSCRIBE", "destination:activemq.notifications"},
 		"wildcard >":            {"SUBSCRIBE", "destination:/topic/prices.>"},
+		"only over OpenWire":    {"SUBSCRIBE", "destination:/queue/prices.>", "browser:true"},
+		"a topic with #":        {"SUBSCRIBE", "destination:/topic/*.prices.>"},
 		"options in a name":     {"SUBSCRIBE", "destination:/queue/q?consumer.exclusive=true"},
 		"there is no queue":     {"SUBSCRIBE", "destination:/queue/Consumer.A.VirtualTopic.X"},
 	} {
@@ -27,14 +26,39 @@ func TestMissingFeaturesOfActiveMQAreRefusedByName(t *testing.T) {
 	}
 }
 
+func TestHintsOfActiveMQAreAcceptedAndLogged(t *testing.T) {
+	for _, hint := range []struct{ name, value, destination string }{
+		{"activemq.priority", "5", toQueue},
+		{"activemq.exclusive", "true", toQueue},
+		{"activemq.retroactive", "true", toTopic},
+	} {
+		u := connect(t, gatewaytest.NewBroker(t, adapter))
+		u.ok("SUBSCRIBE", hint.destination, hint.name+":"+hint.value)
+		u.ok("SEND", hint.destination, "=figs")
+		u.expect("figs")
+		u.wantLogged(hint.name)
+	}
+}
+
+func TestExistingQueueIsReadWhateverActiveMQMakesOfItsName(t *testing.T) {
+	b := gatewaytest.NewBroker(t, adapter)
+	for _, name := range []string{"q?consumer.prefetchSize=1", "prices.>", "activemq.notifications"} {
+		u := connect(t, b)
+		u.ok("SEND", "destination:/queue/"+name, "=figs")
+		u.ok("SUBSCRIBE", "destination:/queue/"+name)
+		u.expect("figs")
+		u.wantLogged(name)
+	}
+}
+
 func TestHeadersOfActiveMQPassIfTheyAreHonoured(t *testing.T) {
 	b := gatewaytest.NewBroker(t, adapter)
 	u := connect(t, b)
 	u.ok("SEND", toQueue, "AMQ_SCHEDULED_REPEAT:0", "=kept")
-	connect(t, b).refused("activemq.exclusive", "SUBSCRIBE", toQueue, "activemq.exclusive:true")
 	b.Operate(&command.PolicyPut{Pattern: "q", Values: []command.PolicyValue{{Setting: command.Exclusive, Number: 1}}})
 	u.ok("SUBSCRIBE", toQueue, "activemq.exclusive:true", "activemq.priority:0", "activemq.retroactive:true")
 	u.expect("kept")
+	u.wantLogged("")
 	b.Operate(&command.QueueCreate{Name: "Consumer.A.VirtualTopic.X"})
 	u.ok("SUBSCRIBE", "destination:/queue/Consumer.A.VirtualTopic.X")
 	u.ok("SUBSCRIBE", "destination:/queue/a,b")

@@ -54,8 +54,12 @@ func (c *conn) logIgnoredArguments(f *stomp.Frame) {
 			ignored = append(ignored, h.Name+" ("+advice+")")
 		}
 	}
-	if len(ignored) > 0 {
-		c.gw.LogRefusal("these headers of " + f.Command + " have no effect on its queue: " + strings.Join(ignored, ", "))
+	c.logIgnored(f.Command, ignored)
+}
+
+func (c *conn) logIgnored(frame string, headers []string) {
+	if len(headers) > 0 {
+		c.gw.LogRefusal("these headers of " + frame + " have no effect on its queue: " + strings.Join(headers, ", "))
 	}
 }
 

@@ -32,7 +32,7 @@ type subscription struct {
 	implied, browses bool
 	opening          *request
 	// These are set if it has asked for the features of ActiveMQ with these names.
-	exclusive, retroactive bool
+	exclusive, retroactive, prioritized bool
 
 	// asked is set while a subscription that pulls waits for a message.
 	asked     bool
@@ -41,25 +41,26 @@ type subscription struct {
 	held run
 }
 
-// checkOpened refuses what the address turns out not to offer.
-func (k *subscription) checkOpened(link *command.LinkOpened) *gateway.Refusal {
-	switch topic := link.Routing == command.Multicast; {
-	case k.retroactive && topic:
-		return refusal(command.CondNotImplemented, "activemq.retroactive is not supported: use a durable subscription")
-	case k.exclusive && !topic && !link.Exclusive:
-		return refusal(command.CondNotImplemented, "activemq.exclusive needs a policy with exclusive=true for %q",
-			link.Address)
+// logIgnoredHints tells the operator of the features of ActiveMQ that the address turns out not to offer. An ERROR
+// would stop programs that work well without them.
+func (k *subscription) logIgnoredHints(link *command.LinkOpened) {
+	var ignored []string
+	topic := link.Routing == command.Multicast
+	if k.retroactive && topic {
+		ignored = append(ignored, "activemq.retroactive (use a durable subscription)")
 	}
-	return nil
+	if k.exclusive && !topic && !link.Exclusive {
+		ignored = append(ignored, "activemq.exclusive (set the policy exclusive)")
+	}
+	if k.prioritized {
+		ignored = append(ignored, "activemq.priority (consumers take turns)")
+	}
+	k.t.c.logIgnored("SUBSCRIBE", ignored)
 }
 
 func (k *subscription) Opened(link *command.LinkOpened) {
 	if !k.browses {
-		if no := k.checkOpened(link); no != nil {
-			k.t.remove(k)
-			k.Refused(no)
-			return
-		}
+		k.logIgnoredHints(link)
 	}
 	if r := k.opening; r != nil {
 		k.opening = nil

@@ -123,9 +123,8 @@ func (t *subscriptions) consumerOptions(
 	t.c.logIgnoredArguments(f)
 	k.exclusive = f.Is("activemq.exclusive")
 	k.retroactive = f.Is("activemq.retroactive") && !o.Subscription.Durable
+	k.prioritized = cmp.Or(f.Get("activemq.priority"), "0") != "0"
 	switch {
-	case cmp.Or(f.Get("activemq.priority"), "0") != "0":
-		return o, refusal(command.CondNotImplemented, "activemq.priority is not supported: consumers take turns")
 	case k.browses && (k.from.routing == command.Multicast || o.Subscription.Named()):
 		return o, refusal(command.CondNotAllowed, "only a queue can be browsed")
 	case k.browses:
