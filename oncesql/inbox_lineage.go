@@ -144,8 +144,8 @@ func (e *entry) checkNotPassed(ctx context.Context, q querier, cut string) error
 	if found, err := e.probe(ctx, q, cut); !found {
 		return err
 	}
-	return oncemq.Reject(fmt.Errorf("oncesql: a later step was handled before this replayed one: if this work is "+
-		"needed and will send the same messages as before, DELETE FROM %s WHERE id = '%s', and retry", e.name, cut))
+	return oncemq.Reject(errors.New("oncesql: a later step was handled before this replayed one: if the work had only " +
+		"postponed this message, remove the dead letter; otherwise do that work by hand"))
 }
 
 func (e *entry) checkNoReplay(ctx context.Context, q querier) error {

@@ -76,11 +76,10 @@ class WorkRows:
 
     async def _check_not_passed(self, database: Database) -> None:
         """Reject a replayed message if its chain has gone on without it."""
-        cut = self._key(self._work.root + ".cut")
-        if await self._rows.has(database, cut):
+        if await self._rows.has(database, self._key(self._work.root + ".cut")):
             raise Reject(
-                "a later step was handled before this replayed one: if this work is needed and will send the same "
-                f"messages as before, DELETE FROM {self._rows.table.name} WHERE id = '{cut[1]}', and retry"
+                "a later step was handled before this replayed one: if the work had only postponed this message, "
+                "remove the dead letter; otherwise do that work by hand"
             )
 
     async def _was_done_without(self, database: Database, step: str) -> bool:

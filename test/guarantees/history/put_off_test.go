@@ -165,10 +165,9 @@ func (p *putOff) afterALongJob() {
 	loseSteps()
 	p.run(moveBack, "^1 ")
 	p.replay(lost, false)
-	advice := p.run("msg browse DLQ."+p.name+" -o json", "DELETE FROM [^,]+")
-	must(p.db.Exec(advice[0]))
-	p.run("dlq retry DLQ."+p.name, "")
-	p.want("a job whose waiting message comes first", rounds+1, 0)
+	p.run("msg browse DLQ."+p.name+" -o json", "do that work by hand")
+	p.run("dlq retry DLQ."+p.name, fmt.Sprintf("^%d ", rounds))
+	p.want("a job whose waiting message comes first", 1, rounds)
 }
 
 func (p *putOff) afterADeadLetter() {
