@@ -126,7 +126,7 @@ class Worker:
         attempt = str(next(numbers))
         self.steps[attempt] = steps
         self.transactions[attempt] = tx
-        order = message.properties["order"] if "order" in message.properties else message.body.split()[0]
+        order = int(message.properties["order"]) if "order" in message.properties else message.body.split()[0]
         say("handling", attempt, order, message.delivery_count, str(message.redelivered).lower())
         return attempt
 
