@@ -110,9 +110,8 @@ export class Entry {
       const rows = await this.#lockWork(name);
       const hasGap: boolean = isFirst && isCut && !counts;
       if (this.#replay && rows.has(`${name}.cut`)) {
-        const [, cut] = this.#workRow(`${name}.cut`);
-        throw this.#reject("replays work that the inbox lacks, but a later step was handled first: if this work is " +
-          `needed and will send the same messages as before, DELETE FROM ${this.table} WHERE id = '${cut}', and retry`);
+        throw this.#reject("replays work that the inbox lacks, but a later step was handled first: if the work had " +
+          "only postponed this message, remove the dead letter; otherwise do that work by hand");
       }
       if (hasGap && await this.#has(replayRow)) { // the replay may do the unknown steps again
         throw this.#reject("comes from work that the inbox lacks: after a restore, retry once the replay is handled; " +
