@@ -12,7 +12,7 @@ export SEED
 
 PARTS ?= $(ALL_PARTS)
 ALL_PARTS := unit simulator mutants storage fuzz delivery faults workers database \
-	activemq jms clients suites moving logins operations guards release toolchains
+	activemq jms clients suites moving logins operations guards release behaviour toolchains
 
 STEPS_unit       = long-steps long-race $(call by-night,,long-heavy-race)
 STEPS_simulator  = long/guarantees/sim long-sim-1 long-model long-operators long-sim-bridges long-sim-standby \
@@ -34,6 +34,7 @@ STEPS_logins     = $(addprefix long/operations/,logins security) test-keycloak t
 STEPS_operations = $(addprefix long/operations/,admin catchup console deployment guides upgrade) test-prometheus
 STEPS_guards     = test-guards
 STEPS_release    = $(addprefix long/release/,compat fixtures install) long-rest docs test-cross test-replay
+STEPS_behaviour  = long/release/behaviour
 STEPS_toolchains = long-toolchains
 
 # long-rest has each package that no step names, so a new one is never left out. These have targets of their own.
@@ -54,7 +55,7 @@ long-parts: ## Long checks: list the parts of "make long", as targets
 	@printf 'long-part-%s\n' $(ALL_PARTS)
 
 long-part-%: $(REPORT) ## Long checks: run one part of "make long", as in long-part-faults
-	@$(REPORT) run sh -c '$(call each,$(call steps-of,$*))'
+	@$(REPORT) make $(call steps-of,$*)
 
 LONG      := ONCEMQ_SETUP=1 ONCEMQ_LONG=1
 LONG_TEST := cd test && $(LONG) $(GO) test -count=1 -p 1 -parallel 1 -timeout 0

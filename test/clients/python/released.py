@@ -15,17 +15,13 @@ import oncemq._channel
 import pytest
 
 PRIVATE = re.compile(r"oncemq(\.\w+)*\._[a-z]|\._(core|commits)\b")
-CORRECTED_0_5 = {
-    "test_wrapped_outage_counts_no_failure": "v0.4.0 and the manual of v0.5.0 count a failure for any other exception",
-    "test_inbox_refuses_an_atomic_block_whose_commit_would_come_later": "the worker retried that mistake for ever",
-    "test_skipping_a_first_delivery_is_a_warning": "the warning named a cause of skips that no longer exists",
-}
-CORRECTED_0_6 = {
-    "test_blob_may_be_written_until_a_rollback": "only a patched C type could refuse a blob after a rollback",
-    "test_trace_callback_that_the_work_sets_does_not_replace_the_hook": "that failing work is now a dead letter",
-}
-CORRECTED = {"0.5.0": CORRECTED_0_5, "0.6.0": CORRECTED_0_6}
-"""By release, the tests that expect a wrong result or another failure, and must now fail. CHANGELOG.md lists each."""
+EXCEPTIONS = Path(__file__).resolve().parents[2] / "release/behaviour/exceptions.txt"
+
+
+def corrected(release: str) -> dict[str, str]:
+    """Return the release's tests that must now fail, each with its reason."""
+    rows = [line.split(maxsplit=3) for line in EXCEPTIONS.read_text().splitlines()]
+    return {row[2]: row[3] for row in rows if row[:2] == [release, "python/tests"]}
 
 
 def private_functions(file: Path) -> set[str]:
@@ -63,7 +59,7 @@ class OnlyPublic:
     def __init__(self, directory: Path) -> None:
         self.private = {file: private_functions(file) for file in directory.rglob("test_*.py")}
         project = next(each for each in directory.parents if each.name == "python") / "pyproject.toml"
-        self.corrected = CORRECTED.get(tomllib.loads(project.read_text())["project"]["version"], {})
+        self.corrected = corrected(tomllib.loads(project.read_text())["project"]["version"])
 
     def pytest_collection_modifyitems(self, config: pytest.Config, items: list[pytest.Function]) -> None:
         left_out = [item for item in items if self.private[item.path] & {item.originalname, "setUp"}]

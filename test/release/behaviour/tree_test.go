@@ -1,0 +1,125 @@
+package behaviour
+
+import (
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/checkout"
+	"github.com/oncemq/oncemq/test/harness/cluster"
+)
+
+// product has the paths that come from today's tree, as patterns of git. Read only.
+var product = []string{
+	":(glob)*.go", "cmd", "internal", "onceotel", "oncesql", "oncetest", "go.mod", "go.sum", "test/go.mod", "test/go.sum",
+	"jms", "python", ":!python/tests", "javascript", ":!javascript/test", "package.json", "packaging",
+}
+
+// built has the results of today's set-up that the release's tests use. Read only.
+var built = []string{
+	".cache/bin", ".cache/brokers", ".cache/clients", ".cache/console", ".cache/containers", ".cache/proton",
+	".cache/released", ".cache/rhea", ".cache/stomp", "jms/*/target", "examples/*/target/lib", "examples/*/target/ready",
+	"test/harness/jms/target/lib", "test/harness/jms/target/ready",
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func run(t *testing.T, dir, program string, args ...string) string {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), program, args...)
+	cmd.Dir = dir
+	cmd.Stderr = t.Output()
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", cmd, err, out)
+	}
+	return string(out)
+}
+
+// cloneRelease returns a new checkout of the commit. It has the history, from which some tests build older releases.
+func cloneRelease(t *testing.T, commit string) (tree string) {
+	tree = t.TempDir()
+	run(t, tree, "git", "clone", "--quiet", "--shared", "--no-checkout", must(checkout.Root()), ".")
+	run(t, tree, "git", "checkout", "--quiet", commit)
+	return tree
+}
+
+// replaceProduct puts today's product into the tree, with its uncommitted changes. Of the Go tests beside the product,
+// only those of the release remain that use a package from outside.
+func replaceProduct(t *testing.T, tree string) {
+	for _, name := range productFiles(t, tree) {
+		if file := filepath.Join(tree, name); !isExternalTest(file) {
+			testkit.Must(t, os.Remove(file))
+		}
+	}
+	today := must(checkout.Root())
+	for _, name := range productFiles(t, today) {
+		from, to := filepath.Join(today, name), filepath.Join(tree, name)
+		info, err := os.Stat(from)
+		if os.IsNotExist(err) || strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		testkit.Must(t, err)
+		testkit.Must(t, os.MkdirAll(filepath.Dir(to), 0o755))
+		testkit.Must(t, os.WriteFile(to, must(os.ReadFile(from)), info.Mode()))
+	}
+}
+
+func productFiles(t *testing.T, tree string) []string {
+	args := slices.Concat([]string{"ls-files", "-z", "--cached", "--others", "--exclude-standard", "--"}, product)
+	return strings.FieldsFunc(run(t, tree, "git", args...), func(r rune) bool { return r == 0 })
+}
+
+func isExternalTest(file string) bool {
+	if !strings.HasSuffix(file, "_test.go") {
+		return false
+	}
+	parsed := must(parser.ParseFile(token.NewFileSet(), file, nil, parser.PackageClauseOnly))
+	return strings.HasSuffix(parsed.Name.Name, "_test")
+}
+
+// setUp lends today's tools and jars to the tree, and compiles the release's Java programs with them.
+func setUp(t *testing.T, tree string) {
+	today := must(checkout.Root())
+	cluster.NeedSetup(t, today+"/test/harness/jms/target/lib")
+	for _, name := range glob(today, built...) {
+		link := filepath.Join(tree, name)
+		testkit.Must(t, os.MkdirAll(filepath.Dir(link), 0o755))
+		testkit.Must(t, os.Symlink(filepath.Join(today, name), link))
+	}
+	for _, lib := range glob(tree, "test/harness/jms/target/lib", "examples/*/target/lib") {
+		compileJava(t, filepath.Join(tree, lib, "../.."))
+	}
+}
+
+// compileJava builds a Maven project without Maven, which would look for the release's own jar.
+func compileJava(t *testing.T, project string) {
+	for _, resources := range glob(project, "src/main/resources") {
+		testkit.Must(t, os.CopyFS(project+"/target/classes", os.DirFS(filepath.Join(project, resources))))
+	}
+	sources := strings.Fields(run(t, project, "git", "ls-files", "src/main/java/*.java"))
+	options := strings.Fields("-J-XX:TieredStopAtLevel=1 -encoding UTF-8 -parameters -cp target/lib/* -d target/classes")
+	if len(sources) > 0 { // the project may be newer than the release
+		run(t, project, "javac", append(options, sources...)...)
+	}
+}
+
+// glob returns the paths that match one of the patterns. Both are relative to dir.
+func glob(dir string, patterns ...string) (names []string) {
+	for _, pattern := range patterns {
+		names = append(names, must(fs.Glob(os.DirFS(dir), pattern))...)
+	}
+	return names
+}
