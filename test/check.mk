@@ -121,7 +121,7 @@ test-busy: ## Parts of the check: run "make test" beside four busy loops, to fin
 
 # .ci/run runs the seeds beside everything else, at the lowest priority. They only need a CPU, and take what is idle.
 ci-seeds: $(REPORT)
-	@$(call each,test-seeds-short test-mutants-short)
+	@$(REPORT) make test-seeds-short test-mutants-short
 
 # These run after "make test", in two lanes. The linters may rebuild the jars that the checks of a release read.
 ci-after: $(REPORT)
@@ -130,9 +130,6 @@ ci-after: $(REPORT)
 		$(MAKE) -j2 -k ci/test-compat-last ci/test-package-short && exit $$failed
 ci/%:
 	@$(REPORT) make $*
-
-# "each" makes all targets of a list, also after one has failed.
-each = failed=0; for target in $(1); do $(REPORT) make $$target || failed=1; done; exit $$failed
 
 test-package-short: test-packaging test-deb
 

@@ -7,26 +7,23 @@ supported = $(or $(shell sed -nE 's/^\| $(1) \| ([0-9.]+) \| ([0-9.]+) \|.*/\1 \
 oldest    = $(firstword $(call supported,$(1)))
 newest    = $(lastword $(call supported,$(1)))
 
-# in-turn makes all targets of a list, and ends with a summary.
-in-turn = $(REPORT) run sh -c '$(call each,$(1))'
-
 long-toolchains: $(REPORT) ## Long checks: test the clients with the oldest and newest Go, Python, Node.js and Java; needs micromamba
-	@$(call in-turn,$(addprefix long-toolchains-,go python node java database))
+	@$(REPORT) make $(addprefix long-toolchains-,go python node java database)
 
 long-toolchains-go: $(REPORT)
-	@$(call in-turn,$(addprefix toolchain/go-,$(call supported,Go)))
+	@$(REPORT) make $(addprefix toolchain/go-,$(call supported,Go))
 
 long-toolchains-python: $(REPORT)
-	@$(call in-turn,$(addprefix toolchain/python-,$(call supported,Python)) toolchain/pip-$(call newest,Python))
+	@$(REPORT) make $(addprefix toolchain/python-,$(call supported,Python)) toolchain/pip-$(call newest,Python)
 
 long-toolchains-node: $(REPORT)
-	@$(call in-turn,$(addprefix toolchain/node-,$(call supported,Node.js)))
+	@$(REPORT) make $(addprefix toolchain/node-,$(call supported,Node.js))
 
 long-toolchains-java: $(REPORT)
-	@$(call in-turn,$(addprefix toolchain/java-,$(call supported,Java)) toolchain/spring-$(call newest,Java))
+	@$(REPORT) make $(addprefix toolchain/java-,$(call supported,Java)) toolchain/spring-$(call newest,Java)
 
 long-toolchains-database: $(REPORT)
-	@$(call in-turn,toolchain/oldest-database toolchain/newest-database)
+	@$(REPORT) make toolchain/oldest-database toolchain/newest-database
 
 long-python: setup-newest-drivers ## Long checks: test-python on the newest Python, and the ways to install the package; needs micromamba
 	ONCEMQ_PYTHON=$(DRIVERS)/python/bin/python $(MAKE) test-python

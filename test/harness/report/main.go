@@ -3,7 +3,7 @@
 //
 //	report run COMMAND...      run a whole check, and summarize the results that its parts record
 //	report test ARGUMENT...    run "go test"; a flag and its value must be joined by "="
-//	report make TARGET...      run "make", and show its output only if it fails
+//	report make TARGET...      make each target, and show its output only if it fails
 //	report parts PART...       make the steps that have not passed yet; each PART is "NAME STEP..."
 //
 // The results and the output of the last check stay in .cache/check. The exit code is 1 if anything failed.

@@ -14,16 +14,24 @@ import (
 // shownLines is how much of the end of a failed target's output is printed.
 const shownLines = 200
 
-// runMake runs make with args, of which the first is a target, and keeps the output in a file named after it.
-func runMake(c *check, args []string) error {
-	command := "make " + strings.Join(args, " ")
-	name := strings.ReplaceAll(args[0], "/", "-") + ".log"
+// runMake makes the targets in turn, also after one has failed.
+func runMake(c *check, targets []string) (failures error) {
+	for _, target := range targets {
+		failures = errors.Join(failures, makeTarget(c, target))
+	}
+	return failures
+}
+
+// makeTarget keeps the output in a file that is named after the target.
+func makeTarget(c *check, target string) error {
+	command := "make " + target
+	name := strings.ReplaceAll(target, "/", "-") + ".log"
 	log, err := os.Create(c.path(name))
 	if err != nil {
 		return err
 	}
 	c.progress(os.Stdout, "...  %s", command)
-	cmd := exec.Command("make", args...)
+	cmd := exec.Command("make", target)
 	cmd.Dir = c.Root
 	cmd.Stdout = log
 	cmd.Stderr = log

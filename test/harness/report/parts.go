@@ -63,7 +63,7 @@ func runStep(c *check, step string) (time.Duration, error) {
 		return took, nil
 	}
 	began := time.Now()
-	err := runMake(c, []string{step})
+	err := makeTarget(c, step)
 	took := time.Since(began)
 	if err != nil {
 		return took, err

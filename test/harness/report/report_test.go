@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 // project is a small checkout with one failure of each kind.
 var project = map[string]string{
 	"test/check.mk": "",
-	"Makefile": "all:\n\t-$(REPORT) make good\n\t-$(REPORT) make bad\n" +
+	"Makefile": "all:\n\t-$(REPORT) make bad good\n" +
 		"\tcd test && $(REPORT) test -count=1 -timeout=0 ./mixed ./exits ./broken\n" +
 		"good:\n\t@echo all is well\nbad:\n\t@echo no such tool; exit 1\n",
 	"test/go.mod": "module " + module + "/test\n\ngo 1.26\n",
