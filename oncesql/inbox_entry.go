@@ -12,6 +12,7 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/client/received"
+	"github.com/oncemq/oncemq/internal/compat"
 )
 
 // entry is the rows of one message in an inbox. docs/format/sql.md describes them for all languages.
@@ -271,6 +272,8 @@ func compare(own, other []string) (same, sure bool) {
 	switch {
 	case len(other) != len(own):
 		return false, true
+	case compat.V05(): // which compared only IDs
+		return true, true
 	case own[fieldFirst] != other[fieldFirst] && own[fieldFirst] != other[fieldHere]:
 		// A program may have sent the other on to a retry queue, from which it has come back.
 		return false, own[fieldHere] != other[fieldHere]
@@ -284,7 +287,7 @@ func compare(own, other []string) (same, sure bool) {
 // acceptBareID returns nil if an ID row without places, which says nothing about its message, stands for this one. The
 // ID alone identifies a message that was sent straight to a queue with an inbox name of its own.
 func (e *entry) acceptBareID() error {
-	if e.place.IsDirect() {
+	if e.place.IsDirect() || compat.V05() {
 		return nil
 	}
 	return oncemq.Reject(fmt.Errorf("oncesql: an earlier release recorded the ID %q, perhaps for another address or "+

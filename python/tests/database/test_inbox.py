@@ -341,3 +341,13 @@ def test_key_may_have_a_tenant_column(site, client, prepare_threshold):
             inbox.handle(site.db, message, lambda db, message: db.rollback())
         assert [inbox.handle(site.db, message, lambda *_: tx.send("ship", "it")) for _ in range(2)] == [True, False]
     assert site.ask(f"SELECT count(*) FROM {site.queue} WHERE starts_with(id, 'sent.')") == [2]
+
+
+@on_postgres
+@pytest.mark.parametrize(("version", "is_new"), [("0.5", False), ("0.6", True)])
+def test_queues_that_share_an_inbox_share_their_ids_only_as_in_0_5(site, client, monkeypatch, version, is_new):
+    monkeypatch.setenv("ONCEMQ_COMPAT", version)
+    for queue, expected in [(site.queue, True), (site.queue + ".other", is_new)]:
+        client.send(queue, "1", duplicate_id=site.queue)
+        with client.transaction() as tx:
+            assert site.inbox.handle(site.db, tx.receive(queue, timeout=600), lambda *_: None) is expected
