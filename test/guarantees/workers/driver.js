@@ -10,6 +10,7 @@ const steps = new EventEmitter();
 /** @type {Map<string, Transaction>} */
 const transactions = new Map();
 let attempts = 0;
+let isListener = false;
 let stopping = new AbortController();
 /** @type {Client} */
 let client;
@@ -38,7 +39,8 @@ async function handle(tx, message) {
     switch (step) {
       case "send":
       case "post":
-        tx.send(first, second);
+        if (isListener) await client.send(first, second); // it cannot send with tx
+        else tx.send(first, second);
         break;
       case "resend":
         tx.send(first, { ...message, delay: Number(second) });
@@ -118,11 +120,12 @@ async function produce(settings) {
 async function work(settings) {
   const { from, handler, workers, selector, subscription, listen } = settings;
   const { signal } = stopping;
+  isListener = listen === "true";
   await open(settings);
   try {
     const options = {
       concurrency: Number(workers), selector, subscription, signal,
-      durable: listen !== "true",
+      durable: !isListener,
       onSubscribed: () => console.log("subscribed"),
     };
     await client.consume(from, lazyHandlers[handler] ?? handle, options);
