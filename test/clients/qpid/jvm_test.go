@@ -39,9 +39,7 @@ type jvm struct {
 func TestMain(m *testing.M) {
 	code := m.Run()
 	if sharedJVM != nil {
-		_ = sharedJVM.in.Close()
-		<-sharedJVM.read
-		_ = sharedJVM.cmd.Wait()
+		sharedJVM.stop()
 	}
 	os.Exit(code)
 }
@@ -51,13 +49,20 @@ func theJVM(t *testing.T) *jvm {
 	t.Helper()
 	jvmMu.Lock()
 	defer jvmMu.Unlock()
-	if sharedJVM != nil {
-		return sharedJVM
+	if sharedJVM == nil {
+		sharedJVM = startJVM(t)
 	}
+	return sharedJVM
+}
+
+// startJVM starts a JVM with further environment variables. The caller stops it.
+func startJVM(t *testing.T, env ...string) *jvm {
+	t.Helper()
 	m := &jvm{read: make(chan struct{}), calls: make(map[string]*call), programs: make(map[string]*remote)}
 	m.cmd = exec.Command("java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", jms.Classpath(t),
 		"oncemq.Remote")
 	m.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	m.cmd.Env = append(os.Environ(), env...)
 	m.cmd.Stderr = os.Stderr
 	out, err := m.cmd.StdoutPipe()
 	if err != nil {
@@ -73,8 +78,14 @@ func theJVM(t *testing.T) *jvm {
 		defer close(m.read)
 		m.readOutput(out)
 	}()
-	sharedJVM = m
 	return m
+}
+
+// stop ends the JVM and all its programs.
+func (m *jvm) stop() {
+	_ = m.in.Close()
+	<-m.read
+	_ = m.cmd.Wait()
 }
 
 // readOutput dispatches answers and events until the process exits.

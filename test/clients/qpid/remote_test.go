@@ -44,7 +44,12 @@ type call struct {
 // newRemote returns a program that is not connected yet.
 func newRemote(t *testing.T) *remote {
 	t.Helper()
-	r := &remote{t: t, m: theJVM(t), change: make(chan struct{})}
+	return theJVM(t).newRemote(t)
+}
+
+// newRemote returns a program of this JVM that is not connected yet.
+func (m *jvm) newRemote(t *testing.T) *remote {
+	r := &remote{t: t, m: m, change: make(chan struct{})}
 	r.m.register(r)
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -124,9 +129,15 @@ func (c *call) ok() []string {
 // rolledBack waits for the call, which must throw TransactionRolledBackException.
 func (c *call) rolledBack() {
 	c.r.t.Helper()
+	c.throws("TransactionRolledBackException")
+}
+
+// throws waits for the call, which must throw an exception of that class.
+func (c *call) throws(class string) {
+	c.r.t.Helper()
 	c.wait()
-	if c.class != "TransactionRolledBackException" {
-		c.r.t.Fatalf("%s: got %q %q, want TransactionRolledBackException", c.line, c.class, c.message)
+	if c.class != class {
+		c.r.t.Fatalf("%s: got %q %q, want %s", c.line, c.class, c.message, class)
 	}
 }
 

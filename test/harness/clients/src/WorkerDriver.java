@@ -1,6 +1,7 @@
 import jakarta.jms.CompletionListener;
 import jakarta.jms.Connection;
 import jakarta.jms.ConnectionFactory;
+import jakarta.jms.Destination;
 import jakarta.jms.JMSException;
 import jakarta.jms.Message;
 import jakarta.jms.MessageConsumer;
@@ -9,7 +10,6 @@ import jakarta.jms.Session;
 import jakarta.jms.TextMessage;
 import jakarta.jms.TransactionRolledBackException;
 import java.io.BufferedReader;
-import java.io.IOException;
 import java.io.InputStreamReader;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -19,13 +19,14 @@ import java.util.Map;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
  * Drives a JMS client for test/guarantees/workers; docs/internals/testing/workers.md describes the protocol.
- * An instance is one consume command. The system property "layer" selects OncemQ's factory, and "listener" a
- * MessageListener in place of a loop that receives.
+ * An instance is one consume or produce command. The system property "layer" selects OncemQ's factory, and "listener"
+ * a MessageListener in place of a loop that receives.
  */
 public final class WorkerDriver {
     private static final AtomicInteger ATTEMPTS = new AtomicInteger();
@@ -37,6 +38,7 @@ public final class WorkerDriver {
     private final Map<String, String> settings = new HashMap<>();
     private final CountDownLatch stopping = new CountDownLatch(1);
     private final Thread runner = new Thread(this::run);
+    private volatile ConnectionFactory factory;
     private volatile Thread committing;
     private volatile boolean interrupted;
 
@@ -47,7 +49,7 @@ public final class WorkerDriver {
         }
     }
 
-    public static void main(String[] args) throws IOException {
+    public static void main(String[] args) throws Exception {
         Runtime.getRuntime().addShutdownHook(HOOK);
         BufferedReader in = new BufferedReader(new InputStreamReader(System.in));
         for (String line = in.readLine(); line != null; line = in.readLine()) {
@@ -58,6 +60,12 @@ public final class WorkerDriver {
                     current = new WorkerDriver(rest);
                     current.runner.start();
                 }
+                case "produce" -> {
+                    current = new WorkerDriver(rest);
+                    new Thread(current::produce).start();
+                }
+                case "connected" ->
+                    say("connected " + current.factory.getClass().getMethod("hasConnection").invoke(current.factory));
                 case "stop" -> current.stop();
                 case "interrupt" -> {
                     current.interrupted = true;
@@ -95,17 +103,37 @@ public final class WorkerDriver {
         say("stopped " + error);
     }
 
-    private ConnectionFactory factory() throws ReflectiveOperationException {
+    private ConnectionFactory newFactory() throws ReflectiveOperationException {
         String nodes = settings.get("nodes");
         String silence = settings.get("silence");
-        String idleTimeout = "failover.nested.amqp.idleTimeout=";
         if (LAYER) {
-            String uri = "failover:(amqp://" + nodes.replace(",", ",amqp://") + ")?jms.prefetchPolicy.all="
-                + settings.getOrDefault("prefetch", "1000") + (silence == null ? "" : "&" + idleTimeout + silence);
+            String uri = "failover:(amqp://" + nodes.replace(",", ",amqp://") + ")?" + layerOptions(silence);
             return (ConnectionFactory) Class.forName("io.github.oncemq.jms.OncemqConnectionFactory")
                 .getConstructor(String.class).newInstance(uri);
         }
         return Clients.factory(nodes, Clients.failover(stockSettings(silence).split(" ")));
+    }
+
+    /** Returns the URI options that docs/clients/jms.md gives for the settings. */
+    private String layerOptions(String silence) {
+        List<String> options = new ArrayList<>();
+        options.add("jms.prefetchPolicy.all=" + settings.getOrDefault("prefetch", "1000"));
+        if (settings.containsKey("heartbeat")) {
+            options.add("failover.nested.amqp.idleTimeout=" + 2 * Integer.parseInt(settings.get("heartbeat")));
+        } else if (silence != null && !silence.equals("0")) {
+            options.add("failover.nested.amqp.idleTimeout=" + silence);
+        }
+        if (settings.containsKey("name")) {
+            options.add("jms.clientName=" + settings.get("name"));
+        }
+        if (settings.containsKey("timeout")) {
+            options.add("failover.startupMaxReconnectAttempts=3");
+            for (String wait : List.of("failover.nested.transport.connect", "jms.connect", "jms.send", "jms.request",
+                    "jms.close")) {
+                options.add(wait + "Timeout=" + settings.get("timeout"));
+            }
+        }
+        return String.join("&", options);
     }
 
     /** Returns what a stock client needs to survive faults or, if a silence is given, to wait for a slow node. */
@@ -129,7 +157,33 @@ public final class WorkerDriver {
 
     private Connection connect() throws JMSException, ReflectiveOperationException {
         String user = settings.get("user");
-        return user == null ? factory().createConnection() : factory().createConnection(user, settings.get("password"));
+        if (factory == null) {
+            factory = newFactory();
+        }
+        return user == null ? factory.createConnection() : factory.createConnection(user, settings.get("password"));
+    }
+
+    /** Sends all messages at once, each on a session of its own. */
+    private void produce() {
+        String error = "";
+        try (Connection connection = connect()) {
+            List<FutureTask<Void>> sends = new ArrayList<>();
+            for (int i = 0; i < Integer.parseInt(settings.get("count")); i++) {
+                Destination queue = Clients.queue(settings.get("to") + i);
+                sends.add(new FutureTask<>(() -> {
+                    Session session = connection.createSession(false, Session.AUTO_ACKNOWLEDGE);
+                    session.createProducer(queue).send(session.createTextMessage("produced"));
+                    return null;
+                }));
+            }
+            sends.forEach(send -> new Thread(send).start());
+            for (FutureTask<Void> send : sends) {
+                send.get();
+            }
+        } catch (Exception e) {
+            error = e.toString();
+        }
+        stopped(error);
     }
 
     private void run() {
@@ -137,6 +191,9 @@ public final class WorkerDriver {
         try (Connection connection = connect()) {
             if (settings.containsKey("subscription")) {
                 connection.setClientID(settings.get("subscription"));
+            }
+            if (LAYER) {
+                connection.setExceptionListener(e -> say("error " + e));
             }
             List<Thread> threads = new ArrayList<>();
             for (int i = 0; i < Integer.parseInt(settings.get("workers")); i++) {
@@ -147,6 +204,7 @@ public final class WorkerDriver {
                     threads.add(new Thread(handler::receive));
                 }
             }
+            say("subscribed");
             connection.start();
             threads.forEach(Thread::start);
             stopping.await();
@@ -176,7 +234,8 @@ public final class WorkerDriver {
         private void subscribe() throws JMSException {
             String from = settings.get("from");
             String subscription = settings.get("subscription");
-            consumer = subscription == null ? session.createConsumer(Clients.queue(from), settings.get("selector"))
+            Destination source = settings.containsKey("listen") ? session.createTopic(from) : Clients.queue(from);
+            consumer = subscription == null ? session.createConsumer(source, settings.get("selector"))
                 : session.createDurableSubscriber(Clients.topic(from), subscription);
         }
 
@@ -194,9 +253,11 @@ public final class WorkerDriver {
                         handle(message);
                     }
                 } catch (JMSException e) {
-                    say("error " + e);
+                    boolean closed = LAYER && e instanceof jakarta.jms.IllegalStateException;
+                    say("error " + (closed ? e.getCause() : e));
                     rollback();
-                    mustReplace = Clients.family().equals("imq"); // its failed receive can leave a message in flight
+                    // Open MQ's failed receive can leave a message in flight.
+                    mustReplace = closed || Clients.family().equals("imq");
                 }
             }
         }
@@ -207,7 +268,9 @@ public final class WorkerDriver {
             BlockingQueue<String[]> steps = new LinkedBlockingQueue<>();
             STEPS.put(attempt, steps);
             try {
-                say("handling " + attempt + " " + ((TextMessage) message).getText().split(" ")[0] + " "
+                String order = message.propertyExists("order") ? message.getStringProperty("order")
+                    : ((TextMessage) message).getText().split(" ")[0];
+                say("handling " + attempt + " " + order + " "
                     + (message.getIntProperty("JMSXDeliveryCount") - 1) + " " + message.getJMSRedelivered());
                 boolean more = true;
                 while (more) {
@@ -273,7 +336,9 @@ public final class WorkerDriver {
             } else {
                 producer.setDeliveryDelay(millis);
             }
-            producer.send(message);
+            long expiry = message.getJMSExpiration();
+            long timeToLive = expiry == 0 ? 0 : Math.max(1, expiry - System.currentTimeMillis());
+            producer.send(message, message.getJMSDeliveryMode(), message.getJMSPriority(), timeToLive);
         }
 
         private MessageProducer producer(String address) throws JMSException {

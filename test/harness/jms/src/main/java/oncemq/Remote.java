@@ -89,6 +89,14 @@ public final class Remote {
                 case "outcome-timeout":
                     layer.setOutcomeTimeout(Long.parseLong(args[0]));
                     return "";
+                case "resolve":
+                    return Boolean.toString(layer.resolve(args[0]));
+                case "spring-listen":
+                    Spring.listen(layer, args[0], Long.parseLong(args[1]), detail -> event("spring", detail));
+                    return "";
+                case "spring-send":
+                    Spring.send(args[0], args[1]);
+                    return "";
                 case "fill": // sends the numbers from 1 up, and commits
                     for (int i = 1; i <= Integer.parseInt(args[1]); i++) {
                         send(args[0], Integer.toString(i), 0);

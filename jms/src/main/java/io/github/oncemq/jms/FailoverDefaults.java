@@ -1,13 +1,7 @@
 package io.github.oncemq.jms;
 
-import jakarta.jms.Connection;
 import java.net.URI;
 import java.net.URISyntaxException;
-import java.util.HashMap;
-import java.util.Map;
-import java.util.function.BiFunction;
-import org.apache.qpid.jms.JmsConnectionExtensions;
-import org.apache.qpid.jms.meta.JmsConnectionInfo;
 import org.apache.qpid.jms.util.URISupport;
 
 /** The options of a failover URI whose defaults differ from Qpid's. */
@@ -18,24 +12,6 @@ final class FailoverDefaults {
     private static final int MAX_RECONNECT_DELAY = 2000;
 
     private FailoverDefaults() {}
-
-    /** Tells the nodes that this connection fails over, if it does so without a limit. A slow node then moves it. */
-    static void announce(JmsConnectionInfo info, URI uri) {
-        if (!"failover".equals(uri.getScheme()) || uri.toString().matches(".*failover.maxReconnectAttempts=\\d.*")) {
-            return;
-        }
-        BiFunction<Connection, URI, Object> own =
-                info.getExtensionMap().get(JmsConnectionExtensions.AMQP_OPEN_PROPERTIES);
-        info.getExtensionMap().put(JmsConnectionExtensions.AMQP_OPEN_PROPERTIES, (connection, node) -> {
-            Map<Object, Object> properties = new HashMap<>();
-            properties.put("oncemq:reconnects", true);
-            Object more = own == null ? null : own.apply(connection, node);
-            if (more != null) {
-                properties.putAll((Map<?, ?>) more);
-            }
-            return properties;
-        });
-    }
 
     /** Adds the options that a failover URI does not set. Other URIs have no other node to go to, and stay the same. */
     static URI apply(URI uri) throws URISyntaxException {

@@ -272,6 +272,10 @@ final class LayerProvider extends ProviderWrapper<Provider> {
 
     @Override
     public void onResourceClosed(JmsResource resource, ProviderException cause) {
+        if (resource instanceof JmsConsumerInfo) { // a handler that is at work learns of it only at its next call
+            LOG.warn("The consumer of {} was closed: {}", ((JmsConsumerInfo) resource).getDestination(),
+                    cause.getMessage());
+        }
         forget(resource);
         listener.onResourceClosed(resource, cause);
     }

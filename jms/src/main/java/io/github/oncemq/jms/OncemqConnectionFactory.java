@@ -6,11 +6,14 @@ import jakarta.jms.QueueConnection;
 import jakarta.jms.TopicConnection;
 import java.net.URI;
 import java.util.Arrays;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Queue;
+import java.util.Set;
 import java.util.UUID;
+import java.util.WeakHashMap;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
@@ -39,8 +42,10 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
 
     private final List<ConnectionListener> listeners = new CopyOnWriteArrayList<>();
     private final Map<List<Object>, Queue<Token>> spareTokens = new ConcurrentHashMap<>(); // by URI and user
+    private final Set<LayerProvider> providers = Collections.newSetFromMap(new WeakHashMap<>()); // guarded by itself
     private long outcomeTimeout; // 0: the default. No initial value, which would overwrite what a URI says
     private boolean localRecover;
+    private String clientName;
     private transient AccessTokens accessTokens; // null without a token source
 
     /** Creates a factory without a URI; set one before connecting. */
@@ -102,6 +107,19 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
         localRecover = local;
     }
 
+    /** Returns the name that operators see for this factory's connections, or null if there is none. */
+    public String getClientName() {
+        return clientName;
+    }
+
+    /**
+     * Sets the name that operators see for new connections, or none for null. Unlike a client ID, it need not be
+     * unique and has no other effect. The URI option is {@code jms.clientName}.
+     */
+    public void setClientName(String name) {
+        clientName = name;
+    }
+
     /**
      * Makes connections without a password log in with OpenID Connect access tokens, which must all be of one user.
      * The source is called for each login and before a token expires, on any thread, so it should cache its token.
@@ -118,8 +136,21 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
     }
 
     /**
+     * Reports whether one of this factory's connections is open at a node now. That excludes one that is failing over,
+     * and one that is still unused, because Qpid waits for its client ID.
+     */
+    public boolean hasConnection() {
+        synchronized (providers) {
+            return providers.stream().anyMatch(provider -> provider.wire() != null);
+        }
+    }
+
+    /**
      * Returns the outcome of a transaction of the factory's user. It works from any process, for at least 24 h. An
      * undecided transaction is rolled back first, so that a delayed commit cannot change the answer.
+     *
+     * <p>Closing a connection lets the broker forget the outcomes that were never unknown, unless the environment has
+     * {@code ONCEMQ_COMPAT=0.5}.
      *
      * @param id the ID from {@link TransactionOutcomeUnknownException#getTransactionId()}
      * @return true if the transaction is committed, false if it is rolled back
@@ -155,7 +186,7 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
         LayerProvider provider;
         OwnAddresses addresses;
         try {
-            FailoverDefaults.announce(info, uri());
+            OpenProperties.announce(info, uri(), clientName);
             Provider transport = transportFor(info, FailoverDefaults.apply(uri()));
             addresses = new OwnAddresses(transport, uri());
             provider = new LayerProvider(transport, info, localRecover);
@@ -163,10 +194,15 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
             throw JmsExceptionSupport.create(e);
         }
         Outcomes outcomes = new Outcomes(this, username, password, provider);
-        provider.beforeClose(outcomes::closeSpareTokens);
+        if (!Compat.isV05()) {
+            provider.beforeClose(outcomes::closeSpareTokens);
+        }
         JmsConnection connection = kind.create(provider, outcomes);
         connection.setExceptionListener(getExceptionListener());
         connection.addConnectionListener(new Watch(provider, outcomes, addresses, listeners));
+        synchronized (providers) {
+            providers.add(provider);
+        }
         Connections.connect(connection, provider);
         if (usesAccessTokens(info)) {
             accessTokens.keepRenewed(connection, provider);
@@ -202,6 +238,7 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
         info.setConnectTimeout(timeout);
         info.setCloseTimeout(Math.min(timeout, 500));
         info.setTracer(JmsNoOpTracer.INSTANCE); // closing the connection would close the application's tracer
+        OpenProperties.announce(info, node, clientName);
         try {
             Provider provider = transportFor(info,
                     URISupport.applyParameters(node, Map.of("transport.connectTimeout", Long.toString(timeout))));

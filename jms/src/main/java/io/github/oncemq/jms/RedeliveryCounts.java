@@ -21,6 +21,8 @@ final class RedeliveryCounts {
     private static final int TAG_BYTES = 20;
     /** The most operations that a transaction can have. */
     private static final int MAX_RECEIVED = 100_000;
+    /** How many more messages are remembered in case they return late, as after a redelivery delay. */
+    private static final int SPARE = 1000;
 
     private static final class Sighting {
         int attempt; // of the latest delivery
@@ -30,12 +32,13 @@ final class RedeliveryCounts {
         int shownCount = -1;
     }
 
-    private final long capacity;
+    private final long prefetch;
     private final Map<ByteBuffer, Sighting> sightings = new LinkedHashMap<>(16, 0.75f, true);
     private final Set<ByteBuffer> unacknowledged = new HashSet<>();
+    private int largestBatch; // the most unacknowledged messages so far
 
     RedeliveryCounts(int prefetch) {
-        capacity = (long) prefetch + MAX_RECEIVED;
+        this.prefetch = prefetch;
     }
 
     /** Corrects the count of a message that has arrived from the broker. */
@@ -59,9 +62,14 @@ final class RedeliveryCounts {
         if (seen.count != count) {
             message.setRedeliveryCount(seen.count);
         }
-        if (sightings.size() > capacity) { // the oldest have gone to other consumers
+        if (sightings.size() > capacity()) { // the oldest have gone to other consumers
             drop(sightings.keySet().iterator().next());
         }
+    }
+
+    /** Has space for the messages that the consumer holds, and for as many that a failover has taken from it. */
+    private long capacity() {
+        return 2 * (prefetch + Math.min(largestBatch, MAX_RECEIVED)) + SPARE;
     }
 
     /** Notes that the application gets a message. If it had the message before, the count says so. */
@@ -78,6 +86,7 @@ final class RedeliveryCounts {
         seen.shownAttempt = attempt(key);
         seen.shownCount = message.getRedeliveryCount();
         unacknowledged.add(key);
+        largestBatch = Math.max(largestBatch, unacknowledged.size());
     }
 
     /** Forgets a message that was settled outside a transaction. */
