@@ -241,7 +241,7 @@ class FuzzTest(unittest.TestCase):
         recording = record()
         for seed in range(50):
             result = replay(random.Random(seed), *recording)
-            self.assertEqual(result, (("a:b", "why", "c:d"), [b"one", b"two"], ("a:b", "over", "")))
+            self.assertEqual(result, (Condition("a:b", "why", "c:d"), [b"one", b"two"], Condition("a:b", "over")))
 
     def test_damaged_bytes_at_worst_end_the_connection(self):
         recording = record()
