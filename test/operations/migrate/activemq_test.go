@@ -194,6 +194,7 @@ func (c *comparison) compareClassicPermissions(name string, old []classicAnswer,
 // compareClassicPolicy checks that a name keeps its messages, and that its dead and expired ones get no new readers. It
 // reports whether they go where they went before.
 func compareClassicPolicy(t *testing.T, cluster *state.Machine, name string, old classicAnswer) bool {
+	const clientDeliveries = 7 // by default, ActiveMQ's client makes a dead letter after six redeliveries
 	now := map[command.Setting]command.PolicyValue{command.MaxFailures: {Number: 10}}
 	for _, v := range cluster.PolicyOf(name) {
 		now[v.Setting] = v.PolicyValue
@@ -202,7 +203,7 @@ func compareClassicPolicy(t *testing.T, cluster *state.Machine, name string, old
 	dead := cmp.Or(now[command.DeadLetterAddress].Text, command.DeadLetterPrefix+name)
 	if strings.HasPrefix(name, command.DeadLetterPrefix) {
 		dead = "" // such a queue keeps its own dead letters
-	} else if now[command.MaxFailures].Number != 0 || old.Exclusive && !exclusive {
+	} else if now[command.MaxFailures].Number != clientDeliveries || old.Exclusive && !exclusive {
 		t.Errorf("%s has %+v, and had %+v", name, now, old)
 	}
 	if old.KeepsExpired && expiry == "" {

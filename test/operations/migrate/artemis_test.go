@@ -365,8 +365,7 @@ func (n schemaNode) members() (names []string) {
 func TestNoSettingOfArtemisIsCalledMisspelt(t *testing.T) {
 	needsOldBroker(t)
 	t.Parallel()
-	script := clients.Command(t, realBrokers).Path
-	jars, err := filepath.Glob(filepath.Join(script, "../../../.cache/clients", realBrokers, "artemis-server-*.jar"))
+	jars, err := filepath.Glob(filepath.Join("../../../.cache/clients", realBrokers, "artemis-server-*.jar"))
 	if err != nil || len(jars) != 1 {
 		t.Fatalf("%q: %v", jars, err)
 	}

@@ -57,7 +57,7 @@ func messages(c *ClientWithResponses) {
 	want(*m.Position > math.MaxInt64 && bytes.Equal(*m.Encoded, urgent), "browsing", browsed)
 
 	move := Move{Life: slice.Life, Positions: &[]uint64{*m.Position}, To: new("to")}
-	moved := must(c.MoveMessagesWithResponse(ctx, "from", move))
+	moved := must(c.MoveMessagesWithResponse(ctx, "from", nil, move))
 	want(moved.JSON2XX != nil && *moved.JSON2XX.Messages == 1, "moving", moved.Body)
 
 	list := must(c.ListQueuesWithResponse(ctx, &ListQueuesParams{Where: new("depth>0")}))
@@ -66,7 +66,7 @@ func messages(c *ClientWithResponses) {
 	policy := must(c.PutPolicyWithResponse(ctx, "to", PutPolicyJSONRequestBody{"max-messages": 5}))
 	want(policy.JSON2XX != nil && *policy.JSON2XX.Pattern == "to", "setting a policy", policy.Body)
 
-	missing := must(c.GetQueueWithResponse(ctx, "missing"))
+	missing := must(c.GetQueueWithResponse(ctx, "missing", nil))
 	want(*missing.ApplicationproblemJSONDefault.Status == 404, "a missing queue", missing.Body)
 }
 
