@@ -67,27 +67,43 @@ func TestSpringBootWithItsPoolHandlesEachOrderOnceUnderKills(t *testing.T) {
 	_, err := fmt.Sscan(sender.Ask("stop", "sent"), &sent, &rollbacks)
 	c.Check(err)
 	c.Leader().AwaitDepth("orders", 0)
-	if got := receipts(); got != sent {
-		t.Fatalf("%d orders have %d receipts", sent, got)
+	checkReceipts(t, c, sent, receipts())
+	t.Logf("%d orders; %d kills of nodes, %d of a program; the sender saw %d rollbacks",
+		sent, 6**springRounds, *springRounds, rollbacks)
+}
+
+// checkReceipts reads the stored receipts, and fails unless each order has one. Spring gives a receipt the JMSMessageID
+// of its order as the correlation ID, which tells whether the sender or a listener has made a duplicate.
+func checkReceipts(t *testing.T, c *cluster.Cluster, sent, stored int) {
+	if stored != sent {
+		t.Errorf("%d orders have %d receipts", sent, stored)
 	}
+	ctx := t.Context()
 	session, err := c.Dial(c.URLs(), nil).OpenSession(ctx, nil)
 	c.Check(err)
 	receiver, err := session.NewReceiver(ctx, "receipts", &oncemq.ReceiverOptions{Prefetch: 1000})
 	c.Check(err)
-	seen := map[any]int{}
-	for n := range sent {
+	messageIDs := map[any][]any{} // by order
+	for n := range stored {
 		d, err := receiver.Receive(ctx)
 		c.Check(err)
-		seen[d.Message.Value]++
+		order := d.Message.Value
+		if d.Message.CorrelationID == nil {
+			t.Fatalf("a receipt of order %v has no correlation ID", order)
+		}
+		messageIDs[order] = append(messageIDs[order], d.Message.CorrelationID)
 		if n%500 == 0 {
 			c.Check(receiver.AcceptThrough(ctx, d))
 		}
 	}
 	for n := range sent {
-		if count := seen[strconv.Itoa(n)]; count != 1 {
-			t.Fatalf("order %d has %d receipts", n, count)
+		switch ids := messageIDs[strconv.Itoa(n)]; {
+		case len(ids) == 0:
+			t.Fatalf("order %d has no receipt", n)
+		case len(ids) > 1 && ids[0] == ids[1]:
+			t.Errorf("order %d has several receipts for one message, as after a lost acknowledgement: %v", n, ids)
+		case len(ids) > 1:
+			t.Errorf("order %d was stored as several messages, as after a false rollback: %v", n, ids)
 		}
 	}
-	t.Logf("%d orders with one receipt each; %d kills of nodes, %d of a program; the sender saw %d rollbacks",
-		sent, 6**springRounds, *springRounds, rollbacks)
 }

@@ -42,8 +42,12 @@ public class Shop {
         System.out.println("sent " + sent + " " + rollbacks);
     }
 
-    /** Returns the receipt, which Spring sends in the transaction that acknowledges the order. */
-    @JmsListener(destination = "orders", concurrency = "2-2")
+    /**
+     * Returns the receipt, which Spring sends in the transaction that acknowledges the order. Each annotation gets its
+     * own container, so the recovery of one thread does not close the session of the other.
+     */
+    @JmsListener(destination = "orders")
+    @JmsListener(destination = "orders")
     @SendTo("receipts")
     public String onOrder(String order) {
         return order;
