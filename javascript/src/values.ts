@@ -63,7 +63,7 @@ export class Writer {
   }
 
   #write(value: unknown, received: Buffer | undefined, depth: number): void {
-    if (received && isDeepStrictEqual(value, decodeValue(received))) this.#append(received);
+    if (received && new Reader(received).equals(value)) this.#append(received);
     else if (typeof value === "string") this.#string(value);
     else if (typeof value === "number") this.#number(value);
     else if (typeof value === "boolean") this.#begin(value ? 0x41 : 0x42, 0);
@@ -176,7 +176,7 @@ export class Writer {
 }
 
 /** It spares the common case the slower checks of node:util. */
-function isPlain(value: unknown): boolean {
+function isPlain(value: unknown): value is Record<string, unknown> {
   return Object.getPrototypeOf(value) === Object.prototype;
 }
 
@@ -296,6 +296,50 @@ export class Reader {
     const start = this.at;
     this.#skip(this.#code());
     return this.data.subarray(start, this.at);
+  }
+
+  /** Returns whether the next value is equal to this one, mostly without decoding it. After false, read no more. */
+  equals(value: unknown): boolean {
+    const code = this.#code();
+    const start = this.at;
+    const known = this.#compare(code, value);
+    if (known !== undefined) return known;
+    this.at = start;
+    const decoded = this.#content(code);
+    return Object.is(value, decoded) || isDeepStrictEqual(value, decoded);
+  }
+
+  /** Returns undefined if only decoding can tell. */
+  #compare(code: number, value: unknown): boolean | undefined {
+    if (code === (STRING & ~WIDE) && typeof value === "string") return this.#isAscii(value) || undefined;
+    if ((code | WIDE) === MAP && value && isPlain(value)) return this.#compareMap(code, value);
+    if ((code | WIDE) !== LIST || !Array.isArray(value)) return undefined;
+    this.#size(code);
+    if (this.#size(code) !== value.length) return false;
+    for (const item of value) {
+      if (!this.equals(item)) return false;
+    }
+    return true;
+  }
+
+  #isAscii(text: string): boolean {
+    if (this.data[this.at++] !== text.length) return false;
+    for (let i = 0; i < text.length; i++) {
+      const byte = this.data[this.at++];
+      if (byte > 0x7f || byte !== text.charCodeAt(i)) return false;
+    }
+    return true;
+  }
+
+  #compareMap(code: number, record: Record<string, unknown>): boolean | undefined {
+    const keys = Object.keys(record);
+    this.#size(code);
+    if (this.#size(code) !== 2 * keys.length) return false;
+    for (const key of keys) {
+      if (!this.equals(key)) return undefined; // the order may differ
+      if (!this.equals(record[key])) return false;
+    }
+    return true;
   }
 
   /** Reads a type's code, after any descriptors. */

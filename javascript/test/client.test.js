@@ -235,6 +235,19 @@ test("values at the borders of their encodings arrive as they were sent", async 
   assert.deepEqual(await bodies(client, queue), [body]);
 });
 
+test("any change to a received body is sent", async (t) => {
+  const [client, queue] = [await open(t), newQueue()];
+  const body = { text: "ü", word: "ab", list: [1, 2], map: { a: 1, b: 2 } };
+  await client.send(queue, body);
+  const [message] = await drain(client, queue);
+  const changed = [
+    { text: "\xc3\xbc" }, { word: "a" }, { word: "ac" }, { list: [1] }, { list: [1, 3] }, { map: null },
+    { map: { a: 1 } }, { map: { b: 1, a: 2 } }, { map: ["a", 1, "b", 2] },
+  ].map((change) => ({ ...body, ...change }));
+  await client.transaction((tx) => changed.forEach((body) => tx.send(queue, { ...message, body })));
+  assert.deepEqual(await bodies(client, queue), changed);
+});
+
 test("an unknown key in a copy of a message gets one warning", async (t) => {
   const [client, queue] = [await open(t), newQueue()];
   const { mock } = t.mock.method(process, "emitWarning", () => {});
