@@ -20,7 +20,8 @@ func (m *Message) noteForeignBody(sections []byte, v any) {
 	}
 }
 
-// hasForeignType reports whether fromValue replaces the type of v, or of a part of it.
+// hasForeignType reports whether v, or a part of it, has a type that a Go program cannot send. A message from Go must
+// get no foreignBody, or it would no longer be deeply equal to the one that was sent.
 func hasForeignType(v any) bool {
 	switch x := v.(type) {
 	case message.Char, message.Array, *message.Described, message.Decimal32, message.Decimal64, message.Decimal128:
@@ -29,8 +30,7 @@ func hasForeignType(v any) bool {
 		return slices.ContainsFunc(x, hasForeignType)
 	case message.Map:
 		return slices.ContainsFunc(x, func(p message.Pair) bool {
-			_, isSymbol := p.Key.(message.Symbol)
-			return isSymbol || hasForeignType(p.Key) || hasForeignType(p.Value)
+			return hasForeignType(p.Key) || hasForeignType(p.Value)
 		})
 	}
 	return false

@@ -27,7 +27,6 @@ func TestUnchangedBodyKeepsTypesThatGoLacks(t *testing.T) {
 	for _, body := range [][]byte{
 		message.AppendAMQPValue(nil, nil),
 		message.AppendAMQPValue(nil, message.Map{{Key: "grade", Value: message.Char('A')}}),
-		message.AppendAMQPValue(nil, message.Map{{Key: message.Symbol("grade"), Value: "A"}}),
 		message.AppendSequence(nil, message.List{message.Decimal64{1}}),
 	} {
 		m := decodeSections(t, body)
