@@ -56,6 +56,48 @@ func table() string {
 	return b.String()
 }
 
+// manualColumns lists the clients that stand for each column of the manual's table.
+var manualColumns = [][]string{{"go"}, {"jms", "listener"}, {"python", "asyncio"}, {"node", "node-ws"}}
+
+// manualRows returns the clients' cells in the manual's table, by the scenario that ends their row.
+func manualRows() map[string][]string {
+	page := string(must(os.ReadFile("../../../docs/clients/behaviour.md")))
+	_, rest, _ := strings.Cut(page, "---|\n")
+	body, _, _ := strings.Cut(rest, "\n\n")
+	rows := map[string][]string{}
+	for line := range strings.Lines(body) {
+		cells := strings.Split(strings.Trim(line, "| \n"), " | ")
+		last := len(cells) - 1
+		rows[cells[last]] = cells[1:last]
+	}
+	return rows
+}
+
+func TestManualPromisesWhatTheScenariosCheck(t *testing.T) {
+	rows := manualRows()
+	for _, s := range scenarios {
+		cells, listed := rows[s.name]
+		delete(rows, s.name)
+		if !listed && s.needs != ownAPI {
+			continue
+		}
+		if len(cells) != len(manualColumns) {
+			t.Fatalf("%s needs a row in the manual, with a cell for each client", s.name)
+		}
+		for i, cell := range cells {
+			applies := cell != "Does not apply"
+			for _, c := range allClients {
+				if slices.Contains(manualColumns[i], c.name) && c.has(s.needs) != applies {
+					t.Errorf("%s runs with %s: %v; but the manual says %q", s.name, c.name, !applies, cell)
+				}
+			}
+		}
+	}
+	for name := range rows {
+		t.Errorf("the manual names %q, which is no scenario", name)
+	}
+}
+
 func TestEveryEmptyCellHasAReason(t *testing.T) {
 	for _, c := range allClients {
 		for f, reason := range c.lacks {
