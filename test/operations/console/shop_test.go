@@ -120,7 +120,7 @@ func (c *secured) openShop() {
 	c.begin(c.session(1, "shop", "batch-import"), "invoices", "")
 	cert, key := c.ca.Issue("till-7", "shop")
 	c.sessionAt("amqps://"+c.nodes[1].TLS,
-		oncemq.Config{ClientID: "till-7", CAFile: c.ca.File, CertFile: cert, KeyFile: key})
+		oncemq.Config{ClientID: "till-7", Name: "checkout", CAFile: c.ca.File, CertFile: cert, KeyFile: key})
 	printer := c.session(2, "shop", "label-printer")
 	r, err := printer.NewReceiver(c.ctx, "shipping.labels",
 		&oncemq.ReceiverOptions{Prefetch: 2, Selector: "region in ('EU','US')"})

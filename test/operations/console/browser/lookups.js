@@ -26,6 +26,11 @@ function detailTests(page) {
     assert.doesNotMatch(await page.innerText("tbody"), /till-7/);
   });
 
+  it("finds a connection by the name that its program has given itself", async () => {
+    await open(page, "connections?search=checkout");
+    await eventually(async () => assert.match(await page.innerText("tbody"), /checkout\s+till-7/));
+  });
+
   it("shows every node's memory and disk", async () => {
     await open(page, "cluster");
     await eventually(async () => {
