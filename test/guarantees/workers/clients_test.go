@@ -30,6 +30,8 @@ type client struct {
 	redelivers bool
 	// asksForHeartbeats means that the client's heartbeat option sets how often the node sends one.
 	asksForHeartbeats bool
+	// decodesText means that bytes with a textual content type become a string when they are received.
+	decodesText bool
 	// lazyHandlers are the driver's kinds of handler whose call does not run their code.
 	lazyHandlers []string
 	// reports has patterns for errors that this client promises to report, by scenario.
@@ -172,7 +174,7 @@ func npmPackage(name, scheme string, fastFrom rank) *client {
 func jmsFactory(name, listener string, fastFrom rank) *client {
 	return &client{
 		name: name, command: layer(listener), newRecognizer: newAMQP, ours: true, fastFrom: fastFrom,
-		asksForHeartbeats: true, lacks: jmsLacks,
+		asksForHeartbeats: true, decodesText: true, lacks: jmsLacks,
 	}
 }
 

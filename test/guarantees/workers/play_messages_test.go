@@ -36,6 +36,10 @@ func passesMessagesOn(r *run) {
 		r.check(r.post(&m).Wait(r.Context()))
 		w.next(r.sent).do("resend", copies, 0).succeed()
 		r.awaitDepth(copies, r.sent)
+		if r.client.decodesText && m.ContentType == "application/json" {
+			m.Value = string(m.Data)
+			m.Data = nil
+		}
 		got := meaning(r.browse(copies)[i].Message)
 		for part, want := range meaning(&m) {
 			if !reflect.DeepEqual(got[part], want) {
