@@ -55,60 +55,51 @@ const ENDING = /(?:^|;|\*\/)\s*(commit|end|abort|prepare\s+transaction|rollback(
 
 /** Calls work with a connection on which no statement can run outside the transaction that has the inbox's rows. */
 export async function guarded(db: Database, work: (db: InboxConnection) => Promise<void>): Promise<void> {
-  const running = new Set<Statement>();
+  const running = new Set<unknown>();
   let refusal: Error | undefined;
+  let hasReturned = false;
   const query = (query: string | { text: string }, ...rest: unknown[]) => {
     const text = typeof query === "string" ? query : query.text;
-    if (ENDING.test(text.replace(QUOTED, " "))) {
+    if (hasReturned) {
+      refusal = new BadHandler("the inbox's transaction has ended: its function must await all its work");
+    } else if (ENDING.test(text.replace(QUOTED, " "))) {
       refusal ??= new Error("an inbox's function must not commit or roll back: return or throw, or use a savepoint");
     }
     return refusal ? Promise.reject(refusal) : start(db, [query, ...rest], running);
   };
   try {
     await work({ query } as InboxConnection);
-    if (refusal) throw refusal; // the function has caught it
   } finally {
-    refusal = new Error("the inbox's transaction has ended: its function must await all its work");
+    hasReturned = true;
   }
-  // The commit waits for these statements, but not for any code that goes on after them.
-  const unfinished = [...running];
-  if (unfinished.length > 0) await db.query("SELECT 1"); // pg runs it after them
-  if (unfinished.some(({ isFollowed }) => isFollowed)) {
-    throw new BadHandler("an inbox's function has returned while its query was running: await all of its work");
+  if (running.size > 0) {
+    warnOfRunningQuery();
+    await db.query("SELECT 1"); // pg runs it after them, so the code that awaits them has gone on by then
   }
+  if (refusal) throw refusal; // the program may have caught it
 }
 
-interface Statement {
-  /** Whether code of the program waits for its result. */
-  isFollowed: boolean;
+let hasWarned = false;
+
+/** It is no error, because the running statements may be all of the work, as with forEach. */
+function warnOfRunningQuery(): void {
+  if (hasWarned) return;
+  hasWarned = true;
+  process.emitWarning("an inbox's function has returned while its query was running: await all of its work");
 }
 
-/** Calls pg's query, and keeps the statement in running until it ends. */
-function start(db: Database, args: unknown[], running: Set<Statement>): unknown {
+/** Calls pg's query, and keeps args in running until the statement ends. */
+function start(db: Database, args: unknown[], running: Set<unknown>): unknown {
   const callback = args.at(-1);
-  const statement = { isFollowed: typeof callback === "function" };
   if (typeof callback === "function") {
-    running.add(statement);
+    running.add(args);
     args[args.length - 1] = (...outcome: unknown[]) => {
-      running.delete(statement);
+      running.delete(args);
       callback(...outcome);
     };
   }
   const result = Reflect.apply(db.query, db, args);
   if (!(result instanceof Promise)) return result; // such as a cursor
-  running.add(statement);
-  return Object.assign(Answer.resolve(result.finally(() => running.delete(statement))), { statement });
-}
-
-/** The promise of a statement. It notes an await or a then, also after a catch. */
-class Answer<T> extends Promise<T> {
-  statement?: Statement;
-
-  override then<A = T, B = never>(
-    onResult?: ((value: T) => A | PromiseLike<A>) | null, onError?: ((error: unknown) => B | PromiseLike<B>) | null,
-  ): Promise<A | B> {
-    const { statement } = this;
-    if (statement && onResult) statement.isFollowed = true;
-    return Object.assign(super.then(onResult, onError), { statement });
-  }
+  running.add(args);
+  return result.finally(() => running.delete(args));
 }

@@ -173,19 +173,20 @@ test("work that goes on after its function has returned is not committed in part
       await firstHalf(db);
       await db.query(book);
     };
-    await assert.rejects(attempt((db) => void transfer(db).catch(() => {})), /TypeError.*query was running/);
+    await assert.rejects(attempt((db) => void transfer(db).catch(() => {})), /TypeError.*must await all/);
   }
   assert.equal(await booked(), 0);
   await attempt((db) => Promise.all(firstHalves.map((half) => half(db))));
   assert.equal(await booked(), 4);
 });
 
-test("a running statement that no code waits for is committed, unless it fails", async (t) => {
+test("a running statement that no other follows is committed, unless it fails", async (t) => {
   const { book, attempt, booked } = await setUp(t);
   await assert.rejects(attempt((db) => void db.query("SELECT 1/0").catch(() => {})), /aborted/);
   await attempt((db) => {
     db.query(book);
     db.query(book).catch(assert.ifError);
+    [book, book].forEach(async (statement) => await db.query(statement));
   });
-  assert.equal(await booked(), 3);
+  assert.equal(await booked(), 5);
 });
