@@ -24,3 +24,6 @@ $(PEERS)/rabbit:
 bench-python: build $(PROTON)/libraries | $(PEERS)/rabbit ## Benchmarks: compare the Python package with pika, into docs/clients/python.md; needs root
 	ONCEMQ=$(CURDIR)/bin/oncemq PYTHONPATH=python unshare --net --pid --mount-proc --kill-child sh -c \
 		'ip link set lo up && exec $(PROTON)/bin/python test/clients/python/compare.py $(PEERS)/rabbit --page docs/clients/python.md'
+
+bench-python-memory: build ## Benchmarks: check that a Python client's memory stays level over 100,000 calls
+	ONCEMQ=$(CURDIR)/bin/oncemq PYTHONPATH=python python3 test/clients/python/memory.py
