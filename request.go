@@ -113,8 +113,10 @@ func Reply(ctx context.Context, c *Client, address string, n int, fn Responder) 
 // [ConsumeWith].
 //
 // If a request has no ReplyTo, or its reply queue no longer exists, it is still processed and the reply is discarded. A
-// request that must be retried later, for example because its reply queue is full, holds up only its own group. No
-// reply is sent if fn releases or modifies the request, because it will be delivered again. If its ReplyTo is forbidden
+// request that must be retried later, for example because its reply queue is full, holds up only its own group, unless
+// 100 requests wait in one worker.
+//
+// No reply is sent if fn releases or modifies the request, because it is delivered again. If its ReplyTo is forbidden
 // or invalid, a request counts a failure, and fn is not called. If it is temporary and stays full for 5 s, its
 // requests become dead letters.
 func ReplyWith(ctx context.Context, c *Client, address string, opts *ConsumeOptions, fn Responder) error {

@@ -4,6 +4,9 @@ CONNECTIONS ?= 100000
 bench-leftovers: setup-long ## Benchmarks: the state that CONNECTIONS clean connections of each of our clients leave
 	$(LONG_TEST) ./clients/leftovers -v -run '^$$' -bench . -benchtime 1x -connections $(CONNECTIONS)
 
+bench-client-memory: build-jms bench-python-memory bench-javascript-costs ## Benchmarks: each client's memory over 100,000 calls
+	$(LONG_TEST) ./clients/goclient ./clients/qpid -v -run '^$$' -bench 'MemoryOverCalls|FactoryMemory' -benchtime 1x
+
 bench-activemq: setup-long-clients ## Benchmarks: commit rates of one and of three nodes, beside ActiveMQ Classic with a synced KahaDB
 	$(LONG_TEST) ./clients/activemq -v -run '^$$' -bench . -benchtime 1x -speed.nodes 1
 	$(LONG_TEST) ./clients/activemq -v -run '^$$' -bench . -benchtime 1x -speed.nodes 3

@@ -121,10 +121,9 @@ function isScalar(value: unknown): boolean {
 function properties({ message, to }: Outgoing): Buffer[] {
   const created = message.timestamp ?? new Date();
   if (!types.isDate(created)) throw new TypeError("timestamp must be a Date");
-  // Message has no fields for four of these. Each stays unless the program has changed what it belongs to.
-  const [, , , , replyTo, , , encoding = NULL, expiry = NULL, , group, sequence = NULL, replyGroup = NULL] =
+  // Message has no fields for three of these. Each stays unless the program has changed what it belongs to.
+  const [, , , , replyTo, , , encoding = NULL, , , group, sequence = NULL, replyGroup = NULL] =
     receivedProperties(message);
-  const [, , receivedTtl] = itemsOf(message[ORIGIN]?.sections.get(HEADER));
   return section(PROPERTIES, list([
     id(message.id ?? newId()),
     NULL, // user-id
@@ -134,7 +133,7 @@ function properties({ message, to }: Outgoing): Buffer[] {
     id(message.correlationId),
     text("contentType", message.contentType, symbol),
     decodeValue(encoding) && hasReceivedBody(message) ? encoding : NULL,
-    message.ttl === undefined && !decodeValue(receivedTtl) ? expiry : NULL,
+    NULL, // absolute-expiry-time, which a program could neither see nor remove
     timestamp(created),
     text("groupId", message.groupId),
     (message.groupId ?? null) === decodeValue(group) ? sequence : NULL,

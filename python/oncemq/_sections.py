@@ -142,7 +142,6 @@ def _properties(address: str, message: Message, unshown: Unshown, writer: Writer
         if text is not None and not isinstance(text, str):
             raise TypeError(f"subject, reply_to, content_type and group_id must be text, not {type(text).__name__}")
     created = time.time_ns() // 1_000_000 if message._created is None else message._created
-    expires = unshown.expires_millis if message.ttl is None else 0
     values = [
         string(new_id()) if _needs_id(address, message) else _id(message.id, writer),
         NULL,  # user-id
@@ -152,7 +151,7 @@ def _properties(address: str, message: Message, unshown: Unshown, writer: Writer
         NULL if message.correlation_id is None else _id(message.correlation_id, writer),
         writer.value(symbol(str.__str__(message.content_type))) if message.content_type else NULL,
         writer.value(symbol(unshown.content_encoding)) if unshown.content_encoding else NULL,
-        b"\x83" + expires.to_bytes(8, signed=True) if expires else NULL,
+        NULL,  # absolute-expiry-time
         b"\x83" + created.to_bytes(8, signed=True),
     ]
     if message.group_id is not None or unshown.group_sequence or unshown.reply_to_group_id:

@@ -37,23 +37,17 @@ def stop_on_sigterm(stop: Callable[[], None]) -> Iterator[None]:
 
 def _watch_main_task(workers_left: Callable[[], bool]) -> None:
     loop = asyncio.get_running_loop()
-    tasks = asyncio.all_tasks()
-    main = [task for task in tasks if "run_until_complete" in repr(task)]
-    if asyncio.current_task() in main:
+    # Only its callback shows which task the loop was started for. With run_forever, there is none.
+    main = next((task for task in asyncio.all_tasks() if "run_until_complete" in repr(task)), None)
+    if main is asyncio.current_task():
         return
-    # Without a main task, as with run_forever, any task may be the one that cleans up.
-    watched = {task: _lines(task) for task in main or tasks}
+    before = _lines(main) if main else []
 
     def check() -> None:
-        if any(task.done() for task in main):
-            return
-        for task, lines in watched.copy().items():
-            if task.done() or (lines and _lines(task) == lines):
-                del watched[task]
-        if watched:
-            loop.call_later(POLL, check)  # a task that runs in a loop comes back to its line
-        else:
+        if not main or (before and _lines(main) == before):
             signal.raise_signal(signal.SIGTERM)
+        elif not main.done():
+            loop.call_later(POLL, check)  # if it runs in a loop, it comes back there
 
     def await_workers() -> None:
         if workers_left():

@@ -1,7 +1,7 @@
 """What other clients put into a message, and Message has no attribute for.
 
 It goes on with a received message, but not with a changed copy: a program that has unpacked the body, say, could not
-remove its content encoding.
+remove its content encoding. An expiry time never goes on, because no program could keep its copy from expiring.
 """
 
 import zlib
@@ -19,8 +19,6 @@ class Unshown(NamedTuple):
     """A message carries this as a plain tuple, whose items JSON can hold."""
 
     content_encoding: str = ""
-    expires_millis: int = 0
-    """Since 1970. It is 0 if the message has arrived with a ttl, which the broker prefers."""
     group_sequence: int = 0
     reply_to_group_id: str | None = None
     is_sequence: bool = False
@@ -38,11 +36,10 @@ _NOTHING = Unshown()
 
 def keep_unshown(message: Message, properties: list[Any], annotations: Mapping[str, Any], is_sequence: bool) -> None:
     """Add it to a message that is otherwise decoded. properties has all 13 fields of that section."""
-    encoding, expires, _, _, sequence, reply_group = properties[7:13]
+    encoding, _, _, _, sequence, reply_group = properties[7:13]
     kinds = {symbol(key): annotations[key] for key in _KINDS if isinstance(annotations.get(key), int)}
     unshown = Unshown(
         content_encoding=str(encoding) if isinstance(encoding, str) and encoding.isascii() else "",
-        expires_millis=int(expires) if isinstance(expires, int) and message.ttl is None else 0,
         group_sequence=int(sequence) if isinstance(sequence, int) else 0,
         reply_to_group_id=reply_group if isinstance(reply_group, str) else None,
         is_sequence=is_sequence,

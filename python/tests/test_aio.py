@@ -306,11 +306,10 @@ async def main():
         main = "await asyncio.gather(worker); await asyncio.sleep(0.3)"
         self.assertEqual(await self.exit_code_after_sigterm(main), 0)
 
-    async def test_sigterm_in_a_loop_without_a_main_task_ends_only_a_program_that_has_not_moved_on(self):
+    async def test_sigterm_ends_a_loop_without_a_main_task(self):
         run = "loop = asyncio.new_event_loop()\ntask = loop.create_task(main())\nloop.run_forever()"
-        self.assertEqual(await self.exit_code_after_sigterm("await asyncio.Event().wait()", run), -signal.SIGTERM)
-        main = "await worker; await asyncio.sleep(0.3); await client.close(); loop.stop()"
-        self.assertEqual(await self.exit_code_after_sigterm(main, run), 0)
+        main = "await worker\n        await asyncio.Event().wait()"
+        self.assertEqual(await self.exit_code_after_sigterm(main, run), -signal.SIGTERM)
 
     async def test_sigterm_only_stops_the_worker_of_a_program_for_0_5(self):
         self.enterContext(mock.patch.dict(os.environ, ONCEMQ_COMPAT="0.5"))

@@ -95,7 +95,6 @@ class ClientTest(unittest.TestCase):
 class PassThroughTest(unittest.TestCase):
     UNSHOWN = {
         "content_encoding": "gzip",
-        "expiry_time": 4e9,
         "group_sequence": 7,
         "reply_to_group_id": "callers",
         "annotations": {proton.symbol("x-opt-jms-reply-to"): proton.byte(1)},
@@ -128,6 +127,5 @@ class PassThroughTest(unittest.TestCase):
         for change in ({"body": b"unpacked"}, {"content_type": "a/b"}, {"reply_to": "mine"}, {"group_id": "h"}):
             self.assertEqual(self.kept(dataclasses.replace(self.receive(b"packed"), **change)), set())
 
-    def test_program_may_set_or_remove_a_ttl(self):
-        self.assertNotIn("expiry_time", self.kept(dataclasses.replace(self.receive("x"), ttl=5)))
-        self.assertNotIn("expiry_time", self.kept(dataclasses.replace(self.receive("x", ttl=5), ttl=None)))
+    def test_copy_without_a_ttl_never_expires(self):
+        self.assertEqual(self.send(self.receive("x", expiry_time=4e9)).expiry_time, 0)

@@ -84,6 +84,7 @@ func TestMessageKeepsWhatJavaScriptHasNoFieldFor(t *testing.T) {
 		delete(m.Annotations, "x-opt-oncemq-inbox-notes")
 		return []any{m.ContentEncoding, m.GroupSequence, m.ReplyToGroupID, m.ExpiresAt, m.DeliveryTime, m.Annotations}
 	}
+	sent.ExpiresAt = time.Time{} // a copy without a ttl never expires
 	changed := &oncemq.Message{Annotations: map[string]any{"x-opt-own": int16(1)}}
 	wantEqual(t, "the same message", hidden(receiveAll(t, s, "same", false)[0].Message), hidden(sent))
 	wantEqual(t, "the changed copy", hidden(receiveAll(t, s, "changed", false)[0].Message), hidden(changed))
