@@ -22,15 +22,17 @@ type pacing struct {
 	unapplied, lastSize int
 	queued              bool // it is in inflow.paced
 	announced           bool // what its HoldPort was last told
-	// overfills has the full addresses to which routes have taken its messages. They hold it until pauseEnd, or
-	// with Holds until they have room.
+	// overfills has the full addresses to which routes have taken its messages. They hold it until pauseEnd.
 	overfills []command.Overfill
 	pauseEnd  time.Time
 }
 
-// overfillPause is the wait after a message that routes have taken to a target that is only a little too full. It is
-// short, because the next message may go elsewhere, and its sender may be the worker that has to empty that target.
-const overfillPause = time.Second
+// The longest waits after a message that routes have taken to a full target. They must end, because the next message
+// may go elsewhere, and its sender may be the worker that has to empty that target.
+const (
+	overfillPause = time.Second
+	overfillHold  = 20 * time.Second // for Overfill.Holds; our clients' default time-out is longer
+)
 
 // anonymousWindow is an anonymous producer's first window if any policy holds producers: its addresses are not known.
 var anonymousWindow = command.HoldWindow{Messages: 4}
@@ -39,7 +41,7 @@ func (x *pacing) active() bool { return x.window != command.HoldWindow{} }
 
 // HeldByPolicy reports whether a full address holds the producer's next message.
 func (p *Producer) HeldByPolicy() bool {
-	if slowed, held := p.overfilling(); held || slowed && p.c.now.Before(p.pacing.pauseEnd) {
+	if p.overfilling() && p.c.now.Before(p.pacing.pauseEnd) {
 		return true
 	}
 	if p.credit.aimed {
@@ -64,23 +66,18 @@ func (p *Producer) announceHold() {
 	}
 }
 
-// overfilling reports whether an earlier message to the same address has gone to a target that is still full, and
-// whether that holds the producer. A session that consumes from that target is exempt, because slowing it would only
-// keep the target full.
-func (p *Producer) overfilling() (slowed, held bool) {
+// overfilling reports whether an earlier message to the same address has gone to a target that is still full. A
+// session that consumes from that target is exempt, because slowing it would only keep the target full.
+func (p *Producer) overfilling() bool {
 	x := &p.pacing
 	if len(x.overfills) == 0 {
-		return false, false
+		return false
 	}
 	x.overfills = slices.DeleteFunc(x.overfills, func(o command.Overfill) bool { return !p.c.log.HoldsAt(o.Full) })
-	for _, o := range x.overfills {
+	return slices.ContainsFunc(x.overfills, func(o command.Overfill) bool {
 		sameAddress := !p.credit.aimed || o.Address == p.credit.aim || strings.HasSuffix(o.Address, "::"+p.credit.aim)
-		if sameAddress && !p.s.consumesFrom(o.Full) {
-			slowed = true
-			held = held || o.Holds
-		}
-	}
-	return slowed, held
+		return sameAddress && !p.s.consumesFrom(o.Full)
+	})
 }
 
 func (s *Session) consumesFrom(address string) bool {
@@ -95,6 +92,7 @@ func (s *Session) consumesFrom(address string) bool {
 // noteOverfills stops the producer if an answer says that one of its messages has gone to a full target.
 func (p *Producer) noteOverfills(e *command.Effect) {
 	all, _ := e.Detail.([]command.Overfill)
+	pause := overfillPause
 	for _, o := range all {
 		if o.Target != p.inc {
 			continue
@@ -102,7 +100,10 @@ func (p *Producer) noteOverfills(e *command.Effect) {
 		if !slices.Contains(p.pacing.overfills, o) {
 			p.pacing.overfills = append(p.pacing.overfills, o)
 		}
-		p.pacing.pauseEnd = p.c.now.Add(overfillPause)
+		if o.Holds {
+			pause = overfillHold
+		}
+		p.pacing.pauseEnd = p.c.now.Add(pause)
 		if p.open && !p.over && p.HeldByPolicy() {
 			p.stop()
 		}
@@ -195,7 +196,7 @@ func (in *inflow) reviewPaced() {
 			continue
 		}
 		size := p.windowSize()
-		if slowed, _ := p.overfilling(); slowed {
+		if p.overfilling() {
 			size = 1
 		}
 		free := uint32(max(0, size-p.pacing.unapplied))

@@ -23,6 +23,6 @@ type Overfill struct {
 	Address string
 	// Full names the full address.
 	Full string
-	// Holds is set if that is so far beyond its limit that the sender must wait until it has room.
+	// Holds is set if that is so far beyond its limit that the sender must wait much longer.
 	Holds bool
 }

@@ -18,7 +18,7 @@ const (
 	// for the messages that were on their way when it became full.
 	overfillMessages = 1000
 	overfillBytes    = 16 << 20
-	// It refuses messages at twice its limit and this much more. That leaves room for each held sender's last transaction.
+	// It refuses messages at twice its limit and this much more. Held senders still add a transaction now and then.
 	floodMessages = 100_000
 	floodBytes    = 256 << 20
 )

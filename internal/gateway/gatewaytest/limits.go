@@ -262,6 +262,8 @@ func overfullTargetHoldsItsSenders(n *node) {
 	n.fails(n.commitOrder(loader), ErrNoAnswer)
 	n.fails(sender.Send("orders", "m"), ErrNoAnswer)
 	n.depth("check", 1007)
+	n.wait(20 * time.Second) // the hold ends, because the sender may be the target's own worker
+	n.ok(patient.Send("orders", "m"))
 	n.operate(&command.QueuePurge{Name: "check"})
 	n.wait(time.Second)
 	n.ok(patient.Send("orders", "m"))
