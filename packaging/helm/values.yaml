@@ -68,6 +68,8 @@ networkPolicy:
 serviceMonitor:
   enabled: false
   interval: 30s
+  # Name the job RELEASE-nodes, as v0.5.0 did. Our alerts and dashboard need the default name, oncemq.
+  jobFromService: false
   labels: {}
 
 backup:
