@@ -50,7 +50,7 @@ func TestLongTransactionsEscapeOnlyTheDefaultIdleTimeout(t *testing.T) {
 			if test.commits {
 				k.commit(id)
 			} else {
-				wantRejected(t, k.discharge(id, false), amqp.ErrCondTransactionTimeout)
+				_ = wantRejected(t, k.discharge(id, false), amqp.ErrCondTransactionTimeout)
 			}
 		})
 	}
