@@ -177,21 +177,28 @@ class Worker:
         handler = self._bind(tx, message)
         try:
             result = await handler() if awaited else handler()
-            await tx.check_answered()
         except Exception as error:
             if isinstance(error, Fatal) or self._borrowed.inherited():
                 raise
-            await tx.abort(Failure.of(error))
-            if is_blameless(error):
-                return error
-            if isinstance(error, Reject):
-                log.warning("the handler of %r rejected a message: %s", self._source.address, error)
-            else:
-                log.exception("the handler of %r failed", self._source.address)
-            return None
+            return await self._abort(tx, error)
+        try:
+            await tx.check_answered()
+        except Reject as error:  # any other exception is an interruption, and not the handler's
+            return await self._abort(tx, error)
         check_result(result, awaited)
         if not tx.state.decided():
             await self._finish(tx)
+        return None
+
+    async def _abort(self, tx: TransactionCore, error: Exception) -> Exception | None:
+        """End the transaction of a handler that has failed. Return its error if the message is not to blame."""
+        await tx.abort(Failure.of(error))
+        if is_blameless(error):
+            return error
+        if isinstance(error, Reject):
+            log.warning("the handler of %r rejected a message: %s", self._source.address, error)
+        else:
+            log.error("the handler of %r failed", self._source.address, exc_info=error)
         return None
 
     async def _finish(self, tx: TransactionCore) -> None:
