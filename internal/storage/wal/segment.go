@@ -95,7 +95,12 @@ func (l *Log) recycle() error {
 	l.live = append(l.live[:0], l.live[1:]...)
 	l.mu.Unlock()
 
-	if len(l.ready) >= l.maxSpares() || old.size != l.opts.SegmentBytes || old.shared() {
+	if old.shared() {
+		// The file lives on in the state, which judges its waste by its length. A failure costs only space.
+		_ = fsys.Trim(old.file)
+		return l.remove(old)
+	}
+	if len(l.ready) >= l.maxSpares() || old.size != l.opts.SegmentBytes {
 		return l.remove(old)
 	}
 	seq := l.NextSegment()

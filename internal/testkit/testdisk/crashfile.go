@@ -144,21 +144,32 @@ type crashInfo struct {
 	name  string
 	bytes int
 	dir   bool
-	links linkCount
+	sys   systemInfo
 }
 
-// linkCount is how many names a file has.
-type linkCount uint64
+// systemInfo has what package fsys gets from the operating system for a real file.
+type systemInfo struct {
+	disk  *CrashDisk
+	file  *inode
+	links uint64 // how many names the file has
+}
 
 // Links lets fsys.Links read the count.
-func (n linkCount) Links() uint64 { return uint64(n) }
+func (s systemInfo) Links() uint64 { return s.links }
+
+// Trim lets fsys.Trim free the reserved space.
+func (s systemInfo) Trim() {
+	s.disk.mu.Lock()
+	defer s.disk.mu.Unlock()
+	s.file.reserved = 0
+}
 
 // describe returns the FileInfo of f. The caller must hold d.mu.
 func (d *CrashDisk) describe(name string, f *inode) crashInfo {
-	info := crashInfo{name: name, bytes: len(f.data), dir: f.dir}
+	info := crashInfo{name: name, bytes: len(f.data), dir: f.dir, sys: systemInfo{disk: d, file: f}}
 	for _, other := range d.names {
 		if other == f {
-			info.links++
+			info.sys.links++
 		}
 	}
 	return info
@@ -169,5 +180,5 @@ func (i crashInfo) Size() int64            { return int64(i.bytes) }
 func (i crashInfo) Mode() fs.FileMode      { return 0o600 }
 func (i crashInfo) ModTime() time.Time     { return time.Time{} }
 func (i crashInfo) IsDir() bool            { return i.dir }
-func (i crashInfo) Sys() any               { return i.links }
+func (i crashInfo) Sys() any               { return i.sys }
 func (i crashInfo) DeviceID() vfs.DeviceID { return vfs.DeviceID{} }
