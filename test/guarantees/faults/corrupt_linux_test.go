@@ -100,9 +100,10 @@ func (sc *Scenario) Votes(n *cluster.Node) {
 	if third == leader { // pausing a follower avoids an election
 		third = others[1]
 	}
-	sc.CatchesUp(n, leader, 2*failover) // otherwise the commits would wait for n
+	sc.CatchesUp(n, leader, 2*failover) // otherwise the send would wait for n
 	sc.Pause(third)
-	sc.Commits(10, 2*failover)
+	// Restarts may have driven all workers to the paused node. If they are idle, they leave it only after 20 s.
+	sc.ServesNewClient(n, 2*failover)
 	sc.Resume(third)
 	third.WaitReady()
 }
