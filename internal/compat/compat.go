@@ -22,7 +22,7 @@ func V05() bool {
 	value := os.Getenv(Variable)
 	if value != "" && value != "0.5" && value != "0.6" {
 		warning.Do(func() {
-			slog.Warn(Variable+" has no effect: its value must be 0.5 or 0.6", "event", "config.compat")
+			slog.Warn("a setting has no effect", "event", "config.ignored", "detail", Variable+" must be 0.5 or 0.6")
 		})
 	}
 	return value == "0.5"
