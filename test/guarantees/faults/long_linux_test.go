@@ -363,7 +363,7 @@ func TestHungDiskStopsNode(t *testing.T) {
 		sc.Commits(200, failover)
 		sc.Until(time.Minute, "the node to give up", func() bool {
 			text, err := os.ReadFile(n.LogPath)
-			return err == nil && strings.Contains(string(text), "replica: oncemq: the disk is not responding")
+			return err == nil && strings.Contains(string(text), "replica: the disk is not responding")
 		})
 		end() // strace keeps an exited process until the delay is over
 		sc.ExitsWith(n, 1, failover)
