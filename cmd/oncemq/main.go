@@ -4,6 +4,7 @@ package main
 
 import (
 	"os"
+	_ "time/tzdata" // the container image has no zone files
 
 	"github.com/oncemq/oncemq/internal/cli"
 )

@@ -104,14 +104,14 @@ func parseTimeOrAge(text string, now int64) (int64, error) {
 	if text == "" {
 		return 0, nil
 	}
-	if at, err := time.Parse(time.RFC3339, text); err == nil {
-		return min(max(1, at.UnixMilli()), command.MaxWall-1), nil
+	if age, ok := input.Age(text); ok {
+		return max(1, now-age.Milliseconds()), nil
 	}
-	age, err := input.Duration(text)
-	if err != nil || age < 0 {
-		return 0, fmt.Errorf("%.60q: want a time such as 2026-03-01T09:00:00Z, or an age such as 1h", text)
+	at, err := input.ZonedMoment(text, time.UnixMilli(now).UTC())
+	if err != nil {
+		return 0, fmt.Errorf("%.60q: %w", text, err)
 	}
-	return max(1, now-age.Milliseconds()), nil
+	return min(max(1, at.UnixMilli()), command.MaxWall-1), nil
 }
 
 // parseSubscriptionID returns 0 for an empty text.

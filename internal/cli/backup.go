@@ -271,5 +271,5 @@ func printBackup(c *cobra.Command, what, file string, i *backup.Info) error {
 		"cluster": fmt.Sprintf("%x", m.Cluster), "timeline": m.Timeline, "node": m.Node, "entry": m.Index,
 		"made": created, "history": m.Timeline, // old names
 	}, "%s: %s; %d bytes, created %s by node %d of cluster %x, timeline %d, up to entry %d",
-		file, what, i.Bytes, i.Made.Local().Format(time.DateTime), m.Node, m.Cluster, m.Timeline, m.Index)
+		file, what, i.Bytes, input.MomentText(i.Made), m.Node, m.Cluster, m.Timeline, m.Index)
 }

@@ -176,7 +176,7 @@ func explainBridge(c *call) error {
 				time.Duration(*b.Oldest)*time.Second)
 		}
 		if b.Error != "" && !b.ErrorAt.IsZero() {
-			b.Error += " (" + b.ErrorAt.Local().Format(time.DateTime) + ")"
+			b.Error += " (" + input.MomentText(b.ErrorAt) + ")"
 		}
 		if b.Error != "" {
 			fmt.Fprintf(out, "last error: %s\n", quoteIfUnsafe(b.Error))

@@ -15,6 +15,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 const memberColumns = "node name role state connections peer clients memory disk | level added version"
@@ -153,7 +154,7 @@ func clusterStatus(c *call) error {
 			if t.Replace != 0 {
 				replace = fmt.Sprintf(" (replaces node %d)", t.Replace)
 			}
-			fmt.Fprintf(out, "unused join token%s, valid until %s\n", replace, t.Expires.Local().Format(time.DateTime))
+			fmt.Fprintf(out, "unused join token%s, valid until %s\n", replace, input.MomentText(t.Expires))
 		}
 		return nil
 	})

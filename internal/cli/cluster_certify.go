@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/node"
 )
 
@@ -32,7 +33,7 @@ seconds.`,
 				"cluster": hex.EncodeToString(id.Cluster[:]), "node": id.Node, "expires": expires.UTC().Format(time.RFC3339),
 			}
 			return printResult(c, shown, "installed the certificate for node %d of cluster %x, valid until %s",
-				id.Node, id.Cluster, expires.Local().Format(time.DateTime))
+				id.Node, id.Cluster, input.MomentText(expires))
 		},
 	}
 	c.Flags().StringVar(&opts.Data, "data", config.DefaultData, "data `DIR` of the node")

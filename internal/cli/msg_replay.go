@@ -149,7 +149,7 @@ func (c *call) timeOrAge(flag string) (string, error) {
 	if text == "" {
 		return "", nil
 	}
-	if age, err := input.Duration(text); err == nil && age >= 0 {
+	if age, ok := input.Age(text); ok {
 		return age.String(), nil
 	}
 	at, err := input.Moment(text, time.Now())

@@ -20,6 +20,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cli/terminal"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/input/yamldoc"
 )
 
@@ -175,7 +176,7 @@ func cell(name string, v any) string {
 				if name == "complete_since" { // an earlier time would lie in the gap
 					t = t.Add(time.Second - time.Millisecond)
 				}
-				return t.Local().Format(time.DateTime)
+				return input.MomentText(t)
 			}
 		}
 		return cmp.Or(quoteIfUnsafe(v), "-")

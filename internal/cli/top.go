@@ -14,6 +14,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/admin/events"
 	"github.com/oncemq/oncemq/internal/cli/terminal"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 const topColumns = "name in/s out/s redelivered/s depth in_flight consumers oldest_s | unsettled_s bytes"
@@ -113,7 +114,7 @@ func (r *rates) draw(c *call, columns int) error {
 		if c.text("output") != "wide" && c.text("output") != "name" {
 			c.maxWidth = columns
 		}
-		c.writeWrapped(out, "  ", r.at.Format(time.TimeOnly),
+		c.writeWrapped(out, "  ", r.at.Format(time.TimeOnly+"-07:00"),
 			fmt.Sprintf("%d in/s", sum.In), fmt.Sprintf("%d out/s", sum.Out),
 			fmt.Sprintf("%d messages in %d addresses", sum.Depth, len(all)),
 			fmt.Sprintf("oldest %v", time.Duration(sum.Waiting)*time.Second), fmt.Sprintf("%d prepared", len(prepared)))
@@ -155,7 +156,7 @@ func eventsCommand() *cobra.Command {
 						continue
 					}
 					seen = e
-					if err := c.printResult(e, "%s %-5s %-17s %s  %s", e.Time.Local().Format(time.DateTime), e.Level, e.Code,
+					if err := c.printResult(e, "%s %-5s %-17s %s  %s", input.MomentText(e.Time), e.Level, e.Code,
 						quoteIfUnsafe(e.Text), cell("", viaJSON[object](e.Attributes))); err != nil {
 						return err
 					}

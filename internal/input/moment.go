@@ -14,8 +14,31 @@ var (
 		`^(\d{4}-\d\d-\d\d|(?i:today|yesterday))?[Tt ]*(?:(\d\d?:\d\d)(:\d\d(?:[.,]\d+)?)?)? *([-+A-Za-z]\S*)?$`)
 
 	errMoment = errors.New(`not a time; write a time of day such as 09:00, a date such as "2026-03-01 09:00", ` +
-		`or an age such as 1h`)
+		`an age such as "1h ago", or now`)
 )
+
+// Age reads how long ago something was: "now", or a [Duration] that "ago" may follow. It is never negative.
+func Age(text string) (age time.Duration, ok bool) {
+	text = Clean(text)
+	if strings.EqualFold(text, "now") {
+		return 0, true
+	}
+	age, err := Duration(strings.TrimSuffix(text, " ago"))
+	return max(0, age), err == nil && age >= 0
+}
+
+// MomentText writes a time for people, to the second and in this machine's zone. [Moment] reads it on any machine. No
+// space comes before the offset, so that scripts find a table's later columns where they were without it.
+func MomentText(t time.Time) string { return t.Local().Format(time.DateTime + "-07:00") }
+
+// ZonedMoment is [Moment] for a text from another machine, which must name its zone.
+func ZonedMoment(text string, now time.Time) (time.Time, error) {
+	at, err := Moment(text, now)
+	if err == nil && momentForm.FindStringSubmatch(Clean(text))[4] == "" {
+		return time.Time{}, errors.New("the time needs a zone, such as UTC, +02:00 or Europe/Berlin")
+	}
+	return at, err
+}
 
 // Moment reads a date, a time of day, or both, with an optional zone: Z, UTC, an offset, or a name such as
 // Europe/Berlin. The defaults are the zone of now, the date of now in the zone, and midnight. A time that a change of

@@ -44,3 +44,26 @@ func TestMomentHasOneMeaningOrIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestAgeIsReadAsPeopleSayIt(t *testing.T) {
+	for text, want := range map[string]time.Duration{"Now": 0, "1h": time.Hour, "1h ago": time.Hour, "2d ago": 2 * day} {
+		if got, ok := Age(text); !ok || got != want {
+			t.Errorf("%q: got %v, %t", text, got, ok)
+		}
+	}
+	for _, text := range []string{"", "ago", "1 ago", "-1h ago", "now ago", "09:00"} {
+		if got, ok := Age(text); ok {
+			t.Errorf("%q: got %v", text, got)
+		}
+	}
+}
+
+func TestShownTimeMeansTheSameInAnotherZone(t *testing.T) {
+	now := time.Unix(1_800_000_000, 0).In(time.FixedZone("", 12345))
+	if got, err := ZonedMoment(MomentText(now), now); err != nil || !got.Equal(now) {
+		t.Errorf("%s: got %v, %v", MomentText(now), got, err)
+	}
+	if got, err := ZonedMoment("09:00", now); err == nil {
+		t.Errorf("a time without a zone was read as %v", got)
+	}
+}

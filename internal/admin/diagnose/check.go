@@ -11,6 +11,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // Check implements [admin.Diagnoses].
@@ -78,7 +79,7 @@ func checkCert(ctx context.Context, from admin.Source, check admin.Check) (admin
 	first := slices.MinFunc(st.Certificates, func(a, b admin.Certificate) int { return a.Expires.Compare(b.Expires) })
 	left := time.Until(first.Expires).Round(time.Second)
 	return finding(left.Hours() < 24*float64(check.Days), values{"left_seconds": left.Seconds()},
-		"the next certificate to expire is for %s, at %s", first.For, first.Expires.Local().Format(time.DateTime)), nil
+		"the next certificate to expire is for %s, at %s", first.For, input.MomentText(first.Expires)), nil
 }
 
 func checkDisk(ctx context.Context, from admin.Source, check admin.Check) (admin.Finding, error) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // Production checks whether a cluster is set up for production.
@@ -186,7 +187,7 @@ func (s *survey) certificates() (faults []string, otherwise string) {
 				faults = append(faults, fmt.Sprintf("%s has no certificate for %s: %s", n.Name, use.name, use.advice))
 			} else if end := n.Certificates[at].Expires; time.Until(end).Hours() < 24*float64(s.CertDays) {
 				faults = append(faults, fmt.Sprintf("%s's certificate for %s is valid only until %s: renew it",
-					n.Name, use.name, end.Local().Format(time.DateTime)))
+					n.Name, use.name, input.MomentText(end)))
 			}
 		}
 		if n.UncertifiedHost != "" {

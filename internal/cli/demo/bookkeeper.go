@@ -50,7 +50,7 @@ func Book(ctx context.Context, urls, queue, schema string, log io.Writer) error 
 	}
 	retry := func(f func() error) {
 		for err := f(); err != nil && wait(ctx, 200*time.Millisecond) == nil; err = f() {
-			fmt.Fprintln(log, time.Now().Format(time.TimeOnly), err)
+			fmt.Fprintln(log, time.Now().Format(time.RFC3339), err)
 		}
 	}
 	retry(func() error { return errors.Join(b.inbox.CreateTable(ctx), b.commits.CreateTable(ctx)) })
