@@ -85,7 +85,8 @@ func (a *api) serve(w http.ResponseWriter, r *http.Request, op *operation) {
 			a.Logger.Info("admin API request", "event", "audit.request", "user", callerOf(r).name, "peer", r.RemoteAddr,
 				"source", callerOf(r).source(), "method", r.Method, "path", path, "status", recorder.status)
 		}()
-		if _, streams := op.out.(stream); streams {
+		switch op.out.(type) {
+		case stream, linesOf:
 			withoutDeadlines(http.HandlerFunc(func(w http.ResponseWriter,
 				r *http.Request,
 			) {

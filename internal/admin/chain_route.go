@@ -24,8 +24,6 @@ const (
 	progressEvery = 200 * time.Millisecond
 	// shortestRest is about the shortest time for which a goroutine can sleep.
 	shortestRest = 2 * time.Millisecond
-	// chainOperation is the ID of the operation that this file serves.
-	chainOperation = "traceChain"
 )
 
 var browseEach = need{command.PermBrowse, toEach}

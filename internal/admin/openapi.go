@@ -91,7 +91,9 @@ func (s schemas) operation(op *operation) object {
 	var answer object
 	switch out := op.out.(type) {
 	case stream:
-		answer = content(string(out), s.stream(op.id, out))
+		answer = content(string(out), object{"type": "string", "format": "binary"})
+	case linesOf:
+		answer = content(linesType, s.lines(out))
 	case listOf:
 		query += paging
 		answer = content(jsonType, s.page(out, object{}))

@@ -2,22 +2,27 @@ package admin
 
 import (
 	"reflect"
+	"strings"
 	"time"
 )
 
-// stream is the schema of a body that is not one JSON value. OpenAPI 3.0 cannot describe lines of JSON, so the
-// extension x-line-schema does.
-func (s schemas) stream(operationID string, media stream) object {
-	schema := object{"type": "string", "format": "binary"}
-	if operationID == chainOperation {
-		schema["description"] = "Lines of JSON, each a ChainLine. The last has the chain or an error."
-		schema["x-line-schema"] = s.of(reflect.TypeFor[ChainLine]())
-	} else if media == linesType {
-		schema["description"] = "Lines of JSON: a Message for each message, then one Slice."
-		lines := []object{s.of(reflect.TypeFor[Message]()), s.of(reflect.TypeFor[Slice]())}
-		schema["x-line-schema"] = object{"oneOf": lines}
+// lines returns the schema of lines of JSON. OpenAPI 3.0 cannot describe those, so the extension x-line-schema does.
+func (s schemas) lines(kinds linesOf) object {
+	var names []string
+	var choices []object
+	for _, kind := range kinds {
+		t := reflect.TypeOf(kind)
+		names = append(names, t.Name())
+		choices = append(choices, s.of(t))
 	}
-	return schema
+	line := choices[0]
+	if len(choices) > 1 {
+		line = object{"oneOf": choices}
+	}
+	return object{
+		"type": "string", "format": "binary", "x-line-schema": line,
+		"description": "Lines of JSON, each a " + strings.Join(names, " or a ") + ".",
+	}
 }
 
 // page returns the schema of a list response, with the given additional properties.

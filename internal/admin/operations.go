@@ -17,7 +17,7 @@ type operation struct {
 	need           need
 	handle         func(*api, http.ResponseWriter, *http.Request)
 	// in and out give the types of the request and response bodies. Each is nil, a value of the JSON type, a
-	// listOf or a stream.
+	// listOf, a stream or a linesOf.
 	in, out any
 	// query lists the query parameters, separated by spaces. parameterDocs describes them.
 	query string
@@ -50,6 +50,8 @@ type (
 	// clusterList is a listOf that also names the members that could not be asked.
 	clusterList listOf
 	stream      string
+	// linesOf is a stream of lines of JSON, each of which has the type of one of these values.
+	linesOf []any
 )
 
 var (
@@ -98,7 +100,8 @@ func addressOperations() []operation {
 			manage, (*api).clearDuplicates, nil, Done{}, ""),
 		op("browseMessages", "GET /api/v1/queues/{name}/messages",
 			"Browse a batch of messages: one line each, then a line with the position at which to continue",
-			named(command.PermBrowse), (*api).browse, nil, stream(linesType), "incarnation after selector bodies"),
+			named(command.PermBrowse), (*api).browse, nil, linesOf{Message{}, Slice{}},
+			"incarnation after selector bodies"),
 		op("sendMessage", "POST /api/v1/queues/{name}/messages", "Send a message of up to 512 KiB",
 			named(command.PermSend), (*api).send, Send{}, Done{}, ""),
 		op("moveMessages", "POST /api/v1/queues/{name}/move",

@@ -49,6 +49,8 @@ type ReplayRequest struct {
 	WaitMillis uint32 `json:"wait_ms,omitempty"`
 	// AsOf is that of an earlier response to this request, such as its dry run. The same messages are then selected.
 	AsOf string `json:"as_of,omitempty"`
+	// UTCOffsetSeconds is the zone of the times in notes and warnings, east of UTC.
+	UTCOffsetSeconds int32 `json:"utc_offset_s,omitempty"`
 }
 
 // The states of a Replay. A dry run ends with ReplayPlanned, unless the replay has begun before.
@@ -98,6 +100,9 @@ type ReplayReport struct {
 	Repeats uint64 `json:"repeats,omitempty"`
 	// Full says why the replay waits for its destination.
 	Full string `json:"full,omitempty"`
+	// Notes and Warnings are sentences for the operator, in the last line of a dry run.
+	Notes    []string `json:"notes,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
 	// Last marks the last line, which has a Problem if the request has failed.
 	Last    bool     `json:"last,omitempty"`
 	Problem *Problem `json:"problem,omitempty"`
@@ -109,7 +114,7 @@ func replayOperations() []operation {
 			named(command.PermManage), (*api).listReplays, nil, listOf{"replays", Replay{}}, ""),
 		op("replayMessages", "POST /api/v1/queues/{name}/replays",
 			"Begin or continue a replay from history, with lines of progress; also needs browse, and send on the destination",
-			named(command.PermManage), (*api).replay, ReplayRequest{}, stream(linesType), ""),
+			named(command.PermManage), (*api).replay, ReplayRequest{}, linesOf{ReplayReport{}}, ""),
 	}
 }
 

@@ -268,6 +268,11 @@ func (x *replayRun) finish(err error) {
 		}
 		x.report.Problem = &Problem{http.StatusText(failed.Code), failed.Code, failed.Text}
 	}
+	if err == nil && x.request.DryRun {
+		x.report.Replay = showReplay(&x.replay)
+		zone := time.FixedZone("", int(x.request.UTCOffsetSeconds))
+		x.report.Advise(x.r.Context(), onBehalfOf(x.r, x.routes), x.replay.Source, &x.request, zone)
+	}
 	x.report.Last = true
 	_ = x.writeLine() // an error means that the client has gone
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -40,18 +39,9 @@ func (c *call) checkDestination(queue string, d destination) error {
 	return nil
 }
 
-// warnIfUnread warns of a queue without consumers whose messages a route moves on, because moved messages take no
-// routes. It is silent if the node is too old, or the user may not view the queue.
 func (c *call) warnIfUnread(queue string) {
-	routes, _, err := admin.List[admin.Route](c.Context(), c.api, admin.Path("routes"), "routes",
-		url.Values{"where": {"from=" + queue}})
-	at := slices.IndexFunc(routes, func(r admin.Route) bool { return !r.Copy })
-	if err != nil || at < 0 {
-		return
-	}
-	if q, err := c.address(admin.KindQueue, queue); err == nil && q.Consumers == 0 {
-		c.PrintErrf("warning: nobody reads %q: route %s moves what is sent there to %q, but these messages take no routes "+
-			"and stay in %[1]q\n", queue, routes[at].Name, routes[at].To)
+	if warning := admin.UnreadWarning(c.Context(), c.api, queue); warning != "" {
+		c.PrintErrln("warning:", warning)
 	}
 }
 

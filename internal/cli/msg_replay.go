@@ -5,11 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"math"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -110,6 +108,7 @@ func replayMessages(c *call) error {
 	done.Missing += dropped
 	done.Total += dropped
 	done.Existed, done.SentBefore = plan.Existed, plan.Sent
+	done.Notes, done.Warnings = plan.Notes, plan.Warnings
 	return x.printOutcome(&done, done.Sent-plan.Sent)
 }
 
@@ -205,20 +204,6 @@ func replayTarget(r *admin.Replay) string {
 
 func withZone(t time.Time) string { return t.Local().Format(time.DateTime + " -07:00") }
 
-func (x *replayer) explainWork(r *admin.ReplayReport) {
-	switch {
-	case r.NewWork:
-		x.PrintErrln("the copies get new IDs, so an inbox handles all of them again")
-	case x.request.CheckWork() == nil:
-		x.PrintErrln("the copies keep their IDs, so an inbox skips those that it has handled")
-	case x.is("dry-run"):
-		x.PrintErrln("warning: without --dry-run, this needs --same-work or --new-work")
-	}
-	if x.request.SameWork {
-		x.PrintErrln("work that is done again also sends again: a message arrives twice unless it gets its old ID")
-	}
-}
-
 // explain says on standard error what the flags have turned out to mean.
 func (x *replayer) explain(r *admin.ReplayReport) {
 	since := "the start of the history"
@@ -227,28 +212,12 @@ func (x *replayer) explain(r *admin.ReplayReport) {
 	}
 	x.PrintErrf("replay %s: %s %s from %s until %s\n",
 		r.Name, counted(r.Total, "message"), strings.Join(r.Reasons, " or "), since, withZone(r.Until))
-	switch {
-	case r.State == admin.ReplayComplete:
-		x.PrintErrf("warning: %s began it at %s, and it is already complete; to replay once more, choose a new --name\n",
-			quoteIfUnsafe(r.User), withZone(r.Began))
-		return
-	case r.Existed:
-		x.PrintErrf("%s began it at %s; it continues after %d sent\n", quoteIfUnsafe(r.User), withZone(r.Began), r.Sent)
+	r.Advise(x.Context(), x.api, x.source, &x.request, time.Local)
+	for _, note := range r.Notes {
+		x.PrintErrln(quoteIfUnsafe(note))
 	}
-	x.explainWork(r)
-	for _, reason := range slices.Sorted(maps.Keys(r.OtherReasons)) {
-		x.PrintErrf("left out: %d %s; see --reason\n", r.OtherReasons[reason], reason)
-	}
-	if !r.HistorySince.IsZero() {
-		roundedUp := r.HistorySince.Add(time.Second - time.Millisecond)
-		x.PrintErrf("warning: the history is known to be complete only since %s\n", withZone(roundedUp))
-		if !x.is("partial") {
-			x.PrintErrln("warning: without --dry-run, this needs a later --since, or --partial")
-		}
-	}
-	x.warnIfUnread(r.To)
-	if r.Repeats > 0 {
-		x.PrintErrln("warning: an earlier replay has some of these messages too; see oncemq msg replays")
+	for _, warning := range r.Warnings {
+		x.PrintErrln("warning:", quoteIfUnsafe(warning))
 	}
 }
 

@@ -30,6 +30,31 @@ func TestReplay(t *testing.T) {
 	s.scenario("needs its permissions until the end", needsPermissions)
 	s.scenario("finds its records after slips of the operator", survivesSlips)
 	s.scenario("has a prepared message only after its commit", waitsForTheDecision)
+	s.scenario("warns alike in the command and the API", warnsAlike)
+}
+
+func warnsAlike(s *site) {
+	s.pass("warn", 1, 1)
+	s.run("queue create aside", "")
+	s.run("route add away --from warn --to aside", "")
+	preview := func(request admin.ReplayRequest) admin.ReplayReport {
+		request.DryRun = true
+		return must(s.api().Replay(s.ctx, "warn", request, func(admin.ReplayReport) {}))
+	}
+	said := s.run("msg replay warn --new-work --dry-run",
+		"the copies get new IDs.*without --until.*skipped as a duplicate.*their own group.*nobody reads[^\n]*")[0]
+	r := preview(admin.ReplayRequest{NewWork: true})
+	if got := strings.Join(append(r.Notes, r.Warnings...), "\nwarning: "); got != said {
+		s.t.Errorf("the API says:\n%s\nand the command:\n%s", got, said)
+	}
+	if r = preview(admin.ReplayRequest{NewWork: true, Until: "0s", To: "aside"}); len(r.Warnings) != 1 {
+		s.t.Errorf("with an end and another queue, the warnings are %q", r.Warnings)
+	}
+	s.run("msg replay warn --same-work --name done", "")
+	r = preview(admin.ReplayRequest{Name: "done", Resume: true, UTCOffsetSeconds: 2 * 3600})
+	if !strings.Contains(fmt.Sprint(r.Warnings), "+02:00, and it is already complete") {
+		s.t.Errorf("the warnings of a complete replay are %q", r.Warnings)
+	}
 }
 
 func waitsForTheDecision(s *site) {

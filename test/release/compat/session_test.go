@@ -151,7 +151,14 @@ func metricSurface(t *testing.T, records string) surface {
 
 // adminSurface states the routes, parameters, permissions and schemas of the node's OpenAPI document.
 func adminSurface(t *testing.T, records string) surface {
-	return schemaSurface(t, "admin API", readFile(t, filepath.Join(records, "openapi.json")))
+	s := schemaSurface(t, "admin API", readFile(t, filepath.Join(records, "openapi.json")))
+	for statement := range s {
+		// v0.6.0 described a replay's lines as those of browsing, which no node has ever sent for it.
+		if strings.Contains(statement, "/replays post ") && strings.Contains(statement, "x-line-schema oneOf") {
+			delete(s, statement)
+		}
+	}
+	return s
 }
 
 func glob(t *testing.T, dir, pattern string) []string {
