@@ -87,6 +87,9 @@ func why(c *call, kind string) error {
 	}
 	reasons, settings := e.Reasons, viaJSON[[]object](e.Settings)
 	answer := object{"name": e.Name, "reasons": reasons, "settings": settings}
+	if len(e.RouteNotes) > 0 {
+		answer["route_notes"] = e.RouteNotes
+	}
 	return show(c.Command, answer, func(out io.Writer) error {
 		fmt.Fprintf(out, "%s has %d messages, %d of them in flight, and %d consumers\n",
 			e.Name, e.Depth, e.InFlight, e.Consumers)

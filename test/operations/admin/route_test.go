@@ -50,3 +50,12 @@ func TestRouteIsExportedAndExplainsAFullTarget(t *testing.T) {
 	wantText(t, run(t, c, "events"), "queue.route-resumed")
 	wantText(t, try(t, c.Nodes[0], "msg move audit orders"), `nobody reads "orders": route tap moves`)
 }
+
+func TestWhyInJSONHasTheRouteNotes(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 1)
+	for _, line := range []string{"queue create a", "queue create b", "route add r --from a --to b --copy"} {
+		run(t, c, line)
+	}
+	wantText(t, run(t, c, "queue why a -o json"), `"route_notes"`)
+}
