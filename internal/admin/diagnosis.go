@@ -56,11 +56,18 @@ type UserRemoval struct {
 	// inherits them.
 	Subscriptions []Subscription `json:"subscriptions"`
 	Transactions  []Transaction  `json:"transactions"`
+	// Routes names the user's routes that the caller may view. They stay too, and are suspended.
+	Routes []string `json:"routes,omitempty"`
 	// LastAdministrator reports that the user may manage the cluster, and that no other user with a password or
 	// API token may.
 	LastAdministrator bool `json:"last_administrator"`
-	// Warnings states these facts as sentences. It is empty if the deletion has no such consequences.
+	// Warnings states these facts as sentences. It also has one about client certificates, if the node takes any.
 	Warnings []string `json:"warnings"`
+}
+
+// OwnsAnything reports whether the user has a subscription, a transaction or a route that would stay.
+func (r *UserRemoval) OwnsAnything() bool {
+	return len(r.Subscriptions)+len(r.Transactions)+len(r.Routes) > 0
 }
 
 // Death records that a message was dead-lettered, expired or moved out of a queue.

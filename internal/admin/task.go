@@ -58,7 +58,7 @@ type Plan struct {
 	Changes []PlannedChange `json:"changes"`
 	// Kept has a sentence for each definition that a prune spares.
 	Kept []string `json:"kept"`
-	// Warnings has a sentence for each route that is suspended once all changes are made.
+	// Warnings says which routes are suspended once all changes are made, and what stays of removed users.
 	Warnings []string `json:"warnings,omitempty"`
 	Risk     Risk     `json:"risk"`
 	// Applied counts the changes that this request made. If Changes is not empty afterwards, time ran out: repeat the

@@ -87,10 +87,13 @@ func applyDefinitions(c *call, really bool) error {
 	if err != nil {
 		return err
 	}
+	warnings, err := definitions.Warnings(c.Context(), c.api, have, changes)
+	if err != nil {
+		return err
+	}
 	result := object{}
-	warnings := definitions.Suspensions(have, changes)
 	for _, warning := range warnings {
-		c.PrintErrf("warning: %s\n", warning)
+		c.PrintErrln("warning:", quoteIfUnsafe(warning))
 		result["warnings"] = warnings
 	}
 	if really {

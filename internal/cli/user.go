@@ -53,8 +53,9 @@ salted hashes, unless you give --openmq-digest.`, add, passwd, testLoginCommand(
 			})
 		})),
 		destructive(onCluster("rm USER", `Delete a user with its grants and tokens, and close its connections
-Its durable subscriptions and prepared transactions stay, and a new user of the same name inherits
-them. The command names them, and on a terminal it asks first, as it does for the last administrator.`, removeUser)))
+Its durable subscriptions, prepared transactions, routes and client certificates stay, and a new user
+of the same name inherits them. The command says so. On a terminal it asks first if the user owns
+something in the cluster, or is the last administrator.`, removeUser)))
 }
 
 func removeUser(c *call) error {
@@ -70,7 +71,7 @@ func removeUser(c *call) error {
 	for _, warning := range r.Warnings {
 		c.PrintErrln("warning:", quoteIfUnsafe(warning))
 	}
-	if len(r.Warnings) > 0 {
+	if r.OwnsAnything() || r.LastAdministrator || admin.StatusOf(err) == http.StatusForbidden {
 		if err := c.confirm("Delete user %s?", c.args[0]); err != nil {
 			return err
 		}
@@ -113,12 +114,11 @@ func addUser(c *call, roles []string) error {
 
 // warnOfInheritance says what a new user gets from a deleted one with its name, if the caller may view that.
 func warnOfInheritance(c *call) {
-	subscriptions, _ := list[admin.Subscription](c, "subscriptions", exactly("user", c.args[0]))
-	transactions, _ := list[admin.Transaction](c, "transactions", exactly("user", c.args[0]))
-	if len(subscriptions)+len(transactions) > 0 {
-		c.PrintErrf("warning: this name already owns %s and %s, which the new user inherits; "+
-			"see oncemq sub ls and oncemq tx ls\n",
-			counted(len(subscriptions), "subscription"), counted(len(transactions), "two-phase transaction"))
+	owned, _ := diagnose.ReadBelongings(c.Context(), c.api, "user="+c.args[0])
+	if r := owned.LeftBy(c.args[0]); r.OwnsAnything() {
+		c.PrintErrf("warning: this name already owns %s, %s and %s, which the new user inherits; "+
+			"see oncemq route ls, oncemq sub ls and oncemq tx ls\n", counted(len(r.Routes), "route"),
+			counted(len(r.Subscriptions), "subscription"), counted(len(r.Transactions), "two-phase transaction"))
 	}
 }
 

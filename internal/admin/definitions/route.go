@@ -120,8 +120,8 @@ func checkRouteEnds(have, want *File) error {
 	return nil
 }
 
-// Suspensions returns a sentence for each route that is suspended once the changes are made to have.
-func Suspensions(have *File, changes []Change) (warnings []string) {
+// suspensions returns a sentence for each route that is suspended once the changes are made to have.
+func suspensions(have *File, changes []Change) (warnings []string) {
 	after := File{
 		Users: changed(have.Users, "user", changes), Roles: changed(have.Roles, "role", changes),
 		Routes: changed(have.Routes, "route", changes),

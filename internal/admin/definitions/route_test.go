@@ -85,7 +85,7 @@ func TestDefinitionsThatSuspendARouteNameIt(t *testing.T) {
 		{"roles: {keeper: {grants: {b: [manage]}}}", false, "anna lacks manage on a:"},
 		{"users: {anna: {grants: {a: [manage]}}}", false, "anna lacks consume on a, send on b:"},
 	} {
-		got := strings.Join(Suspensions(have, changesFor(t, have, c.file, c.prune)), "\n")
+		got := strings.Join(suspensions(have, changesFor(t, have, c.file, c.prune)), "\n")
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%+v: got %q", c, got)
 		}

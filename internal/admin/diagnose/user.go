@@ -27,34 +27,13 @@ func (Service) UserRemoval(ctx context.Context, from admin.Source, user string) 
 			&admin.StatusError{Code: http.StatusNotFound, Text: fmt.Sprintf("there is no user %.300q", user)}
 	}
 	roles, err1 := listIfKnown[admin.Role](ctx, from, "roles")
-	subscriptions, err2 := listIfKnown[admin.Subscription](ctx, from, "subscriptions", "user="+user)
-	transactions, err3 := listIfKnown[admin.Transaction](ctx, from, "transactions", "user="+user)
-	routes, err4 := listIfKnown[admin.Route](ctx, from, "routes")
-	// The first release ignores conditions.
-	r := admin.UserRemoval{
-		Subscriptions: slices.DeleteFunc(subscriptions,
-			func(s admin.Subscription) bool { return s.User != user || !s.Durable }),
-		Transactions: slices.DeleteFunc(transactions, func(t admin.Transaction) bool { return t.User != user }),
+	owned, err2 := ReadBelongings(ctx, from, "user="+user)
+	r := owned.LeftBy(user)
+	if last, others := lastAdministrator(&users[at], users, roles); last {
+		r.LastAdministrator = true
+		r.Warnings = append(r.Warnings, lastAdministratorWarning(user, others))
 	}
-	var others []string
-	r.LastAdministrator, others = lastAdministrator(&users[at], users, roles)
-	r.Warnings = append(removalWarnings(user, &r, others), routeWarnings(user, routes)...)
-	return r, cmp.Or(err1, err2, err3, err4)
-}
-
-func routeWarnings(user string, routes []admin.Route) []string {
-	var owned []string
-	for _, r := range routes {
-		if r.Owner == user {
-			owned = append(owned, r.Name)
-		}
-	}
-	if len(owned) == 0 {
-		return nil
-	}
-	return []string{fmt.Sprintf("User %s owns routes, whose targets get no messages without it: %s. "+
-		"Sends to their topics may be refused. "+
-		`To keep one working, run: oncemq route set NAME --owner ""`, user, firstFew(owned))}
+	return r, cmp.Or(err1, err2)
 }
 
 // listIfKnown is list, but returns no items if the node is too old to have that list.
@@ -93,35 +72,14 @@ func lastAdministrator(user *admin.User, users []admin.User, roles []admin.Role)
 	return true, others
 }
 
-func removalWarnings(user string, r *admin.UserRemoval, otherAdministrators []string) []string {
-	warnings := []string{}
-	var subscriptions, transactions []string
-	for _, s := range r.Subscriptions {
-		subscriptions = append(subscriptions, fmt.Sprintf("%s::%s (depth %d)", s.Topic, s.Name, s.Depth))
-	}
-	for _, t := range r.Transactions {
-		transactions = append(transactions, fmt.Sprintf("%s (%s)", t.XID, t.State))
-	}
-	if len(subscriptions) > 0 {
-		warnings = append(warnings, fmt.Sprintf("User %s owns durable subscriptions, which stay and keep collecting "+
-			"messages: %s.", user, firstFew(subscriptions)))
-	}
-	if len(transactions) > 0 {
-		warnings = append(warnings, fmt.Sprintf("User %s owns two-phase transactions, which stay until an operator "+
-			"decides and forgets them: %s.", user, firstFew(transactions)))
-	}
-	if len(warnings) > 0 {
-		warnings = append(warnings, fmt.Sprintf("A new user named %s inherits them.", user))
-	}
-	if len(otherAdministrators) > 0 {
-		warnings = append(warnings, fmt.Sprintf("User %s may be the last administrator who can log in: no other one "+
+func lastAdministratorWarning(user string, others []string) string {
+	if len(others) > 0 {
+		return fmt.Sprintf("User %s may be the last administrator who can log in: no other one "+
 			"(%s) has a password or an API token. Without it, managing the cluster needs a TLS certificate for one of "+
-			"those, or the %s in a node's data directory.", user, firstFew(otherAdministrators), admin.TokenFile))
-	} else if r.LastAdministrator {
-		warnings = append(warnings, fmt.Sprintf("User %s is the last administrator. Without it, "+
-			"only the %s in a node's data directory can manage the cluster.", user, admin.TokenFile))
+			"those, or the %s in a node's data directory.", user, firstFew(others), admin.TokenFile)
 	}
-	return warnings
+	return fmt.Sprintf("User %s is the last administrator. Without it, "+
+		"only the %s in a node's data directory can manage the cluster.", user, admin.TokenFile)
 }
 
 func firstFew(names []string) string {

@@ -121,9 +121,9 @@ func compare(
 	for _, k := range kept {
 		plan.Kept = append(plan.Kept, fmt.Sprintf("%s %s is kept: %s", k.Kind, k.Name, k.Reason))
 	}
-	plan.Warnings = definitions.Suspensions(have, changes)
+	plan.Warnings, err = definitions.Warnings(ctx, api, have, changes)
 	plan.ID = planID(plan.Changes)
-	return changes, plan, nil
+	return changes, plan, err
 }
 
 // planID leaves out the counts of an address that is in use, because they change with every message.

@@ -1,0 +1,42 @@
+package definitions
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/diagnose"
+)
+
+// Warnings returns sentences about the routes that are suspended once the changes are made to have, and about what
+// stays of each user that they remove. An error is that of api.
+func Warnings(ctx context.Context, api admin.Client, have *File, changes []Change) ([]string, error) {
+	warnings := suspensions(have, changes)
+	users := removedNames(changes, "user")
+	if len(users) == 0 {
+		return warnings, nil
+	}
+	owned, err := diagnose.ReadBelongings(ctx, api)
+	if err != nil {
+		return nil, err
+	}
+	topics := removedNames(changes, admin.KindTopic)
+	owned.Subscriptions = slices.DeleteFunc(owned.Subscriptions,
+		func(s admin.Subscription) bool { return topics[s.Topic] })
+	owned.Routes = changed(have.Routes, "route", changes)
+	for _, user := range slices.Sorted(maps.Keys(users)) {
+		warnings = append(warnings, owned.LeftBy(user).Warnings...)
+	}
+	return warnings, nil
+}
+
+func removedNames(changes []Change, kind string) map[string]bool {
+	names := map[string]bool{}
+	for _, c := range changes {
+		if c.Action == Remove && c.Kind == kind {
+			names[c.Name] = true
+		}
+	}
+	return names
+}

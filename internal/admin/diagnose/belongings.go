@@ -1,0 +1,94 @@
+package diagnose
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/admin"
+)
+
+// Belongings are the things that are tied to users' names, and so outlive the users.
+type Belongings struct {
+	Subscriptions []admin.Subscription
+	Transactions  []admin.Transaction
+	Routes        map[string]admin.RouteSpec // by name
+	// Certificates is set if the answering node takes client certificates. It cannot know which ones exist.
+	Certificates bool
+}
+
+// ReadBelongings returns those that the caller may view. The conditions in where, such as user=shop, narrow the
+// subscriptions and transactions. With an error of from, it still returns what it could read.
+func ReadBelongings(ctx context.Context, from admin.Source, where ...string) (Belongings, error) {
+	subscriptions, err1 := listIfKnown[admin.Subscription](ctx, from, "subscriptions", where...)
+	transactions, err2 := listIfKnown[admin.Transaction](ctx, from, "transactions", where...)
+	routes, err3 := listIfKnown[admin.Route](ctx, from, "routes")
+	settings, _, err4 := admin.List[admin.Setting](ctx, from, admin.Path("node", "config"), "settings", nil)
+	if admin.StatusOf(err4) == http.StatusNotFound { // the node is too old
+		err4 = nil
+	}
+	b := Belongings{Subscriptions: subscriptions, Transactions: transactions, Routes: map[string]admin.RouteSpec{}}
+	for _, r := range routes {
+		b.Routes[r.Name] = r.RouteSpec
+	}
+	b.Certificates = slices.ContainsFunc(settings,
+		func(s admin.Setting) bool { return s.Name == "tls-client-ca" && s.Value != "" })
+	return b, cmp.Or(err1, err2, err3, err4)
+}
+
+// LeftBy returns what stays if the user is deleted. It does not judge whether that is the last administrator.
+func (b *Belongings) LeftBy(user string) admin.UserRemoval {
+	r := admin.UserRemoval{Subscriptions: []admin.Subscription{}, Transactions: []admin.Transaction{}}
+	for _, s := range b.Subscriptions {
+		if s.User == user && s.Durable {
+			r.Subscriptions = append(r.Subscriptions, s)
+		}
+	}
+	for _, t := range b.Transactions {
+		if t.User == user {
+			r.Transactions = append(r.Transactions, t)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(b.Routes)) {
+		if b.Routes[name].Owner == user {
+			r.Routes = append(r.Routes, name)
+		}
+	}
+	r.Warnings = ownershipWarnings(user, &r)
+	if b.Certificates {
+		r.Warnings = append(r.Warnings, fmt.Sprintf("Any client certificate for %s stays valid until it expires or "+
+			"you revoke it, and would log in as a new user of that name.", user))
+	}
+	return r
+}
+
+func ownershipWarnings(user string, r *admin.UserRemoval) []string {
+	warnings := []string{}
+	var subscriptions, transactions []string
+	for _, s := range r.Subscriptions {
+		subscriptions = append(subscriptions, fmt.Sprintf("%s::%s (depth %d)", s.Topic, s.Name, s.Depth))
+	}
+	for _, t := range r.Transactions {
+		transactions = append(transactions, fmt.Sprintf("%s (%s)", t.XID, t.State))
+	}
+	if len(subscriptions) > 0 {
+		warnings = append(warnings, fmt.Sprintf("User %s owns durable subscriptions, which stay and keep collecting "+
+			"messages: %s.", user, firstFew(subscriptions)))
+	}
+	if len(transactions) > 0 {
+		warnings = append(warnings, fmt.Sprintf("User %s owns two-phase transactions, which stay until an operator "+
+			"decides and forgets them: %s.", user, firstFew(transactions)))
+	}
+	if len(r.Routes) > 0 {
+		warnings = append(warnings, fmt.Sprintf("User %s owns routes, which stay but pass no messages without it: %s. "+
+			`Sends to their topics may be refused. To keep one working, run oncemq route set NAME --owner "".`,
+			user, firstFew(r.Routes)))
+	}
+	if len(warnings) > 0 {
+		warnings = append(warnings, fmt.Sprintf("A new user named %s inherits them.", user))
+	}
+	return warnings
+}
