@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -65,6 +66,7 @@ func (a *api) mount(mux *http.ServeMux) {
 
 // serve runs an operation. Every request passes through it, so it authorizes, audits and limits them all.
 func (a *api) serve(w http.ResponseWriter, r *http.Request, op *operation) {
+	defer a.logPanic(op)
 	path := r.URL.Path
 	// Browsers remove the path segments . and .., even if they are escaped, so such a name comes as a parameter.
 	if name := r.URL.Query().Get("name"); name != "" && r.PathValue("name") == "$" {
@@ -104,6 +106,19 @@ func (a *api) serve(w http.ResponseWriter, r *http.Request, op *operation) {
 	}
 	defer release()
 	op.handle(a, w, r.WithContext(ctx))
+}
+
+// logPanic, when deferred, logs a handler's panic and lets it continue. net/http's own report has the level debug.
+func (a *api) logPanic(op *operation) {
+	cause := recover()
+	if cause == nil {
+		return
+	}
+	if err, _ := cause.(error); !errors.Is(err, http.ErrAbortHandler) {
+		a.Logger.Error("an admin API request failed because of a bug; please report it", "event", "node.bug",
+			"path", op.route, "panic", cause, "stack", string(debug.Stack()))
+	}
+	panic(cause)
 }
 
 // Ask runs fn on the state through by, which is Node.Read or Node.Look, and returns its result. fn may still be

@@ -11,6 +11,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/cluster/offline"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
 func recoverCommand() *cobra.Command {
@@ -44,7 +45,28 @@ Exit status: 0 done, 1 failed, 2 wrong usage or no --yes.`,
 	flags.StringVar(&data, "data", data, "data `DIR` of the surviving node")
 	flags.BoolVar(&force, "force-new-cluster", false, "start a new cluster with only this node")
 	flags.BoolVar(&yes, "yes", false, "confirm, and accept the possible data loss")
-	c.AddCommand(skipCommand())
+	c.AddCommand(skipCommand(), clearAlarmCommand())
+	return c
+}
+
+func clearAlarmCommand() *cobra.Command {
+	c := local("clear-alarm", `Clear the alarm of a node whose state has differed from the others'
+This deletes the evidence in DIR/diverged, so copy that first. The node may be running.`, func(c *call) error {
+		dir := c.text("data")
+		if dir == "" {
+			return fmt.Errorf("%w: --data is required", config.ErrUsage)
+		}
+		found, err := datadir.ClearDivergence(nil, dir)
+		if err != nil {
+			return err
+		}
+		result := object{"directory": dir, "cleared": found}
+		if !found {
+			return c.printResult(result, "%s has no such alarm", dir)
+		}
+		return c.printResult(result, "the alarm and the evidence in %s were removed", dir)
+	})
+	c.Flags().String("data", "", "data `DIR` of the node")
 	return c
 }
 

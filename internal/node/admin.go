@@ -58,6 +58,9 @@ func (a *adminNode) Status() admin.Status {
 		safety = "off"
 	}
 	all := append([]string{}, alarms(capacity, st.Lag, scrub)...)
+	if report := a.Divergence(); report != "" {
+		all = append(all, divergenceAlarm(report, a.service.node.opts.Config.Data))
+	}
 	slow, slowPeers := slowAlarms(st)
 	all = append(all, slow...)
 	tight, tightPeers := historyAlarms(capacity, st.Node)

@@ -2,6 +2,8 @@ package node
 
 import (
 	"fmt"
+	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
@@ -9,6 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/health"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
 // lagAlarm is the apply lag above which a node raises an alarm. It matches the lag at which the replica reports
@@ -70,6 +73,13 @@ func alarms(r replica.CapacityStatus, lag time.Duration, scrub replica.ScrubStat
 			"it; a single node needs a backup (oncemq fsck shows what is lost)", scrub.Corruption)
 	}
 	return list
+}
+
+// divergenceAlarm stays after the node has repaired itself, because its clients may have had wrong answers.
+func divergenceAlarm(report, data string) string {
+	return fmt.Sprintf("a bug or faulty memory made this node diverge, and it reported: %s; keep %s for a bug report, "+
+		`then run "oncemq recover clear-alarm --data %s"`,
+		strings.TrimPrefix(report, "oncemq: "), filepath.Join(data, datadir.DivergedDir), data)
 }
 
 // leftoverClause names leftovers in the memory alarm, if they are a cause of it.

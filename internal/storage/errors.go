@@ -21,6 +21,10 @@ var (
 	// serve from this data, and must not delete any of it (C14).
 	ErrCorrupt = errors.New("oncemq: the data directory is damaged")
 
+	// ErrDiffers means that the node's state has diverged from that of the other nodes. It wraps ErrCorrupt, because
+	// the remedy is the same, but its text does not blame the disk.
+	ErrDiffers error = differsError{}
+
 	// ErrUnreadable means that a read failed for a reason unrelated to the data, such as a lack of file
 	// descriptors.
 	ErrUnreadable = errors.New("oncemq: a file can't be read now")
@@ -49,3 +53,8 @@ var (
 	// ErrUnavailable means that the requested entry is above the log's LastIndex.
 	ErrUnavailable = errors.New("oncemq: the log has no such entry yet")
 )
+
+type differsError struct{}
+
+func (differsError) Error() string { return "oncemq: this node's state differs" }
+func (differsError) Unwrap() error { return ErrCorrupt }

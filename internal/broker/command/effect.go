@@ -100,6 +100,9 @@ const (
 	EffectTemporaries
 	// EffectSettleTimeout reports that Link, which had no settle-timeout, now has one.
 	EffectSettleTimeout
+	// EffectCheckPanicked is for the log of every node, so Node is 0. A bug has refused a command of the kind Count in
+	// the entry Number. Reason describes the panic, and Payload is its stack.
+	EffectCheckPanicked
 )
 
 // Refusal is the reason why an operation was refused. It is shared, and must not be modified.

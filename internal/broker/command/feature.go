@@ -301,6 +301,9 @@ const (
 	// BypassesCallers lets a consumer leave out the messages with one reply address for a while.
 	BypassesCallers Feature = Level6
 
+	// TimedDigests makes the nodes compare their digests by time too. A comparison in which an older node took no part
+	// could not tell which of two nodes is wrong.
+	TimedDigests Feature = Level7
 	// OverfullTargetsHold lets a route's target at over twice its limit hold the sender of a message; before, it refuses
 	// the message.
 	OverfullTargetsHold Feature = Level7

@@ -85,3 +85,6 @@ func Kinds() (all []Kind) {
 func (k Kind) hasConn() bool {
 	return k < maxKinds && (registry[k].from == FromConn || registry[k].from == FromConnOrNode)
 }
+
+// Name returns the name of a known kind's type, such as "Send".
+func (k Kind) Name() string { return fmt.Sprintf("%T", New(k))[len("*command."):] }

@@ -29,6 +29,8 @@ const (
 
 // plan carries the findings of a command's check step to its change step.
 type plan struct {
+	changing command.Kind // the command's kind while its change step runs, and otherwise 0
+
 	conn   *conn
 	link   *link
 	filter *filter // selector of the link or subscription that is being opened
@@ -236,30 +238,15 @@ func (m *Machine) execute(c command.Command) {
 		return
 	}
 	h := &m.handlers[header.Kind]
-	switch h.guardedCheck(c, p) {
+	switch m.guardedCheck(h, c, p) {
 	case refuse:
 		m.refuse(c, p)
 	case proceed:
+		p.changing = header.Kind
 		h.change(c, p)
+		p.changing = 0
 	case ignore:
 	}
-}
-
-// guardedCheck turns a panic in the check step into a refusal. Checks are deterministic and change nothing, so
-// every node refuses the same command and the cluster keeps running.
-func (h *handler) guardedCheck(c command.Command, p *plan) (v checkResult) {
-	defer func() {
-		if r := recover(); r != nil {
-			if _, local := r.(pageFault); local { // a disk error on this node only, so refusing would make it diverge
-				panic(r)
-			}
-			v = p.refuse(&command.Refusal{
-				Condition:   command.CondInternal,
-				Description: "the broker hit a bug while checking this request; nothing was changed; please report it",
-			})
-		}
-	}()
-	return h.check(c, p)
 }
 
 // runJobs continues the work that spans several entries for about budget steps, and returns the steps taken. In

@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -161,6 +162,10 @@ func TestPanicInCheckIsARefusal(t *testing.T) {
 	b.m.writer.out = b.disk
 	b.m.execute(&command.SessionOpen{Conn: p.id, Request: 1, Nonce: [16]byte{1}})
 	wantCondition(t, b.m.entry.effects[0], command.CondInternal)
+	evidence := b.m.entry.nodeEffects[len(b.m.entry.nodeEffects)-1]
+	if !strings.Contains(evidence.Reason, "SessionOpen") || !strings.Contains(string(evidence.Payload), "/sessions") {
+		t.Errorf("the node is told %q, with the stack %s", evidence.Reason, evidence.Payload)
+	}
 	b.m.clients.conns[p.id].client = client
 	if after := b.m.dump(); after != before {
 		t.Fatalf("before %s\nafter %s", before, after)

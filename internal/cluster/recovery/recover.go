@@ -128,6 +128,10 @@ func (r *Recoverer) backOff(ctx context.Context) bool {
 	}
 	pause := r.Pause << min(n-FreeRecoveries, 10)
 	pause = min(pause, maxRecoverPause*r.Pause)
+	if errors.Is(r.Dir.CorruptionCause(), storage.ErrDiffers) {
+		r.Paused(fmt.Sprintf("after %d recoveries in a row, the next attempt is in %v", n, pause))
+		return throttle.Pause(ctx, pause)
+	}
 	why := fmt.Sprintf("the data was corrupted again after %d recoveries in a row; check the disk that holds %s, "+
 		"or join again with another disk; the next attempt is in %v",
 		n, r.Path, pause)

@@ -28,6 +28,9 @@ const (
 	// digestEvery is how often, in entries, the nodes compare their digests, which are running hashes of all
 	// changes to the state (see [7.2] in docs/internals/rules.md).
 	digestEvery = 4096
+	// digestPeriodMillis divides the cluster's uptime into periods. The nodes also compare their digests after the
+	// first entry of each, so a quiet cluster is checked, and an idle one stays idle.
+	digestPeriodMillis = 30_000
 )
 
 // machine is the part of *state.Machine that the apply step uses. Tests replace it with a simple counter.
@@ -96,6 +99,10 @@ type applier struct {
 	// before the connections get their effects, and may be nil.
 	publish func()
 	skips   Skips // entries that the operator has asked to skip [4.4]
+	// logStart is the first index that the log had when the replica was opened.
+	logStart uint64
+	// bugsLogged has, by kind of command, the cluster's uptime in ms at which a panic in its check was last logged.
+	bugsLogged map[uint32]int64
 
 	level    uint32 // the feature level that saveLevel has recorded
 	applied  uint64 // the state machine's applied index
@@ -214,11 +221,13 @@ func (a *applier) applyBatch(entries []*pb.Entry) (n int, err error) {
 	for ; n < len(entries) && (n == 0 || !a.machine.NeedsTrim()); n++ {
 		e := entries[n]
 		index := e.GetIndex()
+		uptime := a.machine.Clocks().Uptime
 		if effects, err = a.applyEntry(e, effects); err != nil {
+			a.logIfPanic(err)
 			return n, err
 		}
 		a.applied = index
-		if index%digestEvery == 0 {
+		if index%digestEvery == 0 || a.beganDigestPeriod(uptime) {
 			a.out.digests = append(a.out.digests, digest{index, a.machine.Digest()})
 		}
 		if mutant.On(mutant.PagedBeforeStored) {
@@ -226,6 +235,16 @@ func (a *applier) applyBatch(entries []*pb.Entry) (n int, err error) {
 		}
 	}
 	return n, a.storeAndDeliver(effects)
+}
+
+// beganDigestPeriod reports whether the last entry, before which the cluster's uptime was beforeMillis, is the first of
+// its period. That depends only on the log, so all nodes choose the same entries.
+func (a *applier) beganDigestPeriod(beforeMillis int64) bool {
+	if a.machine.Clocks().Uptime/digestPeriodMillis == beforeMillis/digestPeriodMillis {
+		return false
+	}
+	level, _ := a.machine.Level()
+	return command.TimedDigests.In(level) && len(a.machine.Nodes()) > 1
 }
 
 // storeAndDeliver hands the batch to the store and then delivers the effects. Finally it updates the progress
@@ -301,6 +320,9 @@ func (a *applier) deliver(effects []command.Effect) {
 	shared := false
 	for i := range effects {
 		e := &effects[i]
+		if e.Kind == command.EffectCheckPanicked {
+			a.logCheckPanic(e)
+		}
 		if e.Node != a.node {
 			shared = shared || e.Kind == command.EffectSent || e.Kind == command.EffectDecided
 			continue

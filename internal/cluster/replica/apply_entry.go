@@ -8,7 +8,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/stored"
-	"github.com/oncemq/oncemq/internal/storage"
 )
 
 // applyEntry applies one Raft entry to the state machine, unless the operator has asked to skip it. It adds the
@@ -44,12 +43,29 @@ func (a *applier) applyEntry(e *pb.Entry, effects []command.Effect) ([]command.E
 		a.batch.From(index, e.GetTerm(), e.Data)
 	}
 	a.proposals.countRivals(a.node, e.Data)
-	effects, err := stored.Apply(a.machine, index, e.GetTerm(), e.Data, a.batch, effects)
-	if p := (*stored.ApplyPanic)(nil); errors.As(err, &p) {
-		a.logger.Error("applying an entry panicked", "event", "node.failed", "entry", index, "term", p.Term, "panic", p.Value,
-			"stack", string(p.Stack))
+	return stored.Apply(a.machine, index, e.GetTerm(), e.Data, a.batch, effects)
+}
+
+// logIfPanic logs what a bug report needs, if err is a panic of the state machine.
+func (a *applier) logIfPanic(err error) {
+	if p, ok := errors.AsType[*stored.ApplyPanic](err); ok {
+		a.logger.Error("applying an entry panicked", "event", "node.failed", "entry", p.Index, "term", p.Term,
+			"feature level", a.level, "panic", p.Value, "command", p.Command, "stack", string(p.Stack))
 	}
-	return effects, err
+}
+
+// logCheckPanic logs an EffectCheckPanicked. It leaves out quick repeats, because the client may retry without a pause.
+func (a *applier) logCheckPanic(e *command.Effect) {
+	now := a.machine.Clocks().Uptime
+	if last, ok := a.bugsLogged[e.Count]; ok && now-last < logRepeatEvery.Milliseconds() {
+		return
+	}
+	if a.bugsLogged == nil {
+		a.bugsLogged = map[uint32]int64{}
+	}
+	a.bugsLogged[e.Count] = now
+	a.logger.Error("a request was refused because of a bug; please report it", "event", "node.bug", "entry", e.Number,
+		"feature level", a.level, "panic", e.Reason, "stack", string(e.Payload))
 }
 
 // persistLevel records the state's feature level in the data directory, once the cluster is bootstrapped and
@@ -82,13 +98,15 @@ func (a *applier) checkDigest(effects []command.Effect) error {
 		e := &effects[i]
 		switch {
 		case e.Kind != command.EffectDigestDiffers || e.Node != a.node:
+		case e.Number < a.logStart:
+			// The state repeats its last comparison whenever a node goes down, and this one is about data that a
+			// checkpoint may have replaced. If the digest still differs, the next comparison shows that.
 		case e.Count == 0:
-			return fmt.Errorf("%w: %w after entry %d, and no two nodes agree: there is no way to tell which is "+
+			return fmt.Errorf("%w after entry %d, and no two nodes agree: there is no way to tell which is "+
 				"right, so all have stopped participating; restore a backup, "+
-				"or stop them and choose one with \"oncemq recover --force-new-cluster\"", storage.ErrCorrupt, ErrDiffers,
-				e.Number)
+				"or stop them and choose one with \"oncemq recover --force-new-cluster\"", ErrDiffers, e.Number)
 		default:
-			return fmt.Errorf("%w: %w from that of %d others after entry %d", storage.ErrCorrupt, ErrDiffers, e.Count, e.Number)
+			return fmt.Errorf("%w from that of %d others after entry %d", ErrDiffers, e.Count, e.Number)
 		}
 	}
 	return nil

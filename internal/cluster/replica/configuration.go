@@ -11,6 +11,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
@@ -97,7 +98,8 @@ func configAfter(before state.Configuration, c *pb.ConfChangeV2) (state.Configur
 }
 
 // configure applies a configuration entry to the state machine, and records the change for the Raft step.
-func (a *applier) configure(e *pb.Entry, effects []command.Effect) ([]command.Effect, error) {
+func (a *applier) configure(e *pb.Entry, effects []command.Effect) (_ []command.Effect, err error) {
+	defer stored.CatchPanic(a.machine, e.GetIndex(), e.GetTerm(), &err)
 	change, err := decodeChange(e)
 	if err != nil {
 		return effects, err

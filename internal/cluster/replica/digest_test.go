@@ -11,6 +11,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/broker/state/statetest"
 	"github.com/oncemq/oncemq/internal/cluster/offline"
 	"github.com/oncemq/oncemq/internal/cluster/recovery"
 	"github.com/oncemq/oncemq/internal/cluster/stored"
@@ -152,7 +153,7 @@ func TestDivergedChangesNeverReachTheDisk(t *testing.T) {
 			t.Errorf("%d agree: %v marks %d", 2*agree, err, storage.LossOf(err))
 		}
 	}
-	a := &applier{node: 2, machine: divergedMachine{}, state: unwritableState{t: t}, batch: new(kv.Batch)}
+	a := &applier{node: 2, machine: divergedMachine{statetest.New(command.Level).Machine}, state: unwritableState{t: t}, batch: new(kv.Batch)}
 	a.proposals = newProposalQueue(cryptoRandom)
 	a.gathered = []*pb.Entry{{Index: proto.Uint64(5), Data: []byte("x")}}
 	if err := a.applyGroup(); !errors.Is(err, ErrDiffers) {

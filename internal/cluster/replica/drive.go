@@ -96,6 +96,9 @@ func (r *Replica) maintenanceLoop(stop <-chan struct{}) {
 			return
 		}
 		r.roster.saveMembers(r.members.Load(), r.peers)
+		if r.Divergence() != "" {
+			r.readDivergence() // an operator may have cleared it
+		}
 		if err := r.maintain(r.monotonic()); err != nil {
 			r.fail(err)
 			return

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/oncemq/oncemq/internal/cluster/stored"
+	"github.com/oncemq/oncemq/internal/storage"
 )
 
 // The errors of this package. Match them with errors.Is.
@@ -32,7 +33,7 @@ var (
 	ErrInstalled = errors.New("oncemq: a newer state was fetched from another node, or the directory was repaired")
 
 	// ErrDiffers means that this node's state has diverged from that of the other nodes [7.2].
-	ErrDiffers = errors.New("oncemq: this node's state differs")
+	ErrDiffers = storage.ErrDiffers
 
 	// ErrApplyPanicked means that the state machine panicked on an entry. Every node applies that entry, so the
 	// same bug probably stops all of them.
@@ -45,7 +46,7 @@ var (
 
 	// ErrCorruptDir means that a running Replica has stopped because its data directory is corrupt. The caller
 	// should open it again, and it will then recover from the other nodes.
-	ErrCorruptDir = errors.New("oncemq: the data directory is corrupt, and the node is recovering from the others")
+	ErrCorruptDir = errors.New("oncemq: the node cannot use its data, and is recovering from the others")
 
 	// ErrRemoved means that this node was removed from the cluster. Its ID is never used again [8.2].
 	ErrRemoved = errors.New("oncemq: this node was removed from the cluster; empty its directory and join again with a token")

@@ -45,6 +45,11 @@ func (r *Replica) recoverIfCorrupt(err error) error {
 	r.files = nil
 	r.corruption = err
 	r.recovering.Store(true)
+	if errors.Is(err, ErrDiffers) {
+		r.logger.Error("this node has diverged; it is recovering from the others and isn't participating",
+			"event", "node.diverged", "error", err)
+		return nil
+	}
 	r.logger.Error(
 		"the data directory is corrupt; this node is recovering from the others and isn't participating", "event",
 		"disk.damaged", "error", err)
@@ -75,12 +80,18 @@ func (r *Replica) reopenIfCorrupt(err error) bool {
 	case !r.mayRecover():
 		return false
 	}
+	diverged := errors.Is(err, ErrDiffers)
+	if diverged {
+		r.noteDivergence(err) // before the mark, so that a crash cannot lead to a repair without an alarm
+	}
 	if e := r.dir.MarkLoss(loss, err); e != nil {
 		r.logger.Error("the directory can't be marked as corrupt", "event", "disk.damaged", "error", e)
 		return false
 	}
-	r.logger.Error("the data directory is corrupt; the node is reopening it to recover from the others", "event",
-		"disk.damaged", "error", err)
+	if !diverged {
+		r.logger.Error("the data directory is corrupt; the node is reopening it to recover from the others", "event",
+			"disk.damaged", "error", err)
+	}
 	r.stopWith(fmt.Errorf("%w: %w", ErrCorruptDir, err))
 	return true
 }

@@ -48,6 +48,7 @@ type Replica struct {
 	corruption error               // what the node is recovering from, or nil if it is healthy
 	recovering atomic.Bool         // corruption != nil, for goroutines that may run during Open
 	recoverer  *recovery.Recoverer // nil unless the node recovers
+	divergence atomic.Value        // a string; see Divergence
 
 	timelineEnded atomic.Bool     // a promotion has ended the timeline, and the replica is about to reopen
 	fenced        peer.Succession // the promotion that has fenced this node, or zero
@@ -155,6 +156,8 @@ func (r *Replica) openFiles() (err error) {
 	r.roster = roster{dir: r.dir, path: o.Dir, self: o.Node, address: o.Addresses.Peer, peers: o.Peers, logger: r.logger}
 	r.meter = r.openMeter(plan)
 	defer r.meter.Started()
+	r.readDivergence()
+	r.keepDiverged()
 	installed, err := r.dir.Install(logOptions)
 	if err != nil {
 		return err
@@ -264,6 +267,7 @@ func (r *Replica) Run(ctx context.Context) error {
 			r.closeErr = nil // the next start replays the changes from the log
 		}
 	}
+	r.flushIfDiverged()
 	r.closeErr = errors.Join(r.closeErr, r.closeFiles())
 	if f := r.failure.Load(); f != nil {
 		return *f

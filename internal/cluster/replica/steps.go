@@ -151,8 +151,8 @@ func (s *steps) build(identity peer.Identity, rng *rand.Rand, stream uint64) err
 	s.applier = &applier{
 		node: s.opts.Node, machine: s.fsm, state: s.state, batch: new(kv.Batch),
 		proposals: s.proposals, mailbox: s.opts.Mailbox, requests: s.requests, applied: s.start.Applied,
-		timeline: identity.Timeline,
-		logger:   s.logger, saveLevel: s.saveLevel, skips: s.skips, publish: s.publishCapacity,
+		timeline: identity.Timeline, logStart: s.start.First,
+		logger: s.logger, saveLevel: s.saveLevel, skips: s.skips, publish: s.publishCapacity,
 	}
 	if _, _, bootstrapped := s.fsm.Cluster(); bootstrapped {
 		s.applier.level, _ = s.fsm.Level()

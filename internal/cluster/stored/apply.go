@@ -23,6 +23,8 @@ type ApplyPanic struct {
 	// Index and Term name the entry, and Value is what the machine panicked with.
 	Index, Term uint64
 	Value       any
+	// Command is the result of [state.Machine.Interrupted].
+	Command string
 	// Stack is the stack of the goroutine that panicked.
 	Stack []byte
 }
@@ -40,13 +42,22 @@ func (p *ApplyPanic) Unwrap() error { return ErrApplyPanicked }
 func Apply(
 	m Applier, index, term uint64, data []byte, to state.Changes, effects []command.Effect,
 ) (out []command.Effect, err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = &ApplyPanic{index, term, p, debug.Stack()}
-		}
-	}()
+	defer CatchPanic(m, index, term, &err)
 	if out, err = m.Apply(index, data, to, effects); err != nil {
 		return out, fmt.Errorf("applying entry %d: %w", index, err)
 	}
 	return out, nil
+}
+
+// CatchPanic, when deferred, turns a panic of m at an entry into an *ApplyPanic in *err.
+func CatchPanic(m Applier, index, term uint64, err *error) {
+	value := recover()
+	if value == nil {
+		return
+	}
+	p := &ApplyPanic{Index: index, Term: term, Value: value, Stack: debug.Stack()}
+	if machine, ok := m.(*state.Machine); ok {
+		p.Command = machine.Interrupted()
+	}
+	*err = p
 }

@@ -31,7 +31,7 @@ func SetAside(files fsys.FS, dir string, also ...string) (err error) {
 	}
 	moved := append([]string{
 		identityName, corruptIdentityName, wal.DirName, kv.DirName, checkpointName, confirmedName, fetchName,
-		levelName, causeName, membersName, recoveriesName, skipName, successorName, votersName,
+		levelName, causeName, membersName, recoveriesName, skipName, successorName, votersName, DivergedDir,
 	}, also...)
 	for _, name := range names {
 		if _, generation := parseGenerationName(name); generation || slices.Contains(moved, name) {

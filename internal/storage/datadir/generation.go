@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/fsys"
 	"github.com/oncemq/oncemq/internal/storage/kv"
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
@@ -58,6 +59,10 @@ func (d *Dir) removeUnused() error {
 	}
 	if err := d.moveSuperseded(); err != nil {
 		return fmt.Errorf("moving aside the data from before a promotion: %w", err)
+	}
+	// Evidence must not keep the node from starting.
+	if moved, _ := d.moveKept(d.Path(DivergedDir)); moved {
+		_ = fsys.SyncDir(d.fs, d.Path(DivergedDir))
 	}
 	names, err := d.fs.List(d.path)
 	if err != nil {

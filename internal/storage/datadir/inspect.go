@@ -215,7 +215,9 @@ func (s inspectedState) Path() string         { return s.StateInspection.Path }
 // addNotes adds notes on a loss that the identity file records (Identity.Loss), and on files other than the
 // current log and state.
 func (x *Inspection) addNotes(d *Dir, names []string) {
-	if x.Identity.Loss != 0 {
+	if cause := d.CorruptionCause(); errors.Is(cause, storage.ErrDiffers) {
+		x.Notes = append(x.Notes, cause.Error())
+	} else if cause != nil {
 		x.Notes = append(x.Notes, identityName+": an earlier start found corruption and marked the directory; "+
 			"the node stays out of the cluster until it has recovered from the others")
 	}
@@ -224,6 +226,8 @@ func (x *Inspection) addNotes(d *Dir, names []string) {
 		switch {
 		case name == fetchName:
 			x.Notes = append(x.Notes, d.fetchNote())
+		case name == DivergedDir:
+			x.Notes = append(x.Notes, name+": evidence that this node's state has differed from the others'")
 		case name == RepairDir:
 			x.Notes = append(x.Notes, name+": entries fetched from other nodes to repair the log")
 		case name == checkpointName:

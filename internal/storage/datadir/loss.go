@@ -10,11 +10,11 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// causeName is the file that tells operators why the directory is marked as corrupt. No decision depends on it.
+// causeName is the file that tells operators why the directory is marked as corrupt. No repair depends on it.
 const causeName = "DAMAGED"
 
 // CorruptionCause returns an ErrCorrupt with the finding that was passed to MarkLoss, or nil if the directory
-// is not marked as corrupt.
+// is not marked as corrupt. It wraps ErrDiffers if the finding did.
 func (d *Dir) CorruptionCause() error {
 	if d.Loss() == 0 {
 		return nil
@@ -23,6 +23,9 @@ func (d *Dir) CorruptionCause() error {
 	text := strings.TrimPrefix(strings.TrimSpace(string(b)), storage.ErrCorrupt.Error()+": ")
 	if err != nil || text == "" {
 		text = "corruption was found earlier and hasn't been repaired yet"
+	}
+	if rest, differs := strings.CutPrefix(text, storage.ErrDiffers.Error()); differs {
+		return storage.WithLoss(d.Loss(), fmt.Errorf("%w%s", storage.ErrDiffers, rest))
 	}
 	return storage.WithLoss(d.Loss(), fmt.Errorf("%w: %s", storage.ErrCorrupt, text))
 }

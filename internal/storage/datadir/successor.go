@@ -50,7 +50,7 @@ func (d *Dir) Successor() (s Successor, err error) {
 // have entries that this timeline lacks, so it marks them as lost. They are moved aside when a leader's checkpoint
 // replaces them. The timeline is written last, so that the node is told again after a crash.
 func (d *Dir) Follow(s Successor) error {
-	if err := d.keepGeneration(); err != nil {
+	if err := d.keepGeneration(supersededName); err != nil {
 		return err
 	}
 	why := fmt.Errorf("node %d was promoted and has started timeline %d, so this node's data is out of date",

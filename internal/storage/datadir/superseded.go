@@ -15,10 +15,10 @@ import (
 // supersededName is that directory until it is complete.
 const supersededName = "superseded"
 
-// keepGeneration copies the files that describe the current generation, so that moveSuperseded will keep it. The
+// keepGeneration copies the files that describe the current generation into a subdirectory, for moveKept. The
 // identity file goes last. It is copied only once, because Follow then changes the original.
-func (d *Dir) keepGeneration() error {
-	aside := d.Path(supersededName)
+func (d *Dir) keepGeneration(subdirectory string) error {
+	aside := d.Path(subdirectory)
 	if _, err := d.fs.Stat(d.fs.PathJoin(aside, identityName)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -40,17 +40,25 @@ func (d *Dir) keepGeneration() error {
 	return nil
 }
 
-// moveSuperseded moves the generation that keepGeneration has described to discarded-N, once another is current. It
-// continues after a crash.
+// moveSuperseded turns the generation from before a promotion into discarded-N, once another is current.
 func (d *Dir) moveSuperseded() error {
 	aside := d.Path(supersededName)
+	if moved, err := d.moveKept(aside); !moved {
+		return err
+	}
+	return d.numberAside(aside)
+}
+
+// moveKept moves the generation that keepGeneration has described in the directory aside there, once another is
+// current. It continues after a crash.
+func (d *Dir) moveKept(aside string) (moved bool, err error) {
 	identity := d.fs.PathJoin(aside, identityName)
 	if _, err := d.fs.Stat(identity); errors.Is(err, fs.ErrNotExist) {
-		return nil
+		return false, nil
 	}
 	old, _, err := readIdentityFile(d.fs, identity)
 	if err = errors.Join(err, d.checkOwner()); err != nil || old.Generation == d.Identity().Generation {
-		return err
+		return false, err
 	}
 	names := []string{wal.DirName, kv.DirName}
 	if old.Generation > 0 {
@@ -58,8 +66,8 @@ func (d *Dir) moveSuperseded() error {
 	}
 	for _, name := range names {
 		if err := d.fs.Rename(d.Path(name), d.fs.PathJoin(aside, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
+			return false, err
 		}
 	}
-	return d.numberAside(aside)
+	return true, nil
 }

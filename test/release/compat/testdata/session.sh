@@ -224,6 +224,7 @@ json fsck n1
 record 0 fsck n1
 echo garbage >restored/STAMP
 record 1 fsck restored
+newer=1 json recover clear-alarm --data n1
 record 2 recover --force-new-cluster --data n1
 record 0 recover --force-new-cluster --data n1 --yes
 
