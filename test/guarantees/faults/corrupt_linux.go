@@ -57,6 +57,7 @@ var Sites = []Site{
 	{Name: "state: block of a table", Pattern: "state/*.sst", Bit: fraction(0.4), Scrubbed: true, Short: true},
 	{Name: "state: end of a table", Pattern: "state/*.sst", Bit: fraction(1), Scrubbed: true},
 	{Name: "state: list of tables", Pattern: "state/MANIFEST-*", Bit: half, Scrubbed: true, Short: true},
+	{Name: "state: value file", Pattern: "state/values-*", Bit: halfOfFirst, Perhaps: true},
 	{Name: "state: options", Pattern: "state/OPTIONS-*", Bit: afterText("comparer="), Perhaps: true},
 }
 
@@ -128,6 +129,9 @@ func half(files []string) (string, int64, error) {
 	}
 	return path, info.Size() / 2, nil
 }
+
+// halfOfFirst chooses the byte in the middle of the first file.
+func halfOfFirst(files []string) (string, int64, error) { return half(files[:1]) }
 
 // afterText chooses the byte that follows a text in the last file.
 func afterText(text string) func(files []string) (string, int64, error) {
