@@ -88,7 +88,7 @@ toolchain/java-%: $(TOOLCHAINS)/openjdk-%/ready build-jms build $(REPORT)
 	mkdir $(JAVA_WORK)
 	tar --exclude target -c jms | tar -x -C $(JAVA_WORK)
 	JAVA_HOME=$(TOOLCHAINS)/openjdk-$*/lib/jvm mvn -q -B -f $(JAVA_WORK)/jms package
-	$(call using,openjdk-$*) javac -encoding UTF-8 -cp 'test/harness/jms/target/lib/*' -d $$ONCEMQ_JMS_CLASSES \
+	javac --release $(call oldest,Java) -encoding UTF-8 -cp 'test/harness/jms/target/lib/*' -d $$ONCEMQ_JMS_CLASSES \
 		-sourcepath $(JAVA_PROGRAMS) $(JAVA_PROGRAMS)/oncemq/Differential.java $(JAVA_PROGRAMS)/oncemq/Remote.java
 	cd test && $(call using,openjdk-$*) $(CLIENT_TEST) ./clients/qpid -run=TestLayer
 	cd test && $(call using,openjdk-$*) ONCEMQ_LONG=1 $(CLIENT_TEST) ./clients/interop -run=TestLayer
