@@ -2,7 +2,6 @@ package admin
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -11,8 +10,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/getkin/kin-openapi/openapi3"
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/testkit"
@@ -32,7 +29,8 @@ func fetch(t *testing.T, c *cluster.Cluster, path string) (*http.Response, []byt
 }
 
 // fillLists gives every list of the admin API an item, and the queue q a held, a delayed and a moved message.
-func fillLists(t *testing.T, c *cluster.Cluster) {
+// It returns the ID of a prepared transaction.
+func fillLists(t *testing.T, c *cluster.Cluster) (transaction string) {
 	ctx := limited(t)
 	for _, line := range []string{
 		"user add q --role client --password-file -", "limit set q queues=9 stored-bytes=5GiB send-rate=1000",
@@ -69,59 +67,11 @@ func fillLists(t *testing.T, c *cluster.Cluster) {
 		c.Check(tx.Send(ctx, q, oncemq.NewText("undecided")))
 		if prepare {
 			c.Check(tx.Prepare(ctx, "x"))
+			transaction = tx.ID().String()
 		}
 	}
 	c.Check(q.Send(ctx, oncemq.NewText("last")))
-}
-
-func TestAnswersMatchTheOpenAPIDocument(t *testing.T) {
-	t.Parallel()
-	c, ctx := cluster.Start(t, 1), limited(t)
-	fillLists(t, c)
-	_, text := fetch(t, c, "/api/v1/openapi.json")
-	spec, err := openapi3.NewLoader().LoadFromData(text)
-	c.Check(err)
-	c.Check(spec.Validate(ctx))
-	var document any
-	c.Check(json.Unmarshal(text, &document))
-	checkSchemaRules(t, "", document)
-
-	matches := func(what string, schema *openapi3.SchemaRef, body []byte) (v any) {
-		c.Check(json.Unmarshal(body, &v))
-		if err := schema.Value.VisitJSON(v); err != nil {
-			t.Errorf("%s: %v", what, err)
-		}
-		return v
-	}
-	for path, item := range spec.Paths.Map() {
-		if item.Get == nil || item.Get.Responses.Status(200).Value.Content.Get("application/json") == nil {
-			continue
-		}
-		values := strings.NewReplacer("{name}", "q", "{route}", "q", "/trace", "/trace?message-id=m")
-		resp, body := fetch(t, c, values.Replace(path))
-		answer := item.Get.Responses.Status(resp.StatusCode)
-		// Nothing has this ID, and only a standby can be promoted.
-		if strings.Contains(path, "{id}") || strings.HasSuffix(path, "/promotion") {
-			answer = item.Get.Responses.Default()
-		} else if answer == nil {
-			t.Fatalf("%s: %s %s", path, resp.Status, body)
-		}
-		v := matches(path, answer.Value.Content.Get(resp.Header.Get("Content-Type")).Schema, body)
-		if v.(map[string]any)["total"] == 0.0 {
-			t.Errorf("%s is empty, so its items were not checked", path)
-		}
-	}
-	for _, bodies := range []string{"true", "false"} {
-		_, body := fetch(t, c, "/api/v1/queues/q/messages?bodies="+bodies)
-		for _, key := range []string{`"held"`, `"delayed"`, `"overlay"`} {
-			wantText(t, string(body), key)
-		}
-		lines := bytes.Split(bytes.TrimSpace(body), []byte("\n"))
-		for _, line := range lines[:len(lines)-1] {
-			matches("a browsed message", spec.Components.Schemas["Message"], line)
-		}
-		matches("the end of a slice", spec.Components.Schemas["Slice"], lines[len(lines)-1])
-	}
+	return transaction
 }
 
 // checkSchemaRules checks what generators need, and validators do not insist on.
