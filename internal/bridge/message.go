@@ -96,9 +96,10 @@ func (t *translator) read(d *client.Delivery) *crossing {
 	path := forward.EntriesOf(x.sections.MessageAnnotations).Get(forward.PathAnnotation).Name()
 	returns := bytes.Contains(path, []byte(target.place))
 	x.echo = returns && t.r.b.cfg.From.Topic
+	revisits := returns || bytes.Contains(path, []byte(source.place))
 	switch {
 	case x.echo && target.oncemq: // it uses up its number
-	case returns || bytes.Contains(path, []byte(source.place)) || bytes.Count(path, []byte(",")) >= maxHops-1:
+	case revisits && !t.movesAQueue(), bytes.Count(path, []byte(",")) >= maxHops-1:
 		x.dead = &amqp.Error{Condition: amqp.ErrCondNotAllowed, Description: "the message is in a loop of bridges"}
 	case !source.oncemq:
 		x.id = t.identify(&x.sections)
@@ -107,6 +108,14 @@ func (t *translator) read(d *client.Delivery) *crossing {
 		x.id = fmt.Appendf(nil, "%s/%x/%x", t.r.b.cfg.ClaimName, t.r.b.cfg.Generation, d.Tag()[:identityBytes])
 	}
 	return x
+}
+
+// movesAQueue reports whether the bridge takes over a queue of another OncemQ cluster, as in a split. Its messages may
+// return to where they have been, so that a split can be undone. It makes no copies, and maxHops still ends a loop.
+func (t *translator) movesAQueue() bool {
+	cfg := &t.r.b.cfg
+	fromOtherCluster := t.r.peers[Source].oncemq && !cfg.From.Local()
+	return cfg.SkipRoutes && fromOtherCluster && !cfg.From.Topic && !cfg.To.Topic
 }
 
 // parse finds the sections of a delivery, which may be a core message from Artemis.

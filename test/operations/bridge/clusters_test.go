@@ -59,6 +59,7 @@ func TestBridgeBetweenClusters(t *testing.T) {
 		"an absent or full target holds":       absentOrFullTargetHolds,
 		"a refused message is a dead letter":   refusedMessageIsDeadLetter,
 		"loops come to rest":                   loopsComeToRest,
+		"a moved queue can move back":          movedQueueMovesBack,
 		"until-empty ends a migration":         untilEmptyEnds,
 		"a remote topic is read, and released": remoteTopicIsRead,
 		"mistakes are explained":               mistakesAreExplained,
@@ -124,6 +125,27 @@ func refusedMessageIsDeadLetter(t *testing.T, here, there *site) {
 	if why := fmt.Sprint(dead.Annotations); numberOf(dead.Data) != 99 ||
 		!strings.Contains(why, "bridge picky: a message of") {
 		t.Errorf("dead letter %d: %s", numberOf(dead.Data), why)
+	}
+}
+
+func movedQueueMovesBack(t *testing.T, here, there *site) {
+	here.cli("queue create moved")
+	there.cli("queue create moved")
+	here.fill("moved", 0, 5, 8)
+	there.cli("bridge add moved --skip-routes --to moved --from " + here.url("moved"))
+	here.awaitDepth("moved", 0)
+	there.cli("bridge pause moved")
+	here.cli("bridge add moved --skip-routes --to moved --from " + there.url("moved"))
+	there.awaitDepth("moved", 0)
+	if back := here.depth("moved"); back != 5 {
+		t.Fatalf("%d of 5 messages are back", back)
+	}
+	here.takeInOrder("moved", 0, 5)
+
+	there.cli("bridge resume moved")
+	here.fill("moved", 0, 1, 8)
+	if why := fmt.Sprint(here.take("DLQ.moved", 1)[0].Annotations); !strings.Contains(why, "loop of bridges") {
+		t.Error(why)
 	}
 }
 

@@ -9,84 +9,118 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 	"github.com/oncemq/oncemq/test/harness/manual"
 )
 
 const splitGuide = "docs/operations/split.md"
 
-// Both queues have a backlog, the shop keeps sending, and a node of each cluster is killed while the bridges run.
+// Both queues have a backlog, and a node of each cluster is killed while the bridges run. The shop and the worker stop
+// only where the guide says so. The long form then undoes the split.
 func TestSplitGuideMovesEachMessageOnceAndInOrder(t *testing.T) {
 	enter(t)
 	steps := must(manual.Read(root, splitGuide)).In("sh")
-	t.Log(sh(t, strings.Join([]string{
+	move := []string{
+		steps[1].Code,
+		"programs stop-worker",
+		steps[2].Code,
+		"programs move-worker",
+		"kill -9 ${pid[1]} ${pid[6]}; wait ${pid[1]} ${pid[6]} || true; start 1; start 6",
+		"programs stop-shop",
+		steps[3].Code,
+		"programs move-shop",
+		steps[4].Code,
+		`no_bridge() { names=$(oncemq bridge ls -o name $new) && test -z "$names"; }; eventually no_bridge`,
+		`left=$(oncemq queue ls -o name $old); test -z "$left"`,
+	}
+	script := append([]string{
 		guide(threeNodes),
 		`coproc "$TEST_BINARY" split`,
 		`programs() { echo "$1" >&${COPROC[1]}; read -u ${COPROC[0]}; }`,
 		"programs start",
 		steps[0].Code,
-		steps[1].Code,
-		"programs move-worker",
-		"kill -9 ${pid[1]} ${pid[6]}; wait ${pid[1]} ${pid[6]} || true; start 1; start 6",
-		"programs stop-shop",
-		steps[2].Code,
-		"programs move-shop",
-		steps[3].Code,
-		"programs verify",
-		`no_bridge() { names=$(oncemq bridge ls -o name $new) && test -z "$names"; }; eventually no_bridge`,
-		"says '^exit 0' oncemq queue ls -o name -c mq2.yaml",
-	}, "\n")))
+	}, move...)
+	if testkit.Long() {
+		script = append(script,
+			"for n in 1 2 3; do echo 'bridge-secrets: bridges' >> mq$n.yaml; oncemq config reload -c mq$n.yaml; done",
+			steps[5].Code)
+		script = append(script, move...)
+	}
+	t.Log(sh(t, strings.Join(append(script, "programs verify"), "\n")))
 }
 
 // splitPrograms are the shop and the worker of split.md. They carry out and answer each line of standard input.
 func splitPrograms() {
-	const oldCluster, newCluster, batch = "amqps://127.0.0.1,127.0.0.2,127.0.0.3", "amqps://127.0.0.6", 20
-	var sent int64
-	var stopShop func()
-	startShop := func(urls string) {
-		c, s := tutorialSession("shop", urls)
+	const batch = 20
+	here, there := "amqps://127.0.0.1,127.0.0.2,127.0.0.3", "amqps://127.0.0.6"
+	var sent, handled atomic.Int64
+	var stopShop, stopWorker func()
+	startShop := func() {
+		c, s := tutorialSession("shop", here)
 		orders := must(s.Sender(ctx, "orders"))
-		send := func() {
-			check(orders.Send(ctx, &oncemq.Message{Value: sent}))
-			sent++
-		}
-		for range 3 * batch {
-			send()
-		}
-		running, stop := context.WithCancel(ctx)
-		closed := make(chan error)
-		go func() {
-			for running.Err() == nil {
-				send()
-				cluster.Hold(50 * time.Millisecond)
+		stopShop = keepRunning(c, 4*batch, 50*time.Millisecond, func() {
+			check(orders.Send(ctx, &oncemq.Message{Value: sent.Load()}))
+			sent.Add(1)
+		})
+	}
+	startWorker := func(atOnce int64) {
+		c, s := tutorialSession("billing", here)
+		in := must(s.NewReceiver(ctx, "orders", &oncemq.ReceiverOptions{Prefetch: 1})) // so a rollback keeps the order
+		out := must(s.Sender(ctx, "receipts"))
+		stopWorker = keepRunning(c, atOnce, 200*time.Millisecond, func() { // slower than the shop, to keep a backlog
+			if handled.Load() < sent.Load() {
+				writeReceipt(s, in, out)
+				handled.Add(1)
 			}
-			closed <- c.Close(ctx)
-		}()
-		stopShop = func() {
-			stop()
-			check(<-closed)
-		}
+		})
 	}
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); fmt.Println() {
 		switch lines.Text() {
 		case "start":
-			startShop(oldCluster)
-			writeReceipts(oldCluster, batch)
+			startShop()
+			startWorker(batch)
+		case "stop-worker":
+			stopWorker()
 		case "move-worker":
-			writeReceipts(newCluster, batch)
+			here, there = there, here
+			startWorker(batch)
 		case "stop-shop":
 			stopShop()
 		case "move-shop":
-			startShop(newCluster)
+			startShop()
 		case "verify":
 			stopShop()
-			writeReceipts(newCluster, sent-2*batch)
-			wantOnlyReceipts(newCluster, sent)
+			stopWorker()
+			startWorker(sent.Load() - handled.Load())
+			stopWorker()
+			wantOnlyReceipts(here, sent.Load())
 		}
+	}
+}
+
+// keepRunning takes some steps at once, and then one after each pause. stop also closes the client.
+func keepRunning(c *oncemq.Client, atOnce int64, pause time.Duration, step func()) (stop func()) {
+	for range atOnce {
+		step()
+	}
+	running, cancel := context.WithCancel(ctx)
+	closed := make(chan error)
+	go func() {
+		for running.Err() == nil {
+			step()
+			cluster.Hold(pause)
+		}
+		closed <- c.Close(ctx)
+	}()
+	return func() {
+		cancel()
+		check(<-closed)
 	}
 }
 
@@ -97,17 +131,18 @@ func tutorialSession(user, urls string) (*oncemq.Client, *oncemq.Session) {
 	return c, must(c.OpenSession(ctx, nil))
 }
 
-// writeReceipts turns count orders into receipts, in one transaction.
-func writeReceipts(urls string, count int64) {
-	c, s := tutorialSession("billing", urls)
-	in, out := must(s.NewReceiver(ctx, "orders", nil)), must(s.Sender(ctx, "receipts"))
-	tx := must(s.Begin(ctx))
-	for range count {
+// writeReceipt turns the next order into a receipt. An order whose transaction is rolled back comes again.
+func writeReceipt(s *oncemq.Session, in *oncemq.Receiver, out *oncemq.Sender) {
+	for {
 		d := must(in.Receive(ctx))
-		check(errors.Join(tx.Accept(d), tx.Send(ctx, out, &oncemq.Message{Value: d.Message.Value})))
+		err := s.InTx(ctx, func(tx *oncemq.Tx) error {
+			return errors.Join(tx.Accept(d), tx.Send(ctx, out, &oncemq.Message{Value: d.Message.Value}))
+		})
+		if !errors.Is(err, oncemq.ErrRolledBack) {
+			check(err)
+			return
+		}
 	}
-	check(tx.Commit(ctx))
-	check(c.Close(ctx))
 }
 
 // wantOnlyReceipts expects the receipts numbered from 0 to count-1, in order, and no other message.
