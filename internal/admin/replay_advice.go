@@ -15,7 +15,7 @@ import (
 // Advise replaces the Notes and Warnings of the last report of a dry run. q is its request for the history of source,
 // and times are written in zone. A command calls it too, because older nodes give no advice.
 func (r *ReplayReport) Advise(ctx context.Context, from Source, source string, q *ReplayRequest, zone *time.Location) {
-	show := func(t time.Time) string { return t.In(zone).Format(time.DateTime + " -07:00") }
+	show := func(t time.Time) string { return t.In(zone).Format(time.DateTime + "-07:00") }
 	r.Notes, r.Warnings = nil, nil
 	switch {
 	case r.State == ReplayComplete:
