@@ -65,9 +65,15 @@ func TestReplayThroughAnInbox(t *testing.T) {
 	})
 	play("put_off_go", restoreWhatWasPutOff, putOffInGo)
 	play("put_off_python", restoreWhatWasPutOff, putOffInPython)
+	play("recipe_bad_release", afterABadRelease(false), nil)
 	if !testkit.Long() {
 		return
 	}
+	play("recipe_bad_release_in_order", afterABadRelease(true), nil)
+	play("recipe_restore", afterARestore(false), nil)
+	play("recipe_restore_in_order", afterARestore(true), nil)
+	play("recipe_put_off_go", redoInAnotherQueue, putOffInGo)
+	play("recipe_put_off_python", redoInAnotherQueue, putOffInPython)
 	tree := oldversions.Tree(t, beforeReplays)
 	play("restore_python", restoreAndRedo, bookInPython())
 	play("restore_released_python", restoreAndRedo, bookInPython("PYTHONPATH="+tree+"/python"))

@@ -35,12 +35,60 @@ type putOff struct {
 	runs   int
 }
 
-func restoreWhatWasPutOff(b *books, w worker) {
+func newPutOff(b *books) *putOff {
 	p := &putOff{books: b, outbox: &oncesql.Outbox{DB: b.db}}
 	check(p.outbox.CreateTable(b.ctx))
 	must(b.db.Exec("CREATE TABLE plan AS SELECT 0 AS rounds"))
 	b.run("queue create "+b.name, "")
 	b.run("policy set "+b.name+".retry default-ttl=1ms expiry-address="+b.name, "")
+	return p
+}
+
+// redoInAnotherQueue follows "Keep a group's order" of history.md, for the ways that it allows. The last round waits
+// in the queue all the time, so a job needs no step of its own.
+func redoInAnotherQueue(b *books, w worker) {
+	p, redo := newPutOff(b), b.name+".redo"
+	check((&oncesql.Inbox{DB: b.db, Consumer: "put-off"}).CreateTable(b.ctx))
+	b.run("queue create "+redo, "")
+	b.run("queue create "+b.name+".held", "")
+	defer b.relay(p.outbox)()
+	defer w(b, b.name)()
+	defer w(b, redo)()
+	for _, c := range []struct {
+		way                        string
+		before, after, times, dead int // the rounds before and after the restore, the bookings, the dead letters
+	}{
+		{"outbox", 2, 0, 1, 0},
+		{"outbox", 2, 2, 1, 0},
+		{"outbox", 2, 3, 1, 0},
+		{"outbox rebuilt", 2, 1, 1, 0},
+		{"outbox own", 2, 1, 1, 1},
+		{"record", 2, 0, 1, 0},
+		{"record", 2, 2, 1, 0},
+		{"outbox job", 36, 36, 37, 0},
+		{"outbox job own", 36, 36, 37, 0},
+	} {
+		b.run(fmt.Sprintf("route add hold --from %s --to %[1]s.held --selector round=%d", b.name, c.before), "")
+		p.n++
+		p.restore(c.before)
+		p.pay(c.way)
+		b.run("route rm hold", "")
+		b.run("queue pause "+b.name, "")
+		b.run(fmt.Sprintf("msg move %s.held %[1]s", b.name), "^1 ")
+
+		p.restore(c.after)
+		b.run(fmt.Sprintf("msg replay %s --same-work --selector n=%d --to %s", b.name, p.n, redo), "")
+		b.Nodes[0].AwaitDepth(redo, 0)
+		b.run("queue resume "+b.name, "")
+		p.want(fmt.Sprint(c), c.times, c.dead)
+	}
+	if dead := b.depth("DLQ." + redo); dead > 0 {
+		b.t.Errorf("%d copies are dead letters", dead)
+	}
+}
+
+func restoreWhatWasPutOff(b *books, w worker) {
+	p := newPutOff(b)
 	defer b.relay(p.outbox)()
 	defer w(b, b.name)()
 	ways := []string{"outbox", "before retry"}
@@ -254,7 +302,7 @@ func putOffInGo(b *books, queue string) func() {
 		var rounds int64
 		check(b.db.QueryRow("SELECT rounds FROM plan").Scan(&rounds))
 		way, due := d.Message.Properties["way"].(string), d.Message.Properties["round"].(int64) >= rounds
-		next := nextRound(*d.Message, queue, way)
+		next := nextRound(*d.Message, b.name, way)
 		send := func() error { return tx.Send(ctx, must(tx.Session().Sender(ctx, next.To)), next) }
 		work := func(ctx context.Context, db *sql.Tx) error {
 			switch {

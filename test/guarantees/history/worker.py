@@ -48,9 +48,10 @@ def next_round(message: oncemq.Message, way: str) -> tuple[str, oncemq.Message]:
     later.properties = {"n": message.body, "way": way, "round": number}
     if "own" in way:
         later.duplicate_id = f"payment-{message.body}-{number}"
+    home = queue.removesuffix(".redo")
     if "retry" in way:
-        return queue + ".retry", later
-    return queue, replace(later, delay=0.001 if number == 1 else None)
+        return home + ".retry", later
+    return home, replace(later, delay=0.001 if number == 1 else None)
 
 
 def roll_back_once(message: oncemq.Message, way: str) -> None:
