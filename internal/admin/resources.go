@@ -1,7 +1,9 @@
 package admin
 
 import (
+	"encoding/json"
 	"net/http"
+	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
@@ -30,6 +32,13 @@ type Resources struct {
 // EncodeResources returns a node's response to another node's [Config.PeerActivity] for [ResourcesList].
 func EncodeResources(own Resources) []byte { return encode(activity{Resources: []Resources{own}}) }
 
+// DecodeResources reads what EncodeResources has written. The response of an old release gives no item.
+func DecodeResources(text []byte) ([]Resources, error) {
+	var x activity
+	err := json.Unmarshal(text, &x)
+	return x.Resources, err
+}
+
 // listResources does not ask members that are known to be down, because a frozen one would delay every answer.
 func (a *api) listResources(w http.ResponseWriter, r *http.Request) {
 	own, down := a.Node.Status(), []Unreachable{}
@@ -53,4 +62,20 @@ func (a *api) listResources(w http.ResponseWriter, r *http.Request) {
 		all = append(all, x.Resources...)
 	}
 	writePageWith(w, r, ResourcesList, "node", all, object{"unreachable": append(missing, down...)})
+}
+
+// IsDrained reports whether one of the answers says that a node is drained.
+func IsDrained(answers []Resources, node uint64) bool {
+	return slices.ContainsFunc(answers, func(r Resources) bool { return r.Node == node && r.Drained })
+}
+
+// OpenVoters returns the IDs of the voters that are up and not drained. One that has given no answer counts as open,
+// because old releases give none.
+func (c *Cluster) OpenVoters(answers []Resources) (open []uint64) {
+	for i := range c.Members {
+		if m := &c.Members[i]; m.Up && m.Role == "voter" && !IsDrained(answers, m.Node) {
+			open = append(open, m.Node)
+		}
+	}
+	return open
 }

@@ -84,7 +84,8 @@ func callAPI(c *cobra.Command, method, path string, body, answer any) error {
 func (c *call) writeMembers(out io.Writer, cl *admin.Cluster, resources []admin.Resources, columns string) error {
 	rows := viaJSON[[]object](cl.Members)
 	for i := range rows {
-		rows[i]["state"], rows[i]["clients"] = stateOf(&cl.Members[i], cl.Leader), clientsOf(&cl.Members[i])
+		rows[i]["state"] = stateOf(&cl.Members[i], cl.Leader, resources)
+		rows[i]["clients"] = clientsOf(&cl.Members[i])
 		rows[i]["lag"] = lagText(cl.Members[i].Lag)
 		for _, r := range resources {
 			if r.Node == cl.Members[i].Node {
@@ -161,13 +162,16 @@ func clusterStatus(c *call) error {
 }
 
 // stateOf returns a member's entry in the column STATE.
-func stateOf(m *admin.Member, leader uint64) string {
+func stateOf(m *admin.Member, leader uint64, resources []admin.Resources) string {
 	s := "down"
 	switch {
 	case m.Up && m.Node == leader:
 		s = "leads"
 	case m.Up:
 		s = "up"
+	}
+	if admin.IsDrained(resources, m.Node) {
+		s += ", drained"
 	}
 	if m.Leaving {
 		s += ", leaving"
@@ -332,6 +336,10 @@ func awaitQuorum(c *cobra.Command, timeout time.Duration) error {
 		err := callAPI(c, http.MethodGet, "/api/v1/node/quorum", nil, &q)
 		switch {
 		case err == nil && q.MayStop:
+			if up, open := otherVoters(c); up && !open {
+				c.PrintErrln(`warning: the other voters are drained, so none would take clients; ` +
+					`run "oncemq cluster undrain" on them`)
+			}
 			return printResult(c, q, "%s", q.Why)
 		case err != nil && admin.StatusOf(err) != http.StatusServiceUnavailable:
 			return err
@@ -356,7 +364,7 @@ func drainCommand() *cobra.Command {
 once no client is left.
 
 A drained node reports not ready and refuses clients until "cluster undrain" or a restart. It
-still votes and replicates the log.`,
+still votes and replicates the log. If all voters are drained, one of them leads.`,
 		RunE: func(c *cobra.Command, _ []string) error { return drain(c, over, timeout) },
 	}
 	c.Flags().DurationVar(&over, "over", 10*time.Second, "period over which to close the connections")
@@ -393,18 +401,25 @@ func awaitDrained(c *cobra.Command, over, timeout time.Duration) (s admin.NodeSe
 	return s, err
 }
 
-// onlyCandidate reports whether no other voter is up, so that leadership cannot move.
+// onlyCandidate reports whether leadership has nowhere to go, because the other voters are down or drained.
 func onlyCandidate(c *cobra.Command) bool {
+	_, open := otherVoters(c)
+	return !open
+}
+
+// otherVoters reports whether another voter is up, and whether one is also open to clients. In doubt, both are true.
+func otherVoters(c *cobra.Command) (up, open bool) {
 	var cl admin.Cluster
-	if callAPI(c, http.MethodGet, "/api/v1/cluster", nil, &cl) != nil {
-		return false
+	if callAPI(c, http.MethodGet, admin.Path("cluster"), nil, &cl) != nil {
+		return true, true
 	}
-	for i := range cl.Members {
-		if m := &cl.Members[i]; m.Node != cl.Node && m.Role == "voter" && m.Up {
-			return false
-		}
-	}
-	return true
+	var answer struct{ Resources []admin.Resources }
+	path := admin.Path("cluster", admin.ResourcesList) + "?standbys=false"
+	_ = callAPI(c, http.MethodGet, path, nil, &answer) // an old node lacks the route
+	isOther := func(node uint64) bool { return node != cl.Node }
+	up = slices.ContainsFunc(cl.OpenVoters(nil), isOther)
+	open = slices.ContainsFunc(cl.OpenVoters(answer.Resources), isOther)
+	return up, open
 }
 
 func undrainCommand() *cobra.Command {

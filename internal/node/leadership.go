@@ -4,10 +4,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/transport/throttle"
+)
+
+const (
+	// handOverEvery is how often a drained node checks whether it has become the leader.
+	handOverEvery = time.Second
+	// maxHandOverPause limits the pause between two of its attempts to hand over.
+	maxHandOverPause = 10 * time.Minute
+	// drainedTimeout limits its wait for the others to say whether they are drained too.
+	drainedTimeout = 3 * time.Second
 )
 
 // leadership implements admin.Leadership.
@@ -41,4 +52,48 @@ func (n *Node) handOver(ctx context.Context) {
 	if err := n.replica.StepDown(ctx); err != nil {
 		n.opts.Logger.Debug("leadership was not transferred", "event", "raft.handover", "error", err)
 	}
+}
+
+// avoidLeading hands leadership over whenever this drained node has it and some voter is open to clients, until ctx
+// ends. The pause after each attempt doubles, because a voter with a fault, such as a full disk, hands it back.
+func (n *Node) avoidLeading(ctx context.Context) {
+	pause := handOverEvery
+	for throttle.Pause(ctx, handOverEvery) {
+		if !n.leads() {
+			continue
+		}
+		switch open := n.openVoters(ctx); len(open) {
+		case 0:
+			continue
+		case 1:
+			_ = n.replica.Transfer(ctx, command.NodeID(open[0])) // the next round repeats a failed attempt
+		default:
+			n.handOver(ctx)
+		}
+		throttle.Pause(ctx, pause)
+		pause = min(2*pause, maxHandOverPause)
+	}
+}
+
+// openVoters asks the other voters whether they are drained, and returns those that are not. It leaves out those
+// that do not answer in time.
+func (n *Node) openVoters(ctx context.Context) (open []uint64) {
+	ctx, cancel := context.WithTimeout(ctx, drainedTimeout)
+	defer cancel()
+	cluster, err := (&members{node: n}).Cluster(ctx)
+	if err != nil {
+		return nil
+	}
+	for _, voter := range cluster.OpenVoters(nil) {
+		if voter == cluster.Node {
+			continue
+		}
+		// An old release refuses the question, and then counts as open.
+		text, _ := n.replica.AskActivity(ctx, voter, admin.ResourcesList)
+		answers, _ := admin.DecodeResources(text)
+		if ctx.Err() == nil && !admin.IsDrained(answers, voter) {
+			open = append(open, voter)
+		}
+	}
+	return open
 }

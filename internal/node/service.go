@@ -20,9 +20,6 @@ type service struct {
 	tasks  sync.WaitGroup // counts the running tasks
 }
 
-// handOverEvery is how often a drained node checks whether it has become the leader.
-const handOverEvery = time.Second
-
 func (s *service) drained() bool { return s.node.server.Drained() }
 
 // Service implements admin.Service.
@@ -60,7 +57,7 @@ func (s *service) end() {
 }
 
 // Drain implements admin.Service. It moves leadership before the clients, so that they find a leader as soon as
-// they reconnect. While the node is drained, it gives up leadership whenever it wins an election.
+// they reconnect.
 func (s *service) Drain(over time.Duration) admin.NodeService {
 	if !s.drained() {
 		s.node.opts.Logger.Info("the node is drained", "event", "node.service", "node", s.node.opts.Config.Node, "over", over)
@@ -73,16 +70,7 @@ func (s *service) Drain(over time.Duration) admin.NodeService {
 		}
 		s.node.opts.Logger.Info("the node has no clients left", "event", "node.service", "node",
 			s.node.opts.Config.Node)
-		tick := time.NewTicker(handOverEvery)
-		defer tick.Stop()
-		for {
-			select {
-			case <-tick.C:
-				s.node.handOver(ctx)
-			case <-ctx.Done():
-				return
-			}
-		}
+		s.node.avoidLeading(ctx)
 	})
 	return s.Service()
 }

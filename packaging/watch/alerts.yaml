@@ -27,6 +27,16 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Two nodes cannot reach each other."}
+      - alert: OncemqNodeDrained
+        expr: oncemq_ready{check="service"} == 0 unless ignoring (check) oncemq_standby == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} is drained, and takes no clients. Run oncemq cluster undrain on it."}
+      - alert: OncemqClusterDrained
+        expr: max by (job, namespace, service) (oncemq_ready{check="service"} unless ignoring (check) oncemq_standby == 1) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "All running nodes are drained, so none takes clients. Run oncemq cluster undrain on them."}
       - alert: OncemqNodeSlow
         expr: oncemq_node_slow == 1
         for: 1m

@@ -7,6 +7,10 @@ tests:
       - {series: 'oncemq_raft_has_leader{job="oncemq"}', values: 1x59 0x30}
       - {series: 'oncemq_raft_peer_up', values: 1x59 0x30}
       - {series: 'oncemq_raft_leader_changes_total', values: 1x59 2+1x30}
+      - {series: 'oncemq_ready{check="service", instance="a"}', values: 1x59 0x30}
+      - {series: 'oncemq_ready{check="service", instance="b"}', values: 1x19 0x9 1x29 0x30}
+      - {series: 'oncemq_ready{check="service", service="dr"}', values: 0x90}
+      - {series: 'oncemq_standby{service="dr"}', values: 1x90}
       - {series: 'oncemq_node_slow', values: 0x59 1x30}
       - {series: 'oncemq_clock_skew_seconds', values: 0x59 -60x30}
       - {series: 'oncemq_standby_lag_seconds', values: 1x59 30+60x30}
@@ -31,6 +35,7 @@ tests:
       - {series: 'oncemq_history_dropped_total{cause="disk"}', values: 7x69 9x20}
       - {series: 'oncemq_backup_age_seconds', values: 90000+60x90}
     promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 29m, exp_samples: []} # one node has a short drain
       - {expr: ALERTS, eval_time: 55m, exp_samples: []}
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 85m
@@ -39,6 +44,8 @@ tests:
           - {labels: '{alertname="OncemqNodeDown"}', value: 1}
           - {labels: '{alertname="OncemqNoLeader"}', value: 1}
           - {labels: '{alertname="OncemqPeerDown"}', value: 1}
+          - {labels: '{alertname="OncemqNodeDrained"}', value: 2}
+          - {labels: '{alertname="OncemqClusterDrained"}', value: 1}
           - {labels: '{alertname="OncemqNodeSlow"}', value: 1}
           - {labels: '{alertname="OncemqClockWrong"}', value: 1}
           - {labels: '{alertname="OncemqStandbyBehind"}', value: 1}

@@ -94,7 +94,7 @@ func checkCluster(ctx context.Context, from admin.Source, _ admin.Check) (admin.
 	if err != nil {
 		return admin.Finding{}, err
 	}
-	note, err := confirmUp(ctx, from, &cluster, false)
+	answers, note, err := confirmUp(ctx, from, &cluster, false)
 	members, voting := len(cluster.Members), 0
 	for _, m := range cluster.Members {
 		if m.Role == admin.RoleStandby {
@@ -107,33 +107,58 @@ func checkCluster(ctx context.Context, from admin.Source, _ admin.Check) (admin.
 	if cluster.Forming != "" {
 		return finding(true, measured, "%s", cluster.Forming), err
 	}
+	tooFew := tooManyDrained(&cluster, answers)
+	if tooFew != "" {
+		note += "; " + tooFew
+	}
 	if err == nil && voting > members/2 {
 		note += suspensionNote(ctx, from)
 	}
-	return finding(voting < max(members, 1), measured,
+	return finding(voting < max(members, 1) || tooFew != "", measured,
 		"%d of %d members are up and voting, node %d leads%s", voting, members, cluster.Leader, note), err
 }
 
+const undrainAdvice = `run "oncemq cluster undrain" on the drained nodes`
+
+// tooManyDrained returns a sentence if drains leave fewer than two voters for clients, and otherwise "".
+func tooManyDrained(cluster *admin.Cluster, answers []admin.Resources) string {
+	switch open := cluster.OpenVoters(answers); {
+	case len(open) > 1 || len(open) == len(cluster.OpenVoters(nil)):
+		return ""
+	case len(open) == 1:
+		return fmt.Sprintf("only node %d takes clients: %s", open[0], undrainAdvice)
+	default:
+		return "no node takes clients: " + undrainAdvice
+	}
+}
+
 // confirmUp asks either the standbys or the other members, and clears Up for each that does not say that it has caught
-// up. The note names those. The log calls a member up while it fetches a snapshot, and for some seconds after it hangs.
-func confirmUp(ctx context.Context, from admin.Source, cluster *admin.Cluster, standbys bool) (note string, err error) {
+// up. The log calls a member up while it fetches a snapshot, and for some seconds after it hangs. The note names those
+// members, and the drained ones.
+func confirmUp(
+	ctx context.Context, from admin.Source, cluster *admin.Cluster, standbys bool,
+) (answers []admin.Resources, note string, err error) {
 	if !command.MembersReportResources.In(cluster.Level) || cluster.Forming != "" {
-		return "", nil // some members may be unable to answer
+		return nil, "", nil // some members may be unable to answer
 	}
 	path := admin.Path("cluster", admin.ResourcesList)
 	if !standbys {
 		path += "?standbys=false"
 	}
-	answers, err := get[struct{ Resources []admin.Resources }](ctx, from, path)
+	all, err := get[struct{ Resources []admin.Resources }](ctx, from, path)
 	for i := range cluster.Members {
 		m := &cluster.Members[i]
 		caughtUp := func(r admin.Resources) bool { return r.Node == m.Node && !r.Behind }
-		if m.Up && (m.Role == admin.RoleStandby) == standbys && !slices.ContainsFunc(answers.Resources, caughtUp) {
+		switch {
+		case !m.Up || (m.Role == admin.RoleStandby) != standbys:
+		case !slices.ContainsFunc(all.Resources, caughtUp):
 			m.Up = false
 			note += fmt.Sprintf("; node %d is still catching up, or does not answer", m.Node)
+		case admin.IsDrained(all.Resources, m.Node):
+			note += fmt.Sprintf("; node %d is drained", m.Node)
 		}
 	}
-	return note, err
+	return all.Resources, note, err
 }
 
 // checkStandby is also critical if there is no standby.
@@ -142,15 +167,19 @@ func checkStandby(ctx context.Context, from admin.Source, _ admin.Check) (admin.
 	if err != nil {
 		return admin.Finding{}, err
 	}
-	note, err := confirmUp(ctx, from, &cluster, true)
+	answers, note, err := confirmUp(ctx, from, &cluster, true)
 	standbys := 0
 	current := 0
+	drained := 0
 	worst := admin.Lag{}
 	for _, m := range cluster.Members {
 		if m.Role != admin.RoleStandby {
 			continue
 		}
 		standbys++
+		if admin.IsDrained(answers, m.Node) {
+			drained++
+		}
 		if m.Lag != nil {
 			worst = admin.Lag{Seconds: max(worst.Seconds, m.Lag.Seconds), Bytes: max(worst.Bytes, m.Lag.Bytes)}
 			if m.Up && !m.Lag.Unknown && m.Lag.Seconds < admin.StandbyLagLimit.Seconds() {
@@ -162,7 +191,10 @@ func checkStandby(ctx context.Context, from admin.Source, _ admin.Check) (admin.
 	if standbys == 0 {
 		return finding(true, measured, `the cluster has no standby; "oncemq cluster token --site" admits one`), err
 	}
-	return finding(current < standbys, measured,
+	if drained == standbys {
+		note += "; no standby would take clients: " + undrainAdvice
+	}
+	return finding(current < standbys || drained == standbys, measured,
 		"%d of %d standbys are up and current; the largest lag is %.1fs, %d bytes%s",
 		current, standbys, worst.Seconds, worst.Bytes, note), err
 }

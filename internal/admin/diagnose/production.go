@@ -28,6 +28,7 @@ type Production struct {
 type survey struct {
 	Production
 	cluster admin.Cluster
+	answers []admin.Resources
 	nodes   []surveyedNode
 	silent  []string // the names of the members that have reported no setup
 }
@@ -77,7 +78,7 @@ func (p Production) Check(ctx context.Context, from admin.Source) admin.Finding 
 }
 
 func (p Production) survey(cluster admin.Cluster, answers []admin.Resources) *survey {
-	s := &survey{Production: p, cluster: cluster}
+	s := &survey{Production: p, cluster: cluster, answers: answers}
 	for i := range cluster.Members {
 		m := &cluster.Members[i]
 		m.Name = cmp.Or(m.Name, fmt.Sprint("node ", m.Node))
@@ -140,6 +141,9 @@ func (s *survey) voters() (faults []string, otherwise string) {
 	}
 	if s.cluster.Forming != "" {
 		faults = append(faults, s.cluster.Forming)
+	}
+	if fault := tooManyDrained(&s.cluster, s.answers); fault != "" {
+		faults = append(faults, fault)
 	}
 	if voters < 3 {
 		faults = append(faults, "with fewer than three voters, the loss of one stops the cluster: add nodes")

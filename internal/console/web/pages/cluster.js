@@ -76,7 +76,7 @@ function member(n, status, drained, all, twoSites) {
       : muted(`Memory and disk are unknown: ${all.unreachable.find((u) => u.node === n.node)?.error ?? "no answer"}.`)),
     actions.some(Boolean) && h("footer", {}, actions),
   ], h("div", { class: "row" },
-    self && badge("this node"), self && drained && badge("drained", "warning"),
+    self && badge("this node"), (self ? drained : own?.drained) && badge("drained", "warning"),
     n.role === "standby" && badge("standby", "info"), n.leaving && badge("leaving", "warning"),
     leads && badge("leader", "info"), n.serving ? badge("up", "ok") : badge("down", "critical")));
 }

@@ -1,0 +1,60 @@
+package diagnose
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/admin"
+)
+
+// reporter is a Source that answers with a cluster's reports.
+type reporter struct {
+	admin.Source
+	reports *reports
+}
+
+func (r reporter) Call(_ context.Context, _, path string, _, answer any) error {
+	var body any = r.reports.Cluster
+	if strings.Contains(path, admin.ResourcesList) {
+		body = map[string]any{admin.ResourcesList: r.reports.nodes}
+	}
+	text, err := json.Marshal(body)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(text, answer)
+}
+
+func TestDrainsFailACheckIfItsStepWouldLeaveNoNodeForClients(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		members             string // v for a voter and s for a standby; a capital is drained
+		check, status, text string
+	}{
+		{"v", "cluster", admin.CheckOK, "1 of 1"},
+		{"V", "cluster", admin.CheckCritical, "no node takes clients"},
+		{"vVv", "cluster", admin.CheckOK, "node 2 is drained"},
+		{"VVvs", "cluster", admin.CheckCritical, "only node 3 takes clients"},
+		{"VVV", "cluster", admin.CheckCritical, "no node takes clients"},
+		{"VVVvv", "cluster", admin.CheckOK, "node 3 is drained"},
+		{"vS", "cluster", admin.CheckOK, "1 of 1"},
+		{"vS", "standby", admin.CheckCritical, "no standby would take clients"},
+		{"VSss", "standby", admin.CheckOK, "node 2 is drained"},
+	} {
+		r := &reports{Cluster: admin.Cluster{Level: goodReports().Level}}
+		for i, kind := range c.members {
+			m := admin.Member{Node: uint64(i + 1), Role: "voter", Up: true, Lag: &admin.Lag{}}
+			if kind == 's' || kind == 'S' {
+				m.Role = admin.RoleStandby
+			}
+			r.Members = append(r.Members, m)
+			r.nodes = append(r.nodes, admin.Resources{Node: m.Node, Drained: kind == 'V' || kind == 'S'})
+		}
+		f := Service{}.Check(t.Context(), reporter{reports: r}, admin.Check{Name: c.check})
+		if f.Status != c.status || !strings.Contains(f.Text, c.text) {
+			t.Errorf("check %s of %s: %+v; want %s, %q", c.check, c.members, f, c.status, c.text)
+		}
+	}
+}
