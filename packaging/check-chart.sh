@@ -51,6 +51,14 @@ lacks '^kind: Secret' "${everything[@]}"
 lacks 'runAsUser|fsGroup:' "${everything[@]}" --set uid=auto
 lacks '^kind: (Job|Role)' --set clusterSecret=a,adminSecret=b,tlsSecret=c
 
+has 'activeDeadlineSeconds: 72000' "${everything[@]}" --set backup.deadlineSeconds=null
+has 'activeDeadlineSeconds: 1000000' "${everything[@]}" --set-json backup.deadlineSeconds=1000000
+
+# The manual's values for production must let Prometheus reach the admin port.
+production=$(sed -n '/^zoneSpread:/,/^`/p' docs/operations/production.md | head -n -1 | render --values -)
+grep -A1 -F 'ports: [{port: admin}]' <<<"$production" | grep -F '"kubernetes.io/metadata.name":"monitoring"' >/dev/null ||
+  { echo "the values of production.md keep Prometheus out" >&2; exit 1; }
+
 refuses uid --set uid=0
 refuses mq-2 --set 'members={mq-0.a,mq-1.a,mq-20.a}'
 refuses clusterSecret --set 'members={far.b,mq-0.a@dr,mq-1.a@dr,mq-2.a@dr}'

@@ -59,6 +59,7 @@ service:
 networkPolicy:
   enabled: false
   # The peers that may reach the client port, and the admin port. Empty means the pods of this namespace.
+  # Prometheus needs the admin port.
   clients: []
   admins: []
   # The nodes of the other site, if members is set.
@@ -77,6 +78,8 @@ backup:
   schedule: ""
   claim: ""
   keep: 7
+  # A job fails after 20 hours, because one that hangs would keep all later ones from starting.
+  deadlineSeconds: 72000
   # Public age keys. With any, the backups are encrypted.
   recipients: []
 

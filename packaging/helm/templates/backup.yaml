@@ -9,6 +9,7 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 2
+      activeDeadlineSeconds: {{ .Values.backup.deadlineSeconds | default 72000 | int }}
       template:
         metadata: {labels: {{ include "oncemq.jobLabels" . }}}
         spec:
