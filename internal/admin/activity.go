@@ -128,6 +128,8 @@ func (a *api) activityOf(ctx context.Context, node uint64, key string) (x activi
 			return showEvents(node, a.Process.Events()), nil
 		case ResourcesList:
 			return activity{Resources: []Resources{a.Resources()}}, nil
+		case InspectionList:
+			return activity{Resources: []Resources{a.Inspect(ctx)}}, nil
 		}
 		all, err := a.Activity(ctx)
 		return showActivity(node, all, key), err
@@ -135,6 +137,9 @@ func (a *api) activityOf(ctx context.Context, node uint64, key string) (x activi
 	text, err := a.PeerActivity(ctx, node, key)
 	if err == nil {
 		err = json.Unmarshal(text, &x)
+	}
+	if err == nil && key == InspectionList && len(x.Resources) == 0 {
+		return a.activityOf(ctx, node, ResourcesList) // an older release answers an unknown list with nothing
 	}
 	if err == nil && key == ResourcesList && len(x.Resources) == 0 {
 		err = errors.New("it runs an older version, which does not report its memory and disk to other nodes")

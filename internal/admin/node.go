@@ -98,7 +98,8 @@ type Room struct {
 // Certificate describes a certificate that a node currently presents.
 type Certificate struct {
 	// For is "nodes" or "clients".
-	For     string    `json:"for"`
+	For string `json:"for"`
+	// Expires is the end of the certificate, or of a CA in its chain if that is sooner.
 	Expires time.Time `json:"expires"`
 }
 

@@ -18,6 +18,7 @@ var parameterDocs = map[string]string{
 	"selector": "only messages that match this JMS selector",
 	"bodies":   "false returns only positions and overlays, without the messages",
 	"standbys": "false leaves the standbys out",
+	"inspect":  "true makes each node read its files again, and report whether it would start",
 	"exclude":  "comma-separated names of checks to skip",
 	"removing": "true also changes a bridge that is being removed, so that it can reach its ends",
 	"force":    "true does not wait for the other broker, and may leave messages at both ends",

@@ -229,7 +229,7 @@ func clusterOperations() []operation {
 		op("listOpenTransactions", "GET /api/v1/cluster/transactions", "List the open transactions of all nodes' clients",
 			viewer, (*api).listClusterActivity, nil, clusterList{"transactions", OpenTransaction{}}, ""),
 		op("listClusterResources", "GET /api/v1/cluster/resources", "List each node's memory and disk",
-			viewer, (*api).listResources, nil, clusterList{ResourcesList, Resources{}}, "standbys"),
+			viewer, (*api).listResources, nil, clusterList{ResourcesList, Resources{}}, "standbys inspect"),
 		op("createJoinToken", "POST /api/v1/cluster/tokens", "Create a join token",
 			manager, (*api).createJoinToken, joinBody{}, JoinToken{}, ""),
 		op("removeMembers", "POST /api/v1/cluster/remove", "Remove members",

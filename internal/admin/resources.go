@@ -11,6 +11,9 @@ import (
 // ResourcesList is the name under which one node asks another for its [Resources].
 const ResourcesList = "resources"
 
+// InspectionList is as [ResourcesList], but also asks for an [Inspection].
+const InspectionList = "inspection"
+
 // Resources is one node's memory and disk.
 type Resources struct {
 	Node    uint64 `json:"node"`
@@ -22,11 +25,13 @@ type Resources struct {
 	Disk      string `json:"disk"`
 	DiskFree  uint64 `json:"disk_free_bytes"`
 	DiskTotal uint64 `json:"disk_total_bytes"`
-	// Drained reports that the node refuses clients, and Behind that it has no leader or lags.
+	// Drained reports that the node refuses clients, and Behind that it has no leader, lags, or cannot write.
 	Drained bool `json:"drained,omitempty"`
 	Behind  bool `json:"behind,omitempty"`
 	// Setup is nil for a node of an older release.
 	Setup *Setup `json:"setup,omitempty"`
+	// Inspection is nil unless the request asks for it, and for a node of an older release.
+	Inspection *Inspection `json:"inspection,omitempty"`
 }
 
 // EncodeResources returns a node's response to another node's [Config.PeerActivity] for [ResourcesList].
@@ -43,7 +48,11 @@ func DecodeResources(text []byte) ([]Resources, error) {
 func (a *api) listResources(w http.ResponseWriter, r *http.Request) {
 	own, down := a.Node.Status(), []Unreachable{}
 	known := own.Leader != 0 && own.Safety != "off" // otherwise Up is unreliable
-	parts, missing, err := a.askMembers(r.Context(), ResourcesList, func(m *state.MemberInfo) bool {
+	list := ResourcesList
+	if r.URL.Query().Get("inspect") == "true" {
+		list = InspectionList
+	}
+	parts, missing, err := a.askMembers(r.Context(), list, func(m *state.MemberInfo) bool {
 		if m.StandsBy() && r.URL.Query().Get("standbys") == "false" {
 			return false
 		}

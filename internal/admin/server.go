@@ -64,6 +64,8 @@ type Config struct {
 	Activity func(context.Context) (gateway.Activity, error)
 	// Resources measures this node's memory and disk.
 	Resources func() Resources
+	// Inspect is Resources with an [Inspection].
+	Inspect func(context.Context) Resources
 	// PeerActivity asks another member for one of its lists, as [EncodeActivity] encodes them.
 	PeerActivity func(ctx context.Context, node uint64, list string) ([]byte, error)
 	// Metrics serves a scrape. If only is not nil, it serves just the series of the queues that match.

@@ -1,5 +1,7 @@
 package admin
 
+import "time"
+
 // Setup is what "oncemq check production" needs to know of one node.
 type Setup struct {
 	// MachineMemory is the machine's memory, or the container's limit if that is lower. It is 0 if unknown.
@@ -17,4 +19,24 @@ type Setup struct {
 	// ClockAlarms and OtherAlarms together are the alarms of [Status].
 	ClockAlarms []string `json:"clock_alarms,omitempty"`
 	OtherAlarms []string `json:"other_alarms,omitempty"`
+}
+
+// Inspection is what a node finds when it reads its files again. That is too costly to be part of [Setup].
+type Inspection struct {
+	// StartFaults are the reasons why the node would not start again.
+	StartFaults []string `json:"start_faults,omitempty"`
+	// StartUnknown says why the node cannot tell that, if it cannot.
+	StartUnknown string `json:"start_unknown,omitempty"`
+	// DataInMemory reports that the data directory is on tmpfs or ramfs.
+	DataInMemory bool `json:"data_in_memory,omitempty"`
+	// CAs has the CA that expires next, for each setting and each bridge that names trusted CAs.
+	CAs []TrustedCA `json:"cas,omitempty"`
+}
+
+// TrustedCA describes a CA that a node trusts.
+type TrustedCA struct {
+	// For is the name of a setting, or "bridge NAME".
+	For     string    `json:"for"`
+	Subject string    `json:"subject"`
+	Expires time.Time `json:"expires"`
 }

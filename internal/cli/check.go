@@ -38,7 +38,7 @@ func checkCommand() *cobra.Command {
 		cert, disk, productionCommand(),
 		checker(thisNode, "node", "Check that the node is running and has no alarms", diagnoseHealth),
 		checker(thisNode, "ready", "Check that the node is ready for clients; needs no API token", diagnoseHealth),
-		checker(anyNode, "cluster", "Check that there is a leader and that all members are up", diagnoseHealth),
+		checker(anyNode, "cluster", "Check that all members are up, and that enough of them take clients", diagnoseHealth),
 		checker(anyNode, "standby", "Check that all standbys are up and less than 30 s behind", diagnoseHealth),
 		checker(anyNode, "probe", "Check that a message can be stored, read and removed, using the queue "+probeQueue,
 			checkProbe))
@@ -64,6 +64,9 @@ func checker(nodes reach, use, about string, check func(*call) admin.Finding) *c
 				f = diagnose.Failed(c.Name(), err)
 			}
 			f.Text = withoutPrefixes(f.Text)
+			for i, part := range f.Parts {
+				f.Parts[i].Text = withoutPrefixes(part.Text)
+			}
 			last.Store(&f)
 			if f.Status == admin.CheckOK || time.Now().After(end) || !sleep(c.Context(), pollEvery) {
 				failure := map[string]error{admin.CheckCritical: errCheck, admin.CheckUnknown: errUnknown}[f.Status]

@@ -128,7 +128,7 @@ func (n *Node) resources() admin.Resources {
 		Node: uint64(n.replica.Status().Node), Version: n.opts.Version,
 		MemoryUsed: residentMemory(), MemoryLimit: uint64(PlanMemory(n.opts.Config.Sizes).Total),
 		Disk: capacity.Disk, DiskFree: capacity.DiskFree, DiskTotal: capacity.DiskTotal,
-		Drained: n.service.drained(), Behind: n.replica.Ready() != nil, Setup: n.setup(),
+		Drained: n.service.drained(), Behind: n.replica.Ready() != nil || capacity.Waiting, Setup: n.setup(),
 	}
 }
 
@@ -137,6 +137,8 @@ func (n *Node) activity(ctx context.Context, list string) ([]byte, error) {
 	switch list {
 	case admin.ResourcesList:
 		return admin.EncodeResources(n.resources()), nil
+	case admin.InspectionList:
+		return admin.EncodeResources(n.inspect(ctx)), nil
 	case admin.EventsList:
 		return admin.EncodeEvents(uint64(n.replica.Status().Node), n.opts.process.Events()), nil
 	}
@@ -169,7 +171,7 @@ func (n *Node) listenAdmin(connections int) (err error) {
 		Dev: cfg.Dev, InsecureDev: cfg.InsecureDev, Logger: n.opts.Logger, Forming: n.opts.formation.waiting,
 		Node: n.view, Users: n.users, Members: &members{node: n}, Leadership: &leadership{node: n}, Service: n.service,
 		Backups: backups{n.replica}, Process: n.opts.process, Metrics: n.scrape, Activity: n.server.Activity,
-		PeerActivity: n.replica.AskActivity, Resources: n.resources, Promoter: &members{node: n},
+		PeerActivity: n.replica.AskActivity, Resources: n.resources, Inspect: n.inspect, Promoter: &members{node: n},
 		Certificates: n.opts.process.tls, HasBridgeSecrets: func() bool { return n.opts.process.bridgeSecrets() != "" },
 		Routes: n.devRoutes(), Budget: n.budget, Lockout: n.users.lockout,
 		Diagnoses: diagnose.Service{}, Codec: diagnose.Service{}, Tasks: tasks.Service{},

@@ -21,18 +21,7 @@ import (
 // config.ErrUsage, and says why Serve would refuse to start. A refusal is only a warning if it may not apply to the
 // real start, which can have another user or machine, or follow "cluster init".
 func Check(ctx context.Context, cfg config.Serve, logger *slog.Logger) (warnings []string, err error) {
-	_, tlsErr := loadCertificates(&cfg, logger)
-	_, loginErr := loadLogins(&cfg)
-	_, secretErr := newFormation(ctx, &Options{Config: cfg, Logger: logger})
-	faults := []error{tlsErr, loginErr, secretErr}
-	doubts := checkInterfaces(&cfg)
-	for _, err := range []error{checkAuditLog(cfg.AuditLog), checkWritable(cfg.Data), checkDirectory(ctx, &cfg, logger)} {
-		if errors.Is(err, fs.ErrPermission) || errors.Is(err, errUncertified) {
-			doubts = append(doubts, err)
-		} else {
-			faults = append(faults, err)
-		}
-	}
+	faults, doubts := startFaults(ctx, cfg, logger)
 	for _, doubt := range doubts {
 		warnings = append(warnings, fmt.Sprint("the node cannot start here as it is: ", doubt))
 	}
@@ -42,6 +31,24 @@ func Check(ctx context.Context, cfg config.Serve, logger *slog.Logger) (warnings
 		err = fmt.Errorf("%w: %w", config.ErrUsage, err)
 	}
 	return warnings, err
+}
+
+// startFaults returns the results of the steps of a start, some of which are nil. The doubts are errors that apply only
+// to a start here and now.
+func startFaults(ctx context.Context, cfg config.Serve, logger *slog.Logger) (faults, doubts []error) {
+	_, tlsErr := loadCertificates(&cfg, logger)
+	_, loginErr := loadLogins(&cfg)
+	_, secretErr := newFormation(ctx, &Options{Config: cfg, Logger: logger})
+	faults = []error{tlsErr, loginErr, secretErr}
+	doubts = checkInterfaces(&cfg)
+	for _, err := range []error{checkAuditLog(cfg.AuditLog), checkWritable(cfg.Data), checkDirectory(ctx, &cfg, logger)} {
+		if errors.Is(err, fs.ErrPermission) || errors.Is(err, errUncertified) {
+			doubts = append(doubts, err)
+		} else {
+			faults = append(faults, err)
+		}
+	}
+	return faults, doubts
 }
 
 // checkDirectory compares the settings with the data directory.
@@ -130,13 +137,18 @@ func checkWritable(path string) error {
 // checkInterfaces reports listeners whose address is not this machine's. It leaves their ports to a running node.
 func checkInterfaces(cfg *config.Serve) (faults []error) {
 	for _, l := range cfg.Listeners() {
-		socket, err := net.Listen("tcp", net.JoinHostPort(l.Host, "0"))
-		if err == nil {
-			err = socket.Close()
-		}
-		if err != nil {
-			faults = append(faults, fmt.Errorf("--%s: %w", l.Flag, err))
+		l.Port = "0"
+		if err := tryListening(l); err != nil {
+			faults = append(faults, err)
 		}
 	}
 	return faults
+}
+
+func tryListening(l config.Listener) error {
+	socket, err := net.Listen("tcp", net.JoinHostPort(l.Host, l.Port))
+	if err != nil {
+		return fmt.Errorf("--%s: %w", l.Flag, err)
+	}
+	return socket.Close()
 }

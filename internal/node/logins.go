@@ -36,8 +36,12 @@ func loadLogins(cfg *config.Serve) (s *logins.Settings, err error) {
 			return nil, fmt.Errorf("tls-subjects: %s: %w", cfg.TLSSubjects, err)
 		}
 	}
+	var secure *tls.Config
 	if cfg.LDAPURLs != nil {
-		if s.Directory, err = loadDirectory(&cfg.Logins); err != nil {
+		if secure, s.LDAPCAs, err = certs.Outbound(cfg.LDAPCA); err != nil {
+			return nil, fmt.Errorf("ldap-ca: %w", err)
+		}
+		if s.Directory, err = loadDirectory(&cfg.Logins, secure); err != nil {
 			return nil, err
 		}
 		if s.LDAPRoles, err = rolesByGroupKey(s.Directory, cfg.LDAPRoles); err != nil {
@@ -45,15 +49,17 @@ func loadLogins(cfg *config.Serve) (s *logins.Settings, err error) {
 		}
 	}
 	if cfg.OIDCIssuer != "" {
-		s.Providers, err = loadProviders(&cfg.Logins)
+		if secure, s.OIDCCAs, err = certs.Outbound(cfg.OIDCCA); err != nil {
+			return nil, fmt.Errorf("oidc-ca: %w", err)
+		}
+		s.Providers, err = loadProviders(&cfg.Logins, secure)
 	}
 	return s, err
 }
 
-func loadDirectory(l *config.Logins) (*directory.Directory, error) {
-	secure, err := trusting("ldap-ca", l.LDAPCA)
-	password, err2 := secretIn("ldap-password-file", l.LDAPPasswordFile)
-	if err = cmp.Or(err, err2); err != nil {
+func loadDirectory(l *config.Logins, secure *tls.Config) (*directory.Directory, error) {
+	password, err := secretIn("ldap-password-file", l.LDAPPasswordFile)
+	if err != nil {
 		return nil, err
 	}
 	return directory.New(directory.Config{
@@ -75,10 +81,9 @@ func rolesByGroupKey(d *directory.Directory, byGroup map[string][]string) (map[s
 	return byKey, nil
 }
 
-func loadProviders(l *config.Logins) (all openid.Providers, err error) {
-	secure, err := trusting("oidc-ca", l.OIDCCA)
-	secret, err2 := secretIn("oidc-client-secret-file", l.OIDCClientSecretFile)
-	if err = cmp.Or(err, err2); err != nil {
+func loadProviders(l *config.Logins, secure *tls.Config) (all openid.Providers, err error) {
+	secret, err := secretIn("oidc-client-secret-file", l.OIDCClientSecretFile)
+	if err != nil {
 		return nil, err
 	}
 	files, err := keyFiles(l)
@@ -133,14 +138,6 @@ func keyFiles(l *config.Logins) ([]string, error) {
 		return nil, fmt.Errorf("%s has neither %s.keys nor NAME.keys for any issuer", l.OIDCKeys, config.DefaultIssuer)
 	}
 	return files, nil
-}
-
-func trusting(setting, ca string) (*tls.Config, error) {
-	secure, err := certs.Outbound(ca)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", setting, err)
-	}
-	return secure, nil
 }
 
 // secretIn returns the first line of a file, or nothing if file is empty.

@@ -33,6 +33,8 @@ type process struct {
 	security atomic.Pointer[config.Security]
 	tls      *certs.Listener // nil if no listener has TLS
 	backedUp atomic.Int64    // Unix time of the last backup, in seconds
+	// inspecting holds a token during an inspection, so that requests do not pile up behind a file system that hangs.
+	inspecting chan struct{}
 
 	mu     sync.Mutex // serializes reloads, and guards values
 	values config.Values
@@ -45,6 +47,7 @@ func (o *Options) startProcess() (err error) {
 	}
 	p := &process{log: events.New(o.Logger.Handler()), metrics: metrics.New(), sources: o.Sources, values: o.Values}
 	p.logger = p.log.Logger()
+	p.inspecting = make(chan struct{}, 1)
 	if p.tls, err = p.configure(&o.Config); err == nil {
 		o.process, o.Logger = p, p.logger
 	}

@@ -90,7 +90,7 @@ func (n *Node) checkCertificates(last securityFindings) securityFindings {
 	alarms, warnings := n.opts.process.tls.Recheck(time.Now())
 	for _, finding := range slices.Concat(alarms, warnings) {
 		if !slices.Contains(last.alarms, finding) && !slices.Contains(last.warnings, finding) {
-			n.opts.Logger.Warn("the revocation lists need attention", "event", "tls.failed", "error", finding)
+			n.opts.Logger.Warn("the TLS files need attention", "event", "tls.failed", "error", finding)
 		}
 	}
 	return securityFindings{alarms, warnings}

@@ -155,7 +155,7 @@ func confirmUp(
 			m.Up = false
 			note += fmt.Sprintf("; node %d is still catching up, or does not answer", m.Node)
 		case admin.IsDrained(all.Resources, m.Node):
-			note += fmt.Sprintf("; node %d is drained", m.Node)
+			note += "; " + cmp.Or(m.Name, fmt.Sprint("node ", m.Node)) + " is drained"
 		}
 	}
 	return all.Resources, note, err

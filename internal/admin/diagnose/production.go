@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -36,8 +37,11 @@ type survey struct {
 type surveyedNode struct {
 	admin.Member
 	*admin.Setup
+	*admin.Inspection
 	memory uint64
 }
+
+const restartPart = "restart"
 
 // productionParts are in the order of the output. A part returns its faults, and what to print if it has none.
 var productionParts = []struct {
@@ -54,6 +58,7 @@ var productionParts = []struct {
 	{"disks", true, (*survey).disks},
 	{"backup", false, (*survey).backup},
 	{"alarms", true, (*survey).alarms},
+	{restartPart, true, (*survey).restart},
 }
 
 // ProductionParts returns the names of the check's parts.
@@ -70,7 +75,12 @@ func (p Production) Check(ctx context.Context, from admin.Source) admin.Finding 
 	if err != nil {
 		return Failed("production", err)
 	}
-	answers, err := get[struct{ Resources []admin.Resources }](ctx, from, admin.Path("cluster", admin.ResourcesList))
+	type page struct{ Resources []admin.Resources }
+	path := admin.Path("cluster", admin.ResourcesList)
+	answers, err := get[page](ctx, from, path+"?inspect=true")
+	if admin.StatusOf(err) == http.StatusBadRequest { // an older node does not know the parameter
+		answers, err = get[page](ctx, from, path)
+	}
 	if err != nil {
 		return Failed("production", err)
 	}
@@ -85,7 +95,9 @@ func (p Production) survey(cluster admin.Cluster, answers []admin.Resources) *su
 		at := slices.IndexFunc(answers, func(r admin.Resources) bool { return r.Node == m.Node })
 		m.Up = m.Up && at >= 0 && !answers[at].Behind
 		if at >= 0 && answers[at].Setup != nil {
-			s.nodes = append(s.nodes, surveyedNode{*m, answers[at].Setup, answers[at].MemoryLimit})
+			older := &admin.Inspection{StartUnknown: "it or the node that was asked runs an older release"}
+			inspection := cmp.Or(answers[at].Inspection, older)
+			s.nodes = append(s.nodes, surveyedNode{*m, answers[at].Setup, inspection, answers[at].MemoryLimit})
 		} else {
 			s.silent = append(s.silent, m.Name)
 		}
@@ -96,11 +108,15 @@ func (p Production) survey(cluster admin.Cluster, answers []admin.Resources) *su
 func (s *survey) judge() admin.Finding {
 	all := admin.Finding{Check: "production", Status: admin.CheckOK}
 	byStatus := map[string][]string{}
-	add := func(name, status string, texts ...string) {
-		byStatus[status] = append(byStatus[status], name)
+	remark := ""
+	show := func(name, status string, texts ...string) {
 		for _, text := range texts {
 			all.Parts = append(all.Parts, admin.FindingPart{Check: name, Status: status, Text: text})
 		}
+	}
+	add := func(name, status string, texts ...string) {
+		byStatus[status] = append(byStatus[status], name)
+		show(name, status, texts...)
 	}
 	for _, part := range productionParts {
 		switch faults, otherwise := part.run(s); {
@@ -109,6 +125,10 @@ func (s *survey) judge() admin.Finding {
 			add(part.name, admin.CheckCritical, faults...)
 		case part.asksNodes && len(s.silent) > 0:
 			add(part.name, admin.CheckUnknown, "no report from "+strings.Join(s.silent, ", ")+": start or upgrade it")
+		case part.name == restartPart && len(s.untried()) > 0:
+			// This leaves the exit status alone, because scripts run the check between the steps of an upgrade.
+			remark = "; not checked: " + part.name
+			show(part.name, admin.CheckUnknown, s.untried()...)
 		default:
 			add(part.name, admin.CheckOK, otherwise)
 		}
@@ -123,6 +143,7 @@ func (s *survey) judge() admin.Finding {
 			all.Text += "; " + word + ": " + strings.Join(names, ", ")
 		}
 	}
+	all.Text += remark
 	if len(s.Skip) > 0 {
 		all.Text += "; skipped: " + strings.Join(s.Skip, ", ")
 	}
@@ -189,9 +210,15 @@ func (s *survey) certificates() (faults []string, otherwise string) {
 			at := slices.IndexFunc(n.Certificates, func(c admin.Certificate) bool { return c.For == use.name })
 			if at < 0 {
 				faults = append(faults, fmt.Sprintf("%s has no certificate for %s: %s", n.Name, use.name, use.advice))
-			} else if end := n.Certificates[at].Expires; time.Until(end).Hours() < 24*float64(s.CertDays) {
-				faults = append(faults, fmt.Sprintf("%s's certificate for %s is valid only until %s: renew it",
+			} else if end := n.Certificates[at].Expires; s.soon(end) {
+				faults = append(faults, fmt.Sprintf("%s's certificate for %s, or a CA above it, is valid only until %s: renew it",
 					n.Name, use.name, input.MomentText(end)))
+			}
+		}
+		for _, ca := range n.CAs {
+			if s.soon(ca.Expires) {
+				faults = append(faults, fmt.Sprintf("%s's CA %s for %s is valid only until %s: renew it, or remove it if unused",
+					n.Name, ca.Subject, ca.For, input.MomentText(ca.Expires)))
 			}
 		}
 		if n.UncertifiedHost != "" {
@@ -201,6 +228,8 @@ func (s *survey) certificates() (faults []string, otherwise string) {
 	}
 	return faults, fmt.Sprintf("all are valid for at least %d more days", s.CertDays)
 }
+
+func (s *survey) soon(end time.Time) bool { return time.Until(end).Hours() < 24*float64(s.CertDays) }
 
 func (s *survey) security() (faults []string, otherwise string) {
 	for _, n := range s.nodes {
@@ -245,6 +274,9 @@ func (s *survey) disks() (faults []string, otherwise string) {
 	for _, n := range s.nodes {
 		took := time.Duration(n.SyncSeconds * float64(time.Second)).Round(time.Microsecond)
 		slowest = max(slowest, took)
+		if n.DataInMemory {
+			faults = append(faults, n.Name+" has its data on tmpfs or ramfs, which a reboot empties: move it to a disk")
+		}
 		if took > s.MaxSync {
 			faults = append(faults, fmt.Sprintf("%s takes %v for a sync, which is more than %v: "+
 				"give its data directory an SSD of its own", n.Name, took, s.MaxSync))
@@ -276,4 +308,24 @@ func (s *survey) alarms() (faults []string, otherwise string) {
 		}
 	}
 	return faults, "no node has another alarm"
+}
+
+func (s *survey) restart() (faults []string, otherwise string) {
+	for _, n := range s.nodes {
+		for _, fault := range n.StartFaults {
+			faults = append(faults, "do not restart "+n.Name+": "+fault)
+		}
+	}
+	return faults, "every node would start again with its present files"
+}
+
+// untried has a sentence for each node that cannot tell whether it would start again.
+func (s *survey) untried() (all []string) {
+	for _, n := range s.nodes {
+		if n.StartUnknown != "" {
+			all = append(all, fmt.Sprintf(`%s was not checked, because %s: run "oncemq config check" there`,
+				n.Name, n.StartUnknown))
+		}
+	}
+	return all
 }

@@ -11,10 +11,11 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// reports holds the answers of a cluster. The embedded Setup is that of its last node.
+// reports holds the answers of a cluster. The embedded Setup and Inspection are those of its last node.
 type reports struct {
 	admin.Cluster
 	*admin.Setup
+	*admin.Inspection
 	nodes []admin.Resources
 }
 
@@ -29,7 +30,9 @@ func goodReports() *reports {
 			MachineMemory: 2 << 30, SyncSeconds: 0.002,
 			Certificates: []admin.Certificate{{For: "nodes", Expires: end}, {For: "clients", Expires: end}},
 		}
-		r.nodes = append(r.nodes, admin.Resources{Node: id, MemoryLimit: 1536 << 20, Setup: r.Setup})
+		r.Inspection = &admin.Inspection{CAs: []admin.TrustedCA{{For: "ldap-ca", Expires: end}}}
+		r.nodes = append(r.nodes,
+			admin.Resources{Node: id, MemoryLimit: 1536 << 20, Setup: r.Setup, Inspection: r.Inspection})
 	}
 	return r
 }
@@ -62,6 +65,10 @@ func TestProductionCheckFindsEachMistakeAlone(t *testing.T) {
 		{"backup", "schedule", func(r *reports) { r.BackupAge = nil }},
 		{"backup", "1h0m1s old", func(r *reports) { r.BackupAge = new(3601.0) }},
 		{"backup", "finalize", func(r *reports) { r.Level = command.Level5 }},
+		{"voters", "undrain", func(r *reports) { r.nodes[0].Drained, r.nodes[1].Drained = true, true }},
+		{"certificates", "for ldap-ca", func(r *reports) { r.CAs[0].Expires = time.Now().AddDate(0, 0, 13) }},
+		{"disks", "tmpfs", func(r *reports) { r.DataInMemory = true }},
+		{"restart", "mq3: wrong key", func(r *reports) { r.StartFaults = []string{"wrong key"} }},
 		{"alarms", "mq3: free space", func(r *reports) { r.OtherAlarms = []string{"free space"} }},
 	} {
 		r := goodReports()
@@ -81,6 +88,17 @@ func TestProductionCheckDoesNotPassANodeThatReportsNothing(t *testing.T) {
 	r := goodReports()
 	r.nodes[1].Setup = nil // as from an older release
 	if f := r.check(); f.Status != admin.CheckUnknown {
+		t.Errorf("%v", f)
+	}
+}
+
+func TestProductionCheckPassesDuringAnUpgradeAndSaysWhatItLeftOut(t *testing.T) {
+	r := goodReports()
+	r.nodes[1].Inspection = nil
+	f := r.check()
+	part := f.Parts[len(f.Parts)-1]
+	if f.Status != admin.CheckOK || !strings.Contains(f.Text, "not checked: restart") ||
+		part.Status != admin.CheckUnknown || !strings.HasPrefix(part.Text, "mq2") {
 		t.Errorf("%v", f)
 	}
 }

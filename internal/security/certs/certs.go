@@ -40,13 +40,18 @@ func Client(ca, cert, key string) (*tls.Config, error) {
 }
 
 // Outbound returns the configuration for a directory or an identity provider, many of which lack TLS 1.3. ca is as for
-// Client.
-func Outbound(ca string) (*tls.Config, error) {
-	c, err := Client(ca, "", "")
-	if err == nil {
-		allowTLS12(c)
+// Client, and cas are its certificates.
+func Outbound(ca string) (c *tls.Config, cas CAs, err error) {
+	c = base()
+	allowTLS12(c)
+	if ca == "" {
+		return c, nil, nil
 	}
-	return c, err
+	if cas, err = readCAs(ca); err != nil {
+		return nil, nil, err
+	}
+	c.RootCAs = poolOf(cas)
+	return c, cas, nil
 }
 
 // allowTLS12 adds TLS 1.2, with only the cipher suites that have forward secrecy and authenticated encryption.
@@ -122,17 +127,12 @@ func poolOf(cas []*x509.Certificate) *x509.CertPool {
 	return p
 }
 
-// readCAs skips certificates that it cannot parse, which a system's bundle may have.
 func readCAs(file string) (cas []*x509.Certificate, err error) {
 	text, err := input.ReadPEM(file)
 	if err != nil {
 		return nil, fmt.Errorf("%w: CA file: %w", ErrFiles, err)
 	}
-	for _, der := range certificates(text) {
-		if ca, err := x509.ParseCertificate(der); err == nil {
-			cas = append(cas, ca)
-		}
-	}
+	cas = ParseCAs(text)
 	if len(cas) == 0 {
 		return nil, fmt.Errorf("%w: CA file %s has %w", ErrFiles, file, errNoCA)
 	}

@@ -308,6 +308,8 @@ func TestRemovalOfACADependsOnNoOtherFile(t *testing.T) {
 		}
 	}
 	wantTrusted(removed, true)
+	key, err := os.ReadFile(n.files.Key)
+	testkit.Must(t, err)
 	n.put(n.files.Key, "damaged")
 	n.trustOnly(kept)
 	wantTrusted(removed, false)
@@ -319,6 +321,8 @@ func TestRemovalOfACADependsOnNoOtherFile(t *testing.T) {
 	n.want(kept, "1", "has no CA")
 	n.trustOnly(kept)
 	wantTrusted(kept, true)
+	n.want(kept, "1", "would not start again")
+	n.put(n.files.Key, string(key))
 	n.want(kept, "1", "")
 
 	testkit.Must(t, os.Remove(n.files.ClientCA))

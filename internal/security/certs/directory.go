@@ -175,9 +175,12 @@ func (d Directory) keys(id Identity) (*nodeKeys, error) {
 	if k.pair, err = keyPair(d.path(nodeCertName), d.path(nodeKeyName)); err != nil {
 		return nil, err
 	}
-	if k.roots, err = pool(d.path(caCertName)); err != nil {
+	cas, err := readCAs(d.path(caCertName))
+	if err != nil {
 		return nil, err
 	}
+	k.roots = poolOf(cas)
+	k.expires = chainExpiry(&k.pair, cas)
 	ca, err := verifyOwn(&k.pair, d.path(nodeCertName), k.roots, id)
 	if err != nil {
 		return nil, err

@@ -148,7 +148,7 @@ func (d Directory) Certify(cert, key string, id Identity) (expires time.Time, er
 			return time.Time{}, err
 		}
 	}
-	return expiry(&pair), WriteFile(d.path(nodeCertName), chain.Bytes())
+	return chainExpiry(&pair, nil), WriteFile(d.path(nodeCertName), chain.Bytes())
 }
 
 // verifyOwn checks this node's own certificate against the trusted CAs, for both server and client

@@ -100,8 +100,8 @@ func (l *Listener) checkHolder(h *Holder, t trust) error {
 }
 
 // Recheck reloads changed files, stores the revocations, and ends the holders of withdrawn certificates. The alarms say
-// why revocations may be missing, and the warnings name the lists that cannot be verified. Calls must not overlap. l
-// may be nil.
+// which files are unusable and why revocations may be missing. The warnings name the lists that cannot be verified.
+// Calls must not overlap. l may be nil.
 func (l *Listener) Recheck(now time.Time) (alarms, warnings []string) {
 	if l == nil {
 		return nil, nil
@@ -121,6 +121,10 @@ func (l *Listener) Recheck(now time.Time) (alarms, warnings []string) {
 			l.holders.Delete(h)
 			h.End(err.Error())
 		}
+	}
+	if err := l.pair.Load().lastingFailure(); err != nil {
+		alarms = append(alarms, "the files of tls-cert and tls-key cannot be used, so the previous certificate applies, "+
+			"and this node would not start again: "+err.Error())
 	}
 	if t.emptied {
 		alarms = append(alarms, "the file of tls-client-ca has no CA, so every client certificate is refused")

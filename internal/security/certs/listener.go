@@ -41,12 +41,18 @@ type Files struct {
 // goroutine, but checks the files when it is used. It is safe for concurrent use.
 type Listener struct {
 	// These are watched separately, so that one broken file does not delay a withdrawal in another.
-	pair    atomic.Pointer[watched[tls.Certificate]]
+	pair    atomic.Pointer[watched[listenerPair]]
 	files   atomic.Pointer[watched[*listenerSettings]]
 	lists   atomic.Pointer[watched[*crlFile]]
 	revoked revocationStore
 	holders sync.Map // the keys are of type *Holder
 	logger  *slog.Logger
+}
+
+// listenerPair is one version of a listener's own certificate.
+type listenerPair struct {
+	certificate tls.Certificate
+	expires     time.Time
 }
 
 // listenerSettings is one version of a listener's CAs and rules. config lacks the listener's own certificate.
@@ -149,8 +155,11 @@ func (l *Listener) trust(now time.Time) trust {
 	}
 }
 
-// Expires returns the expiry time of the current certificate.
-func (l *Listener) Expires() time.Time { return expiry(&l.current(time.Now()).Certificates[0]) }
+// Expires returns when the current certificate expires, or a CA in its chain if that is sooner.
+func (l *Listener) Expires() time.Time { return l.pair.Load().current(time.Now()).expires }
+
+// ClientCAs returns the current CAs for client certificates. The caller must not change them.
+func (l *Listener) ClientCAs() CAs { return l.files.Load().current(time.Now()).cas }
 
 // ValidFor reports whether the current certificate names a host.
 func (l *Listener) ValidFor(host string) bool {
@@ -161,20 +170,17 @@ func (l *Listener) ValidFor(host string) bool {
 // current returns a new configuration for the current files, which it checks at most once per checkInterval.
 func (l *Listener) current(now time.Time) *tls.Config {
 	c := l.files.Load().current(now).config.Clone()
-	c.Certificates = []tls.Certificate{l.pair.Load().current(now)}
+	c.Certificates = []tls.Certificate{l.pair.Load().current(now).certificate}
 	return c
 }
 
-// expiry returns the expiry time of a certificate.
-func expiry(pair *tls.Certificate) time.Time {
-	leaf := pair.Leaf
-	if leaf == nil {
-		leaf, _ = x509.ParseCertificate(pair.Certificate[0]) // it was parsed successfully before
+func (f Files) loadPair() (listenerPair, error) {
+	pair, err := keyPair(f.Cert, f.Key)
+	if err != nil {
+		return listenerPair{}, err
 	}
-	return leaf.NotAfter
+	return listenerPair{pair, chainExpiry(&pair, nil)}, nil
 }
-
-func (f Files) loadPair() (tls.Certificate, error) { return keyPair(f.Cert, f.Key) }
 
 func (f Files) load() (*listenerSettings, error) {
 	c := base()

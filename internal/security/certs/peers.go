@@ -24,6 +24,7 @@ type nodeKeys struct {
 	joining tls.Certificate // pair with the CA appended, for a joining node that knows only its fingerprint
 	roots   *x509.CertPool
 	ca      []byte // the root CA of pair, in DER
+	expires time.Time
 }
 
 // Peers provides the TLS configurations for connections between nodes, and reloads them when their files
@@ -76,8 +77,8 @@ func (p *Peers) roots(now time.Time) *x509.CertPool {
 	return keys.roots
 }
 
-// Expires returns the expiry time of this node's current certificate.
-func (p *Peers) Expires() time.Time { return expiry(&p.keys.current(time.Now()).pair) }
+// Expires returns when this node's current certificate expires, or a CA above it if that is sooner.
+func (p *Peers) Expires() time.Time { return p.keys.current(time.Now()).expires }
 
 // CACertificate returns the root CA of this node's certificate, in DER. A join token holds its fingerprint.
 func (p *Peers) CACertificate() []byte { return p.keys.current(time.Now()).ca }

@@ -31,6 +31,8 @@ type Settings struct {
 	// Directory and Providers are nil if that source is not set up.
 	Directory *directory.Directory
 	Providers openid.Providers
+	// LDAPCAs and OIDCCAs are the CAs that those sources trust, or nil for the system's.
+	LDAPCAs, OIDCCAs certs.CAs
 	// LDAPRoles and OIDCRoles list the roles of each group, and under "*" those of every account. The groups of
 	// LDAPRoles are results of Directory.GroupKey.
 	LDAPRoles, OIDCRoles map[string][]string

@@ -44,7 +44,7 @@ func check(err error) {
 // TestMain builds the binaries and runs each test in new namespaces, so that its processes end with it. The
 // scripts also run this program as their clients.
 func TestMain(m *testing.M) {
-	clients := map[string]func(){"actor": actor, "load": load, "split": splitPrograms}
+	clients := map[string]func(){"actor": actor, "load": load, "visit": visit, "split": splitPrograms}
 	if client := clients[os.Args[len(os.Args)-1]]; client != nil {
 		client()
 		return

@@ -3,15 +3,25 @@
 package guides
 
 import (
+	"context"
 	"strings"
 	"testing"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 const productionGuide = "docs/operations/production.md"
 
+// enterDisk is enter for a cluster that must pass the check, which it would not if /tmp is a tmpfs.
+func enterDisk(t *testing.T) {
+	t.Setenv("TMPDIR", "/var/tmp")
+	enter(t)
+}
+
 // The mistakes that need another clock or disk are planted in the nodes' reports, in package diagnose.
 func TestProductionCheckPassesTheGuideAndFindsMistakes(t *testing.T) {
-	enter(t)
+	enterDisk(t)
 	// A busy machine has slow syncs, and passing alarms.
 	patient := strings.NewReplacer("check production", "check production --max-sync 1m --wait 2m")
 	t.Log(sh(t, guide(threeNodes)+`
@@ -26,6 +36,9 @@ eventually says 'seconds .Inf' ages 1 2 3
 `+patient.Replace(guide(productionGuide))+`
 finds 'backup: the last good backup is' --max-backup-age 1ms
 eventually finds 'disks: mq3 takes' --max-sync 1us
+echo 'memroy: 1GiB' >> mq2.yaml
+eventually finds 'restart: do not restart mq2.*memroy'
+sed -i /memroy/d mq2.yaml
 says 'not a part.*exit 2' oncemq check production --skip disk
 
 # The backup's record outlives all processes, and the node that made it.
@@ -40,4 +53,23 @@ wanted+='.*mq3 advertises 127.0.0.9.*CRITICAL security: mq3.*UNKNOWN clocks.*CRI
 eventually finds "$wanted"
 oncemq check production || true
 `))
+}
+
+func TestEachMistakeFailsACheckOrLetsEveryNodeRestart(t *testing.T) {
+	testkit.LongOnly(t)
+	enterDisk(t)
+	t.Setenv("ONCEMQ_DISK_RESERVE", "16MiB") // the script copies a data directory to memory
+	sh(t, guide(threeNodes)+fileText(root+"/test/operations/guides/testdata/mistakes.sh"))
+	t.Log("\n" + fileText("findings"))
+}
+
+// visit is a new client of three-nodes.md, which sends a message and consumes it.
+func visit() {
+	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
+	defer cancel()
+	c, s := tutorialSession("shop", "amqps://127.0.0.1,127.0.0.2,127.0.0.3")
+	check(must(s.Sender(ctx, "visits")).Send(ctx, oncemq.NewText("pears")))
+	d := must(must(s.NewReceiver(ctx, "visits", nil)).Receive(ctx))
+	check(d.Accept(ctx))
+	check(c.Close(ctx))
 }
