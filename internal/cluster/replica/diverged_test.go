@@ -39,7 +39,7 @@ func misreadingOnNode3(o *Options) {
 }
 
 // passDigestPeriod advances the simulated time.
-func passDigestPeriod() { <-time.After(digestPeriodMillis * time.Millisecond) }
+func passDigestPeriod() { testdisk.Advance(digestPeriodMillis * time.Millisecond) }
 
 func (c *cluster) createQueueOn(id command.NodeID, name string) {
 	c.t.Helper()

@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"strings"
 
@@ -47,8 +48,8 @@ func ClearDivergence(files fsys.FS, dir string) (found bool, err error) {
 	if files == nil {
 		files = fsys.Default
 	}
-	if _, err := ReadIdentity(files, dir); err != nil {
-		return false, err
+	if _, err := files.Stat(files.PathJoin(dir, identityName)); err != nil {
+		return false, fmt.Errorf("%w: %w", ErrNotDataDir, err)
 	}
 	aside := files.PathJoin(dir, DivergedDir)
 	if _, err := files.Stat(aside); errors.Is(err, fs.ErrNotExist) {
