@@ -280,9 +280,12 @@ func (c *classic) permissions(name string) (all []ruling) {
 		there := c.access.sum(func(d destination) bool { return d.kind == p.kind && pattern.Covers(d.pattern, p.pattern) })
 		x := all[0]
 		x.scope = fmt.Sprintf("the %s %q, whose messages can now reach %q", p.kind, p.pattern, showWitness(name))
+		x.together = func(roles []string) command.Permission {
+			return all[0].gives(roles) &^ (classicRead &^ there.gives(roles))
+		}
 		x.permissions = maps.Clone(x.permissions)
 		for role := range x.permissions {
-			x.permissions[role] &^= classicRead &^ there.permissions[role]
+			x.permissions[role] = x.together([]string{role})
 		}
 		all = append(all, x)
 	}

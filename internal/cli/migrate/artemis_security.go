@@ -99,10 +99,7 @@ func (s *securitySettings) readPermissions(x *rule) {
 	}
 	s.holders[x], s.granted[x] = holders, map[string]command.Permission{}
 	for _, permission := range slices.Sorted(maps.Keys(addressPermissions)) {
-		kinds := addressPermissions[permission]
-		if s.names.prefixed { // these versions had no permissions for addresses
-			kinds = kinds[:1]
-		}
+		kinds := s.kindsOf(permission)
 		first, last := holders[kinds[0]], holders[kinds[len(kinds)-1]]
 		for _, role := range slices.Concat(first, last) {
 			if slices.Contains(first, role) && slices.Contains(last, role) {
@@ -113,6 +110,14 @@ func (s *securitySettings) readPermissions(x *rule) {
 			}
 		}
 	}
+}
+
+// kindsOf returns the permission types that a user needs together for one of OncemQ's permissions.
+func (s *securitySettings) kindsOf(permission command.Permission) []string {
+	if s.names.prefixed { // these versions had no permissions for addresses
+		return addressPermissions[permission][:1]
+	}
+	return addressPermissions[permission]
 }
 
 // governing returns the rules that can be the most specific one for an address. A nil one means that none matches.
@@ -152,6 +157,7 @@ func (s *securitySettings) permissions(name string) (all []ruling) {
 				answer = ruling{
 					from: x.e, scope: strconv.Quote(x.text), permissions: s.granted[x],
 					namesDeadLetters: x.namesDeadLetters(), confined: s.confined(x, address, name),
+					together: func(roles []string) command.Permission { return s.together(x, address, roles) },
 				}
 			}
 			if address.kind != admin.KindQueue {
@@ -163,6 +169,27 @@ func (s *securitySettings) permissions(name string) (all []ruling) {
 	return all
 }
 
+// together implements ruling.together for an address that x governs.
+func (s *securitySettings) together(x *rule, address *oldAddress, roles []string) (all command.Permission) {
+	lacks := func(kind string) bool { return !s.holds(x, kind, roles...) }
+	for permission := range addressPermissions {
+		if !slices.ContainsFunc(s.kindsOf(permission), lacks) {
+			all |= permission
+		}
+	}
+	if address.kind == admin.KindTopic && !s.reachesAll(x, address, roles...) {
+		all &^= command.PermConsume
+	}
+	return all
+}
+
+// reachesAll reports whether a user with these roles could create a queue on a topic, or read one without a filter.
+func (s *securitySettings) reachesAll(x *rule, topic *oldAddress, roles ...string) bool {
+	reads := func(queue string) bool { return s.holds(cmp.Or(s.perQueue[topic.name][queue], x), "consume", roles...) }
+	return s.holds(x, "createDurableQueue", roles...) || s.holds(x, "createNonDurableQueue", roles...) ||
+		slices.ContainsFunc(s.names.unfiltered[topic.name], reads)
+}
+
 // confined returns and reports the roles that x lets consume from a declared topic, but that could neither create a
 // queue there nor read one without a filter.
 func (s *securitySettings) confined(x *rule, address *oldAddress, name string) map[string]bool {
@@ -171,11 +198,7 @@ func (s *securitySettings) confined(x *rule, address *oldAddress, name string) m
 	}
 	roles := map[string]bool{}
 	for _, role := range s.holders[x]["consume"] {
-		reads := func(queue string) bool {
-			return s.holds(cmp.Or(s.perQueue[address.name][queue], x), role, "consume")
-		}
-		if s.holds(x, role, "createDurableQueue") || s.holds(x, role, "createNonDurableQueue") ||
-			slices.ContainsFunc(s.names.unfiltered[address.name], reads) {
+		if s.reachesAll(x, address, role) {
 			continue
 		}
 		roles[role] = true
@@ -196,11 +219,12 @@ func (s *securitySettings) lacked(x *rule, role, name string) []string {
 	if !declared && !s.names.prefixed { // a wildcard subscription and a temporary queue each created an address
 		needed = append(needed, "createAddress")
 	}
-	return slices.DeleteFunc(needed, func(kind string) bool { return s.holds(x, role, kind) })
+	return slices.DeleteFunc(needed, func(kind string) bool { return s.holds(x, kind, role) })
 }
 
-func (s *securitySettings) holds(x *rule, role, kind string) bool {
-	return slices.Contains(s.holders[x][kind], role)
+// holds reports whether x gives a permission type to any of the roles.
+func (s *securitySettings) holds(x *rule, kind string, roles ...string) bool {
+	return slices.ContainsFunc(s.holders[x][kind], func(role string) bool { return slices.Contains(roles, role) })
 }
 
 // checkedAs returns the addresses whose permissions a role needs for a name.
@@ -238,11 +262,20 @@ func (s *securitySettings) management() ruling {
 		"manage": command.PermManage | command.PermView, "view": command.PermView, "edit": command.PermManage,
 	}
 	all := ruling{permissions: map[string]command.Permission{}}
+	all.together = func(roles []string) (permissions command.Permission) {
+		for kind, rules := range governing {
+			lacks := func(y *rule) bool { return !s.holds(y, kind, roles...) }
+			if len(rules) > 0 && !slices.ContainsFunc(rules, lacks) && (kind != "manage" || !s.checksOperations) {
+				permissions |= granted[kind]
+			}
+		}
+		return permissions
+	}
 	for _, x := range s.security {
 		for _, e := range x.e.all("permission") {
 			kind := s.r.required(e, "type")
 			for _, role := range s.holders[x][kind] {
-				switch lacks := func(y *rule) bool { return !s.holds(y, role, kind) }; {
+				switch lacks := func(y *rule) bool { return !s.holds(y, kind, role) }; {
 				case granted[kind] == 0:
 				case !slices.Contains(governing[kind], x):
 					s.r.note(Unneeded, e, "it had no effect, because this match did not govern the broker's management")

@@ -278,7 +278,7 @@ func TestTheFinalCheckRefusesAWiderGrant(t *testing.T) {
 		witness: witness{name: "a"},
 		rulings: []ruling{{permissions: map[string]command.Permission{"r": command.PermView}}},
 	}
-	err := verify(file, map[string][]string{"r": {"r"}}, []*probe{p}, ruling{})
+	err := verify(file, roles{names: map[string][]string{"r": {"r"}}}, []*probe{p}, ruling{})
 	if err == nil || err.Error() != `the role "r" would gain send on "a"` {
 		t.Error(err)
 	}

@@ -18,22 +18,21 @@ type roles struct {
 	access map[string]admin.Access
 	// names has the roles that represent each role of the old broker.
 	names map[string][]string
+	// joint has the sets of old roles that users have, by jointKey.
+	joint map[string]jointRole
 }
 
-// allowed returns the permissions that a role had on every address that p represents. On a temporary address only
-// send can be granted, so the others are harmless.
-func (p *probe) allowed(role string, management ruling) command.Permission {
+// allowed returns the permissions that a user with these roles had on every address that p represents. On a temporary
+// address only send can be granted, so the others are harmless.
+func (p *probe) allowed(management ruling, roles ...string) command.Permission {
 	permissions := command.AllPerms
 	for _, x := range p.rulings {
-		permissions &= x.permissions[role]
-		if x.confined[role] {
-			permissions &^= command.PermConsume
-		}
+		permissions &= x.gives(roles)
 	}
 	if p.temporary() {
 		permissions |= command.AllPerms &^ command.PermSend
 	}
-	return permissions | management.permissions[role]
+	return permissions | management.gives(roles)
 }
 
 // grantable returns the permissions that a grant on the pattern of p is made for. OncemQ creates dead-letter queues
@@ -62,7 +61,7 @@ type granter struct {
 	first map[string]*element
 }
 
-func writeRoles(r *report, probes []*probe, management ruling) roles {
+func writeRoles(r *report, probes []*probe, management ruling, u *users) roles {
 	g := granter{
 		r: r, management: management, matched: map[*probe][]*probe{}, grants: map[string][]command.Grant{},
 		granted: map[*probe]map[string]command.Permission{}, first: map[string]*element{},
@@ -88,16 +87,16 @@ func writeRoles(r *report, probes []*probe, management ruling) roles {
 	for _, role := range slices.Sorted(maps.Keys(g.grants)) {
 		g.reportGains(probes, role)
 	}
-	return g.roles()
+	all := g.roles()
+	all.joint = g.jointRoles(probes, u, all.access)
+	return all
 }
 
 // grant gives a role what it may have on the whole pattern of p, and does not have yet.
 func (g *granter) grant(p *probe, role string, from *element) {
-	permissions := p.grantable() &^ g.granted[p][role]
-	for _, other := range g.matched[p] {
-		if permissions &= other.allowed(role, g.management); permissions == 0 {
-			return
-		}
+	permissions := g.missing(p, g.granted[p][role], role)
+	if permissions == 0 {
+		return
 	}
 	if !canName(p.pattern) {
 		g.r.note(Unsupported, from, "no grant can name the address %.300q", p.pattern)
@@ -110,6 +109,17 @@ func (g *granter) grant(p *probe, role string, from *element) {
 			g.granted[other][role] |= permissions
 		}
 	}
+}
+
+// missing returns what a user with these roles may have on the whole pattern of p, beyond the permissions that it has.
+func (g *granter) missing(p *probe, has command.Permission, roles ...string) command.Permission {
+	permissions := p.grantable() &^ has
+	for _, other := range g.matched[p] {
+		if permissions &= other.allowed(g.management, roles...); permissions == 0 {
+			break
+		}
+	}
+	return permissions
 }
 
 // reportWithheld reports the permissions that a rule gave and the grants do not. Each role gets one note for each rule
@@ -146,7 +156,7 @@ func (g *granter) obstacle(p *probe, role string, permissions command.Permission
 	for i := 0; permissions != 0 && i < len(g.matched[p]); i++ {
 		other := g.matched[p][i]
 		for _, x := range other.rulings {
-			if lacking = permissions &^ other.allowed(role, g.management) &^ x.permissions[role]; lacking != 0 {
+			if lacking = permissions &^ other.allowed(g.management, role) &^ x.permissions[role]; lacking != 0 {
 				return x.scope, lacking
 			}
 			if other != p && x.confined[role] && permissions&command.PermConsume != 0 {
@@ -188,16 +198,12 @@ func (g *granter) reportGains(probes []*probe, role string) {
 func (g *granter) roles() roles {
 	all := roles{access: map[string]admin.Access{}, names: map[string][]string{}}
 	for _, old := range slices.Sorted(maps.Keys(g.grants)) {
-		if len(old) > command.MaxUserName-len("-1000") || strings.ContainsFunc(old, unicode.IsControl) {
+		if !canNameRole(old) {
 			g.r.note(Unsupported, g.first[old], "the name of the role %.60q is too long, or has control characters",
 				old)
 			continue
 		}
-		for grants := range slices.Chunk(g.grants[old], command.MaxGrants) {
-			name := g.freeName(old, all.access)
-			all.access[name] = admin.ShowAccess(&command.Access{Grants: grants})
-			all.names[old] = append(all.names[old], name)
-		}
+		all.names[old] = g.addRoles(all.access, old, g.grants[old])
 		if names := all.names[old]; len(names) > 1 {
 			g.r.note(Changed, g.first[old], "the role %q has more than %d grants, so it became the roles %q",
 				old, command.MaxGrants, names)
@@ -207,6 +213,21 @@ func (g *granter) roles() roles {
 		}
 	}
 	return all
+}
+
+// canNameRole reports whether a role can have a name, even with a number after it.
+func canNameRole(name string) bool {
+	return len(name) <= command.MaxUserName-len("-1000") && !strings.ContainsFunc(name, unicode.IsControl)
+}
+
+// addRoles adds as many roles to access as the grants need, and returns their names, which begin with stem.
+func (g *granter) addRoles(access map[string]admin.Access, stem string, grants []command.Grant) (names []string) {
+	for part := range slices.Chunk(grants, command.MaxGrants) {
+		name := g.freeName(stem, access)
+		access[name] = admin.ShowAccess(&command.Access{Grants: part})
+		names = append(names, name)
+	}
+	return names
 }
 
 // freeName returns old, with a number after it if the name is in use.

@@ -43,6 +43,23 @@ type ruling struct {
 	// lacked returns the old permissions that a role lacked to subscribe to the address, or to create it if it is
 	// temporary. It is nil if the old broker had none for that.
 	lacked func(role string) []string
+	// together returns the permissions of a user with several roles. It is nil if those of the roles simply add up.
+	together func(roles []string) command.Permission
+}
+
+// gives returns the permissions of a user with these roles.
+func (x *ruling) gives(roles []string) (all command.Permission) {
+	if len(roles) > 1 && x.together != nil {
+		return x.together(roles)
+	}
+	for _, role := range roles {
+		permissions := x.permissions[role]
+		if x.confined[role] {
+			permissions &^= command.PermConsume
+		}
+		all |= permissions
+	}
+	return all
 }
 
 // probe is a declared address or a witness, with the old broker's answers.
@@ -66,13 +83,13 @@ func translateBroker(r *report, old oldBroker, declared *addresses, users *users
 		return nil, err
 	}
 	management := old.management()
-	roles := writeRoles(r, probes, management)
+	roles := writeRoles(r, probes, management, users)
 	file := &definitions.File{
 		Queues: declared.names(admin.KindQueue), Topics: declared.names(admin.KindTopic),
 		Policies: writePolicies(r, probes), Roles: roles.access, Users: users.finish(roles),
 	}
 	return &Result{Definitions: file, Checked: len(probes), roles: roles.names},
-		verify(file, roles.names, probes, management)
+		verify(file, roles, probes, management)
 }
 
 // ask returns the probes from the least to the most specific pattern.

@@ -29,6 +29,8 @@ type user struct {
 	limits   admin.Limits
 }
 
+func (x *user) sortedRoles() []string { return slices.Compact(slices.Sorted(slices.Values(x.roles))) }
+
 // users collects the users from all files. It never keeps a password.
 type users struct {
 	r      *report
@@ -135,13 +137,18 @@ func (u *users) finish(roles roles) map[string]admin.Access {
 	for _, name := range slices.Sorted(maps.Keys(u.byName)) {
 		x := u.byName[name]
 		access := admin.Access{Limits: x.limits}
-		for _, old := range slices.Compact(slices.Sorted(slices.Values(x.roles))) {
+		for _, old := range x.sortedRoles() {
 			access.Roles = append(access.Roles, roles.names[old]...)
 			if roles.names[old] == nil {
 				u.r.note(Changed, x.from, "its role %.300q was left out, because it has no grants", old)
 			}
 		}
 		slices.Sort(access.Roles)
+		for _, joint := range roles.joint[jointKey(x.sortedRoles())].names {
+			access.Roles = append(access.Roles, joint)
+			u.r.note(Changed, x.from, "it also gets the role %q, for what its roles allowed only together; "+
+				"take that away with any of them", joint)
+		}
 		if len(access.Roles) > command.MaxRoles {
 			u.r.note(Unsupported, x.from, "a user can have %d roles; it lacks %q", command.MaxRoles,
 				access.Roles[command.MaxRoles:])

@@ -14,8 +14,8 @@ import (
 )
 
 // verify reads the finished definitions as "def apply" does. It returns an error if they grant more, or keep less,
-// than the old broker did for one of the probes. names has the roles that represent each old one.
-func verify(written *definitions.File, names map[string][]string, probes []*probe, management ruling) error {
+// than the old broker did for one of the probes.
+func verify(written *definitions.File, roles roles, probes []*probe, management ruling) error {
 	if len(written.Policies) > maxPolicies {
 		return fmt.Errorf("the settings need more than %d policies, which is the limit; replace settings for single "+
 			"addresses by settings for wildcards", maxPolicies)
@@ -34,20 +34,33 @@ func verify(written *definitions.File, names map[string][]string, probes []*prob
 	if err := verifyPolicies(file, probes); err != nil {
 		return err
 	}
-	for _, old := range slices.Sorted(maps.Keys(names)) {
-		var permit command.Permit
-		for _, name := range names[old] {
-			access, err := file.Roles[name].Parse()
-			if err != nil {
-				return err
-			}
-			permit.Grants = append(permit.Grants, access.Grants...)
+	var all []jointRole
+	for _, old := range slices.Sorted(maps.Keys(roles.names)) {
+		all = append(all, jointRole{old: []string{old}, names: roles.names[old]})
+	}
+	for _, key := range slices.Sorted(maps.Keys(roles.joint)) {
+		all = append(all, roles.joint[key])
+	}
+	for _, role := range all {
+		if err := verifyRole(file, role, probes, management); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+func verifyRole(file *definitions.File, role jointRole, probes []*probe, management ruling) error {
+	for _, name := range role.names {
+		access, err := file.Roles[name].Parse()
+		if err != nil {
+			return err
+		}
+		permit := command.Permit{Grants: access.Grants}
 		for _, p := range probes {
-			denied := command.AllPerms &^ p.allowed(old, management)
+			denied := command.AllPerms &^ p.allowed(management, role.old...)
 			for permission := command.PermSend; permission&command.AllPerms != 0; permission <<= 1 {
 				if denied&permission != 0 && permit.Allows(permission, p.name) {
-					return fmt.Errorf("the role %q would gain %s on %.300q", old, permission, showWitness(p.name))
+					return fmt.Errorf("the role %q would gain %s on %.300q", name, permission, showWitness(p.name))
 				}
 			}
 		}

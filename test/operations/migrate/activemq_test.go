@@ -73,12 +73,13 @@ func (d dice) classicXML() string {
 	access := d.several(1, 7, func() string { return "<authorizationEntry " + d.classicTarget() + d.classicGroups() })
 	access = nest(access, "authorizationEntries") + nest(d.pick("", "<"+temporary+d.classicGroups()), temporary) +
 		nest(d.pick("", "", "", "<authorizationEntry"+d.classicGroups()), "defaultEntry")
-	users := ""
-	for _, role := range roles {
-		users += fmt.Sprintf(`<authenticationUser username=%q password="p" groups=%[1]q/>`, role)
+	logins := ""
+	for _, user := range users {
+		logins += fmt.Sprintf(`<authenticationUser username=%q password="p" groups=%q/>`, user,
+			strings.ReplaceAll(user, "+", ","))
 	}
 	plugins := nest(access, "authorizationPlugin", "map", "authorizationMap") +
-		nest(users, "simpleAuthenticationPlugin", "users")
+		nest(logins, "simpleAuthenticationPlugin", "users")
 	return classicBroker(nest(declared, "destinations") + nest(policies, "destinationPolicy", "policyMap") +
 		nest(plugins, "plugins"))
 }
@@ -154,10 +155,10 @@ func TestNoMigratedActiveMQConfigurationGrantsMoreOrKeepsLess(t *testing.T) {
 				policies[declared].count(compareClassicPolicy(t, c.cluster, name, a))
 			}
 		}
-		for _, role := range roles {
-			has := c.cluster.Permit(role).Allows(command.PermSend, command.TemporaryQueuePrefix+"1")
-			if has != slices.Contains(answers["temporary"].Write, role) {
-				t.Errorf("%s: send on temporary queues is now %v", role, has)
+		for _, user := range users {
+			has := c.cluster.Permit(user).Allows(command.PermSend, command.TemporaryQueuePrefix+"1")
+			if has != isAmong(answers["temporary"].Write, user) {
+				t.Errorf("%s: send on temporary queues is now %v", user, has)
 			}
 		}
 		if t.Failed() {
@@ -173,19 +174,19 @@ func TestNoMigratedActiveMQConfigurationGrantsMoreOrKeepsLess(t *testing.T) {
 }
 
 func (c *comparison) compareClassicPermissions(name string, old []classicAnswer, exact *tally) {
-	for _, role := range roles {
-		permit := c.cluster.Permit(role)
+	for _, user := range users {
+		permit := c.cluster.Permit(user)
 		for permission := command.PermSend; permission&command.AllPerms != 0; permission <<= 1 {
-			lacked := func(a classicAnswer) bool { return !slices.Contains(a.holders(permission), role) }
+			lacked := func(a classicAnswer) bool { return !isAmong(a.holders(permission), user) }
 			had, has := len(old) > 0 && !slices.ContainsFunc(old, lacked), permit.Allows(permission, name)
 			if has && !had {
-				c.t.Errorf("%s gains %s on %s", role, permission, name)
+				c.t.Errorf("%s gains %s on %s", user, permission, name)
 			}
 			if had {
 				exact.count(has)
 			}
-			if had && !has && !c.reportsLoss(role) && !mentions(c.result, "no pattern") {
-				c.t.Errorf("%s loses %s on %s, and the report does not say so", role, permission, name)
+			if had && !has && !c.reportsLoss(user) && !mentions(c.result, "no pattern") {
+				c.t.Errorf("%s loses %s on %s, and the report does not say so", user, permission, name)
 			}
 		}
 	}
@@ -210,9 +211,9 @@ func compareClassicPolicy(t *testing.T, cluster *state.Machine, name string, old
 		t.Errorf("%s drops expired messages", name)
 	}
 	for _, queue := range []string{dead, expiry} {
-		for _, role := range roles {
-			if queue != "" && cluster.Permit(role).Allows(command.PermBrowse, queue) && !slices.Contains(old.DeadReaders, role) {
-				t.Errorf("%s can read in %s what %s sent to %q", role, queue, name, old.Dead)
+		for _, user := range users {
+			if queue != "" && cluster.Permit(user).Allows(command.PermBrowse, queue) && !isAmong(old.DeadReaders, user) {
+				t.Errorf("%s can read in %s what %s sent to %q", user, queue, name, old.Dead)
 			}
 		}
 	}

@@ -9,6 +9,21 @@ import (
 
 var roles = []string{"r1", "r2", "r3"}
 
+// users are named after their roles.
+var users = []string{"r1", "r2", "r3", "r1+r2", "r1+r2+r3"}
+
+const rolesFile = "r1=r1,r1+r2,r1+r2+r3\nr2=r2,r1+r2,r1+r2+r3\nr3=r3,r1+r2+r3\n"
+
+// anyRole reports whether a test holds for one of a user's roles.
+func anyRole(user string, test func(role string) bool) bool {
+	return slices.ContainsFunc(strings.Split(user, "+"), test)
+}
+
+// isAmong reports whether a user has one of the roles.
+func isAmong(roles []string, user string) bool {
+	return anyRole(user, func(role string) bool { return slices.Contains(roles, role) })
+}
+
 // settingValues has the values of each address setting. Lifetimes are whole hours.
 var settingValues = map[string][]string{
 	"expiry-delay": {"-1", "7200000", "36000000"}, "min-expiry-delay": {"-1", "10800000"},

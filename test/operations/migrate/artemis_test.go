@@ -31,8 +31,10 @@ var operations = []string{"mops.broker.listQueues", "mops.queue.a.purge", "mops.
 // holders is a list of ROLE:CHECK_TYPE, with spaces around each.
 type holders string
 
-func (h holders) has(role string, checks ...string) bool {
-	return !slices.ContainsFunc(checks, func(c string) bool { return !strings.Contains(string(h), " "+role+":"+c+" ") })
+func (h holders) has(user string, checks ...string) bool {
+	return !slices.ContainsFunc(checks, func(c string) bool {
+		return !anyRole(user, func(role string) bool { return strings.Contains(string(h), " "+role+":"+c+" ") })
+	})
 }
 
 // answer is what ArtemisSettings.java prints for an address.
@@ -70,7 +72,7 @@ func TestNoMigratedArtemisConfigurationGrantsMoreOrKeepsLess(t *testing.T) {
 		g := newBrokerXML(seed)
 		text := g.generate()
 		result, err := migrate.Artemis(t.Context(), files(map[string]string{
-			"broker.xml": text, "roles.properties": "r1=r1\nr2=r2\nr3=r3\n",
+			"broker.xml": text, "roles.properties": rolesFile,
 		}), []string{"broker.xml", "roles.properties"})
 		if err != nil {
 			t.Fatalf("seed %d: %v\n%s", seed, err, text)
@@ -155,19 +157,19 @@ func (c *comparison) oldNames(name string, named func(*answer) bool) []string {
 	return old
 }
 
-// had reports whether a role could do in Artemis all that a permission allows on a name in OncemQ.
-func (c *comparison) had(role string, right command.Permission, address, name string) bool {
-	a, manages := c.answers[address], c.answers["activemq.management"].Holders.has(role, "MANAGE")
+// had reports whether a user could do in Artemis all that a permission allows on a name in OncemQ.
+func (c *comparison) had(user string, right command.Permission, address, name string) bool {
+	a, manages := c.answers[address], c.answers["activemq.management"].Holders.has(user, "MANAGE")
 	onAllOperations := func(check string) bool {
-		return !slices.ContainsFunc(operations, func(name string) bool { return !c.answers[name].Holders.has(role, check) })
+		return !slices.ContainsFunc(operations, func(name string) bool { return !c.answers[name].Holders.has(user, check) })
 	}
 	switch right {
 	case command.PermSend:
-		return a.Holders.has(role, "SEND")
+		return a.Holders.has(user, "SEND")
 	case command.PermCreate:
-		return a.Holders.has(role, "CREATE_ADDRESS", "CREATE_DURABLE_QUEUE")
+		return a.Holders.has(user, "CREATE_ADDRESS", "CREATE_DURABLE_QUEUE")
 	case command.PermDelete:
-		return a.Holders.has(role, "DELETE_ADDRESS", "DELETE_DURABLE_QUEUE")
+		return a.Holders.has(user, "DELETE_ADDRESS", "DELETE_DURABLE_QUEUE")
 	case command.PermManage:
 		return manages || onAllOperations("EDIT")
 	case command.PermView:
@@ -175,11 +177,11 @@ func (c *comparison) had(role string, right command.Permission, address, name st
 	}
 	check := strings.ToUpper(right.String())
 	if slices.Contains(c.g.topics, address) { // a subscriber creates a queue of its own, which gets every message
-		return a.Holders.has(role, check) && (right != command.PermConsume || c.feeder(name) != "" ||
-			a.Holders.has(role, "CREATE_DURABLE_QUEUE") || slices.Contains(c.g.open, address))
+		return a.Holders.has(user, check) && (right != command.PermConsume || c.feeder(name) != "" ||
+			a.Holders.has(user, "CREATE_DURABLE_QUEUE") || slices.Contains(c.g.open, address))
 	}
 	for _, queue := range a.Queues {
-		if !queue.Holders.has(role, check) {
+		if !queue.Holders.has(user, check) {
 			return false
 		}
 	}
@@ -188,40 +190,41 @@ func (c *comparison) had(role string, right command.Permission, address, name st
 
 func (c *comparison) comparePermissions(name string, exact *tally) {
 	old := c.oldNames(name, func(a *answer) bool { return a.InSecurity })
-	for _, role := range roles {
-		permit := c.cluster.Permit(role)
+	for _, user := range users {
+		permit := c.cluster.Permit(user)
 		for right := command.PermSend; right&command.AllPerms != 0; right <<= 1 {
-			had := !slices.ContainsFunc(old, func(address string) bool { return !c.had(role, right, address, name) })
+			had := !slices.ContainsFunc(old, func(address string) bool { return !c.had(user, right, address, name) })
 			has := permit.Allows(right, name)
 			if has && !had {
-				c.t.Errorf("%s gains %s on %s, which was %q", role, right, name, old)
+				c.t.Errorf("%s gains %s on %s, which was %q", user, right, name, old)
 			}
 			if !had || right&(command.PermManage|command.PermView) != 0 {
 				continue
 			}
 			exact.count(has)
-			if !has && !strings.HasPrefix(name, "DLQ") && !c.reportsLoss(role) {
-				c.t.Errorf("%s loses %s on %s, and the report does not say so", role, right, name)
+			if !has && !strings.HasPrefix(name, "DLQ") && !c.reportsLoss(user) {
+				c.t.Errorf("%s loses %s on %s, and the report does not say so", user, right, name)
 			}
 		}
 	}
 }
 
-// reportsLoss reports whether a note names the role, other than the one about what it gains.
-func (c *comparison) reportsLoss(role string) bool {
+// reportsLoss reports whether a note names one of the user's roles, other than the one about what it gains.
+func (c *comparison) reportsLoss(user string) bool {
 	return slices.ContainsFunc(c.result.Notes, func(n migrate.Note) bool {
-		return strings.Contains(n.Text, `"`+role+`"`) && !strings.Contains(n.Text, "can now create")
+		named := anyRole(user, func(role string) bool { return strings.Contains(n.Text, `"`+role+`"`) })
+		return named && !strings.Contains(n.Text, "can now create")
 	})
 }
 
 func (c *comparison) compareTemporary() {
-	for _, role := range roles {
-		had := c.answers[temporaryName].Holders.has(role, "SEND")
+	for _, user := range users {
+		had := c.answers[temporaryName].Holders.has(user, "SEND")
 		if a := c.answers["jms.tempqueue."+temporaryName]; a.InSecurity {
-			had = had && a.Holders.has(role, "SEND")
+			had = had && a.Holders.has(user, "SEND")
 		}
-		if !had && c.cluster.Permit(role).Allows(command.PermSend, command.TemporaryQueuePrefix+"1") {
-			c.t.Errorf("%s gains send on temporary queues", role)
+		if !had && c.cluster.Permit(user).Allows(command.PermSend, command.TemporaryQueuePrefix+"1") {
+			c.t.Errorf("%s gains send on temporary queues", user)
 		}
 	}
 }
