@@ -115,7 +115,7 @@ func (c *Conn) targetOf(to Destination) target {
 	if command.IsTemporary(to.name) {
 		return target{to, to.DropIfGone && c.has(command.GoneTemporaryDrops)}
 	}
-	return target{to, to.qualified == "" && !to.MustExist && c.access.mayCreate(to.name)}
+	return target{to, to.qualified == "" && !to.MustExist && MissingService(to.name) == nil && c.access.mayCreate(to.name)}
 }
 
 // Source is what a consumer reads.

@@ -23,6 +23,30 @@ func (p *Producer) checkSchedule(m *Message) *Refusal {
 	return nil
 }
 
+// statisticsPrefix begins the names on which a plugin of ActiveMQ Classic answers requests. It ignores their case.
+const statisticsPrefix = "ActiveMQ.Statistics."
+
+// MissingService returns the refusal for a send to a name on which only another broker answers requests, or nil for any
+// other name. It applies if no queue or topic has that name, and a send creates none.
+func MissingService(address string) *Refusal {
+	switch n := len(statisticsPrefix); {
+	case IsManagement(address):
+		return NoManagement()
+	case len(address) > n && strings.EqualFold(address[:n], statisticsPrefix):
+		return refuse(command.CondNotImplemented,
+			"OncemQ does not answer the requests of ActiveMQ's statistics plugin: use its metrics or its admin API")
+	}
+	return nil
+}
+
+// explainMissing replaces the state's "not found" with the result of MissingService. Either refusal may be nil.
+func explainMissing(r, service *Refusal) *Refusal {
+	if r != nil && r.Condition == command.CondNotFound && service != nil {
+		return service
+	}
+	return r
+}
+
 // checkForeignSource returns the refusal for a name on which only another broker delivers messages. A consumer gets it
 // only if the address does not exist, because a program may have a queue that really has such a name.
 func checkForeignSource(s Source) *Refusal {

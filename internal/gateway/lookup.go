@@ -68,10 +68,8 @@ func (in *inflow) lookUp(t *Tx, to target) *lookup {
 
 // onLookup answers the sends that waited for a lookup.
 func onLookup(r request, e *command.Effect) {
-	x, no := r.receipt.(*lookup), e.Refusal
-	if IsManagement(x.to.name) {
-		no = explainManagement(no)
-	}
+	x := r.receipt.(*lookup)
+	no := explainMissing(e.Refusal, MissingService(x.to.name))
 	switch detail := e.Detail.(type) {
 	case *command.SenderOpened:
 		x.inc = detail.Incarnation

@@ -26,14 +26,6 @@ func IsManagement(address string) bool {
 // NoManagement is the refusal for a use of a management address that cannot get a reply.
 func NoManagement() *Refusal { return refuse(command.CondNotImplemented, managementAdvice) }
 
-// explainManagement corrects the state's refusal of a message to a management address. r may be nil.
-func explainManagement(r *Refusal) *Refusal {
-	if r != nil && r.Condition == command.CondNotFound {
-		return NoManagement()
-	}
-	return r
-}
-
 // blameManagement makes a forbidden send to a management address count as its transaction's failure. Only the commit
 // reports it, so a service could not tell that a caller chose the address, and would wait for ever. r may be nil.
 func blameManagement(r *Refusal, to string) *Refusal {

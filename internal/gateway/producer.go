@@ -59,6 +59,8 @@ type ProducerOptions struct {
 	NeverRepeats bool
 	// Bridge means that the producer takes no message unless ClaimTarget succeeds.
 	Bridge bool
+	// MustExist keeps the producer from creating its address.
+	MustExist bool
 }
 
 // AddProducer proposes a producer. Unless it returns a refusal, the port's Opened or Refused answers.
@@ -86,7 +88,8 @@ func (s *Session) AddProducer(o ProducerOptions, port ProducerPort) (*Producer, 
 	if p.temporary {
 		p.address = o.Temporary.prefix() // until the state has named it
 	} else if !p.anonymous() && !p.reserved() {
-		open.Address, open.Create = proposed, !qualified && c.access.mayCreate(o.Address)
+		open.Address = proposed
+		open.Create = !qualified && !o.MustExist && MissingService(o.Address) == nil && c.access.mayCreate(o.Address)
 	}
 	if o.Numbered {
 		open.Session, open.Held = s.numbering(), slices.Sorted(slices.Values(o.Unanswered))
@@ -119,7 +122,8 @@ func (p *Producer) onOpened(e *command.Effect) {
 	detail, ok := e.Detail.(*command.SenderOpened)
 	if e.Refusal != nil || !ok {
 		p.forget()
-		p.port.Refused(refusalOr(e, command.CondInternal, "the link can't be attached"))
+		r := refusalOr(e, command.CondInternal, "the link can't be attached")
+		p.port.Refused(explainMissing(r, MissingService(p.address)))
 		return
 	}
 	p.inc = detail.Incarnation

@@ -121,7 +121,7 @@ func (p *Producer) Send(m Message) {
 	p.pacing.unapplied++
 	s.Request = c.expect(request{
 		effect: command.EffectSent, answer: onSent, producer: p, receipt: m.Receipt, size: size, noAnswer: m.NoAnswer,
-		management: IsManagement(s.Address),
+		service: MissingService(s.Address),
 	})
 	c.records.add(s)
 	s.Message = nil
@@ -184,10 +184,7 @@ func onSent(r request, e *command.Effect) {
 		}
 		return
 	}
-	no := cmp.Or(r.refusal, explainRecorded(e.Refusal))
-	if r.management {
-		no = explainManagement(no)
-	}
+	no := explainMissing(cmp.Or(r.refusal, explainRecorded(e.Refusal)), r.service)
 	if p.over && r.noAnswer {
 		p.c.LogRefusal("a send failed after its producer was closed: " + no.Description)
 	}

@@ -11,7 +11,7 @@ var pluginHints = []hint{
 		"raise the client's maximumRedeliveries, or set up a retry queue"),
 	newHint(Manual, "timeStampingBrokerPlugin", "the policy settings default-ttl and max-ttl add and limit TTLs"),
 	newHint(Manual, "discardingDLQBrokerPlugin", "dead letters are kept; give their queue a max-ttl"),
-	newHint(Manual, "statisticsBrokerPlugin", "every node serves Prometheus metrics"),
+	newHint(Manual, "statisticsBrokerPlugin", "its requests get an error; every node serves Prometheus metrics"),
 	newHint(Unneeded, "runtimeConfigurationPlugin", "oncemq def apply changes a running cluster"),
 	newHint(Unneeded, "forcePersistencyModeBrokerPlugin", "every message is stored"),
 	newHint(Unsupported, "loggingBrokerPlugin|.*DotFilePlugin|(udp|multicast)TraceBrokerPlugin|traceBrokerPathPlugin|"+

@@ -71,7 +71,20 @@ func (t *producerTable) onAdd(r *request, p *openwire.ProducerInfo) {
 		t.c.temporaries.refresh(storedName(p.Destination), r.ok)
 		return
 	}
-	r.ok()
+	missing := gateway.MissingService(p.Destination.Name)
+	if missing == nil || gateway.IsManagement(p.Destination.Name) { // a management request gets a reply
+		r.ok()
+		return
+	}
+	// Requests are often not persistent, and then their sends cannot throw.
+	t.c.gw.Catalog().QueryAddress(p.Destination.Name, func(info command.AddressInfo, _ *gateway.Refusal) {
+		if info.Exists {
+			r.ok()
+			return
+		}
+		t.remove(p.ID)
+		r.finish(missing)
+	})
 }
 
 // check refuses a new producer.

@@ -85,3 +85,24 @@ func TestPipelinedCommitsStopAtAFullQueue(t *testing.T) {
 	c.Wait(time.Second)
 	c.Depth("q", 5)
 }
+
+func TestStatisticsRequestIsRefusedUnlessItsQueueExists(t *testing.T) {
+	const refused = "statistics plugin"
+	for _, name := range []string{"ActiveMQ.Statistics.Destination.q", "activemq.statistics.broker"} {
+		c := newRig(t).dial()
+		producer := &openwire.ProducerInfo{ID: c.message(queue(name), "").Producer, Destination: queue(name)}
+		c.call(c.message(queue(name), "ask"), refused)
+		c.call(c.message(topic(name), "ask"), refused)
+		c.call(producer, refused)
+		c.must(c.consumer(queue(name), 10)) // a responder of the user's own
+		c.must(producer)
+		c.must(c.message(queue(name), "ask"))
+		c.expect("ask")
+	}
+}
+
+func TestStatisticsRequestIsRefusedInATransaction(t *testing.T) {
+	c := newRig(t).dial()
+	c.post(c.begin())
+	c.call(c.message(queue("ActiveMQ.Statistics.Broker"), "ask"), "statistics plugin")
+}

@@ -13,6 +13,7 @@ func TestMissingFeaturesOfActiveMQAreRefusedByName(t *testing.T) {
 	for text, frame := range map[string][]string{
 		"AMQ_SCHEDULED_REPEAT":  {"SEND", toQueue, "AMQ_SCHEDULED_DELAY:5", "AMQ_SCHEDULED_REPEAT:3"},
 		"composite destination": {"SEND", "destination:/queue/a,/topic/b"},
+		"statistics plugin":     {"SEND", "destination:/queue/ActiveMQ.Statistics.Broker"},
 		"composite":             {"SUBSCRIBE", "destination:/queue/a,b, /queue/c"},
 		"advisories":            {"SUBSCRIBE", "destination:/topic/ActiveMQ.Advisory.Connection"},
 		"notifications":         {"SUBSCRIBE", "destination:activemq.notifications"},
