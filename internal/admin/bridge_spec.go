@@ -37,6 +37,11 @@ type BridgeSpec struct {
 	SkipRoutes bool `json:"skip_routes,omitempty"`
 	// TextAsBytes sends text to another broker as UTF-8 bytes, which RabbitMQ's AMQP 0-9-1 consumers need.
 	TextAsBytes bool `json:"text_as_bytes,omitempty"`
+	// SourceKeepsRejected says that a source which cannot be asked makes a dead letter of a rejected message. The bridge
+	// then rejects one that cannot cross, instead of leaving it there.
+	SourceKeepsRejected bool `json:"source_keeps_rejected,omitempty"`
+	// AwaitTarget waits until another OncemQ cluster has the target, as a queue or a topic, instead of creating it.
+	AwaitTarget bool `json:"await_target,omitempty"`
 }
 
 // The limits of a bridge's configuration.
@@ -66,6 +71,7 @@ func (s BridgeSpec) Parse(name string) (*command.BridgePut, error) {
 	put := &command.BridgePut{Bridge: command.Bridge{
 		Name: name, Selector: s.Selector, User: s.User, CA: s.CA, AllowCleartext: s.AllowCleartext, UntilEmpty: s.UntilEmpty,
 		SecretName: s.Secret, RequireBody: s.RequireBody, SkipRoutes: s.SkipRoutes, TextAsBytes: s.TextAsBytes,
+		SourceKeepsRejected: s.SourceKeepsRejected, AwaitTarget: s.AwaitTarget,
 	}}
 	b := &put.Bridge
 	if err := cmp.Or(parseEnd("from", s.From, &b.From), parseEnd("to", s.To, &b.To)); err != nil {
@@ -113,6 +119,8 @@ func parseTarget(b *command.Bridge) error {
 		return errors.New("only this cluster's routes can be skipped: add the bridge in the cluster of its target")
 	case b.TextAsBytes && local:
 		return errors.New("text can be sent as bytes only to another broker")
+	case b.AwaitTarget && local:
+		return errors.New("a bridge can await only a target in another cluster: create this one first")
 	case !local || !qualified:
 	case topic == "" || subscription == "" || command.IsWildcard(topic):
 		return errors.New("to: write a subscription as TOPIC::NAME, with a topic that is not a pattern")
@@ -218,6 +226,7 @@ func ShowBridge(b *command.Bridge) BridgeSpec {
 		From: showEnd(&b.From), To: to, Selector: b.Selector, User: b.User, CA: b.CA, Secret: b.SecretName,
 		AllowCleartext: b.AllowCleartext, UntilEmpty: b.UntilEmpty, RequireBody: b.RequireBody,
 		SkipRoutes: b.SkipRoutes, TextAsBytes: b.TextAsBytes,
+		SourceKeepsRejected: b.SourceKeepsRejected, AwaitTarget: b.AwaitTarget,
 	}
 }
 

@@ -40,7 +40,7 @@ type attempt struct {
 	granted bool        // the run may take messages
 	// alone is set if no earlier run could hold messages when this one began. In RabbitMQ, any consumer may be one.
 	alone bool
-	// keepsRejected is set if Artemis has said that the source has a dead-letter address.
+	// keepsRejected is set if the operator says that the source keeps dead letters. An answer of Artemis replaces it.
 	keepsRejected bool
 }
 

@@ -12,13 +12,16 @@ const maxLeft = 1000
 
 // sourceDropsRejected reports whether rejecting a message may lose it. ActiveMQ Classic drops one that is not
 // persistent or has been a dead letter before, and RabbitMQ drops any unless the queue has a dead-letter exchange.
-// Artemis needs a dead-letter address.
+// Artemis needs a dead-letter address. AMQP lets any other broker drop it.
 func (p *pump) sourceDropsRejected() bool {
 	source, m := &p.r.peers[Source], p.r.management
-	if source.isArtemis() {
-		return !p.attempt.keepsRejected
+	switch {
+	case source.isClassic():
+		return true
+	case source.oncemq, source.isRabbit() && m != nil && !m.latest.dropsRejected:
+		return false
 	}
-	return source.isClassic() || m != nil && m.latest.dropsRejected
+	return !p.attempt.keepsRejected
 }
 
 // leftBehind describes the messages that cannot cross, and that a run keeps unsettled at a source that drops rejected

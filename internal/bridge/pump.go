@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -28,6 +29,9 @@ const (
 	// returnTime is how long another kind of source gets to put an earlier run's messages back in their places.
 	// Artemis does that after it has let the next connection in, and gives no sign of it.
 	returnTime = 2 * time.Second
+	// setUpTime is how long an awaited target gets before its first message. A definitions file adds an address before
+	// its routes, and a topic without them would drop the backlog.
+	setUpTime = 5 * time.Second
 )
 
 var (
@@ -85,6 +89,10 @@ func newPump(r *run, now time.Time) *pump {
 	if !r.peers[Source].oncemq {
 		p.creditAt = now.Add(returnTime)
 	}
+	if r.b.cfg.AwaitTarget && r.numbered() && r.last == 0 {
+		p.creditAt = now.Add(setUpTime)
+	}
+	p.attempt.keepsRejected = r.b.cfg.SourceKeepsRejected
 	if r.peers[Source].limitsDeliveries() {
 		p.intake = waiting // a message that cannot be passed on would only use up its deliveries
 		r.b.singly[Source] = max(r.b.singly[Source], 1)
@@ -217,14 +225,13 @@ func (p *pump) settleFirst(now time.Time) bool {
 			return false
 		}
 		b.note(b.status.State, p.left.err())
-	case x.dead != nil:
+	case x.dead != nil && p.r.peers[Source].oncemq:
 		b.note(b.status.State, deadLetterError(x.dead))
-		outcome := p.rejection(x.dead)
-		if p.r.peers[Source].oncemq {
-			p.settle(x, outcome)
-			return false
-		}
-		x.delivery.SettleUnconfirmed(outcome)
+		p.settle(x, p.rejection(x.dead))
+		return false
+	case x.dead != nil:
+		b.note(b.status.State, fmt.Errorf("a message was rejected: look for it among the source's dead letters: %w", x.dead))
+		x.delivery.SettleUnconfirmed(p.rejection(x.dead))
 	case x.send == nil || !x.send.Done():
 		return false
 	case x.send.Err() != nil:

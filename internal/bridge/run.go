@@ -362,6 +362,12 @@ func (r *run) link(side Side, final bool) (address string, o client.LinkOptions)
 			claim.Key, claim.Cluster = message.UUID(cfg.Key), r.b.status.Peer.Cluster
 		}
 		o.Properties = claim.Properties()
+		if side == Target && cfg.AwaitTarget {
+			o.Properties = append(o.Properties, message.Pair{Key: amqp.PropAwaitsTarget, Value: true})
+			if !end.Topic {
+				o.Capabilities = nil // either kind will do
+			}
+		}
 	case p.isArtemis():
 		o.Offered = []message.Symbol{core.CapTunnelling}
 	case p.isClassic() && end.Topic: // it ignores the capability, and would use a queue

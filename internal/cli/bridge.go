@@ -16,7 +16,7 @@ import (
 )
 
 const bridgeColumns = "name state from to waiting oldest_s moved | error error_at node selector user password " +
-	"secret allow_cleartext until_empty require_body skip_routes text_as_bytes"
+	"secret allow_cleartext until_empty require_body skip_routes text_as_bytes source_keeps_rejected await_target"
 
 func bridgeCommand() *cobra.Command {
 	remove := destructive(onCluster("rm NAME", `Remove a bridge
@@ -113,6 +113,9 @@ func withBridgeFlags(c *cobra.Command) *cobra.Command {
 	c.Flags().Bool("require-body", false, "leave messages without a body in ActiveMQ, as they may be blobs")
 	c.Flags().Bool("skip-routes", false, "store messages in the target itself, and pass none of its routes")
 	c.Flags().Bool("text-as-bytes", false, "send text as UTF-8 bytes, for RabbitMQ's AMQP 0-9-1 consumers")
+	c.Flags().Bool("source-keeps-rejected", false,
+		"reject messages that cannot cross; they are lost unless the other broker keeps dead letters")
+	c.Flags().Bool("await-target", false, "wait until the other OncemQ cluster has the target, instead of creating it")
 	return c
 }
 
@@ -130,6 +133,7 @@ func (c *call) putBridge(api admin.Client, query string, spec admin.BridgeSpec, 
 	switches := map[string]*bool{
 		"allow-cleartext": &want.AllowCleartext, "until-empty": &want.UntilEmpty, "require-body": &want.RequireBody,
 		"skip-routes": &want.SkipRoutes, "text-as-bytes": &want.TextAsBytes,
+		"source-keeps-rejected": &want.SourceKeepsRejected, "await-target": &want.AwaitTarget,
 	}
 	for flag, field := range switches {
 		if c.Flags().Changed(flag) {

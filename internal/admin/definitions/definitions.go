@@ -30,6 +30,7 @@ type File struct {
 	found     map[string]admin.Queue // all addresses
 	histories []admin.Queue          // those that have records
 	hasSecret map[string]bool        // the users that have a password or a valid API token
+	level     uint32                 // the cluster's feature level, or 0 if it is not known
 }
 
 // Empty reports whether the file defines nothing.
@@ -80,6 +81,7 @@ func Export(ctx context.Context, api admin.Client) (*File, error) {
 			return t.Expires.IsZero() || t.Expires.After(time.Now())
 		})
 	}
+	f.level, _ = clusterLevel(ctx, api) // Check reports the error if a change needs a level
 	return f, cmp.Or(err, err2, err3, f.exportRoutes(ctx, api), f.exportBridges(ctx, api), f.findHistories(ctx, api))
 }
 

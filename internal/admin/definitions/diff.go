@@ -48,6 +48,9 @@ func Diff(have, want *File, prune bool) (changes []Change, kept []Kept, err erro
 	users, oldUsers := compare("user", have.Users, want.Users)
 	wantedBridges := map[string]admin.BridgeSpec{}
 	for name, spec := range want.Bridges {
+		if have.lacksAwaitedTargets() {
+			spec.AwaitTarget = false // the files that migrate writes have it, and must still apply there
+		}
 		wantedBridges[name] = spec.Keeping(have.Bridges[name])
 	}
 	bridges, oldBridges := compare("bridge", have.Bridges, wantedBridges)

@@ -31,17 +31,23 @@ func Check(ctx context.Context, api admin.Source, changes []Change) error {
 	if needed == command.Level1 {
 		return nil
 	}
-	var cluster admin.Cluster
-	if err := api.Call(ctx, http.MethodGet, admin.Path("cluster"), nil, &cluster); err != nil {
+	level, err := clusterLevel(ctx, api)
+	if err != nil || level >= needed {
 		return err
-	}
-	if cluster.Level >= needed {
-		return nil
 	}
 	return &admin.StatusError{Code: http.StatusNotImplemented, Text: fmt.Sprintf(
 		`%s %s needs feature level %d, and the cluster is at %d; nothing was changed: upgrade all nodes, `+
-			`then run "oncemq cluster finalize"`, newest.Kind, newest.Name, needed, cluster.Level)}
+			`then run "oncemq cluster finalize"`, newest.Kind, newest.Name, needed, level)}
 }
+
+func clusterLevel(ctx context.Context, api admin.Source) (uint32, error) {
+	var cluster admin.Cluster
+	err := api.Call(ctx, http.MethodGet, admin.Path("cluster"), nil, &cluster)
+	return cluster.Level, err
+}
+
+// lacksAwaitedTargets reports whether the exported cluster is known to be too old for a bridge's await_target.
+func (f *File) lacksAwaitedTargets() bool { return f.level != 0 && !command.AwaitedTargets.In(f.level) }
 
 // level returns the feature level of the command that makes the change. Whatever exists can be removed.
 func (c *Change) level() (level uint32, err error) {

@@ -40,6 +40,7 @@ func TestFileIsRefusedBelowTheLevelThatItNeeds(t *testing.T) {
 		"users: {anna: {roles: [client]}}":                                  2,
 		"bridges: {b: {from: a, to: b}}":                                    4,
 		"policies: {a: {stamp-sender: true, max-ttl: 1h, max-bytes: 1MiB}}": 5,
+		"bridges: {b: {from: a, to: b, source_keeps_rejected: true}}":       7,
 		"routes: {r: {from: a, to: b}}":                                     5,
 	} {
 		changes := changesFor(t, &File{}, "queues: [a, b]\n"+text, false)
@@ -49,6 +50,16 @@ func TestFileIsRefusedBelowTheLevelThatItNeeds(t *testing.T) {
 		err := Check(t.Context(), clusterAt{level: level - 1}, changes)
 		if !strings.Contains(fmt.Sprint(err), fmt.Sprint("needs feature level ", level)) {
 			t.Errorf("%s, one level lower: %v", text, err)
+		}
+	}
+}
+
+func TestMigratedBridgeAppliesBelowLevel7WithoutAwaitingItsTarget(t *testing.T) {
+	const text = "bridges: {b: {from: a, to: 'amqp://localhost/b', await_target: true}}"
+	for level, want := range map[uint32]bool{0: true, 6: false, 7: true} {
+		changes := changesFor(t, &File{level: level}, text, false)
+		if got := changes[0].To.(admin.BridgeSpec).AwaitTarget; got != want {
+			t.Errorf("at level %d, await_target is %v", level, got)
 		}
 	}
 }

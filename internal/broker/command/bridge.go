@@ -65,10 +65,19 @@ type Bridge struct {
 	TextAsBytes bool
 	// Subscription, if set, names the one durable subscription of a local target that gets the messages.
 	Subscription string
+
+	// The following fields need feature level 7.
+
+	// SourceKeepsRejected is an operator's word that another kind of source makes a dead letter of a rejected message.
+	SourceKeepsRejected bool
+	// AwaitTarget keeps another OncemQ cluster from creating the target, and lets a plain name be a topic there.
+	AwaitTarget bool
 }
 
 func (b *Bridge) level() uint32 {
 	switch {
+	case b.SourceKeepsRejected || b.AwaitTarget:
+		return Level7
 	case b.SkipRoutes || b.TextAsBytes || b.Subscription != "":
 		return Level6
 	case b.SecretName != "" || b.RequireBody:
@@ -82,10 +91,14 @@ func AppendBridge(dst []byte, b *Bridge) []byte { return b.appendTail(b.append(d
 
 // appendTail appends the optional fields, which end a command or a stored value.
 func (b *Bridge) appendTail(dst []byte) []byte {
-	if b.level() == Level6 {
+	if b.level() >= Level6 {
 		dst = appendBool(appendString(dst, b.SecretName), b.RequireBody)
 		dst = appendBool(appendBool(dst, b.SkipRoutes), b.TextAsBytes)
-		return appendString(dst, b.Subscription)
+		dst = appendString(dst, b.Subscription)
+		if b.level() == Level6 {
+			return dst
+		}
+		return appendBool(appendBool(dst, b.SourceKeepsRejected), b.AwaitTarget)
 	}
 	if b.RequireBody {
 		return appendBool(appendString(dst, b.SecretName), true)
@@ -109,7 +122,12 @@ func (b *Bridge) decodeTail(r *reader) {
 		b.SkipRoutes = r.bool()
 		b.TextAsBytes = r.bool()
 		b.Subscription = r.Text()
-		r.needed(b.level() == Level6)
+		r.needed(b.level() == Level6 || r.more())
+	}
+	if r.more() {
+		b.SourceKeepsRejected = r.bool()
+		b.AwaitTarget = r.bool()
+		r.needed(b.level() == Level7)
 	}
 }
 

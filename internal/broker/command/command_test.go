@@ -131,6 +131,8 @@ func samples() []Command {
 		&BridgeReport{Request: 8, Name: "b", Run: 3, Peer: BridgePeer{Kind: PeerForeign}, Attempt: FurtherAttempt},
 		&BridgePut{Request: 8, Bridge: Bridge{Name: "b", RequireBody: true}},
 		&BridgePut{Request: 8, Bridge: Bridge{Name: "b", SkipRoutes: true, TextAsBytes: true, Subscription: "s"}},
+		&BridgePut{Request: 8, Bridge: Bridge{Name: "b", SourceKeepsRejected: true}},
+		&BridgePut{Request: 8, Bridge: Bridge{Name: "b", AwaitTarget: true}},
 		&BridgeClaim{Conn: conn, Request: 8, Name: "b@1", Run: 3, Key: BridgeKey{3, 15: 4}, Cluster: [16]byte{1, 15: 2}},
 		&LinkOpen{Conn: conn, Request: 8, Link: 2, Address: "out", Bridge: &BridgeClaim{
 			Link: 2, Name: "b@1", Generation: 9, Run: 3, Numbered: true, Last: 7, Key: BridgeKey{3, 15: 4},

@@ -304,6 +304,8 @@ const (
 	// TimedDigests makes the nodes compare their digests by time too. A comparison in which an older node took no part
 	// could not tell which of two nodes is wrong.
 	TimedDigests Feature = Level7
+	// AwaitedTargets lets a definitions file make a bridge wait for its target; before, that key is ignored.
+	AwaitedTargets Feature = Level7
 	// OverfullTargetsHold lets a route's target at over twice its limit hold the sender of a message; before, it refuses
 	// the message.
 	OverfullTargetsHold Feature = Level7

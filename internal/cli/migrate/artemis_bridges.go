@@ -58,6 +58,10 @@ func readBridges(r *report, config *element, names *artemisNames, file *definiti
 		}
 		file.Bridges[name] = admin.ShowBridge(&put.Bridge)
 		r.note(Changed, e, "it speaks AMQP 1.0, which the other broker's port must accept")
+		if to := put.Bridge.To; !to.Topic {
+			r.note(Manual, e, "if %q is a topic, and its broker is not OncemQ yet, write it as topic://%[1]s in the file",
+				to.Address)
+		}
 		if put.Bridge.To.TLS {
 			r.note(Manual, e, "trust stores are not read: if a private CA signed the other broker's certificate, "+
 				"add the CA's certificate to this bridge in the file, as ca")
@@ -74,6 +78,7 @@ func readBridges(r *report, config *element, names *artemisNames, file *definiti
 func readBridge(r *report, config *element, names *artemisNames, e *element) (spec admin.BridgeSpec, why string) {
 	spec.From, _ = command.CutPrefix(r.text(e.take("queue-name")))
 	spec.User = r.text(e.take("user"))
+	spec.AwaitTarget = true // as a core bridge does; only the other broker's files say what kind of address that is
 	var err error
 	if spec.Selector, err = names.selector(r, e); err != nil {
 		return spec, "its filter has no equivalent: " + err.Error()

@@ -29,7 +29,10 @@ func TestCoreBridgesAreTranslatedWithoutTheirPasswords(t *testing.T) {
 		</bridges>`))
 	testkit.Must(t, err)
 	want := map[string]admin.BridgeSpec{
-		"to-eu": {From: "orders", To: "amqps://eu1:61617,eu2:61617/in", Selector: "JMSPriority > 3", User: "link"},
+		"to-eu": {
+			From: "orders", To: "amqps://eu1:61617,eu2:61617/in", Selector: "JMSPriority > 3", User: "link",
+			AwaitTarget: true,
+		},
 	}
 	if !maps.Equal(r.Definitions.Bridges, want) {
 		t.Errorf("the bridges are %+v", r.Definitions.Bridges)

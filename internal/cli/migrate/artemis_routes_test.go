@@ -84,7 +84,7 @@ func TestRoutingIsTranslatedOrReported(t *testing.T) {
 				`<bridge name="b" queue-name="q" static-connectors="c"/></server></subsystem></profile>` +
 				`<socket-binding-group><outbound-socket-binding name="s"><remote-destination host="${region}" port="1"/>` +
 				`</outbound-socket-binding></socket-binding-group></server>`,
-			`'b':{'from':'q','to':'amqp://eu:1/topic://a'}`, "AMQP",
+			`'b':{'from':'q','to':'amqp://eu:1/topic://a','await_target':true}`, "AMQP",
 		},
 		"HornetQ in JBoss": {
 			`<server><profile><subsystem xmlns="urn:jboss:domain:messaging:1.4"><hornetq-server>` +

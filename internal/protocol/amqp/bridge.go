@@ -9,6 +9,8 @@ const (
 	// PropBridge, in Attach.Properties, holds a BridgeClaim. In the reply it holds a BridgeGrant. In Open.Properties
 	// it replaces PropNonce, as binary. In the Flow that ends a drain it holds a command.SourceStatus, as a ubyte.
 	PropBridge message.Symbol = "oncemq:bridge"
+	// PropAwaitsTarget, in the Attach.Properties of a sender, is true if a missing target must not be created.
+	PropAwaitsTarget message.Symbol = "oncemq:awaits-target"
 	// ErrCondBridgeDiverged refuses a bridge whose ends no longer agree on what has crossed.
 	ErrCondBridgeDiverged message.Symbol = "oncemq:bridge:diverged"
 )

@@ -29,6 +29,8 @@ const optionFields = {
   skip_routes: { label: "Skip the target's routes, as the other broker has applied its own", type: "checkbox" },
   require_body: { label: "Leave messages without a body in ActiveMQ, as they may be blobs", type: "checkbox" },
   text_as_bytes: { label: "Send text as bytes, for RabbitMQ's AMQP 0-9-1 consumers", type: "checkbox" },
+  source_keeps_rejected: { label: "Reject what cannot cross, as the source keeps dead letters", type: "checkbox" },
+  await_target: { label: "Wait until the other OncemQ cluster has the target", type: "checkbox" },
 };
 
 /**

@@ -30,6 +30,8 @@ func attachSender(base link, a *amqp.Attach) *amqp.Error {
 	stores := !gateway.IsReserved(o.Address) && !a.Target.Dynamic
 	o.Name = a.Name
 	_, o.Bridge = a.Properties.Lookup(string(amqp.PropBridge))
+	awaits, _ := a.Properties.Lookup(string(amqp.PropAwaitsTarget))
+	o.MustExist = awaits == true
 	o.Numbered = stores && base.s.gw.Resumable() && symbolIn(a.DesiredCapabilities, amqp.CapOncemqNumbered)
 	o.Resends = stores && !o.Numbered && base.c.quirks.resendsOver(a.Name)
 	if len(a.Unsettled) > 0 && !o.Numbered {
