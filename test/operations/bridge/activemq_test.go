@@ -25,6 +25,7 @@ const classicXML = `<beans xmlns="http://www.springframework.org/schema/beans"
 // The guide's commands run as they stand, while a JMS program sends to Classic and both brokers are killed.
 func TestGuideMovesFromActiveMQWithoutStopping(t *testing.T) {
 	testkit.LongOnly(t)
+	t.Parallel()
 	const batch, kills = 1000, 8
 	dir := t.TempDir()
 	check(os.Mkdir(dir+"/conf", 0o700))
@@ -78,6 +79,7 @@ func requireMessages(t *testing.T, got, want []string) {
 
 func TestBridgesWithActiveMQ(t *testing.T) {
 	testkit.LongOnly(t)
+	t.Parallel()
 	old := clients.StartClassic(t, "")
 	remote := "amqp://" + old.AMQP + "/"
 

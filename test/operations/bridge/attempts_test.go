@@ -153,11 +153,13 @@ func outlastBreaks(t *testing.T, other *broker, breaks int64) {
 // Only Classic's clients give up on a message, after 7 deliveries.
 func TestActiveMQKeepsAMessageOnWhichTheLineAlwaysBreaks(t *testing.T) {
 	testkit.LongOnly(t)
+	t.Parallel()
 	outlastBreaks(t, &broker{tb: t, addr: clients.StartClassic(t, "").AMQP, user: "link", password: canary}, 12)
 }
 
 // The strict queues allow 4 deliveries, and have no dead-letter address.
 func TestBridgeStaysWithinTheDeliveryLimitOfArtemis(t *testing.T) {
+	t.Parallel()
 	other := startArtemis(t, "out,strict.link,strict.reader,strict.once,strict.kept.link,strict.kept.reader")
 	for user, attempts := range map[string]int64{"link": 3, "reader": 2} {
 		t.Run("it halts as "+user, func(t *testing.T) {

@@ -67,9 +67,7 @@ func TestBridgeBetweenClusters(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			a, b := *here, *there
-			a.tb, b.tb = t, t
-			test(t, &a, &b)
+			test(t, here.usedBy(t), there.usedBy(t))
 		})
 	}
 }

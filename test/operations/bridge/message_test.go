@@ -39,6 +39,7 @@ func TestMessagesBehindAFullTargetExpireAndCanBePurged(t *testing.T) {
 }
 
 func TestMessagesFromArtemisKeepTheirBodiesAndTimes(t *testing.T) {
+	t.Parallel()
 	const size = 300_000
 	other, here := startArtemis(t, "out"), startSite(t, 1, "in")
 	here.cli("bridge add b --to in --from amqp://"+other.addr+"/out", other.login()...)

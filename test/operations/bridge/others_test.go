@@ -25,10 +25,14 @@ import (
 var slowLine = faultproxy.Conditions{Delay: 10 * time.Millisecond, Rate: 512 << 10}
 
 func TestArtemisInBothDirections(t *testing.T) {
+	t.Parallel()
 	bothDirections(t, startArtemis(t, "in,out,small"), true)
 }
 
-func TestRabbitMQInBothDirections(t *testing.T) { bothDirections(t, startRabbit(t), false) }
+func TestRabbitMQInBothDirections(t *testing.T) {
+	t.Parallel()
+	bothDirections(t, startRabbit(t), false)
+}
 
 // bothDirections sends messages to another broker and takes others from it, while both brokers are killed. dedups is
 // set if that broker drops duplicates.
@@ -98,6 +102,7 @@ func bothDirections(t *testing.T, other *broker, dedups bool) {
 
 // A node that freezes leaves its connection open, and Artemis keeps that connection's messages from other consumers.
 func TestNoMessageOvertakesThoseThatArtemisHoldsForAFrozenNode(t *testing.T) {
+	t.Parallel()
 	const messages = 5000
 	other, here := startArtemis(t, "out"), startSite(t, 3, "in")
 	line := cluster.NewProxy(t, other.addr)
@@ -119,6 +124,7 @@ func TestNoMessageOvertakesThoseThatArtemisHoldsForAFrozenNode(t *testing.T) {
 }
 
 func TestPausedQueueOfArtemisIsNotEmpty(t *testing.T) {
+	t.Parallel()
 	other, here := startArtemis(t, "out"), startSite(t, 1, "in", "orders")
 	here.cli("bridge add orders --from orders --to amqp://"+other.addr+"/activemq.management", other.login()...)
 	manage := func(operation string) {
@@ -137,6 +143,7 @@ func TestPausedQueueOfArtemisIsNotEmpty(t *testing.T) {
 }
 
 func TestQueueOfArtemisIsNotEmptyWhileAConsumerHoldsMessages(t *testing.T) {
+	t.Parallel()
 	other, here := startArtemis(t, "out"), startSite(t, 1, "in")
 	must(other.fill("out", 0, 5))
 	holder := must(must(other.session(t.Context())).NewReceiver(here.ctx, "out", &amqp.ReceiverOptions{Credit: 10}))
@@ -152,6 +159,7 @@ func TestQueueOfArtemisIsNotEmptyWhileAConsumerHoldsMessages(t *testing.T) {
 }
 
 func TestBridgeReadsAndWritesArtemisTopicsWithASelector(t *testing.T) {
+	t.Parallel()
 	other, here := startArtemis(t, "unused"), startSite(t, 1, "out", "in")
 	news := "amqp://" + other.addr + "/topic://news"
 	here.cli("bridge add pull --to in --selector wanted --from "+news, other.login()...)
@@ -167,6 +175,7 @@ func TestBridgeReadsAndWritesArtemisTopicsWithASelector(t *testing.T) {
 
 // The guide's commands run as they stand, while a program sends to Artemis and both brokers are killed.
 func TestGuideMovesFromArtemisWithoutStopping(t *testing.T) {
+	t.Parallel()
 	const backlog, live = 5000, 10_000
 	old, here := startArtemis(t, "orders,invoices"), startSite(t, 3)
 	line := cluster.NewProxy(t, old.addr)
@@ -237,6 +246,7 @@ func countTo(n int) (texts []string) {
 
 func TestHornetQsJMSBridgeSendsToOncemQ(t *testing.T) {
 	testkit.LongOnly(t)
+	t.Parallel()
 	for _, quality := range []string{"DUPLICATES_OK", "ONCE_AND_ONLY_ONCE"} {
 		t.Run(quality, func(t *testing.T) {
 			const messages = 2000
@@ -255,6 +265,7 @@ func TestHornetQsJMSBridgeSendsToOncemQ(t *testing.T) {
 
 // Open MQ's bridge runs in its broker. It takes messages from OncemQ and brings them back, each way with XA.
 func TestOpenMQsJMSBridgeWorksInBothDirections(t *testing.T) {
+	t.Parallel()
 	const messages = 500
 	bin := installed(t, "openmq/mq/bin")
 	here := startSite(t, 1, "out", "in")

@@ -24,6 +24,7 @@ type rabbitQueue struct {
 }
 
 func TestRabbitMQComesToNoHarm(t *testing.T) {
+	t.Parallel()
 	other, here := startRabbit(t), startSite(t, 1)
 	const queues, all = "classic quorum", "classic quorum stream"
 	for i, tc := range []struct {
@@ -38,6 +39,8 @@ func TestRabbitMQComesToNoHarm(t *testing.T) {
 		{"a queue without redelivery is refused", "quorum", queueWithoutRedeliveryIsRefused},
 		{"a refused message stays", queues, refusedMessageStays},
 		{"a refused message goes to the dead-letter exchange", queues, refusedMessageIsRejected},
+		{"a broker of an unknown kind keeps a refused message", "classic", unknownSourceKeepsRefusedMessage},
+		{"an operator can say that the source keeps dead letters", "classic", operatorAllowsRejecting},
 		{"until-empty waits for a consumer that holds all", queues, untilEmptyWaits(false, "has another consumer")},
 		{"until-empty waits for the active consumer", queues, untilEmptyWaits(true, "delivers none")},
 		{"an unsafe source is left alone", "classic stream", unsafeSourceIsLeftAlone},
@@ -53,9 +56,8 @@ func TestRabbitMQComesToNoHarm(t *testing.T) {
 				t.Parallel()
 				conn := must(amqp091.Dial(fmt.Sprintf("amqp://%s:%s@%s/", other.user, other.password, other.addr)))
 				defer func() { _ = conn.Close() }() // RabbitMQ may have closed it
-				s := *here
-				s.tb = t
-				q := &rabbitQueue{site: &s, other: other, channel: must(conn.Channel()), name: fmt.Sprint(kind, i), kind: kind}
+				s := here.usedBy(t)
+				q := &rabbitQueue{site: s, other: other, channel: must(conn.Channel()), name: fmt.Sprint(kind, i), kind: kind}
 				q.cli("queue create " + q.name)
 				tc.test(t, q)
 				q.cli("bridge rm " + q.name)

@@ -39,15 +39,19 @@ type site struct {
 }
 
 func startSite(tb testing.TB, nodes int, queues ...string) *site {
-	s := &site{Cluster: cluster.Start(tb, nodes), tb: tb}
-	var cancel context.CancelFunc
-	s.ctx, cancel = context.WithTimeout(context.Background(), 6*patience)
-	tb.Cleanup(cancel)
+	s := (&site{Cluster: cluster.Start(tb, nodes)}).usedBy(tb)
 	s.connect()
 	for _, q := range queues {
 		s.cli("queue create " + q)
 	}
 	return s
+}
+
+// usedBy returns the site for one test. Its time limit begins now, because a parallel test may wait long for its turn.
+func (s *site) usedBy(tb testing.TB) *site {
+	ctx, cancel := context.WithTimeout(context.Background(), 6*patience)
+	tb.Cleanup(cancel)
+	return &site{Cluster: s.Cluster, tb: tb, ctx: ctx, session: s.session}
 }
 
 func (s *site) connect() { s.session = must(s.Dial(s.URLs(), nil).OpenSession(s.ctx, nil)) }

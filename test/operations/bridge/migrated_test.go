@@ -1,0 +1,73 @@
+package bridge
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/Azure/go-amqp"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/cluster"
+)
+
+// forwardingXML needs the other broker's address, and the bridge's routing type.
+const forwardingXML = `<addresses><address name="out"><anycast><queue name="out"/></anycast></address></addresses>
+<connectors><connector name="there">tcp://%s</connector></connectors>
+<bridges><bridge name="b"><queue-name>out</queue-name><forwarding-address>prices</forwarding-address>
+<routing-type>%s</routing-type><static-connectors><connector-ref>there</connector-ref></static-connectors>
+</bridge></bridges>`
+
+// receivingXML needs anycast or multicast.
+const receivingXML = `<addresses><address name="prices"><%s><queue name="in"/></%[1]s></address></addresses>`
+
+// migrate applies the translation of the content of a broker.xml.
+func (s *site) migrate(content string) {
+	s.tb.Helper()
+	definitions, report, err := cluster.Run(s.tb, "", "migrate", "artemis", file(s.tb, "<core>"+content+"</core>"))
+	if err != nil {
+		s.tb.Fatalf("%v: %s", err, report)
+	}
+	s.cli("def apply", file(s.tb, definitions))
+}
+
+func TestMigratedBrokersWithABridgeWorkInEitherOrder(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	for routing, kind := range map[string]string{"STRIP": "multicast", "MULTICAST": "multicast", "PASS": "anycast"} {
+		for _, first := range []string{"source", "target"} {
+			t.Run(routing+"/"+first, func(t *testing.T) {
+				t.Parallel()
+				here, there := startSite(t, 1), startSite(t, 1)
+				if first == "target" {
+					there.migrate(fmt.Sprintf(receivingXML, kind))
+				}
+				here.migrate(fmt.Sprintf(forwardingXML, there.Leader().AMQP, routing))
+				here.fill("out", 0, 100, 8)
+				here.awaitBridge("b", "has tried", func(b admin.Bridge) bool { return b.State != "connecting" })
+				if b := here.bridge("b"); (b.State == "blocked") != (first == "source") {
+					t.Fatalf("the bridge is %s: %s", b.State, b.Error)
+				}
+				if first == "source" {
+					there.migrate(fmt.Sprintf(receivingXML, kind))
+				}
+				there.takeInOrder("in", 0, 100)
+			})
+		}
+	}
+}
+
+func TestMigratedBridgeGoesOnWhenAClusterReplacesArtemis(t *testing.T) {
+	t.Parallel()
+	old, here, there := startArtemis(t, "prices"), startSite(t, 1), startSite(t, 1)
+	here.migrate(fmt.Sprintf(forwardingXML, old.addr, "PASS"))
+	here.cli("bridge set b", old.login()...)
+	here.fill("out", 0, 10, 8)
+	old.take("prices", func(m *amqp.Message) bool { return numberOf(m.GetData()) == 9 })
+	here.awaitDepth("out", 0)
+	old.kill()
+	here.fill("out", 10, 20, 8)
+	there.migrate(fmt.Sprintf(receivingXML, "anycast"))
+	here.cli("bridge set b --user= --to " + there.url("prices"))
+	there.takeInOrder("in", 10, 20)
+}
