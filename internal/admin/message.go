@@ -152,10 +152,14 @@ func sliceQueryOf(w http.ResponseWriter, r *http.Request) (q sliceQuery, ok bool
 func (q sliceQuery) read(v *state.View, queue string) (Slice, bool) {
 	list, of, next, more, ok := v.BrowseAs(&q.reader, nil, queue, command.Incarnation(q.incarnation), q.after,
 		command.MaxMoved, q.filter)
-	s := Slice{Incarnation: uint64(of), Next: next, More: more}
+	return Slice{Incarnation: uint64(of), Next: next, More: more, Messages: messagesOf(v, queue, list)}, ok
+}
+
+// messagesOf converts the messages that v has listed for a queue.
+func messagesOf(v *state.View, queue string, list []command.Browsed) (messages []Message) {
 	for _, x := range list {
 		storedIn, storedAs := v.StoredAs(queue, x.Position)
-		s.Messages = append(s.Messages, Message{
+		messages = append(messages, Message{
 			Position: x.Position, Count: x.Count, Held: x.Held, Delayed: x.Delayed, Overlay: x.Overlay,
 			Arrived: timeOf(x.Arrived), size: x.Size, Backoff: x.Delayed && x.Due == 0,
 			storedIn: storedIn, storedAs: storedAs,
@@ -163,7 +167,7 @@ func (q sliceQuery) read(v *state.View, queue string) (Slice, bool) {
 			Due: timeOf(min(x.Due, command.MaxWall-1)), Expires: timeOf(min(x.Expires, command.MaxWall-1)),
 		})
 	}
-	return s, ok
+	return messages
 }
 
 // readSlice reads a slice of the path's queue. On failure it writes the response.

@@ -31,19 +31,31 @@ func defCommand() *cobra.Command {
 	}
 	return noun("def", "Manage queues, topics, policies, roles, users, routes and bridges from a file\n"+
 		"The file is YAML or JSON and contains no secrets. Use - for standard input.", diff, apply,
-		onCluster("export", "Print the cluster's current definitions", func(c *call) error {
-			f, err := definitions.Export(c.Context(), c.api)
-			if err != nil {
-				return err
-			}
-			return show(c.Command, f, func(out io.Writer) error { return writeYAML(out, f) })
-		}),
+		withData(withTarget(local("export", "Print the cluster's current definitions", exportDefinitions), anyNode)),
 		local("lint FILE", "Validate a definitions file without a cluster", func(c *call) error {
 			if _, err := readDefinitions(c); err != nil {
 				return err
 			}
 			return c.printResult(object{"file": c.args[0], "valid": true}, "%s: the definitions are valid", c.args[0])
 		}))
+}
+
+func exportDefinitions(c *call) error {
+	from := func(api admin.Client) error {
+		f, err := definitions.Export(c.Context(), api)
+		if err != nil {
+			return err
+		}
+		return show(c.Command, f, func(out io.Writer) error { return writeYAML(out, f) })
+	}
+	if readsData(c.Command) {
+		return readStopped(c.Command, func(node admin.Stopped) error { return from(node.Client()) })
+	}
+	api, err := clientOf(c.Command)
+	if err != nil {
+		return err
+	}
+	return from(api)
 }
 
 // readDefinitions reads the file of the first argument. Each line of an error names the file.

@@ -214,6 +214,7 @@ oncemq backup restore friday.backup --data restored
 oncemq cluster promote -c dr1.yaml --dry-run
 	kill $(jobs -p); wait
 oncemq fsck oncemq-data
+oncemq msg export --all rescued --data oncemq-data
 oncemq recover clear-alarm --data n2
 oncemq recover skip --data n2 --index $next --term 9
 oncemq recover --force-new-cluster --data oncemq-data --yes

@@ -23,9 +23,10 @@ func fsckCommand() *cobra.Command {
 The command verifies every log append, every table block, the table lists, the identity file
 (STAMP) and the voters. It loads the state as a starting node would, looks up every message
 body, and cross-checks the results. For each corruption it prints the location, what is lost,
-and what you can safely do.
+and what you can safely do. It then applies the log to a copy of the state, to find an entry that
+would stop the node.
 
-Exit status: 0 intact, 1 corrupt or could not be checked, 2 wrong usage.`,
+Exit status: 0 intact, 1 corrupt, an entry fails, or the check failed, 2 wrong usage.`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return fmt.Errorf("%w: %s takes one DIR", config.ErrUsage, c.CommandPath())
@@ -43,6 +44,9 @@ Exit status: 0 intact, 1 corrupt or could not be checked, 2 wrong usage.`,
 			err = show(c, r, r.Print)
 			if err == nil && !r.Intact {
 				err = fmt.Errorf("%w: %s", errCorrupt, args[0])
+			}
+			if err == nil && r.Failure != nil {
+				err = fmt.Errorf("the node in %s would stop at entry %d", args[0], r.Failure.Index)
 			}
 			return err
 		},

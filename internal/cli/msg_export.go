@@ -5,12 +5,15 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cli/export"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/message/selector"
 )
 
 // msgFlags holds the flags of export and import.
@@ -19,6 +22,7 @@ type msgFlags struct {
 	// skipDuplicates leaves duplicate detection on for an import.
 	skipDuplicates bool
 	skipRoutes     bool
+	clearTTL       bool
 }
 
 func exportCommands() []*cobra.Command {
@@ -30,10 +34,36 @@ messages stay in the queue. Each line is a complete message: its sections, its v
 AMQP types, and its body in base64.
 
 The export includes delayed messages and those held by consumers. A TTL or a delay is written as
-the time at which it ends, so it keeps running while the message is in the file.`,
-		Args: queueAndFile,
-		RunE: func(c *cobra.Command, args []string) error { return exportQueue(c, f, args) },
+the time at which it ends, so it keeps running while the message is in the file.
+
+With --data, the command reads a stopped node's directory without changing it, and lists what it
+cannot carry over. --all then replaces QUEUE and FILE. It exports the definitions and every queue
+and durable subscription, with a script import.sh that loads them into a new cluster.`,
+		Args: func(c *cobra.Command, args []string) error {
+			if !c.Flags().Changed("all") {
+				return queueAndFile(c, args)
+			}
+			if flagOf(c, "all") == "" || !readsData(c) || len(args) > 0 || f.after > 0 || flagOf(c, "selector") != "" {
+				return fmt.Errorf("%w: --all needs a directory and --data, and takes no QUEUE, --after or --selector",
+					config.ErrUsage)
+			}
+			return nil
+		},
+		RunE: func(c *cobra.Command, args []string) error {
+			if readsData(c) {
+				return readStopped(c, func(node admin.Stopped) error { return exportStopped(c, node, f, args) })
+			}
+			api, err := clientOf(c)
+			if err != nil {
+				return err
+			}
+			browse := admin.Browse{Queue: args[0], After: f.after, Selector: flagOf(c, "selector")}
+			return exportQueue(c, api, args, func(w io.Writer) (export.Result, error) {
+				return export.Export(c.Context(), api, browse, w)
+			})
+		},
 	}
+	withData(out).Flags().String("all", "", "with --data, export everything into the new directory `DIR`")
 	withTarget(out, anyNode).Flags().StringP("selector", "s", "", "only messages that match this JMS `SELECTOR`")
 	out.Flags().Uint64Var(&f.after, "after", 0,
 		"only messages after this `POSITION`, such as the end of an earlier export")
@@ -61,6 +91,7 @@ The import connects over AMQP, so it needs a user rather than an API token.`,
 		"apply duplicate detection; skipped messages still count as committed")
 	in.Flags().BoolVar(&f.skipRoutes, "skip-routes", false,
 		"store messages in the target itself, and pass none of its routes")
+	in.Flags().BoolVar(&f.clearTTL, "clear-ttl", false, "remove the messages' own TTLs and expiry times")
 	return []*cobra.Command{out, withLogin(withTarget(in, anyNode), "url")}
 }
 
@@ -72,12 +103,25 @@ func queueAndFile(c *cobra.Command, args []string) error {
 	return nil
 }
 
-// exportQueue writes to a file that must not exist, or to standard output.
-func exportQueue(c *cobra.Command, f msgFlags, args []string) (err error) {
-	api, err := clientOf(c)
-	if err != nil {
-		return err
+func exportStopped(c *cobra.Command, node admin.Stopped, f msgFlags, args []string) (err error) {
+	if dir := flagOf(c, "all"); dir != "" {
+		return exportAll(c, node, dir)
 	}
+	of := state.Selection{Address: args[0]}
+	if text := flagOf(c, "selector"); strings.TrimSpace(text) != "" {
+		if of.Match, err = selector.Parse(text); err != nil {
+			return err
+		}
+	}
+	return exportQueue(c, node.Client(), args, func(w io.Writer) (export.Result, error) {
+		return export.FromStopped(c.Context(), node, of, f.after, w)
+	})
+}
+
+// exportQueue calls write with a file that must not exist, or with standard output.
+func exportQueue(
+	c *cobra.Command, api admin.Client, args []string, write func(io.Writer) (export.Result, error),
+) (err error) {
 	var r export.Result
 	w := c.OutOrStdout()
 	file := append(args, "-")[1]
@@ -100,8 +144,7 @@ func exportQueue(c *cobra.Command, f msgFlags, args []string) (err error) {
 		var written meter
 		w, end = io.MultiWriter(out, &written), progress(c, "messages", q.Depth, written.lines.Load)
 	}
-	browse := admin.Browse{Queue: args[0], After: f.after, Selector: flagOf(c, "selector")}
-	r, err = export.Export(c.Context(), api, browse, w)
+	r, err = write(w)
 	end()
 	if err != nil && r.Messages == 0 {
 		return err
@@ -140,6 +183,7 @@ func importQueue(c *cobra.Command, f msgFlags, args []string) error {
 			}
 		}
 		opts := export.ImportOptions{After: f.after, SkipDuplicates: f.skipDuplicates, SkipRoutes: f.skipRoutes}
+		opts.ClearTTL = f.clearTTL
 		opts.Waiting = func(what func() string) func() { return waiting(c.ErrOrStderr(), what) }
 		opts.Committing = func(p export.ResumePoint) { c.PrintErrf("committing; if killed now, use --resume %s\n", p) }
 		done, err := export.Import(c.Context(), client, args[0], r, opts, func(r export.Result) {

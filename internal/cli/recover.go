@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/cluster/offline"
+	"github.com/oncemq/oncemq/internal/cluster/rescue"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
@@ -71,38 +71,45 @@ This deletes the evidence in DIR/diverged, so copy that first. The node may be r
 }
 
 func skipCommand() *cobra.Command {
-	var o offline.SkipOptions
+	var o rescue.SkipOptions
 	c := &cobra.Command{
 		Use: "skip", Short: "Skip a log entry that crashes every node", Args: noArgs,
-		Long: `Skip a log entry that crashes every node because of a bug. The node's error says "this entry
-triggers a bug in the broker" and gives the entry's index and term.
+		Long: `Skip a log entry that crashes every node because of a bug. The command finds the entry by
+applying the log to a copy of the state. It names the client, which you must stop, because it would
+send the same again.
 
-Prefer upgrading to a version that fixes the bug, because skipping discards the entry. None of
-its commands runs on any node, the transactions that it would have decided are rolled back, and
-the state records the skip.
+Prefer upgrading to a version that fixes the bug. A skip discards the entry, and what clients sent
+through the same nodes after it. The transactions that those would have decided are rolled back.
+An entry that applies cleanly may have been confirmed, so the command says what would be lost, and
+refuses it without --force.
 
-Stop all nodes, run this command on each with the same index and term, and start them again. A
-node that does not skip the entry crashes on it again. The nodes compare their states
-afterwards.`,
+Stop all nodes, run this command on one, and run the command that it prints on the others. Then
+start them again. A node that does not skip the entry crashes on it again.
+
+A skip does not help against a bug in a timer or a job: use "oncemq msg export --all" then.`,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if o.Index == 0 || o.Dir == "" {
-				return fmt.Errorf("%w: --index and --data are required", config.ErrUsage)
+			if o.Dir == "" || o.Index == 0 && (o.Force || o.Term != 0 || c.Flags().Changed("index")) {
+				return fmt.Errorf("%w: --data is required, and --term and --force need an --index above 0", config.ErrUsage)
 			}
-			r, err := offline.SkipEntry(o)
+			if o.Force {
+				c.PrintErrf("warning: %s, even if that was confirmed\n", rescue.SkipLoss)
+			}
+			r, err := rescue.Skip(o)
 			if err != nil {
-				return fmt.Errorf("skipping entry %d in %s: %w", o.Index, o.Dir, err)
+				return fmt.Errorf("skipping an entry in %s: %w", o.Dir, err)
 			}
 			return show(c, r, func(out io.Writer) error { return printSkip(out, &r) })
 		},
 	}
 	flags := c.Flags()
-	flags.Uint64Var(&o.Index, "index", 0, "index `N` of the entry")
+	flags.Uint64Var(&o.Index, "index", 0, "index `N` of the entry (default: the first that fails)")
+	flags.BoolVar(&o.Force, "force", false, "skip the entry without trying it; this can lose confirmed messages")
 	flags.Uint64Var(&o.Term, "term", 0, "`TERM` of the entry (default: its term in this directory's log)")
 	flags.StringVar(&o.Dir, "data", "", "data `DIR` of a stopped node")
 	return withOutput(c)
 }
 
-func printSkip(out io.Writer, r *offline.SkipReport) error {
+func printSkip(out io.Writer, r *rescue.SkipReport) error {
 	what := "which isn't in this node's log yet"
 	if r.InLog {
 		var kinds []string
@@ -112,6 +119,17 @@ func printSkip(out io.Writer, r *offline.SkipReport) error {
 		what = fmt.Sprintf("%d bytes: %s", r.Bytes, strings.Join(kinds, ", "))
 	}
 	fmt.Fprintf(out, "node %d will skip entry %d of term %d (%s)\n", r.Node, r.Index, r.Term, what)
+	if f := r.Failure; f != nil {
+		fmt.Fprintf(out, "%v\n%s; none of that was confirmed if every node stopped there\n", f, rescue.SkipLoss)
+		if f.Background {
+			fmt.Fprintln(out, `the next entry will fail too, so use "oncemq msg export --all" instead`)
+		} else {
+			fmt.Fprintln(out, "stop whoever sent it, or it will be sent again")
+		}
+	}
+	if r.Next != nil {
+		fmt.Fprintf(out, "repeat these steps afterwards, because %v\n", r.Next)
+	}
 	if r.Index > r.Commit {
 		fmt.Fprintf(out, "this node doesn't know yet that the entry is committed: its commit index is %d\n", r.Commit)
 	}

@@ -113,23 +113,64 @@ func (v *View) BrowseAs(reader *Reader,
 	if a.history != nil {
 		scan.records = v.RecordAccess(reader, a.history.origin)
 	}
+	next, more = v.scanAddress(&scan, a, after)
+	return scan.list, a.inc, next, more, true
+}
+
+// Selection names the messages that Select lists.
+type Selection struct {
+	// Address is a queue, a topic or a history.
+	Address string
+	// Subscription, if it is not 0, must be the ID of one of the topic's subscriptions.
+	Subscription uint64
+	// OnlySchedule selects the messages that the topic has yet to publish.
+	OnlySchedule bool
+	// Match is nil to select all messages.
+	Match *selector.Selector
+}
+
+// Select is Browse for a state that will apply no more entries. It also lists expired messages, because no timer will
+// pass them on. incarnation is 0 if the address does not exist.
+func (v *View) Select(
+	of Selection, after uint64,
+) (list []command.Browsed, incarnation command.Incarnation, next uint64, more bool) {
+	a := v.addresses.readable(of.Address)
+	if a == nil {
+		return nil, 0, after, false
+	}
+	scan := browseScan{limit: command.MaxBrowsed, delayed: true, expired: a.history == nil, match: of.Match}
+	scan.records = v.RecordAccess(nil, "")
+	switch {
+	case of.Subscription != 0:
+		next, more = v.scanAfter(&scan, v.addresses.subscriptionByID[of.Subscription], a.resumeIndex(after), after)
+	case !of.OnlySchedule:
+		next, more = v.scanAddress(&scan, a, after)
+	case a.schedule != nil:
+		next, more = v.scanSchedule(&scan, a, after)
+	}
+	return scan.list, a.inc, next, more
+}
+
+// scanAddress is scanAfter for the schedule of a, if it has one, and then for its other messages.
+func (v *View) scanAddress(scan *browseScan, a *address, after uint64) (next uint64, more bool) {
 	next = after
 	if a.schedule != nil && (after == 0 || isScheduled(after)) {
-		if next, more = v.scanSchedule(&scan, a, after); more {
-			return scan.list, a.inc, next, true, true
+		if next, more = v.scanSchedule(scan, a, after); more {
+			return next, true
 		}
 	}
 	if isScheduled(after) {
 		after = 0
 	}
-	last, more := v.scanAfter(&scan, a, a.resumeIndex(after), after)
-	return scan.list, a.inc, cmp.Or(last, next), more, true
+	last, more := v.scanAfter(scan, a.queue, a.resumeIndex(after), after)
+	return cmp.Or(last, next), more
 }
 
-// scanAfter scans the messages of a that follow a position, from the priority with the index at. It returns the last
+// scanAfter scans the messages of s that follow a position, from the priority with the index at. It returns the last
 // position that it has examined, or else after.
-func (v *View) scanAfter(scan *browseScan, a *address, at int, after uint64) (next uint64, more bool) {
-	scan.a, scan.s = a, a.queue
+func (v *View) scanAfter(scan *browseScan, s *subscription, at int, after uint64) (next uint64, more bool) {
+	a := s.address
+	scan.a, scan.s = a, s
 	next = after
 	for ; at < len(a.nextSeq); at++ {
 		from := seqnum.FirstOf(a.nextSeq[at])
@@ -158,6 +199,7 @@ type browseScan struct {
 	// delayed is true for the admin API. It includes the messages that are not due yet, and adds arrival times,
 	// itineraries and imported deaths to the results.
 	delayed bool
+	expired bool         // includes the messages that only wait for their timer
 	records RecordAccess // only for a history
 }
 
@@ -199,7 +241,7 @@ func (v *View) collect(scan *browseScan, seq uint64, mi uint32) {
 	if x.Delayed && !scan.delayed {
 		return
 	}
-	if !x.Held && v.store.expired(mi) {
+	if !x.Held && !scan.expired && v.store.expired(mi) {
 		return // its timer will remove it
 	}
 	if scan.a.history != nil {

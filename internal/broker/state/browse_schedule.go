@@ -20,7 +20,7 @@ func isScheduled(position uint64) bool {
 // scanSchedule is scanAfter for the schedule of a topic, which must have one.
 func (v *View) scanSchedule(scan *browseScan, topic *address, after uint64) (next uint64, more bool) {
 	first := len(scan.list)
-	next, more = v.scanAfter(scan, topic.schedule, topic.schedule.resumeIndex(after), after&^scheduledBit)
+	next, more = v.scanAfter(scan, topic.schedule.queue, topic.schedule.resumeIndex(after), after&^scheduledBit)
 	for i := first; i < len(scan.list); i++ {
 		x := &scan.list[i]
 		x.Position |= scheduledBit

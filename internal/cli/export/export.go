@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/broker/state"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
 )
@@ -49,14 +50,9 @@ func Export(ctx context.Context, node admin.Client, b admin.Browse, w io.Writer)
 	for {
 		slice, err := node.Browse(ctx, b, func(m *admin.Message) error {
 			markAnswered()
-			text, err := Line(b.Queue, m)
-			if err != nil {
-				return fmt.Errorf("message %d: %w", m.Position, err)
+			if err := r.write(out, b.Queue, m); err != nil {
+				return err
 			}
-			if _, err := out.Write(append(text, '\n')); err != nil {
-				return &writeError{err}
-			}
-			r.Messages, r.Position = r.Messages+1, m.Position
 			b.After = m.Position
 			return nil
 		})
@@ -81,6 +77,29 @@ func Export(ctx context.Context, node admin.Client, b admin.Browse, w io.Writer)
 			return r, errors.Join(err, out.Flush())
 		}
 	}
+}
+
+// FromStopped is Export for a stopped node. It starts after the given position.
+func FromStopped(
+	ctx context.Context, node admin.Stopped, of state.Selection, after uint64, w io.Writer,
+) (r Result, err error) {
+	out := bufio.NewWriterSize(w, 256<<10)
+	r.Position = after
+	err = node.Each(ctx, of, after, func(m *admin.Message) error { return r.write(out, of.Address, m) })
+	return r, errors.Join(err, out.Flush())
+}
+
+// write writes a message's line, and counts it.
+func (r *Result) write(out io.Writer, queue string, m *admin.Message) error {
+	text, err := Line(queue, m)
+	if err != nil {
+		return fmt.Errorf("message %d: %w", m.Position, err)
+	}
+	if _, err := out.Write(append(text, '\n')); err != nil {
+		return &writeError{err}
+	}
+	r.Messages, r.Position = r.Messages+1, m.Position
+	return nil
 }
 
 // Line returns a message as one line of JSON, without the newline. It records when the TTL and delay end, so that

@@ -29,6 +29,8 @@ type ImportOptions struct {
 	SkipDuplicates bool
 	// SkipRoutes stores the messages in the queue itself, whatever its routes. The user must manage the cluster.
 	SkipRoutes bool
+	// ClearTTL removes the messages' own TTLs and expiry times.
+	ClearTTL bool
 	// Committing, if not nil, is called before each commit is sent. The point is valid until progress is reported.
 	Committing func(ResumePoint)
 	// Waiting, if not nil, is called whenever the import begins to wait for the cluster, and the function that it
@@ -154,6 +156,9 @@ func lineMessage(text []byte, opts ImportOptions) (*oncemq.Message, error) {
 		return nil, fmt.Errorf("%w; %s", err, lineForm)
 	}
 	b, err := l.message()
+	if err == nil && opts.ClearTTL {
+		b, err = withoutTTL(b)
+	}
 	if err == nil {
 		b, err = markImported(b, opts)
 	}

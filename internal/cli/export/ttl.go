@@ -48,6 +48,15 @@ func resumeTTL(m *oncemq.Message, now time.Time) (*oncemq.Message, error) {
 	return oncemq.ParseMessage(s.Join())
 }
 
+func withoutTTL(encoded []byte) ([]byte, error) {
+	s, err := msgcodec.ParseSections(encoded, limits)
+	if err != nil {
+		return nil, err
+	}
+	forward.ClearTTL(&s)
+	return s.Join(), nil
+}
+
 // clusterTime has the cluster roll back an empty transaction, and returns the time of that decision. Every release
 // reports it, and it needs no permission.
 func (d *destination) clusterTime(ctx context.Context) (time.Time, error) {

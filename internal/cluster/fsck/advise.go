@@ -57,6 +57,18 @@ func (c *checker) describeLoss() {
 func (c *checker) advise() {
 	addf := func(format string, args ...any) { c.out.Advice = append(c.out.Advice, fmt.Sprintf(format, args...)) }
 	switch {
+	case c.out.Failure != nil:
+		addf("The node would stop at that entry. Report the bug with the output of fsck -o json, which has the stack.")
+		if c.out.Failure.Background {
+			addf("Skipping does not help. Run a version without the bug, " +
+				"or move to a new cluster with oncemq msg export --all.")
+		} else {
+			addf("Run a version without the bug, or skip the entry on every node with oncemq recover skip.")
+		}
+		return
+	case c.out.Intact && c.in.Identity.Loss != 0:
+		addf("The node can be started, but it serves only after it has recovered from the others.")
+		return
 	case c.out.Intact && c.out.SafetyOff:
 		addf("The directory was created with safety off, so its data was never durable. It can be started.")
 		return

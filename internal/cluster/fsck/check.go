@@ -8,6 +8,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/cluster/rescue"
 	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
@@ -51,10 +52,31 @@ func Check(opts Options) (*Report, error) {
 	}
 	c.checkEntries()
 	c.checkIdentity()
+	if err := errors.Join(in.Close(), c.applyLog()); err != nil {
+		return nil, err
+	}
 	c.reportCorruption()
 	c.describeLoss()
 	c.advise()
-	return c.out, in.Close()
+	return c.out, nil
+}
+
+// applyLog looks for an entry that would stop the node, if the directory is intact. The inspection must be closed.
+func (c *checker) applyLog() error {
+	if len(c.in.Corruption) > 0 || c.in.Log.Newest() == nil {
+		return nil
+	}
+	c.machine = nil // frees its memory for the copy
+	d, err := rescue.Open(c.in.Path)
+	if err != nil {
+		return err
+	}
+	c.out.Failure, err = d.FindFailure()
+	if newer := errors.Is(err, command.ErrNewer); newer || errors.Is(err, storage.ErrCorrupt) {
+		c.add(storage.Corruption{Part: storage.PartState, Path: c.in.Base, What: storage.Describe(err), Newer: newer})
+		err = nil
+	}
+	return errors.Join(err, d.Close())
 }
 
 // load loads the state as a starting node would, and checks the message bodies.
@@ -118,6 +140,7 @@ func (c *checker) describe() {
 	}
 	for _, p := range l.Pieces {
 		out.Log.Pieces = append(out.Log.Pieces, Range{p.First(), p.Last()})
+		out.Log.LastTerm, _ = p.Term(p.Last()) // 0 if it is not known
 	}
 	if out.State == nil {
 		out.State = &StateReport{}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"github.com/oncemq/oncemq/internal/cluster/rescue"
 )
 
 // Report is the result of Check, and the output of fsck -o json.
@@ -25,6 +27,8 @@ type Report struct {
 	State *StateReport `json:"state"`
 
 	Corruption []Corruption `json:"damage"`
+	// Failure is the entry at which this version would stop the node, although the directory is intact.
+	Failure *rescue.Failure `json:"failure,omitempty"`
 	// Lost lists the data that the corruption has cost, Notes other findings, and Advice what is safe to do.
 	Lost   []string `json:"lost,omitempty"`
 	Notes  []string `json:"notes,omitempty"`
@@ -48,6 +52,8 @@ type LogReport struct {
 	Vote            uint64  `json:"vote"`
 	Commit          uint64  `json:"commit"`
 	HardStateIntact bool    `json:"hard_state_sound"`
+	// LastTerm is the term of the last readable entry. Term can be higher, after elections without a winner.
+	LastTerm uint64 `json:"last_term"`
 }
 
 // StateReport is the state's part of a report.
@@ -83,6 +89,12 @@ func (r *Report) Print(w io.Writer) error {
 	p.line("log:   %s in %d segments, %d bytes; term %d, vote %d, commit %d", entriesText(r.Log), r.Log.Segments, r.Log.Bytes, r.Log.Term, r.Log.Vote, r.Log.Commit)
 	p.line("state: entry %d applied, %d tables, %d bytes; %d queues, %d messages with bodies of %d bytes, %d users, %d sessions",
 		r.State.Applied, r.State.Tables, r.State.Bytes, r.State.Queues, r.State.Messages, r.State.BodyBytes, r.State.Users, r.State.Sessions)
+	if n := len(r.Log.Pieces); n > 0 {
+		p.line("end:   the log ends with term %d, entry %d", r.Log.LastTerm, r.Log.Pieces[n-1].Last)
+	}
+	if r.Failure != nil {
+		p.line("BUG    %v", r.Failure)
+	}
 	for _, n := range r.Notes {
 		p.line("note:  %s", n)
 	}
@@ -94,6 +106,9 @@ func (r *Report) Print(w io.Writer) error {
 		p.line("lost:  %s", l)
 	}
 	switch {
+	case r.Failure != nil:
+		p.line("verdict: FAILS at entry %d", r.Failure.Index)
+		p.line("result: the files are intact, but this version cannot apply the log")
 	case r.Intact:
 		p.line("verdict: sound")
 		p.line("result: intact")

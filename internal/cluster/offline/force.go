@@ -216,7 +216,7 @@ type machine interface {
 
 // replayEntry applies one entry and drops its effects, or skips the entry if the operator has asked for that.
 func (s *survivor) replayEntry(m machine, e *wal.Entry, batch *kv.Batch) error {
-	if e.Type != entryNormal || len(e.Data) == 0 {
+	if !HasCommands(e) {
 		return nil
 	}
 	if slices.Contains(s.skips, datadir.Skip{Index: e.Index, Term: e.Term}) {

@@ -3,7 +3,7 @@ package offline
 import (
 	"errors"
 	"fmt"
-	"strings"
+	"iter"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/stored"
@@ -36,7 +36,8 @@ type SkipReport struct {
 }
 
 // SkipEntry records in a data directory that its node must skip an entry [4.4]. The node then runs none of the
-// entry's commands, and notes the skip in its state. The operator must do the same on every node.
+// entry's commands, and notes the skip in its state. The operator must do the same on every node. It does not
+// check that the entry fails; package rescue does.
 //
 // SkipEntry fails if the directory cannot be opened, if the entry is already applied or is internal to Raft, or
 // if its term is neither given nor in the log.
@@ -105,30 +106,41 @@ func (r *SkipReport) find(log *wal.Log) error {
 	if r.Term != 0 && r.Term != e.Term {
 		return nil // the leader will replace this entry with the one of the given term
 	}
-	if e.Type != entryNormal || len(e.Data) == 0 {
+	if !HasCommands(e) {
 		return fmt.Errorf("entry %d is internal to Raft and can't be skipped", r.Index)
 	}
 	r.Term = e.Term
 	r.InLog = true
 	r.Bytes = len(e.Data)
-	r.Commands = commandsIn(e.Data)
+	r.Commands = map[string]int{}
+	for _, c := range Commands(e) {
+		r.Commands[c.Header().Kind.Name()]++
+	}
 	return nil
 }
 
-// commandsIn counts an entry's commands by kind, as far as they can be decoded.
-func commandsIn(entry []byte) map[string]int {
-	found := map[string]int{}
-	_, records, err := command.DecodeEntry(entry)
-	var decoder command.Decoder
-	for err == nil && len(records) > 0 {
-		var record command.Record
-		if record, records, err = command.DecodeRecord(records); err != nil {
-			break
+// HasCommands reports whether an entry is for the state machine, and not internal to Raft.
+func HasCommands(e *wal.Entry) bool { return e.Type == entryNormal && len(e.Data) > 0 }
+
+// Commands yields an entry's commands with their nodes, as far as they can be decoded. Each is valid until the next.
+func Commands(e *wal.Entry) iter.Seq2[command.NodeID, command.Command] {
+	return func(yield func(command.NodeID, command.Command) bool) {
+		_, records, err := command.DecodeEntry(e.Data)
+		if err != nil || !HasCommands(e) {
+			return
 		}
-		decoder.Reset(record.Body)
-		for c := decoder.Next(); c != nil; c = decoder.Next() {
-			found[strings.TrimPrefix(fmt.Sprintf("%T", c), "*command.")]++
+		var decoder command.Decoder
+		for len(records) > 0 {
+			var record command.Record
+			if record, records, err = command.DecodeRecord(records); err != nil {
+				return
+			}
+			decoder.Reset(record.Body)
+			for c := decoder.Next(); c != nil; c = decoder.Next() {
+				if !yield(record.Node, c) {
+					return
+				}
+			}
 		}
 	}
-	return found
 }

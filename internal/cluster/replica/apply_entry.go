@@ -7,7 +7,10 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/stored"
+	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
 // applyEntry applies one Raft entry to the state machine, unless the operator has asked to skip it. It adds the
@@ -44,6 +47,15 @@ func (a *applier) applyEntry(e *pb.Entry, effects []command.Effect) ([]command.E
 	}
 	a.proposals.countRivals(a.node, e.Data)
 	return stored.Apply(a.machine, index, e.GetTerm(), e.Data, a.batch, effects)
+}
+
+// ApplyOffline applies an entry of any type to m as a running node would, but drops the effects. A panic becomes a
+// *stored.ApplyPanic. After an error, m is unusable.
+func ApplyOffline(m *state.Machine, e *wal.Entry, out state.Changes) error {
+	a := applier{machine: m, batch: new(kv.Batch), proposals: newProposalQueue(cryptoRandom)}
+	_, err := a.applyEntry(&pb.Entry{Index: &e.Index, Term: &e.Term, Type: new(pb.EntryType(e.Type)), Data: e.Data}, nil)
+	a.batch.Replay(out)
+	return err
 }
 
 // logIfPanic logs what a bug report needs, if err is a panic of the state machine.

@@ -153,7 +153,8 @@ func TestDivergedChangesNeverReachTheDisk(t *testing.T) {
 			t.Errorf("%d agree: %v marks %d", 2*agree, err, storage.LossOf(err))
 		}
 	}
-	a := &applier{node: 2, machine: divergedMachine{statetest.New(command.Level).Machine}, state: unwritableState{t: t}, batch: new(kv.Batch)}
+	diverged := divergedMachine{statetest.New(command.Level).Machine}
+	a := &applier{node: 2, machine: diverged, state: unwritableState{t: t}, batch: new(kv.Batch)}
 	a.proposals = newProposalQueue(cryptoRandom)
 	a.gathered = []*pb.Entry{{Index: proto.Uint64(5), Data: []byte("x")}}
 	if err := a.applyGroup(); !errors.Is(err, ErrDiffers) {

@@ -11,7 +11,8 @@ import (
 
 // ErrApplyPanicked means that an entry that every node has to apply triggers a bug in the program.
 var ErrApplyPanicked = errors.New("oncemq: this entry triggers a bug in the broker on every node; report it with " +
-	"the log, then run a version that fixes it, or skip the entry with \"oncemq recover skip\" on every node")
+	"the log, then run a version that fixes it, or let \"oncemq fsck\" choose between \"oncemq recover skip\" " +
+	"and \"oncemq msg export --all\"")
 
 // Applier is the part of [state.Machine] that applies entries.
 type Applier interface {

@@ -75,6 +75,13 @@ func ResumeTTL(s *message.Sections, now int64) bool {
 	return true
 }
 
+// ClearTTL removes an exported message's TTL and expiry time.
+func ClearTTL(s *message.Sections) {
+	ResumeTTL(s, 0) // this removes the annotation
+	setTTL(s, 0)
+	setExpiryTime(s, 0)
+}
+
 func (p *Passage) passDelay(annotations *Entries) {
 	switch rule := p.Step.Rule(Delay); {
 	case rule == Cleared, rule == Absolute && !p.Delayed:

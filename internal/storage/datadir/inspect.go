@@ -56,7 +56,8 @@ type Inspection struct {
 	// resumes or removes.
 	Notes []string
 
-	lock interface{ Close() error }
+	files fsys.FS // read-only
+	lock  interface{ Close() error }
 }
 
 // ErrNotDataDir means that Inspect found no node's data in the directory.
@@ -73,6 +74,7 @@ func Inspect(opts InspectOptions) (*Inspection, error) {
 		return nil, fmt.Errorf("%w: %s isn't a directory that can be read", ErrNotDataDir, opts.Dir)
 	}
 	x := &Inspection{Path: opts.Dir, Base: opts.Dir, Log: &wal.LogInspection{}, State: &kv.StateInspection{}}
+	x.files = fsys.ReadOnly(opts.FS)
 	if !opts.Locked {
 		lock, err := lockShared(opts.FS, opts.Dir)
 		if err != nil {
@@ -95,6 +97,21 @@ func (x *Inspection) Close() error {
 		return nil
 	}
 	return x.lock.Close()
+}
+
+// Skips is [Dir.Skips] for the inspected directory.
+func (x *Inspection) Skips() ([]Skip, error) { return (&Dir{fs: x.files, path: x.Path}).Skips() }
+
+// ViewState opens the current state as [kv.View] does. The caller must close it.
+func (x *Inspection) ViewState(group uint16) (*kv.State, error) {
+	return kv.View(x.files, x.files.PathJoin(x.Base, kv.DirName), group)
+}
+
+// CheckBounds is the function [CheckBounds] for the inspected log, which must be intact, and a state's applied index.
+func (x *Inspection) CheckBounds(applied uint64) error {
+	state := &kv.StateInspection{Path: x.files.PathJoin(x.Base, kv.DirName), Applied: applied}
+	_, err := CheckBounds(inspectedLog{x.Log}, inspectedState{state})
+	return err
 }
 
 func (x *Inspection) inspect(files fsys.FS, opts InspectOptions) error {
@@ -193,7 +210,7 @@ func (x *Inspection) inspectBounds() {
 	if len(x.Corruption) > 0 || x.Log.Newest() == nil {
 		return
 	}
-	if _, err := CheckBounds(inspectedLog{x.Log}, inspectedState{x.State}); err != nil {
+	if err := x.CheckBounds(x.State.Applied); err != nil {
 		x.addError(storage.PartBounds, x.Base, err)
 	}
 }

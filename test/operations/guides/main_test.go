@@ -45,6 +45,9 @@ func check(err error) {
 // scripts also run this program as their clients.
 func TestMain(m *testing.M) {
 	clients := map[string]func(){"actor": actor, "load": load, "visit": visit, "split": splitPrograms}
+	clients["fill-ledger"] = fillLedger
+	clients["check-ledger"] = checkLedger
+	clients["subscribe-wildcard"] = ledger["wildcard"].subscribe
 	if client := clients[os.Args[len(os.Args)-1]]; client != nil {
 		client()
 		return
