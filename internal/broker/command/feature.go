@@ -309,4 +309,13 @@ const (
 	// OverfullTargetsHold lets a route's target at over twice its limit hold the sender of a message; before, it refuses
 	// the message.
 	OverfullTargetsHold Feature = Level7
+	// EmptiedPurgesEnd ends a purge as soon as its last returned message has expired; before, only a node that restarts
+	// does, and may then diverge.
+	EmptiedPurgesEnd Feature = Level7
+	// SharingCountsHeldGroups makes the consumers that share an unshared subscription wait for the groups of which an
+	// earlier consumer still holds messages.
+	SharingCountsHeldGroups Feature = Level7
+	// PurgedGapsCountOnce keeps the depth of a topic's subscription exact during its purge; before, each gap among the
+	// purged messages hides a newer message.
+	PurgedGapsCountOnce Feature = Level7
 )

@@ -76,7 +76,7 @@ func (s *subscription) waiting() uint64 {
 	for i := range s.priorities {
 		// In a topic, purged messages stay ahead of the cursor until it has passed them.
 		if pr := &s.priorities[i]; s.ofTopic() && pr.cursor < pr.purgeTo {
-			n -= min(n, pr.purgeTo-pr.cursor)
+			n -= min(n, pr.purgeTo-pr.cursor-pr.purgedGaps)
 		}
 	}
 	return n + s.returned.Len() + uint64(len(s.restricted))
@@ -140,6 +140,11 @@ func (ad *addressTable) unname(s *subscription) {
 	if ad.named[s.key] == s {
 		delete(ad.named, s.key)
 	}
+}
+
+// needsCleanup reports whether a deletion or purge of s has work left for its job.
+func (s *subscription) needsCleanup() bool {
+	return s.unreachable() || s.purging() || len(s.purgedReturns) > 0
 }
 
 // endCleanup removes s from ad.cleanups.

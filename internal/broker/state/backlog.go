@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
@@ -150,10 +151,45 @@ func (bl *backlog) detachWaiting(s *subscription, mi uint32) {
 		return
 	}
 	// A purged or delayed message is in neither s.returned nor s.restricted.
-	if d := bl.store.deliveries.At(di); d.gen == s.purgeGen && d.flags&deliveryDelayed == 0 {
+	d := bl.store.deliveries.At(di)
+	purged := d.gen != s.purgeGen
+	if !purged && d.flags&deliveryDelayed == 0 {
 		bl.take(s, seq, mi)
 	}
 	bl.store.dropDelivery(s, di)
+	if purged && len(s.purgedReturns) > 0 && bl.cluster.has(command.EmptiedPurgesEnd) {
+		bl.endEmptiedPurges(s)
+	}
+}
+
+// endEmptiedPurges forgets the purged sets of s whose messages have all left, and the job if it has nothing else to do.
+// Neither is stored, so a node that restarts would not have them.
+func (bl *backlog) endEmptiedPurges(s *subscription) {
+	for at := len(s.purgedReturns) - 1; at >= 0; at-- {
+		if _, ok := bl.nextPurged(s, &s.purgedReturns[at]); !ok {
+			s.purgedReturns = slices.Delete(s.purgedReturns, at, at+1)
+		}
+	}
+	if !s.needsCleanup() {
+		bl.addresses.endCleanup(s)
+		bl.addresses.requestDispatch(s) // eviction by size has waited for the purge
+	}
+}
+
+// nextPurged returns the delivery of the first message in a purged set; ok is false if the set is empty. It
+// drops the stale entries before that message. This costs no steps, because all nodes must count the same and a
+// restarted node has no stale entries.
+func (bl *backlog) nextPurged(s *subscription, purged *purgedSet) (di uint32, ok bool) {
+	for {
+		seq, ok := purged.numbers.First()
+		if !ok {
+			return 0, false
+		}
+		if di = bl.store.returnedDelivery(s, seq, purged.gen); di != 0 {
+			return di, true
+		}
+		purged.numbers.Remove(seq)
+	}
 }
 
 // skipIfAhead makes the cursor of s pass over a topic's message that s no longer needs but other subscriptions
@@ -195,6 +231,9 @@ func (bl *backlog) take(s *subscription, seq uint64, mi uint32) {
 			pr.cursor++
 		case seq > pr.cursor:
 			pr.taken++
+			if seq < pr.purgeTo && bl.cluster.has(command.PurgedGapsCountOnce) {
+				pr.purgedGaps++
+			}
 		default:
 			panic("state: took a message that is before the cursor and has no delivery")
 		}

@@ -3,6 +3,7 @@ package state
 import (
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	"github.com/oncemq/oncemq/internal/broker/state/timers"
@@ -99,7 +100,7 @@ func (g *group) HeapIndex(which int) *int { return &g.heapIndex[which] }
 
 // grouping reports whether s must honour groups, which is the case if it can have several links. An unshared
 // subscription can have several only if they set link.shares. It honours groups once such a link has received a
-// grouped message.
+// grouped message, or has found one in flight.
 func (s *subscription) grouping() bool { return s.isQueue() || s.options.Shared || s.groups != nil }
 
 func newGroups() *groups {
@@ -118,6 +119,23 @@ func (bl *backlog) initGroups(s *subscription) *groups {
 	s.groups = gs
 	bl.addresses.markPosition(s)
 	return gs
+}
+
+// countHeldGroups is called before the first link shares an unshared subscription. Ended links may still hold messages
+// for a transaction, which count in no group yet. Later messages of those groups must not overtake them.
+func (bl *backlog) countHeldGroups(s *subscription) {
+	if s.grouping() || len(s.links) > 0 || s.inFlight == 0 || !bl.cluster.has(command.SharingCountsHeldGroups) {
+		return
+	}
+	for _, l := range s.address.allLinks {
+		for di := l.first; di != 0 && l.sub == s; di = bl.store.deliveries.At(di).next {
+			bl.entry.steps++
+			if code := bl.store.groupCode(bl.store.deliveries.At(di).message); code != 0 && bl.store.excluded[di].n == 0 {
+				bl.joinGroup(s, l, di, code)
+				bl.store.markDelivery(di)
+			}
+		}
+	}
 }
 
 // mayReceive reports whether l may receive the next message of g: either l owns g, or g has no live owner and

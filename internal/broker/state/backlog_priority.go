@@ -18,6 +18,9 @@ type priorityState struct {
 	// exclusive. A purge hides messages at once, and a job then drops those in this range that have no
 	// delivery.
 	purgeFrom, purgeTo uint64
+	// purgedGaps is how many of taken lie before purgeTo. Only a topic's subscription that is not being deleted has any,
+	// and it has no purgeFrom, so the two share one stored field.
+	purgedGaps uint64
 }
 
 // priorityIndex returns the index in a.nextSeq of the priority of seq. The address must already use that

@@ -189,6 +189,7 @@ func (bl *backlog) advanceOne(s *subscription, pr *priorityState) (used int) {
 	case mi == 0 || bl.store.deliveryOf(s, mi) != 0:
 		bl.dropSkipMarker(s, mi)
 		pr.taken--
+		pr.purgedGaps -= min(pr.purgedGaps, 1)
 	case seq < pr.purgeTo:
 		bl.history.recordIfSelected(s, mi, forward.Purged)
 		bl.unref(s, mi)

@@ -281,7 +281,7 @@ var assigners = map[string]map[string]string{
 			"remaining restricted returned slot",
 		"links":      "filtered links parkedLinks ready refs returning",
 		"store":      "delayed deliveries",
-		"backlog":    "delayed groups priorities releasedBytes remaining restricted returned staleReturns",
+		"backlog":    "delayed groups priorities purgedReturns releasedBytes remaining restricted returned staleReturns",
 		"dispatcher": "delayed heldBytes inFlight lastLink needsDispatch ready",
 		"jobs":       "delayed filtered inFlight priorities purgeGen purgedReturns restricted returned staleReturns",
 		"load": "address delayed deleting deliveries disposal ending filter groups heldBytes id inFlight key " +

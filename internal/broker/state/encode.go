@@ -151,7 +151,7 @@ func (s *subscription) encodePosition(dst []byte) []byte {
 	}
 	dst = putUint(dst, uint64(s.purgeGen))
 	for _, pr := range s.priorities {
-		for _, n := range [...]uint64{pr.cursor, pr.purgeFrom, pr.purgeTo} {
+		for _, n := range [...]uint64{pr.cursor, pr.purgeFrom | pr.purgedGaps, pr.purgeTo} {
 			dst = putUint(dst, n&seqnum.CounterMask)
 		}
 		dst = putUint(dst, pr.taken)

@@ -135,6 +135,9 @@ func (ep *endpoints) openLink(id uint64, a *address, c *command.LinkOpen, p *pla
 		l.sub, l.shares = ep.subscribe(a, c, p), ep.addresses.shares(c)
 		l.filter = ep.addresses.ownFilter(c, l.sub, p.filter)
 	}
+	if l.shares {
+		ep.backlog.countHeldGroups(l.sub)
+	}
 	ep.links.addLink(l)
 	if l.filter == nil {
 		ep.addresses.noteFilterText(l.sub, c.FilterText)

@@ -317,3 +317,26 @@ func TestGroupsOfATopicOvertakeEachOther(t *testing.T) {
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 1, Closed: true})
 	b.wantDispatched("2:1", "2:2")
 }
+
+func TestSharingConsumerWaitsForAGroupThatAnEarlierConsumerHasPrepared(t *testing.T) {
+	b := newBroker(t)
+	p := b.connect(1, "p")
+	opened := p.attach(&command.LinkOpen{
+		Link: 1, Address: "t", Routing: command.Multicast, Create: true,
+		Subscription: command.Subscription{Name: "s", Durable: true},
+	}, 1)
+	first, second := string(grouped("g", false, []byte("1"))), string(grouped("g", false, []byte("2")))
+	p.send("t", first, second)
+	settles := []command.TxSettle{
+		{Link: 1, Ref: b.refs()[0], Settled: true, Disposition: command.Disposition{Outcome: command.Accepted}},
+	}
+	b.do(1, &command.Prepare{Commit: command.Commit{Conn: p.id, Operations: -1, Settles: settles}, XID: "x"})
+	b.do(1, &command.LinkEnd{Conn: p.id, Link: 1, Closed: true})
+
+	p.attach(&command.LinkOpen{
+		Link: 2, Address: "t", SubscriptionID: opened.SubscriptionID, Subscription: command.Subscription{Existing: true},
+	}, 2)
+	b.wantDelivered()
+	b.do(1, &command.Branch{Conn: p.id, Action: command.BranchRollback, XID: "x"})
+	b.wantDelivered(first+"/1+", second+"/0")
+}

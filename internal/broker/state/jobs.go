@@ -76,7 +76,7 @@ func (jb *jobs) clean(s *subscription, limit int) bool {
 	a := s.address
 	// First drop the messages that had been returned before the purge. A deletion finds them in its range instead.
 	for !s.unreachable() && len(s.purgedReturns) > 0 {
-		di, ok := jb.nextPurged(s, &s.purgedReturns[0])
+		di, ok := jb.backlog.nextPurged(s, &s.purgedReturns[0])
 		if !ok {
 			s.purgedReturns = slices.Delete(s.purgedReturns, 0, 1)
 			continue
@@ -111,22 +111,6 @@ func (jb *jobs) clean(s *subscription, limit int) bool {
 		jb.addresses.forgetSubscription(s)
 	}
 	return true
-}
-
-// nextPurged returns the delivery of the first message in a purged set; ok is false if the set is empty. It
-// drops the stale entries before that message. This costs no steps, because all nodes must count the same and a
-// restarted node has no stale entries.
-func (jb *jobs) nextPurged(s *subscription, purged *purgedSet) (di uint32, ok bool) {
-	for {
-		seq, ok := purged.numbers.First()
-		if !ok {
-			return 0, false
-		}
-		if di = jb.store.returnedDelivery(s, seq, purged.gen); di != 0 {
-			return di, true
-		}
-		purged.numbers.Remove(seq)
-	}
 }
 
 // cleanRange drops the messages in the purge ranges of s, and reports whether none is left. A purge works from

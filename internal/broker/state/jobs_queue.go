@@ -159,6 +159,9 @@ func (jb *jobs) purge(s *subscription) uint64 {
 		pr := &s.priorities[i]
 		if s.ofTopic() { // other subscriptions share these messages, so the cursor must visit and release each one
 			pr.purgeTo = next
+			if jb.cluster.has(command.PurgedGapsCountOnce) {
+				pr.purgedGaps = pr.taken
+			}
 			continue
 		}
 		if pr.purgeFrom >= pr.purgeTo {
@@ -172,7 +175,7 @@ func (jb *jobs) purge(s *subscription) uint64 {
 	if s.ofTopic() {
 		jb.addresses.requestDispatch(s)
 	}
-	if s.purging() || len(s.purgedReturns) > 0 {
+	if s.needsCleanup() {
 		jb.addresses.startCleanup(s)
 	}
 	return removed

@@ -27,6 +27,11 @@ func (op *operator) upgradeTo(level uint32) {
 	if command.KeepsHistory.NewIn(level) {
 		op.addresses.extendGapToNow(nil) // lower levels have deleted addresses without a trace
 	}
+	if command.EmptiedPurgesEnd.NewIn(level) {
+		for _, s := range slices.Clone(op.addresses.cleanups) {
+			op.backlog.endEmptiedPurges(s)
+		}
+	}
 }
 
 // grantClientRole runs on the upgrade to feature level 2. It gives every existing user the client role, so that

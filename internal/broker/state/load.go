@@ -409,8 +409,11 @@ func (m *loader) position(s *subscription, v *varint.Reader) {
 			}
 			return 0
 		}
-		s.priorities = append(s.priorities,
-			priorityState{cursor: number(), purgeFrom: number(), purgeTo: number(), taken: v.Uint()})
+		pr := priorityState{cursor: number(), purgeFrom: number(), purgeTo: number(), taken: v.Uint()}
+		if s.ofTopic() && !s.deleting {
+			pr.purgedGaps, pr.purgeFrom = pr.purgeFrom&seqnum.CounterMask, 0
+		}
+		s.priorities = append(s.priorities, pr)
 	}
 	if v.Len() > 0 {
 		m.groupScan(s, v)

@@ -73,7 +73,7 @@ func (m *loader) rebuildSubscription(s *subscription) {
 	if s.ofTopic() && s.address.deleting {
 		return // the topic's deletion job covers it
 	}
-	if s.unreachable() || s.purging() || len(s.purgedReturns) > 0 {
+	if s.needsCleanup() {
 		m.addresses.startCleanup(s)
 	}
 }
