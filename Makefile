@@ -134,6 +134,9 @@ test-model: ## Faults and random tests: run HISTORIES against the reference mode
 	$(LONG) $(GO) test ./internal/broker/state/reference -count=1 -timeout 0 -model.seed=$(SEED) -model.seeds=$(HISTORIES)
 	$(LONG) $(GO) test ./internal/admin ./internal/protocol/*/frontend -count=1 -timeout 0 -run StayWithinTheirGrants -isolation.seed=$(SEED) -isolation.seeds=$(ISOLATIONS)
 
+test-chaos: ## Faults and random tests: apply random commands to the state machine for SECONDS, from SEED on
+	$(GO) test ./internal/broker/state -v -count=1 -timeout 0 -run 'TestChaos$$' -chaos.seed=$(SEED) -chaos.for=$(SECONDS)s
+
 test-faults: ## Faults and random tests: run every fault scenario on real processes, disks and sockets; most need root
 	cd test && ONCEMQ_LONG=1 ONCEMQ_SOAK_MINUTES=1 $(GO) test -v -count=1 -parallel 1 -timeout 90m ./guarantees/faults
 

@@ -16,7 +16,7 @@ ALL_PARTS := unit simulator mutants storage fuzz delivery faults workers databas
 
 STEPS_unit       = long-steps long-race $(call by-night,,long-heavy-race)
 STEPS_simulator  = long/guarantees/sim long-sim-1 long-model long-operators long-sim-bridges long-sim-standby \
-	$(call by-night,,long-links)
+	long-chaos $(call by-night,,long-links)
 STEPS_mutants    = test-mutants-scripted test-mutants-seeds
 STEPS_storage    = long-crash-images long-small-disk
 STEPS_fuzz       = long-fuzz
@@ -95,6 +95,9 @@ long-sim-%: ## Long checks: simulate seeds from the nth range of 50,000 after SE
 
 long-model: ## Long checks: test-model
 	$(MAKE) test-model HISTORIES=$(call by-night,1000,20000) ISOLATIONS=$(call by-night,200,10000)
+
+long-chaos: ## Long checks: test-chaos
+	$(MAKE) test-chaos SECONDS=$(call by-night,60,1200)
 
 long-links: ## Long checks: simulate every pattern of one-way link failures
 	$(GO) test ./internal/sim -run TestClientsWorkAgainWhateverLinksFailOneWay -all-patterns -count=1 -timeout 0

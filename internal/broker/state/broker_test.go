@@ -100,6 +100,8 @@ type testBroker struct {
 	nonces  byte
 	// noTwin turns the twin off, to speed up large tests.
 	noTwin    bool
+	logsPuts  bool        // in disk.log, even without the twin
+	observe   func()      // if not nil, runs after each entry, before the comparisons
 	paging    *pagingTwin // nil unless the test uses one
 	recording *recording  // records the applied entries, if not nil
 	// dynamic is the kind of temporary address that the helpers create.
@@ -209,14 +211,19 @@ func (b *testBroker) skip(records ...command.Record) {
 		entry = command.AppendRecord(entry, r)
 	}
 	b.index++
+	b.recording.noteLimits(b.m)
 	b.recording.add(itemSkip, b.index, entry)
 	defer b.recording.digest(b.m)
 	twin, err := Load(testGroup, b.disk.records(testGroup))
 	if err == nil {
+		b.shareLimits(twin)
 		err = twin.Skip(b.index, entry, b.disk.copy())
 	}
 	if err == nil {
 		err = b.m.Skip(b.index, entry, b.disk)
+	}
+	if err == nil && b.paging != nil {
+		err = b.paging.m.Skip(b.index, entry, b.paging.disk)
 	}
 	if err != nil {
 		b.Fatalf("skipping entry %d: %v", b.index, err)
@@ -267,18 +274,19 @@ func (b *testBroker) run(apply func(*Machine, Changes) ([]command.Effect, error)
 		if twin, err = LoadPaged(testGroup, b.disk.records(testGroup), Paging{before, 1 + b.index%3*1000}); err != nil {
 			b.Fatalf("entry %d: load: %v", b.index, err)
 		}
-		twin.entry.maxSteps, twin.entry.minSteps, twin.senders.maxLost, twin.backlog.maxGroups = b.m.entry.maxSteps,
-			b.m.entry.minSteps, b.m.senders.maxLost, b.m.backlog.maxGroups
-		twin.duplicates.maxWindows = b.m.duplicates.maxWindows
+		b.shareLimits(twin)
 		b.same("the loaded machine", b.m.dump(), twin.dump())
 		b.trim(twin)
 	}
-	b.disk.log, b.disk.quiet = nil, b.noTwin
+	b.disk.log, b.disk.quiet = nil, b.noTwin && !b.logsPuts
 	effects, err := apply(b.m, b.disk)
 	if err != nil {
 		b.Fatalf("entry %d: %v", b.index, err)
 	}
 	b.recording.digest(b.m)
+	if b.observe != nil {
+		b.observe()
+	}
 	if b.paging != nil {
 		b.paging.follow(b, apply, effects)
 	}
@@ -309,6 +317,13 @@ func (b *testBroker) run(apply func(*Machine, Changes) ([]command.Effect, error)
 		}
 	}
 	return b.effects
+}
+
+// shareLimits gives a loaded machine the limits that the test has lowered.
+func (b *testBroker) shareLimits(with *Machine) {
+	for i, limit := range limitsOf(b.m) {
+		*limitsOf(with)[i] = *limit
+	}
 }
 
 func (b *testBroker) same(what, want, got string) {

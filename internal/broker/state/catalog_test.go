@@ -8,49 +8,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// catalogCommand returns a random catalog request, or a consumer of a subscription that such requests have
-// created.
-func (c *chaos) catalogCommand(p *peer) command.Command {
-	from := command.Requester{Conn: p.id, Request: 1}
-	name := command.SubscriptionName{
-		ClientID: []string{"", "x", "y"}[c.n(3)], Name: fmt.Sprint("n", c.n(2)), Durable: c.chance(40),
-	}
-	switch c.n(11) {
-	case 10:
-		if name.Durable && c.m.cluster.has(command.WatchedTemporaries) {
-			return &command.TemporaryWatch{Requester: from}
-		}
-		return &command.SubscriptionQuery{Requester: from, SubscriptionName: name}
-	case 0:
-		return &command.ClientIDClaim{Requester: from, ID: name.ClientID, Shared: c.chance(50)}
-	case 1, 2:
-		address := command.TemporaryAddress(command.Routing(c.n(3)), name.Name)
-		return &command.TemporaryCreate{Requester: from, Address: address}
-	case 3:
-		return &command.AddressDelete{Requester: from, Address: c.queue()}
-	case 4:
-		return &command.AddressQuery{Requester: from, Name: c.queue()}
-	case 5:
-		return &command.SubscriptionDrop{Requester: from, SubscriptionName: name}
-	case 6, 7:
-		if all := sortedKeys(c.m.addresses.subscriptionByID); len(all) > 0 {
-			s := c.m.addresses.subscriptionByID[all[c.n(len(all))]]
-			return &command.LinkOpen{
-				Conn: p.id, Link: uint32(1 + c.n(6)), Address: s.address.name, SubscriptionID: s.id,
-				Subscription: command.Subscription{Existing: true}, Filter: colours(c, c.n(4)),
-			}
-		}
-	}
-	d := &command.SubscriptionDeclare{
-		Requester: from, SubscriptionName: name, Topic: c.queue(), Create: true, Shared: c.chance(50),
-		Temporary: c.chance(40),
-	}
-	if c.chance(30) {
-		d.Filter, d.FilterText = colours(c, c.n(4)), "text"
-	}
-	return d
-}
-
 // ask applies a catalog command. It must be refused with condition, or accepted if that is "".
 func (p *peer) ask(c command.CatalogCommand, condition string) command.Effect {
 	p.Helper()

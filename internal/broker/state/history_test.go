@@ -261,17 +261,3 @@ func TestHistoryIsCutStepwiseWhileADiskIsTight(t *testing.T) {
 	b.system(&command.NodeRoom{Node: 3})
 	wantCuts(cutEvery, 2)
 }
-
-// historyCommand changes what histories may keep, or erases from one.
-func (c *chaos) historyCommand() command.Command {
-	name := command.HistoryName([]string{"a", "b", "t", "#"}[c.n(4)])
-	switch c.n(6) {
-	case 0:
-		return &command.QueuePurge{Name: name}
-	case 1, 2:
-		return c.move(name, "", false, func() bool { return c.chance(50) })
-	}
-	return &command.PolicyPut{Pattern: []string{"#.#", "DLQ.#.#"}[c.n(4)/3], Values: []command.PolicyValue{
-		number(command.History, uint64(c.n(8)*1500)), number(command.HistoryBytes, uint64(c.n(3)*400)),
-	}}
-}

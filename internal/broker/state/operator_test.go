@@ -7,52 +7,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// operation returns a random operator command.
-func (c *chaos) operation() command.Command {
-	name := c.queue()
-	switch c.n(12) {
-	case 0:
-		return &command.QueuePause{Name: name, Paused: c.chance(40)}
-	case 1:
-		return &command.Publish{Address: []string{name, "$events.a"}[c.n(2)], Message: []byte("message of an operator")}
-	case 2:
-		return &command.ConnClose{Target: append(sortedKeys(c.m.clients.conns), 1)[c.n(len(c.m.clients.conns)+1)]}
-	case 3, 6, 7:
-		return &command.SubscriptionChange{
-			Topic: "t", Action: command.SubscriptionAction(c.n(5)),
-			ID: append(sortedKeys(c.m.addresses.subscriptionByID), 1)[c.n(len(c.m.addresses.subscriptionByID)+1)],
-		}
-	case 4, 5:
-		put := grantTo(command.Subject{Role: c.chance(40), Name: "alice"}, name, command.Permission(c.n(130)))
-		put.Delete = c.chance(20)
-		if !put.Subject.Role && c.chance(50) {
-			put.Access.Roles, put.Access.Limits.Connections, put.Access.Tokens = []string{"alice"}, uint32(c.n(9)), []command.APIToken{{Name: "t", Expires: 5}}
-		}
-		if c.m.cluster.since(command.Level3) && !put.Subject.Role && c.chance(40) {
-			put.Access.Limits.Quotas = command.Quotas{
-				Queues: uint32(c.n(40)), StoredBytes: uint64(c.n(20_000)), SendRate: uint32(c.n(3)),
-			}
-		}
-		return put
-	case 8:
-		if all := sortedKeys(c.m.addresses.subscriptionByID); c.m.cluster.since(command.Level3) && len(all) > 0 {
-			s := c.m.addresses.subscriptionByID[all[c.n(len(all))]]
-			move := c.move([]string{"a", "DLQ.t"}[c.n(2)], s.address.name, c.chance(40), nil)
-			move.Subscription, move.User = s.id, "alice"
-			return move
-		}
-	case 9:
-		if c.m.cluster.since(command.Level3) {
-			return &command.SubscriptionCreate{
-				Topic: []string{"t", "t", name}[c.n(3)], User: []string{command.Anonymous, "alice"}[c.n(2)],
-				Container: []string{"", "client"}[c.n(2)], Name: []string{"s", "made"}[c.n(2)], Shared: c.chance(80),
-			}
-		}
-	}
-	name = []string{"a", "a", "b", "DLQ.a", "DLQ.t", name}[c.n(6)]
-	return c.move(name, []string{"", "a", "b", "DLQ.a"}[c.n(4)], c.chance(40), func() bool { return c.chance(70) })
-}
-
 // move returns a Move of some of a queue's first messages.
 func (b *testBroker) move(from, to string, keep bool, take func() bool) *command.Move {
 	list, inc, _, _, _ := b.m.Browse(nil, from, 0, 0, 6, nil)

@@ -2,15 +2,11 @@ package state
 
 import (
 	"errors"
-	"fmt"
-	"math/rand/v2"
-	"slices"
+	"reflect"
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
-	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
-	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // pagingTwin follows a testBroker's machine, which keeps all messages in memory, with a cache of about one
@@ -29,7 +25,7 @@ func (b *testBroker) restartPagingTwin() {
 	if err != nil {
 		b.Fatal(err)
 	}
-	m.entry.maxSteps, m.entry.minSteps = b.m.entry.maxSteps, b.m.entry.minSteps
+	b.shareLimits(m)
 	b.noTwin, b.paging = true, &pagingTwin{m, d}
 }
 
@@ -43,141 +39,12 @@ func (w *pagingTwin) follow(b *testBroker, apply func(*Machine, Changes) ([]comm
 		b.Fatalf("entry %d with paging: %v", b.index, err)
 	}
 	b.trim(w.m)
-	show := func(m *Machine) string {
-		return fmt.Sprintf("digest %x, %d steps, %d bytes, %+v", m.Digest(), m.entry.steps, m.meter.memoryUsed(), m.Queues())
+	show := func(m *Machine) []any {
+		return []any{m.Digest(), m.entry.steps, m.meter.memoryUsed(), m.Jobs(), m.Queues()}
 	}
-	if show(w.m) != show(b.m) || !sameEffects(want, effects) {
-		b.Fatalf("entry %d\nwith paging: %s\n%+v\nwithout: %s\n%+v", b.index, show(w.m), effects, show(b.m), want)
-	}
-}
-
-// deepLoad applies random commands to backlogs of many chunks: a queue, a topic with its subscriptions, a
-// wildcard subscription and their dead letters.
-type deepLoad struct {
-	*peer
-	r    *rand.Rand
-	held map[uint32][]command.DeliveryRef // by link
-}
-
-const deepLinks = 7
-
-func (l *deepLoad) open(link uint32) {
-	addresses := [deepLinks]string{"q", "q", "DLQ.q", "t.a", "t.a", "t.*", "t.a"}
-	c := &command.LinkOpen{Conn: l.id, Link: link, Address: addresses[link-1], Create: true}
-	if link > 3 {
-		c.Routing, c.Subscription = command.Multicast, command.Subscription{Durable: true, Name: fmt.Sprint(link)}
-	}
-	if link == 2 {
-		c.Filter = colours(l, 1)
-	}
-	if link == 7 {
-		c.Filter = parsed(l, "colour > 1")
-	}
-	l.do(1, c)
-}
-
-func (l *deepLoad) burst() {
-	to, kind := []string{"q", "t.a"}[l.r.IntN(2)], l.r.IntN(8)
-	var sends []command.Command
-	for range 1 + l.r.IntN(200) {
-		m := coloured("m", l.r.IntN(8))
-		switch kind {
-		case 0:
-			m = withTTL(m, seqnum.DefaultPriority, uint32(1+l.r.IntN(3)*20_000))
-		case 1:
-			m = withTTL(m, uint8(l.r.IntN(3)), uint32(1+l.r.IntN(50_000)))
-		case 2:
-			m = grouped(fmt.Sprint(l.r.IntN(3)), false, m)
-		case 4:
-			m = withDelay(grouped(fmt.Sprint(l.r.IntN(3)), false, m), forward.DeliveryDelay, 1000*l.r.Int64N(40))
-		case 5:
-			m = withDelay(coloured("m", l.r.IntN(256)), forward.DeliveryTime, l.wall+l.r.Int64N(40_000))
-			m = withTTL(m, uint8(3+l.r.IntN(2)), uint32(l.r.IntN(2)*l.r.IntN(80_000)))
-		case 6:
-			m = coloured("m", l.r.IntN(256))
-		case 3:
-			if l.r.IntN(80) == 0 {
-				m = withDelay(m, forward.DeliveryDelay, 5000)
-			}
-		}
-		sends = append(sends, &command.Send{Conn: l.id, Link: 99, Request: l.next(), Address: to, Message: m})
-	}
-	l.do(1, sends...)
-}
-
-func (l *deepLoad) step() {
-	link, name := uint32(1+l.r.IntN(deepLinks)), []string{"q", "t.a", "DLQ.q"}[l.r.IntN(3)]
-	switch n := l.r.IntN(100); {
-	case n < 30:
-		l.burst()
-	case n < 50:
-		l.allow(link, uint32(1+l.r.IntN(150)))
-	case n < 72:
-		how := []command.Disposition{{Outcome: command.Accepted}, rejection, failedAttempt, failedAttempt}[l.r.IntN(4)]
-		l.do(1, &command.Settle{Conn: l.id, Link: link, Disposition: how, Refs: l.held[link]})
-		delete(l.held, link)
-	case n < 82:
-		l.wall += int64(l.r.IntN(15_000))
-		l.system(&command.Tick{})
-	case n < 89:
-		values := [][]command.PolicyValue{
-			{text(command.ExpiryAddress, "DLQ.q"), number(command.MaxTTL, uint64(1+l.r.IntN(100_000)))},
-			{text(command.LastValueKey, "colour")},
-			{number(command.MaxMessages, 500), number(command.WhenFull, command.FullRing)},
-		}[l.r.IntN(3)]
-		values = append(values, number(command.RedeliveryDelay, 10_000*l.r.Uint64N(3)),
-			number(command.RedeliveryJitter, 90))
-		slices.SortFunc(values, func(a, b command.PolicyValue) int { return int(a.Setting) - int(b.Setting) })
-		l.policy(name, values...)
-	case n < 92:
-		l.do(1, l.move("DLQ.q", "q", l.r.IntN(2) == 0, nil))
-	case n < 94:
-		l.do(1, &command.QueuePurge{Name: name})
-	case n < 96:
-		l.do(1, &command.LinkEnd{Conn: l.id, Link: link, Closed: true})
-		l.open(link)
-	case n < 97:
-		l.do(1, &command.QueueDelete{Name: name})
-		for link := range uint32(deepLinks) {
-			l.do(1, &command.LinkEnd{Conn: l.id, Link: link + 1})
-			l.open(link + 1)
-		}
-	default:
-		l.restartPagingTwin()
-	}
-	for _, e := range l.all {
-		if e.Kind == command.EffectDeliver {
-			l.held[e.Link] = append(l.held[e.Link], e.Ref)
-		}
-	}
-	l.all = nil
-}
-
-func TestPagingChangesNothingInDeepBacklogs(t *testing.T) {
-	t.Parallel()
-	for seed := *chaosFrom; seed < *chaosFrom+max(*chaosSeeds/10, 2); seed++ {
-		b := newBrokerAt(t, []uint32{command.Level2, command.Level, command.Level4, command.Level}[seed%4])
-		b.recording, b.m.entry.maxSteps, b.m.entry.minSteps = nil, 150+seed%7*100, 100
-		b.restartPagingTwin()
-		l := &deepLoad{b.connect(1, "c"), rand.New(rand.NewPCG(uint64(seed), 5)), map[uint32][]command.DeliveryRef{}}
-		if seed%2 == 1 {
-			b.setQuotas(command.Quotas{StoredBytes: 1 << 30})
-		}
-		for link := range uint32(deepLinks) {
-			l.open(link + 1)
-		}
-		most := 0
-		for i := range 150 {
-			if i == 100 {
-				b.finalize()
-			}
-			l.step()
-			most = max(most, b.paging.m.pagedChunks())
-		}
-		b.same(fmt.Sprint("the paging machine of seed ", seed), b.m.dump(), b.paging.m.dump())
-		if err := b.paging.m.verify(); err != nil || most < 10 {
-			t.Errorf("seed %d: %v; at most %d chunks were paged out", seed, err, most)
-		}
+	if !reflect.DeepEqual(show(w.m), show(b.m)) || !sameEffects(want, effects) {
+		b.Fatalf("entry %d: digest, steps, bytes, jobs, queues or effects differ\nwith paging: %+v\n%+v\nwithout: %+v\n%+v",
+			b.index, show(w.m), effects, show(b.m), want)
 	}
 }
 

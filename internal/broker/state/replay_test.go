@@ -8,7 +8,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -64,13 +63,10 @@ func (t *recording) digest(m *Machine) {
 func record(t testing.TB) *recording {
 	rec := &recording{data: putUint([]byte(recordingHeader), command.Level)}
 	for seed := range uint64(60) {
-		r := rand.New(rand.NewPCG(seed, 71))
-		data := make([]byte, 2000)
-		for i := range data {
-			data[i] = byte(r.Uint32())
-		}
 		rec.add(itemBegin, 0, nil)
-		runRecorded(t, data, rec)
+		if err := newChaos(t, randomBytes(seed, 3000), rec).play(); err != nil {
+			t.Fatalf("seed %d: %v", seed, err)
+		}
 	}
 	for _, scenario := range []func(*testBroker){
 		bridgeSourceScenario, bridgeLifeScenario, siteAndLoginScenario, routeScenario,

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"math/rand/v2"
 	"reflect"
 	"testing"
 
@@ -12,12 +11,8 @@ import (
 func TestViewChangesNothing(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(6) {
-		random := rand.New(rand.NewPCG(seed, 1))
-		c := &chaos{testBroker: newBroker(t), bytes: make([]byte, 3000), crowd: seed%2 == 0}
-		c.noTwin = true
-		for i := range c.bytes {
-			c.bytes[i] = byte(random.Uint32())
-		}
+		c := newChaos(t, randomBytes(seed, 4000), nil)
+		c.checkEvery = 0
 		for step := 0; len(c.bytes) > 0; step++ {
 			c.step()
 			if step%20 == 0 {
