@@ -13,6 +13,9 @@ func (s *State) Apply(b *Batch, applied uint64) error {
 	if before := s.applied.Load(); applied <= before {
 		panic(fmt.Sprintf("oncemq: entry %d applied after entry %d", applied, before))
 	}
+	if size := s.sizeIfLarge(b); size > 0 {
+		return s.applyLarge(b, applied, size)
+	}
 	if s.inBackground && b != nil && len(b.ops) >= minBackgroundChanges && !b.hasJoined() {
 		return s.applyInBackground(b, applied)
 	}
@@ -61,7 +64,7 @@ func (s *State) bufferBatch(b *Batch, before, applied uint64) {
 	b.each(func(op *operation, key, value []byte) {
 		s.linker.note(op, key)
 		if op.source > 0 {
-			value = s.linker.store(s.buffer, s.group, key, value, &b.sources[op.source-1], op.offset)
+			value = s.linker.store(s.buffer, s.group, key, value, &b.sources[op.source-1], int(op.offset))
 		} else if len(b.sources) > 0 && len(value) > maxLiteralBytes {
 			value = s.linker.store(s.buffer, s.group, key, value, &source{}, 0)
 		}
@@ -70,8 +73,10 @@ func (s *State) bufferBatch(b *Batch, before, applied uint64) {
 			s.buffer.remove(key)
 		case opDeleteRange:
 			s.buffer.removeRange(key, value)
-		default:
-			s.buffer.put(key, value, op.kind == opInsert)
+		case opInsert:
+			s.insert(key, value)
+		case opPut:
+			s.buffer.put(key, value, false)
 		}
 	})
 	b.Reset()

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"bytes"
 	"slices"
 	"unsafe"
 )
@@ -8,20 +9,49 @@ import (
 // Batch collects changes to a State. Later changes override earlier ones. Apply empties the batch, so that it
 // can be reused. It is not safe for concurrent use.
 type Batch struct {
-	ops      []operation
-	data     []byte // keys and copied values, concatenated
-	sources  []source
-	current  int // index in sources of the current entry; its joined values follow it
-	borrowed int // bytes of the values that are in sources instead of data
+	section           // takes the next change
+	full    []section // the earlier changes of a large batch, which so grows without being copied
+	recent  recentValues
+	sources []source
+	current int // index in sources of the current entry; its joined values follow it
+	size    int // see Len
 }
+
+// section holds consecutive changes.
+type section struct {
+	ops  []operation
+	data []byte // keys and copied values, concatenated
+}
+
+// sectionBytes is the size of its data at which a section is full.
+const sectionBytes = 3 << 20
 
 // operation is one change. key and value are lengths in bytes.
 type operation struct {
-	kind       operationKind
-	key, value int
-	// If source is above 0, the value lies at offset in Batch.sources[source-1]. Otherwise it follows the key
-	// in Batch.data.
-	source, offset int
+	kind operationKind
+	// If repeats is above 0, the value is that in slot repeats-1 of recentValues.
+	repeats    uint8
+	key, value uint32
+	// If source is above 0, the value lies at offset in Batch.sources[source-1]. Any other follows the key in its
+	// section's data.
+	source, offset uint32
+}
+
+// recentValues has the last values that a batch has copied after its first section. The copies of a message have the
+// same few values, which a large batch thus holds only once.
+type recentValues struct {
+	slots [4][]byte
+	next  int
+}
+
+func (r *recentValues) add(value []byte) {
+	r.slots[r.next] = value
+	r.next = (r.next + 1) % len(r.slots)
+}
+
+// find returns the slot of a value plus 1, or 0 if there is none.
+func (r *recentValues) find(value []byte) uint8 {
+	return uint8(1 + slices.IndexFunc(r.slots[:], func(v []byte) bool { return bytes.Equal(v, value) }))
 }
 
 // source is memory that values are borrowed from: the data of a log entry, or a value that was joined from several.
@@ -104,17 +134,30 @@ func (b *Batch) hasJoined() bool {
 }
 
 func (b *Batch) add(kind operationKind, key, value []byte) {
-	op := operation{kind: kind, key: len(key), value: len(value)}
+	if len(b.data) >= sectionBytes {
+		b.full = append(b.full, b.section)
+		b.section = section{make([]operation, 0, len(b.ops)*17/16), make([]byte, 0, sectionBytes*17/16)}
+	}
+	op := operation{kind: kind, key: uint32(len(key)), value: uint32(len(value))}
+	b.size += len(key) + len(value)
 	b.data = append(b.data, key...)
-	for i := b.current; i < len(b.sources) && len(value) > 0 && kind != opDeleteRange; i++ {
+	for i := b.current; i < len(b.sources) && op.source == 0 && kind != opDeleteRange; i++ {
 		if offset, ok := offsetIn(b.sources[i].data, value); ok {
-			op.source = i + 1
-			op.offset = offset
-			value = nil
-			b.borrowed += op.value
+			op.source = uint32(i + 1)
+			op.offset = uint32(offset)
 		}
 	}
-	b.ops, b.data = append(b.ops, op), append(b.data, value...)
+	if op.source == 0 && len(b.full) > 0 {
+		op.repeats = b.recent.find(value)
+	}
+	b.ops = append(b.ops, op)
+	if op.source > 0 || op.repeats > 0 {
+		return
+	}
+	b.data = append(b.data, value...)
+	if len(b.full) > 0 {
+		b.recent.add(b.data[len(b.data)-len(value):])
+	}
 }
 
 // offsetIn reports whether part is a non-empty subslice of whole, and at which offset it starts.
@@ -131,7 +174,7 @@ func offsetIn(whole, part []byte) (offset int, ok bool) {
 func (b *Batch) Empty() bool { return len(b.ops) == 0 }
 
 // Len returns the size of the keys and values in the batch, in bytes.
-func (b *Batch) Len() int { return len(b.data) + b.borrowed }
+func (b *Batch) Len() int { return b.size }
 
 // Reset empties the batch.
 func (b *Batch) Reset() {
@@ -140,7 +183,9 @@ func (b *Batch) Reset() {
 	b.data = b.data[:0]
 	b.sources = b.sources[:0]
 	b.current = 0
-	b.borrowed = 0
+	b.size = 0
+	b.full = nil
+	b.recent = recentValues{}
 	if cap(b.data) > 4*bufferBytes {
 		b.ops, b.data = nil, nil
 	}
@@ -172,16 +217,32 @@ func (b *Batch) Replay(to Changes) {
 
 // each calls fn for every operation, in order. key and value are borrowed for the call.
 func (b *Batch) each(fn func(op *operation, key, value []byte)) {
-	rest := b.data
-	for i := range b.ops {
-		op := &b.ops[i]
+	var recent recentValues
+	for i := range b.full {
+		b.eachIn(&b.full[i], &recent, fn)
+		if i == 0 {
+			recent = recentValues{}
+		}
+	}
+	b.eachIn(&b.section, &recent, fn)
+}
+
+func (b *Batch) eachIn(s *section, recent *recentValues, fn func(op *operation, key, value []byte)) {
+	rest := s.data
+	for i := range s.ops {
+		op := &s.ops[i]
 		key := rest[:op.key:op.key]
 		rest = rest[op.key:]
-		if op.source > 0 {
+		switch {
+		case op.source > 0:
 			fn(op, key, b.sources[op.source-1].data[op.offset:][:op.value:op.value])
-			continue
+		case op.repeats > 0:
+			fn(op, key, recent.slots[op.repeats-1])
+		default:
+			value := rest[:op.value:op.value]
+			rest = rest[op.value:]
+			recent.add(value)
+			fn(op, key, value)
 		}
-		fn(op, key, rest[:op.value:op.value])
-		rest = rest[op.value:]
 	}
 }

@@ -33,6 +33,8 @@ type buffer struct {
 	arena      arena
 	order      []sortKey  // reused by sorted
 	ranges     []keyRange // deleted ranges; they apply to older data only, not to the changes in this buffer
+
+	bypassed bool // its spill may include new keys that it does not have; see applyLarge
 }
 
 // keyRange is the range from <= key < to.
@@ -240,6 +242,7 @@ func (b *buffer) reset() {
 	b.changes = b.changes[:0]
 	b.free = b.free[:0]
 	b.freshBytes = 0
+	b.bypassed = false
 	b.order = b.order[:0]
 	b.ranges = b.ranges[:0]
 	b.arena.reset()

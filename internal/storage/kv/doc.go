@@ -15,7 +15,7 @@
 //
 // Where to find things:
 //
-//   - state.go, batch.go, apply.go, read.go and read_ahead.go: the main operations.
+//   - state.go, batch.go, apply*.go, read.go and read_ahead.go: the main operations.
 //   - buffer.go, blocks.go and spill.go: the write buffer. numbering.go and runs.go: runs.
 //   - linker.go, reference.go, valuefiles.go and windows.go: storing and reading values in value files.
 //   - cleaner.go, mover.go, compactor.go and spans.go: freeing disk space, driven by [State.Clean].

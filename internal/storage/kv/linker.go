@@ -126,7 +126,7 @@ func (l *linker) note(op *operation, key []byte) {
 // otherwise the value itself. The result is valid until the next call. For the state's first reference, store
 // also puts the marker into the buffer to.
 func (l *linker) store(to *buffer, group uint16, key, value []byte, from *source, offset int) []byte {
-	if l.log == nil || len(value) < l.layout.MinBulkBytes || !hasAnyPrefix(key, l.layout.Bulk) {
+	if !l.mayLink(key, value) {
 		return value
 	}
 	defer func() { clear(l.extents) }()
@@ -143,6 +143,11 @@ func (l *linker) store(to *buffer, group uint16, key, value []byte, from *source
 	}
 	l.encoded = m.encode(l.encoded[:0], l.extents)
 	return l.encoded
+}
+
+// mayLink reports whether a value is of a kind and size that can be in a value file.
+func (l *linker) mayLink(key, value []byte) bool {
+	return l.log != nil && len(value) >= l.layout.MinBulkBytes && hasAnyPrefix(key, l.layout.Bulk)
 }
 
 // split fills l.extents for a value that lies at offset in from. It reports whether there is a reference among them.

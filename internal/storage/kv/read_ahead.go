@@ -130,7 +130,7 @@ func (a *readAhead) forget(b *buffer) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.spills++
-	if len(b.ranges) > 0 {
+	if len(b.ranges) > 0 || b.bypassed {
 		a.pages = nil
 	}
 	if a.pages == nil {
