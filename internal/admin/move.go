@@ -84,14 +84,20 @@ func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	var done Moved
-	for _, c.Positions = range batches {
+	for len(batches) > 0 {
 		batch := c
+		batch.Positions = batches[0]
 		e, err := a.Node.Request(r.Context(), &batch)
 		if !succeeded(w, e, err, adviseCheck) {
 			return
 		}
 		if done = (Moved{done.Messages + e.Number, done.Displaced + uint64(e.Count), e.Pending}); done.Full {
 			break
+		}
+		if stopped, ok := e.Detail.(command.MoveStopped); ok {
+			batches[0] = batches[0][stopped:]
+		} else {
+			batches = batches[1:]
 		}
 	}
 	if erases {

@@ -230,7 +230,8 @@ const (
 	// tx-timeout. Commit sooner, or raise the setting.
 	ReasonTimeout = "timeout"
 	// ReasonTooLarge means that the transaction exceeded 100,000 operations or 64 MiB, or the connection's open
-	// transactions together exceeded 128 MiB. A node also allows only an eighth of its memory. Split the work.
+	// transactions together exceeded 128 MiB. A node also allows only an eighth of its memory, and needs room for the
+	// copies that wildcards, routes and rejections make. Split the work.
 	ReasonTooLarge = "too large"
 	// ReasonDeliveryLost means that the client no longer held a delivery that the transaction settled. Do not repeat
 	// the work: the message is delivered again unless it was consumed elsewhere.

@@ -74,7 +74,8 @@ const (
 	// EffectNodeDown tells a node that its epoch Number has ended.
 	EffectNodeDown
 	// EffectExpected tells a node that the next record of its Epoch must have the number Number. The record
-	// that it sent had a higher one, and was ignored [1.1].
+	// that it sent had a higher one, and was ignored [1.1]. If Pending is set, the record Number did arrive, but the
+	// entry had no memory left for all of its commands. The node must send it again.
 	EffectExpected
 	// EffectApplied tells a node that its records up to Number were applied. There is at most one per entry and
 	// node.

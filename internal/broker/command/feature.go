@@ -318,4 +318,7 @@ const (
 	// PurgedGapsCountOnce keeps the depth of a topic's subscription exact during its purge; before, each gap among the
 	// purged messages hides a newer message.
 	PurgedGapsCountOnce Feature = Level7
+	// EntriesFitMemory counts the memory of the copies that an entry makes, and postpones or refuses what does not fit.
+	// Large headers and properties cost more steps.
+	EntriesFitMemory Feature = Level7
 )

@@ -132,6 +132,10 @@ func (c *Publish) append(dst []byte) []byte {
 }
 func (c *Publish) decode(r *reader) { *c = Publish{r.Uint(), r.Text(), r.Bytes(), r.user()} }
 
+// MoveStopped is the Detail of the reply to a Move for which the log entry had too little memory. It is the number of
+// positions that were dealt with, at least 1. The others need another Move.
+type MoveStopped int
+
 // MaxMoved is the most positions in one Move [4.2].
 const MaxMoved = 256
 

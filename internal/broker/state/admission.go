@@ -165,7 +165,7 @@ func (am *admission) appendMessage(a *address, in *incoming) uint32 {
 	if in.sentBy != 0 {
 		note = (&forward.Record{SentBy: in.sentBy, Part: in.part}).Append(make([]byte, 0, 2*binary.MaxVarintLen64))
 	}
-	am.store.keepHead(mi, in.rawHead, note, in.group)
+	am.store.keepNewHead(mi, in.rawHead, note, in.group)
 	am.store.addToIndexes(a, mi)
 	if in.payer != nil {
 		am.access.accounts.charge(in.payer, a, mi, in.size)

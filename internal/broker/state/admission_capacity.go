@@ -112,14 +112,17 @@ func (am *admission) checkSendLimits(
 	p *plan, target sendTarget, routing command.Routing, s sent, credited bool,
 ) *command.Refusal {
 	a := p.address
-	if a != nil && a.routed {
-		return am.checkRoutedSend(p, target, s, credited)
-	}
-	if len(am.policies.list) == 0 || a == nil && !am.cluster.has(command.FirstSendIsLimited) {
-		return nil
-	}
 	if a == nil {
 		a = plannedAddress(target.name, routing)
+	}
+	if refused := am.checkSendMemory(p, a, s); refused != nil {
+		return refused
+	}
+	if a.routed {
+		return am.checkRoutedSend(p, target, s, credited)
+	}
+	if len(am.policies.list) == 0 || p.address == nil && !am.cluster.has(command.FirstSendIsLimited) {
+		return nil
 	}
 	for to := range am.addresses.receivers(a, s) {
 		if !am.limits(to, s) {

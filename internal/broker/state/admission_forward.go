@@ -63,6 +63,7 @@ func (am *admission) expireFor(s *subscription, mi uint32) {
 // queue if the named one cannot take it. The caller removes the message from s.
 func (am *admission) forward(s *subscription, mi uint32, name, reason, description string) {
 	in := am.departure(s, mi, reason, description)
+	am.entry.steps += am.store.weightSteps(mi)
 	if am.cluster.has(command.ForwardsAreAdmitted) && !am.canForward(s.address, name, &in) {
 		name = s.address.defaultDeadLetters()
 	}
@@ -146,7 +147,7 @@ func (am *admission) evict(s *subscription, budget int) (used int) {
 		if mi == 0 {
 			break
 		}
-		used++
+		used += 1 + am.store.weightSteps(mi)
 		if am.policies.rulesOf(s.address).whenFull == command.FullDeadLetter {
 			am.totals.counters.DeadLettered++
 			am.forward(s, mi, am.addresses.deadLetters(s.address), reasonFull, "")
@@ -177,7 +178,8 @@ func (am *admission) expire(mi uint32) {
 	// In a topic, msg.delivery counts the subscriptions that still have the message. The message is freed with the
 	// last of them, so the loop must stop there.
 	count, seq := msg.delivery, msg.seq
-	turn := am.store.timerTurn()
+	steps := 1 + am.store.weightSteps(mi)
+	turn := max(1, am.store.timerTurn()/steps)
 	for _, s := range am.backlog.audience(a, mi) {
 		di := am.store.deliveryOf(s, mi)
 		switch {
@@ -189,7 +191,7 @@ func (am *admission) expire(mi uint32) {
 				return
 			}
 			turn--
-			am.entry.steps++
+			am.entry.steps += steps
 			am.expireIn(s, mi)
 			if count--; count == 0 {
 				return

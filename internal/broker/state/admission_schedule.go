@@ -44,7 +44,7 @@ func (am *admission) publishScheduled(schedule *address, mi uint32) {
 		if to.liveSubs > 0 {
 			next := in
 			next.from = to.ignoredClient(sender)
-			am.entry.steps += len(to.noLocal) / subscriptionsPerStep
+			am.entry.steps += len(to.noLocal)/subscriptionsPerStep + am.store.weightSteps(mi)
 			am.admitFrom(topic, to, &next)
 			in.body = next.body
 		}

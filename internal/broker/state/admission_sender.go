@@ -33,6 +33,7 @@ func (am *admission) admitFrom(from, to *address, in *incoming) {
 	if am.policies.rulesOf(to).stampSender && !am.policies.rulesOf(from).stampSender {
 		in.replaceHead(in.head.WithSender(""))
 	}
+	am.entry.memory.addForward(forwardPeak(from, len(in.rawHead), len(in.overlay)))
 	am.admit(to, in)
 }
 

@@ -62,6 +62,8 @@ type plan struct {
 	overfills             []command.Overfill     // the full addresses to which routes take the sends
 
 	evicted *user // the external user that makes room for a new one
+
+	footprint footprint // the memory that the change step needs
 }
 
 // rollBack records which of a transaction's sends was refused and why, and returns reason. send is -1 if the
@@ -122,6 +124,10 @@ func (m *Machine) beginEntry(index uint64, out Changes, effects []command.Effect
 	m.entry.branchSteps = 0
 	m.entry.autoIDs = 0
 	m.entry.jobsPending = m.Jobs() > 0
+	m.entry.memory = unlimitedMemory
+	if m.cluster.has(command.EntriesFitMemory) {
+		m.entry.memory = newEntryMemory(m.totals.capacity.budget, m.meter.memoryUsed())
+	}
 }
 
 // From feature level 3 on, the background work that an entry does is proportional to its own size. One step of
@@ -183,7 +189,15 @@ func (m *Machine) applyRecord() error {
 		return nil
 	}
 	m.decoder.Reset(m.entry.record.Body)
+	executed := m.members.resumeRecord()
+	for range executed {
+		m.decoder.Next()
+	}
 	for c := m.decoder.Next(); c != nil; c = m.decoder.Next() {
+		if m.members.postponeRecord(executed) {
+			return nil
+		}
+		executed++
 		if part, ok := c.(*command.Part); ok {
 			if err := m.applyPart(part); err != nil {
 				return err

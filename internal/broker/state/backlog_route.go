@@ -25,12 +25,12 @@ func (bl *backlog) audience(a *address, mi uint32) []*subscription {
 }
 
 // route does the work of publish and delay for a topic that has parked subscriptions. If too many of them may want the
-// message, it wakes those, so that their cursors spread the work over later entries.
+// message, or the entry has no memory left, it wakes those, so that their cursors spread the work over later entries.
 func (bl *backlog) route(a *address, mi uint32, in *incoming) {
 	msg := bl.store.messages.At(mi)
 	var buf [alwaysRouted]*subscription
 	candidates := bl.appendParked(buf[:0], a, mi)
-	if len(candidates) > max(alwaysRouted, bl.entry.maxSteps-bl.entry.steps) {
+	if len(candidates) > max(alwaysRouted, bl.entry.maxSteps-bl.entry.steps) || bl.entry.memory.isExhausted() {
 		for _, s := range candidates {
 			bl.addresses.wake(s, msg.seq)
 		}
@@ -49,6 +49,7 @@ func (bl *backlog) route(a *address, mi uint32, in *incoming) {
 			continue
 		}
 		msg.delivery++
+		bl.entry.memory.copies += deliveryPeak
 		s.releasedBytes -= uint64(msg.size & sizeMask)
 		if in.due != 0 {
 			bl.delayFor(s, mi)

@@ -185,6 +185,9 @@ func (bl *backlog) advanceOne(s *subscription, pr *priorityState) (used int) {
 	bl.addresses.markPosition(s)
 	bl.entry.headBuf = bl.entry.headBuf[:0]
 	mi := bl.store.find(s.address, seq)
+	if seq < pr.purgeTo {
+		used = bl.store.weightSteps(mi)
+	}
 	switch {
 	case mi == 0 || bl.store.deliveryOf(s, mi) != 0:
 		bl.dropSkipMarker(s, mi)
@@ -200,7 +203,7 @@ func (bl *backlog) advanceOne(s *subscription, pr *priorityState) (used int) {
 	default:
 		bl.keepMatch(s, seq, mi)
 	}
-	return 1 + len(bl.entry.headBuf)/headPerStep
+	return used + 1 + len(bl.entry.headBuf)/headPerStep
 }
 
 // keepMatch makes a message that lies before the cursor of s, and that its selector matches, wait in s.
@@ -213,7 +216,7 @@ func (bl *backlog) keepMatch(s *subscription, seq uint64, mi uint32) {
 
 // releaseForDeleted drops the reference or skip marker, if any, that a deleted subscription has for a message.
 func (bl *backlog) releaseForDeleted(s *subscription, pr *priorityState, mi uint32) {
-	bl.entry.steps++
+	bl.entry.steps += 1 + bl.store.weightSteps(mi)
 	seq := bl.store.messages.At(mi).seq
 	bl.history.recordDeleted(s, mi)
 	switch di := bl.store.deliveryOf(s, mi); {

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -9,35 +10,51 @@ import (
 // The commit of a prepared transaction cannot be refused, so the transaction reserves capacity and quota for its
 // messages. They take the routes that exist at the commit, and the reservations move whenever the routes change.
 
-// arrivalsOf returns a send for each message that b would store if it committed now. The caller must not change it.
-func (bt *branchTable) arrivalsOf(b *branch) []command.TxSend {
-	if len(bt.routes.sources) == 0 {
-		return b.sends
-	}
-	all := make([]command.TxSend, 0, len(b.sends))
-	for i, s := range b.sends {
-		user := b.senders.userOf(i, b.owner.principal)
-		for _, at := range bt.routes.follow(s.Address, sent{message: s.Message, user: user}).arrivals {
-			all = append(all, command.TxSend{Address: at.address, Message: s.Message})
+// arrivalsOf yields a send for each message that b would store if it committed now. Routes can make millions of them,
+// so they come in pieces. The caller must neither change nor keep a piece.
+func (bt *branchTable) arrivalsOf(b *branch) iter.Seq[[]command.TxSend] {
+	return func(yield func([]command.TxSend) bool) {
+		if len(bt.routes.sources) == 0 {
+			yield(b.sends)
+			return
+		}
+		var piece []command.TxSend
+		for i, s := range b.sends {
+			user := b.senders.userOf(i, b.owner.principal)
+			piece = piece[:0]
+			for _, at := range bt.routes.follow(s.Address, sent{message: s.Message, user: user}).arrivals {
+				piece = append(piece, command.TxSend{Address: at.address, Message: s.Message})
+			}
+			if !yield(piece) {
+				return
+			}
 		}
 	}
-	return all
 }
 
 func (bt *branchTable) reserve(b *branch) {
-	arrivals := bt.arrivalsOf(b)
-	b.copies = len(arrivals) - len(b.sends)
-	bt.reserved.add(arrivals)
-	bt.access.accounts.of(b.owner.principal).reserve(arrivals)
+	owner := bt.access.accounts.of(b.owner.principal)
+	b.copies = -len(b.sends)
+	for arrivals := range bt.arrivalsOf(b) {
+		b.copies += len(arrivals)
+		bt.reserved.add(arrivals)
+		owner.reserve(arrivals)
+	}
 }
 
 func (bt *branchTable) release(b *branch) {
-	arrivals := bt.arrivalsOf(b)
+	owner := bt.access.accounts.of(b.owner.principal)
 	b.copies = 0
-	bt.reserved.remove(arrivals)
-	bt.access.accounts.of(b.owner.principal).release(arrivals)
-	for i := range arrivals {
-		bt.released = append(bt.released, arrivals[i].Address)
+	listed := map[string]bool{}
+	for arrivals := range bt.arrivalsOf(b) {
+		bt.reserved.remove(arrivals)
+		owner.release(arrivals)
+		for _, s := range arrivals {
+			if !listed[s.Address] {
+				listed[s.Address] = true
+				bt.released = append(bt.released, s.Address)
+			}
+		}
 	}
 }
 

@@ -139,6 +139,8 @@ func (dp *dispatcher) returnDelivery(l *link, di uint32, mode returnMode) {
 		return
 	}
 	limit := dp.policies.rulesOf(s.address).maxFailures
+	// A rollback cannot be refused. Without memory for a copy, the message leaves at its next return or by its timer.
+	mayCopy := !dp.entry.memory.isExhausted()
 	switch {
 	case dp.store.messages.At(d.message).size&flagOutdated != 0:
 		dp.totals.counters.Displaced++
@@ -146,9 +148,9 @@ func (dp *dispatcher) returnDelivery(l *link, di uint32, mode returnMode) {
 		dp.history.record(s, mi, forward.Replaced, "")
 		dp.store.dropDelivery(s, di)
 		dp.backlog.unref(s, mi)
-	case limit != 0 && uint64(d.failures) >= limit && !dp.addresses.isOwnDLQ(s.address):
+	case mayCopy && limit != 0 && uint64(d.failures) >= limit && !dp.addresses.isOwnDLQ(s.address):
 		dp.admission.deadLetter(s, di, reasonLimit, dp.lastError(s, d.message, mode))
-	case dp.store.expired(d.message):
+	case mayCopy && dp.store.expired(d.message):
 		dp.admission.expireFor(s, d.message)
 		mi := d.message
 		dp.store.dropDelivery(s, di)

@@ -149,7 +149,8 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 		}
 		tried = 0
 		used++
-		if dp.setAside(s, seq) {
+		if further, done := dp.setAside(s, seq); done {
+			used += further
 			continue
 		}
 		dp.dispatchTo(s, l, seq)
@@ -165,20 +166,22 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 }
 
 // setAside takes a chosen message out of the way if it has expired or is not due yet, and reports whether it did.
-func (dp *dispatcher) setAside(s *subscription, seq uint64) bool {
-	switch mi := dp.store.find(s.address, seq); {
-	case mi == 0:
-		return false
-	case dp.store.expired(mi) && dp.cluster.has(command.TimersTakeTurns):
-		dp.admission.expireIn(s, mi) // its timer reaches the other subscriptions
-	case dp.store.expired(mi):
-		dp.admission.expire(mi)
-	case dp.store.unreadDelayed(s, mi):
-		dp.backlog.delayFor(s, mi)
-	default:
-		return false
+// steps is the further cost of a large one.
+func (dp *dispatcher) setAside(s *subscription, seq uint64) (steps int, done bool) {
+	mi := dp.store.find(s.address, seq)
+	if mi == 0 || !dp.store.expired(mi) && !dp.store.unreadDelayed(s, mi) {
+		return 0, false
 	}
-	return true
+	steps = dp.store.weightSteps(mi)
+	switch {
+	case !dp.store.expired(mi):
+		dp.backlog.delayFor(s, mi)
+	case dp.cluster.has(command.TimersTakeTurns):
+		dp.admission.expireIn(s, mi) // its timer reaches the other subscriptions
+	default:
+		dp.admission.expire(mi)
+	}
+	return steps, true
 }
 
 // readyFrom returns the index in s.ready of the first link whose ID is at least id.

@@ -28,7 +28,7 @@ func (dp *dispatcher) endDelay(mi uint32) {
 		dp.makeAvailable(a.queue, mi)
 		return
 	}
-	dp.entry.steps += dp.cluster.readSteps()
+	dp.entry.steps += dp.cluster.readSteps() + dp.store.weightSteps(mi)
 	// In a topic, msg.delivery counts the subscriptions that have the message. The message is freed if all of them
 	// drop it, so the loop must stop there. A subscription with a back-off timer of its own is left to that timer.
 	subs := dp.store.withDelivery(mi)
@@ -74,7 +74,7 @@ func (dp *dispatcher) endDelayInPart(mi uint32) bool {
 func (dp *dispatcher) makeAvailable(s *subscription, mi uint32) bool {
 	di := dp.store.deliveryOf(s, mi)
 	d := dp.store.deliveries.At(di)
-	dp.entry.steps++
+	dp.entry.steps += 1 + dp.store.weightSteps(mi)
 	if d.gen != s.purgeGen || !dp.store.selects(s, mi) {
 		dp.history.recordIfSelected(s, mi, forward.Purged)
 		dp.store.dropDelivery(s, di)

@@ -26,8 +26,11 @@ func (n *node) encode(dst []byte) []byte {
 	}
 	dst = append(dst, byte(n.disk))
 	dst = putUint(dst, n.memory)
-	if n.tight {
-		dst = putBools(dst, true)
+	if n.tight || n.executed > 0 {
+		dst = putBools(dst, n.tight)
+	}
+	if n.executed > 0 {
+		dst = putUint(dst, n.executed)
 	}
 	return dst
 }

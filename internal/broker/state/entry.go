@@ -25,6 +25,9 @@ type entry struct {
 	scanBudget         int // how many more messages selectors may examine
 	autoIDs            int // how many IDs the entry has used up for auto-created addresses
 
+	memory   entryMemory
+	maxShare int64 // if not 0, it takes the place of memory.share in postponing commands; see Machine.LimitCopies
+
 	effects     []command.Effect
 	nodeEffects []command.Effect // the latest EffectApplied and EffectExpected for each node
 
@@ -33,15 +36,16 @@ type entry struct {
 }
 
 // emitToNode records an effect that is emitted at the end of the entry. It replaces an earlier effect of the
-// same kind for the same node.
-func (en *entry) emitToNode(n *node, kind command.EffectKind, number uint64) {
+// same kind for the same node. The result is valid until the next call.
+func (en *entry) emitToNode(n *node, kind command.EffectKind, number uint64) *command.Effect {
 	for i := range en.nodeEffects {
 		if e := &en.nodeEffects[i]; e.Node == n.id && e.Kind == kind && e.Epoch == n.epoch {
 			e.Number = number
-			return
+			return e
 		}
 	}
 	en.nodeEffects = append(en.nodeEffects, command.Effect{Kind: kind, Node: n.id, Epoch: n.epoch, Number: number})
+	return &en.nodeEffects[len(en.nodeEffects)-1]
 }
 
 // emit appends an effect for a connection and returns it for the caller to fill in. The pointer is valid until

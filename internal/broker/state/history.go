@@ -85,9 +85,8 @@ func (hs *historian) record(s *subscription, mi uint32, reason forward.Reason, t
 	if !hs.keeps(s.address) {
 		return
 	}
-	// A queue's record takes the place of its message, but a topic's head is copied for each subscription, and nothing
-	// can be paged out before the entry ends.
-	if s.ofTopic() && hs.copied > maxCopiedHeads {
+	// A topic's head is copied for each subscription, and nothing can be paged out before the entry ends.
+	if s.ofTopic() && hs.copied > maxCopiedHeads || hs.entry.memory.isExhausted() {
 		hs.shedding.forMemory++
 		hs.shedding.marked = true
 		hs.addresses.extendGapToNow(hs.addresses.gapHolder(s.address.name))
@@ -111,6 +110,7 @@ func (hs *historian) record(s *subscription, mi uint32, reason forward.Reason, t
 	}
 	hs.markChanged(h)
 	hs.written++
+	hs.entry.memory.copies += forwardPeak(s.address, len(hs.head)+len(hs.note), len(hs.store.overlayOf(s, mi)))
 	if s.ofTopic() {
 		hs.copied += len(hs.head)
 	}

@@ -87,7 +87,7 @@ func (jb *jobs) clean(s *subscription, limit int) bool {
 		mi := jb.store.deliveries.At(di).message
 		s.purgedReturns[0].numbers.Remove(jb.store.messages.At(mi).seq)
 		if s.ofTopic() {
-			jb.entry.steps += jb.cluster.readSteps()
+			jb.entry.steps += jb.cluster.readSteps() + jb.store.weightSteps(mi)
 		}
 		jb.history.record(s, mi, forward.Purged, "")
 		jb.store.dropDelivery(s, di)

@@ -131,6 +131,7 @@ const subscriptionsPerStep = 8
 // review applies the current rules to one message.
 func (jb *jobs) review(a *address, mi uint32, since int64) {
 	seq := jb.store.messages.At(mi).seq
+	jb.entry.steps += jb.store.weightSteps(mi)
 	jb.store.reviewLifetime(a, mi, since)
 	if !a.topic {
 		if jb.reviewDelivery(a.queue, mi, since) && !jb.store.purged(a.queue, seq, mi) {

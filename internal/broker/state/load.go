@@ -194,6 +194,9 @@ func (m *loader) node(k, v *varint.Reader) {
 	}
 	n.disk, n.memory = command.Capacity(v.Byte()), v.Uint()
 	n.tight = v.Len() > 0 && v.Byte()&1 != 0
+	if v.Len() > 0 {
+		n.executed = v.Uint()
+	}
 	m.members.setNode(n.id, n)
 }
 

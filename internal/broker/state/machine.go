@@ -91,6 +91,10 @@ func (v *View) Jobs() int {
 // entries. Every replica must get the same limit before it applies an entry.
 func (m *Machine) LimitSteps(steps int) { m.entry.maxSteps, m.entry.minSteps = steps, steps }
 
+// LimitCopies makes an entry postpone its further commands once its copies take that many bytes of memory. It is for
+// simulations, like LimitSteps.
+func (m *Machine) LimitCopies(bytes int64) { m.entry.maxShare = bytes }
+
 // Digest returns the running hash of all changes up to the last applied entry. It is equal on all nodes at the
 // same index.
 func (v *View) Digest() uint64 { return v.writer.digest }

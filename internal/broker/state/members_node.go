@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -27,6 +28,8 @@ type node struct {
 	memory  uint64           // its memory budget in bytes of state, or 0 if it has not reported one
 
 	parts parts // its incomplete large command
+	// executed counts the commands of the record last+1 that ran before the others were postponed.
+	executed uint64
 }
 
 // nodeUp starts a new epoch for a node, and ends its previous one. A repeat with the same nonce gets the same
@@ -65,7 +68,34 @@ func (mb *membership) endEpoch(n *node) {
 	}
 	mb.dropParts(n)
 	n.epoch, n.last = 0, 0
+	n.executed = 0
 	mb.markNode(n)
+}
+
+// postponeRecord leaves the rest of the current record to a later entry if this one has used its share of memory, and
+// reports whether it did. executed counts the record's commands that have run. The record then no longer counts as
+// applied, so its node sends it again, and its later records are ignored until then.
+func (mb *membership) postponeRecord(executed uint64) bool {
+	if mb.entry.memory.copies <= cmp.Or(mb.entry.maxShare, mb.entry.memory.share) {
+		return false
+	}
+	n := mb.nodes[mb.entry.record.Node]
+	if n == nil || n.epoch != mb.entry.record.Epoch || !mb.cluster.has(command.EntriesFitMemory) {
+		return false
+	}
+	n.last--
+	n.executed = executed
+	mb.entry.emitToNode(n, command.EffectApplied, n.last)
+	mb.entry.emitToNode(n, command.EffectExpected, n.last+1).Pending = true
+	return true
+}
+
+// resumeRecord returns how many commands of the current record have run in earlier entries.
+func (mb *membership) resumeRecord() (executed uint64) {
+	if n := mb.nodes[mb.entry.record.Node]; n != nil {
+		executed, n.executed = n.executed, 0
+	}
+	return executed
 }
 
 // setNode adds a node, or removes it if n is nil.

@@ -28,7 +28,7 @@ type memoryMeter struct {
 func (mm *memoryMeter) memoryUsed() uint64 {
 	n := mm.totals.recordBytes + mm.totals.indexBytes + mm.routes.bytes
 	n += uint64(mm.store.messages.Len())*messageCost + uint64(mm.store.chunks.Len())*chunkCost +
-		uint64(mm.store.deliveries.Len())*deliveryCost + uint64(mm.store.cells.Len())*cellCost
+		uint64(mm.store.deliveries.Len())*deliveryCost + uint64(mm.store.cells.Len()+mm.store.sharedCells)*cellCost
 	n += uint64(mm.store.residentTimers())*expiryCost + uint64(mm.totals.groupsKnown)*groupCost
 	n += uint64(len(mm.store.lifetimes))*lifetimeCost + uint64(len(mm.store.backoffs))*backoffCost
 	n += uint64(len(mm.access.accounts.payers)) * payerCost

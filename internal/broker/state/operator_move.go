@@ -61,7 +61,11 @@ func (op *operator) changeMove(c *command.Move, p *plan) {
 	} else if c.To == "" {
 		reason = forward.Removed
 	}
-	for _, seq := range c.Positions {
+	for i, seq := range c.Positions {
+		if i > 0 && op.entry.memory.hasUsedShare() {
+			e.Detail = command.MoveStopped(i)
+			break
+		}
 		op.entry.steps++
 		mi := op.store.find(a, seq)
 		if mi == 0 || !op.admission.movable(a.queue, mi) || only != nil && !op.store.selects(only, mi) {

@@ -169,7 +169,7 @@ func (op *operator) replayRecord(r *storedReplay, h *address, seq uint64, p *pla
 	to := p.address
 	in := op.copyOf(r, h, mi, &record, p)
 	in.payer = user.payer()
-	op.entry.steps += len(to.subs) + len(in.rawHead)/headPerStep
+	op.entry.steps += len(to.subs) + len(in.rawHead)/headPerStep + op.store.weightSteps(mi)
 	if !op.takesCopy(r, to, &in) {
 		r.Last = origin
 		r.Skipped++

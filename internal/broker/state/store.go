@@ -41,6 +41,10 @@ type messageStore struct {
 	cells    slab.Slab[cell]   // message heads
 	overlays map[uint32][]byte // by message
 
+	sharedHeads map[uint32]uint32 // by message.head, how many further messages use those cells
+	sharedCells int               // how many cells that has saved
+	lastCreated uint32            // the latest message that was admitted, or 0 if it has left memory
+
 	deliveries  slab.Slab[delivery]
 	deliveryAt  map[deliveryKey]uint32 // deliveries of topics; a queue's are in message.delivery
 	subOverlays map[uint32][]byte      // by delivery; a subscription's own overlay for a topic's message

@@ -94,6 +94,9 @@ func (st *messageStore) placeMessage(c uint32, seq uint64, size uint32) uint32 {
 func (st *messageStore) releaseMessage(ch *chunk, mi uint32) {
 	st.frames.At(ch.frame).message[placeOf(st.messages.At(mi).seq)] = 0
 	st.messages.Release(mi)
+	if st.lastCreated == mi {
+		st.lastCreated = 0
+	}
 	if ch.present == ch.paged {
 		st.cache.remove(&st.frames, ch.frame)
 		st.frames.Release(ch.frame)

@@ -135,18 +135,12 @@ func (st *messageStore) flushMessage(c *createdMessage) {
 	st.writer.insert(st.writer.messageKey(keys.Message, inc, msg.seq), st.writer.valueBuf)
 	if msg.size&flagMoved == 0 {
 		st.writer.insert(st.writer.messageKey(keys.Body, inc, msg.seq), c.payload[head:])
-		if msg.size&flagOverlay != 0 {
-			// it was dead-lettered or moved in the entry that brought it, so it got its own copy of the body
-			st.writer.putOverlay(inc, msg.seq, st.overlays[c.index])
-		}
-		return
-	}
-	if !st.addresses.isRecord(msg) {
+	} else if !st.addresses.isRecord(msg) {
 		st.writer.valueBuf = st.moved.At(msg.body).append(st.writer.valueBuf[:0])
 		st.writer.insert(st.writer.messageKey(keys.Moved, inc, msg.seq), st.writer.valueBuf)
 	}
 	if msg.size&flagOverlay != 0 {
-		st.writer.putOverlay(inc, msg.seq, st.overlays[c.index])
+		st.writer.insert(st.writer.messageKey(keys.Overlay, inc, msg.seq), st.overlays[c.index])
 	}
 }
 

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"encoding/binary"
 
 	msgcodec "github.com/oncemq/oncemq/internal/message"
@@ -56,6 +57,32 @@ func (st *messageStore) keepHead(mi uint32, head, note []byte, group uint32) {
 	}
 }
 
+// keepNewHead is keepHead for a message that is being admitted. The copies of a message are admitted one after another,
+// and share their cells. Each still counts with all of them, because it gets its own when it is paged in.
+func (st *messageStore) keepNewHead(mi uint32, head, note []byte, group uint32) {
+	msg, previous := st.messages.At(mi), st.lastCreated
+	st.lastCreated = mi
+	if msg.size&flagMoved == 0 || previous == 0 || len(head) == 0 || !st.hasHead(previous, head, note, group) {
+		st.keepHead(mi, head, note, group)
+		return
+	}
+	msg.head = st.messages.At(previous).head
+	st.sharedHeads[msg.head]++
+	st.sharedCells += st.countCells(msg)
+}
+
+func (st *messageStore) hasHead(mi uint32, head, note []byte, group uint32) bool {
+	ownHead, ownNote := st.headAndNote(mi)
+	return bytes.Equal(head, ownHead) && bytes.Equal(note, ownNote) && group == st.groupCode(mi)
+}
+
+func (st *messageStore) countCells(msg *message) (n int) {
+	for i := msg.head &^ headFlags; i != 0; i = st.cells.At(i).next {
+		n++
+	}
+	return n
+}
+
 const (
 	headGrouped = 1 << 31 // set in message.head if the first cell starts with a group code
 	headNoted   = 1 << 30 // likewise set if the message has a note
@@ -103,8 +130,17 @@ func (st *messageStore) appendCells(dst []byte, mi uint32) (_ []byte, note int) 
 	}
 }
 
-// forgetHead frees the cells of a message's head.
+// forgetHead frees the cells of a message's head, unless another message shares them.
 func (st *messageStore) forgetHead(msg *message) {
+	if others := st.sharedHeads[msg.head]; others > 0 {
+		st.sharedHeads[msg.head]--
+		if others == 1 {
+			delete(st.sharedHeads, msg.head)
+		}
+		st.sharedCells -= st.countCells(msg)
+		msg.head = 0
+		return
+	}
 	for i := msg.head &^ headFlags; i != 0; {
 		next := st.cells.At(i).next
 		st.cells.Release(i)

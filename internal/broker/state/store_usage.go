@@ -26,10 +26,7 @@ type storeUsage struct {
 // memoryUsed adds the weights of paged-out records back, so that paging does not change its result.
 func (st *messageStore) weightOf(mi uint32) uint32 {
 	msg := st.messages.At(mi)
-	weight := uint32(messageCost)
-	for i := msg.head &^ headFlags; i != 0; i = st.cells.At(i).next {
-		weight += cellCost
-	}
+	weight := uint32(messageCost + st.countCells(msg)*cellCost)
 	if msg.timer != 0 {
 		weight += expiryCost
 	}
@@ -46,6 +43,15 @@ func (st *messageStore) weightOf(mi uint32) uint32 {
 		weight += payerCost
 	}
 	return weight
+}
+
+// weightSteps returns the further steps that it costs to read or copy a message with a large head or overlay. Both take
+// memory until the entry ends.
+func (st *messageStore) weightSteps(mi uint32) int {
+	if mi == 0 || !st.cluster.has(command.EntriesFitMemory) {
+		return 0
+	}
+	return int(st.weightOf(mi) / weightPerStep)
 }
 
 // weigh updates a message's weight. Call it whenever the message's records are written or loaded.

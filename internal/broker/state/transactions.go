@@ -114,6 +114,9 @@ func (tr *transactions) checkOperations(c *command.Commit, p *plan) string {
 			return p.rollBack(command.ReasonDuplicate, i, refusal(command.CondPrecondition, "its duplicate ID was already used"))
 		}
 	}
+	if refused := tr.admission.checkCommitMemory(c, p); refused != nil {
+		return p.rollBack(command.ReasonTooLarge, -1, refused)
+	}
 	// A transaction that stores nothing needs no capacity, so consumers can drain a full cluster.
 	if !stores {
 		return ""
@@ -215,6 +218,7 @@ func (p *plan) existingOutcome(named bool) (command.TxOutcome, string) {
 
 // applyOperations applies the settlements and sends of a transaction that commits.
 func (tr *transactions) applyOperations(c *command.Commit, p *plan) {
+	tr.entry.memory.add(&p.footprint)
 	stored := 0
 	for i := range p.ids {
 		if !p.ids[i].known {

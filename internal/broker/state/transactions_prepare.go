@@ -138,9 +138,11 @@ func (tr *transactions) prepare(c *command.Commit, xid string, p *plan) {
 	}
 	tr.branches.addBranch(b)
 	tr.branches.markBranch(b)
-	for _, s := range tr.branches.arrivalsOf(b) {
-		if a := tr.addresses.byName[s.Address]; a != nil {
-			tr.addresses.throttleIfFull(a)
+	for arrivals := range tr.branches.arrivalsOf(b) {
+		for _, s := range arrivals {
+			if a := tr.addresses.byName[s.Address]; a != nil {
+				tr.addresses.throttleIfFull(a)
+			}
 		}
 	}
 }
@@ -155,6 +157,16 @@ func (tr *transactions) checkBranch(c *command.Branch, p *plan) checkResult {
 	}
 	if c.Action == command.BranchForget && p.branch != nil && p.branch.outcome == command.TxPrepared {
 		return p.refuse(refusal(command.CondPrecondition, "the transaction is undecided: commit it, or roll it back"))
+	}
+	if c.Action == command.BranchCommit && p.branch != nil {
+		if refused := tr.admission.checkBranchMemory(p.branch, p); refused != nil {
+			return p.refuse(refused)
+		}
+		for i := range p.branch.settles {
+			if s := &p.branch.settles[i]; s.Outcome == command.Rejected {
+				p.footprint.deadLetters += tr.admission.deadLetterPeak(tr.links.byID[s.link], s.ref)
+			}
+		}
 	}
 	return proceed
 }
@@ -186,6 +198,7 @@ func (tr *transactions) changeBranch(c *command.Branch, p *plan) {
 		e.Pending = true
 	default:
 		if b.outcome == command.TxPrepared || mutant.On(mutant.SecondDecision) {
+			tr.entry.memory.add(&p.footprint)
 			tr.decideBranch(b, c.Action, p.conn == nil)
 		}
 		// The owner learns the decision now. Under XA, a heuristic decision stays listed until the owner forgets

@@ -134,6 +134,7 @@ type applyOutput struct {
 	progress   progress
 	advanced   bool   // progress has been updated
 	expected   uint64 // after a gap in this node's record numbers, the number that the state expects; otherwise 0
+	postponed  bool   // an entry has left commands of that record to a later one
 	digests    []digest
 	changes    []confChange
 	browseMore bool // browse requests are left over, so another step must run
@@ -372,6 +373,7 @@ func (a *applier) handleNodeEffect(e *command.Effect) {
 	case command.EffectExpected:
 		if e.Epoch == a.epoch && a.epoch != 0 {
 			a.out.expected = e.Number
+			a.out.postponed = a.out.postponed || e.Pending
 		}
 	case command.EffectNodeUp:
 		if nonce, ok := e.Detail.([16]byte); ok {

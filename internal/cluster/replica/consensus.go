@@ -143,7 +143,7 @@ func (c *consensus) handle(e *event) {
 	case evProgress:
 		c.onProgress(e.progress)
 	case evExpected:
-		c.sender.expected(c.now, e.term)
+		c.sender.expected(c.now, e.term, e.refused)
 	case evBarrier:
 		c.barriers.wait(c.now, e.done)
 	case evLease:

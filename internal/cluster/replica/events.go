@@ -11,7 +11,7 @@ import (
 // event is one input to the Raft step. The comments name the kinds of event that use each field.
 type event struct {
 	kind     eventKind
-	refused  bool // evPeerGone: the dial was refused; evLease: no lease is needed
+	refused  bool // evPeerGone: the dial was refused; evLease: no lease is needed; evExpected: it was postponed
 	from     uint64
 	term     uint64 // evRecords: the term that they were sent for; evExpected: the expected record number
 	stream   uint64 // evRecords: the ID of the sender's stream (see propose.go)

@@ -50,9 +50,9 @@ type sender struct {
 func (s *sender) restart(now time.Duration) { s.rewound, s.since = true, now }
 
 // expected handles the state's report that it found a gap and expects record n. It starts a new stream, unless
-// the same gap has just been reported.
-func (s *sender) expected(now time.Duration, n uint64) {
-	if n == s.expectedN && now < s.expectedAt+expectedPause {
+// the same gap has just been reported. A record that the state has postponed did arrive, so that report is never stale.
+func (s *sender) expected(now time.Duration, n uint64, postponed bool) {
+	if !postponed && n == s.expectedN && now < s.expectedAt+expectedPause {
 		return
 	}
 	s.expectedN, s.expectedAt = n, now

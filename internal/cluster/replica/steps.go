@@ -318,7 +318,7 @@ func (s *steps) apply() error {
 		s.publishShortage() // the last survey may have been put off, and no further entry may come
 	}
 	if out.expected != 0 {
-		events = append(events, event{kind: evExpected, term: out.expected})
+		events = append(events, event{kind: evExpected, term: out.expected, refused: out.postponed})
 	}
 	for _, d := range out.digests {
 		events = append(events, event{kind: evDigest, note: peer.Note{Kind: peer.NoteDigest, Index: d.index, Number: d.sum}})
