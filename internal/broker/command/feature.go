@@ -318,6 +318,9 @@ const (
 	// PurgedGapsCountOnce keeps the depth of a topic's subscription exact during its purge; before, each gap among the
 	// purged messages hides a newer message.
 	PurgedGapsCountOnce Feature = Level7
+	// WokenLinksStayReady lets a delivery wake other links; before, one of them can lose its turn to a link without
+	// credit, except on a node that restarts.
+	WokenLinksStayReady Feature = Level7
 	// EntriesFitMemory counts the memory of the copies that an entry makes, and postpones or refuses what does not fit.
 	// Large headers and properties cost more steps.
 	EntriesFitMemory Feature = Level7

@@ -154,6 +154,9 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 			continue
 		}
 		dp.dispatchTo(s, l, seq)
+		if s.ready[at] != l && dp.cluster.has(command.WokenLinksStayReady) {
+			at = s.readyFrom(l.id) // a new group has pushed out an old one, which has woken the links that waited for it
+		}
 		s.lastLink = l.id
 		dp.addresses.markPosition(s)
 		if l.credit == 0 || l.byteCredit == 0 {

@@ -340,3 +340,19 @@ func TestSharingConsumerWaitsForAGroupThatAnEarlierConsumerHasPrepared(t *testin
 	b.do(1, &command.Branch{Conn: p.id, Action: command.BranchRollback, XID: "x"})
 	b.wantDelivered(first+"/1+", second+"/0")
 }
+
+func TestConsumerThatWaitsForAForgottenGroupGetsIt(t *testing.T) {
+	b := newBroker(t)
+	b.m.backlog.maxGroups = 1
+	p := b.connect(1, "p")
+	p.attach(&command.LinkOpen{Link: 1, Address: "q", Create: true, Filter: colours(t, 1)}, 5)
+	p.attach(&command.LinkOpen{Link: 2, Address: "q", Filter: colours(t, 2)}, 2)
+	message := func(group string, colour int) string { return string(grouped(group, false, coloured("m", colour))) }
+	p.send("q", message("old", 2))
+	p.settle(2, command.Accepted, b.refs()...)
+	p.send("q", message("old", 1))
+	b.wantDelivered()
+
+	p.send("q", message("new", 2)) // it takes the last credit of link 2, and the place of the old group
+	b.wantDelivered(message("new", 2)+"/0", message("old", 1)+"/0")
+}
