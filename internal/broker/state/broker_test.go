@@ -223,6 +223,7 @@ func (b *testBroker) skip(records ...command.Record) {
 		err = b.m.Skip(b.index, entry, b.disk)
 	}
 	if err == nil && b.paging != nil {
+		b.shareLimits(b.paging.m)
 		err = b.paging.m.Skip(b.index, entry, b.paging.disk)
 	}
 	if err != nil {
@@ -321,9 +322,11 @@ func (b *testBroker) run(apply func(*Machine, Changes) ([]command.Effect, error)
 
 // shareLimits gives a loaded machine the limits that the test has lowered.
 func (b *testBroker) shareLimits(with *Machine) {
+	theirs := limitsOf(with)
 	for i, limit := range limitsOf(b.m) {
-		*limitsOf(with)[i] = *limit
+		*theirs[i] = *limit
 	}
+	with.LimitCopies(b.m.entry.maxShare)
 }
 
 func (b *testBroker) same(what, want, got string) {

@@ -104,6 +104,9 @@ func (c *chaos) lowerLimits(r *rand.Rand) {
 	for _, limit := range []*int{&c.m.backlog.maxGroups, &c.m.senders.maxLost, &c.m.duplicates.maxWindows} {
 		*limit = anyOf(r, *limit, *limit, 2)
 	}
+	if !c.m.cluster.has(command.WokenLinksStayReady) {
+		c.m.backlog.maxGroups = maxGroups // forgetting a group has a known fault
+	}
 }
 
 // factor returns how much this run uses the thing with that name: not at all, as usual, or three times as much.
@@ -274,8 +277,24 @@ func (c *chaos) proposeInParts() {
 	c.propose(c.record(p.node, &command.Part{Command: c.parts, Offset: uint64(at), Last: true, Data: body[at:]}))
 }
 
-// propose applies records as one entry, and checks its effects.
+// propose applies records as one entry. If that postpones commands, the nodes send their records again.
 func (c *chaos) propose(records ...command.Record) {
+	if c.recording == nil && c.factor("postponements") > 1 { // a recording cannot store this limit
+		c.m.LimitCopies(1)
+		defer c.m.LimitCopies(0)
+	}
+	postponed := func(e command.Effect) bool { return e.Kind == command.EffectExpected && e.Pending }
+	for range 10_000 {
+		c.proposeOnce(records)
+		if !slices.ContainsFunc(c.effects, postponed) {
+			return
+		}
+		records = slices.DeleteFunc(records, func(r command.Record) bool { return r.Node == 0 })
+	}
+	c.Fatal("a command is postponed for ever")
+}
+
+func (c *chaos) proposeOnce(records []command.Record) {
 	header := command.EntryHeader{Wall: c.wall, Uptime: c.uptime, Sets: c.m.cluster.wall.sets}
 	header.Unconfirmed = c.m.cluster.has(command.UnconfirmedTimes) && c.trait("unconfirmed times", 2)
 	entry := command.AppendEntry(nil, header)

@@ -36,6 +36,7 @@ func (m *Machine) dump() string {
 		n := m.members.nodes[id]
 		p("node %d epoch %d last %d nonce %x level %d reports %v disk %s memory %d parts %d %x", id, n.epoch, n.last, n.nonce, n.level,
 			n.reports, n.disk, n.memory, n.parts.command, n.parts.data)
+		p("  executed %d", n.executed)
 	}
 	u := &m.store.usage
 	p("capacity %+v, plain %v, %d shares, %d held weigh %d of %d, %d back-offs, %d values", m.CapacityInfo(), u.plain,

@@ -25,7 +25,6 @@ func (b *testBroker) restartPagingTwin() {
 	if err != nil {
 		b.Fatal(err)
 	}
-	b.shareLimits(m)
 	b.noTwin, b.paging = true, &pagingTwin{m, d}
 }
 
@@ -34,6 +33,7 @@ func (w *pagingTwin) follow(b *testBroker, apply func(*Machine, Changes) ([]comm
 	want []command.Effect,
 ) {
 	b.Helper()
+	b.shareLimits(w.m)
 	effects, err := apply(w.m, w.disk)
 	if err != nil {
 		b.Fatalf("entry %d with paging: %v", b.index, err)
