@@ -210,6 +210,7 @@ type knownFault struct{}
 func (c *chaos) stopAtKnownFault() {
 	m := c.m
 	if !m.cluster.has(command.EmptiedPurgesEnd) && slices.ContainsFunc(m.addresses.cleanups, m.hasEmptiedPurge) ||
+		!m.cluster.has(command.NoStaleReturns) && slices.ContainsFunc(m.links.bySlot, mayRescanFromStaleReturn) ||
 		!m.cluster.has(command.PurgedGapsCountOnce) && slices.ContainsFunc(m.addresses.subscriptions, discardsGaps) ||
 		!m.cluster.has(command.SharingCountsHeldGroups) && slices.ContainsFunc(m.links.bySlot, m.holdsUncountedGroup) {
 		panic(knownFault{})
@@ -218,6 +219,11 @@ func (c *chaos) stopAtKnownFault() {
 
 func (m *Machine) hasEmptiedPurge(s *subscription) bool {
 	return slices.ContainsFunc(m.purgedNumbers(s), func(genAndNumbers []uint64) bool { return len(genAndNumbers) == 1 })
+}
+
+// mayRescanFromStaleReturn reports whether l's scan position can depend on entries that a restarted node lacks.
+func mayRescanFromStaleReturn(l *link) bool {
+	return l != nil && l.filter != nil && l.sub.groups != nil && len(l.sub.staleReturns) > 0
 }
 
 func discardsGaps(s *subscription) bool {
