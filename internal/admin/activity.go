@@ -87,7 +87,8 @@ func showActivity(node uint64, all gateway.Activity, key string) (x activity) {
 	case "transactions":
 		x.Transactions = showAll(all.Transactions, func(t *gateway.TxInfo) OpenTransaction {
 			open := OpenTransaction{
-				owner(t.Owner), "", t.Reason, int(t.Age.Seconds()), int(t.Idle.Seconds()), t.Sends, t.Holds,
+				Owner: owner(t.Owner), Reason: t.Reason, Age: int(t.Age.Seconds()), Idle: int(t.Idle.Seconds()),
+				Sends: t.Sends, Holds: t.Holds,
 			}
 			if !t.ID.IsZero() {
 				open.ID = t.ID.String()
@@ -116,6 +117,9 @@ func (x *activity) write(w http.ResponseWriter, r *http.Request, key string, mor
 		})
 		writePageWith(w, r, key, "", x.Events, more)
 	default:
+		for i, t := range x.Transactions { // here, because an older node's part lacks the field
+			x.Transactions[i].Empty = len(t.Sends)+len(t.Holds) == 0 && t.Reason == ""
+		}
 		writePageWith(w, r, key, "", x.Transactions, more)
 	}
 }

@@ -29,6 +29,17 @@ type Chain struct {
 	Reach      []HistoryReach `json:"reach"`
 	// NotSearched lists the addresses that the caller may view but not browse.
 	NotSearched []SkippedQueue `json:"not_searched"`
+	// Hidden names the searched addresses that have records which the caller may not read, whatever their IDs.
+	Hidden []string `json:"hidden,omitempty"`
+	// Prepared lists the messages with the ID that prepared transactions have sent. No queue has them yet.
+	Prepared []PreparedSend `json:"prepared,omitempty"`
+}
+
+// PreparedSend is a message that reaches Queue only if its prepared transaction commits.
+type PreparedSend struct {
+	Queue string `json:"queue"`
+	// XID names the transaction. It needs the view permission on the cluster.
+	XID string `json:"xid,omitempty"`
 }
 
 // HistoryReach tells how far back the history of a queue or topic reaches.
@@ -44,14 +55,26 @@ const (
 	ViaMoved = "moved"
 )
 
+// These are the values of ChainStep.Relation.
+const (
+	RelationSame = "same"
+	RelationCopy = "copy"
+)
+
 // ChainStep is the stay of one message in one queue or topic.
 type ChainStep struct {
 	Depth int `json:"depth"`
 	// Via is ViaSent if the parent's transaction sent the message, and ViaMoved if the parent is the same message in
-	// its previous queue. It is absent at depth 0.
-	Via string `json:"via,omitempty"`
+	// an earlier queue. It is absent at depth 0. Unseen counts the stays between the two that were not found. They ended
+	// with the message's last deaths.
+	Via    string `json:"via,omitempty"`
+	Unseen int    `json:"unseen,omitempty"`
+	// Relation compares a step at depth 0 with the earlier ones that have its message ID. It is RelationSame if one is
+	// the same message, as in another subscription. It is RelationCopy if a route, wildcard, bridge or replay may
+	// explain the ID, and otherwise absent.
+	Relation string `json:"relation,omitempty"`
 	// Match is message-id, duplicate-id or correlation-id if that field has the ID that was asked for. It is
-	// original-id for a copy to which a replay has given new IDs.
+	// original-id for a copy whose IDs a replay or a client has made from it.
 	Match string `json:"match,omitempty"`
 	// Message has the queue, position and arrival time of this stay, also if the message has left.
 	Message MessageSummary `json:"message"`
@@ -65,6 +88,10 @@ type ChainStep struct {
 	Subscribers   int      `json:"subscribers,omitempty"`
 	// State is waiting, held or delayed, or else the reason why it left, such as consumed or expired.
 	State string `json:"state"`
+	// Due is when a delayed message's delivery time comes. It is absent for a redelivery delay.
+	Due time.Time `json:"due,omitzero"`
+	// Prepared reports that a prepared transaction has received the message, which stays until that is decided.
+	Prepared bool `json:"prepared,omitempty"`
 	// Left is absent while the message is in the queue. To is the queue that it was moved to, if any.
 	Left time.Time `json:"left,omitzero"`
 	To   string    `json:"to,omitempty"`

@@ -1,13 +1,13 @@
 package admin
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/admin/trace"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // This file arranges the steps of a chain as trees. A transaction can consume several messages, so one of them is
@@ -17,9 +17,10 @@ import (
 type chainNode struct {
 	ChainStep
 	found    *trace.Step
+	first    trace.Origin
 	parent   *chainNode
 	children []*chainNode
-	moved    bool // its stay in the next queue was found
+	moved    bool // its stay in a later queue was found
 }
 
 // arrangeChain links the steps, adds their notes, and returns them in reading order. coverage is only read.
@@ -33,20 +34,17 @@ func arrangeChain(nodes []*chainNode, coverage *Chain) []ChainStep {
 			cmp.Compare(len(a.Message.Position), len(b.Message.Position)), cmp.Compare(a.Message.Position, b.Message.Position))
 	})
 	carriers := chooseCarriers(nodes)
+	linkMoves(nodes)
 	for _, n := range nodes {
-		if at := slices.IndexFunc(nodes, n.continues); at >= 0 {
-			nodes[at].moved = true
-			nodes[at].adopt(n, ViaMoved)
-		} else if sender := carriers[n.SentBy]; sender != nil && !sender.descendsFrom(n) {
+		if sender := carriers[n.SentBy]; n.parent == nil && sender != nil && !sender.descendsFrom(n) {
 			sender.adopt(n, ViaSent)
 		}
 	}
 	for _, n := range nodes {
-		n.explainTransactions(carriers, coverage.Truncated || coverage.Inconclusive)
+		n.explainTransactions(carriers, coverage)
 		n.explainMove(coverage)
 	}
-	steps := []ChainStep{}
-	var aside []ChainStep
+	var steps, aside []*chainNode
 	for _, n := range nodes {
 		onlyInBatch := n.Match == "" && len(n.children) == 0 && n.Sent > 0 && carriers[n.Commit] != n
 		switch sibling := slices.IndexFunc(nodes, n.sentWith); {
@@ -55,10 +53,31 @@ func arrangeChain(nodes []*chainNode, coverage *Chain) []ChainStep {
 			n.Origin = "sent by the same transaction as " + nodes[sibling].Message.Label()
 			aside = n.appendTree(aside, 0)
 		default:
+			n.Relation = n.relationTo(steps)
 			steps = n.appendTree(steps, 0)
 		}
 	}
-	return append(steps, aside...)
+	return showAll(append(steps, aside...), func(n **chainNode) ChainStep { return (*n).ChainStep })
+}
+
+// relationTo returns the ChainStep.Relation of a root.
+func (n *chainNode) relationTo(earlier []*chainNode) string {
+	var mayBeCopy, isSecond bool
+	for _, other := range earlier {
+		switch a, b := &n.first, &other.first; {
+		case a.MessageID != b.MessageID:
+		case a.Is(*b):
+			return RelationSame
+		case a.Replay != b.Replay, a.Address != b.Address && (a.PassedOn || b.PassedOn):
+			mayBeCopy = true
+		default:
+			isSecond = true
+		}
+	}
+	if mayBeCopy && !isSecond {
+		return RelationCopy
+	}
+	return ""
 }
 
 // sentWith reports whether one transaction sent n and another message that led to a match.
@@ -80,16 +99,36 @@ func chooseCarriers(nodes []*chainNode) map[string]*chainNode {
 	return carriers
 }
 
-// continues reports whether n is the message of an earlier step after a move. The entry that moves a message gives its
-// record and its last death the same time.
-func (n *chainNode) continues(earlier *chainNode) bool {
-	deaths := n.Message.Deaths
-	if earlier.To != n.Message.Queue || earlier.moved || earlier.SentBy != n.SentBy || len(deaths) == 0 {
+// linkMoves makes each moved message the child of its latest stay that was found.
+func linkMoves(nodes []*chainNode) {
+	for unseen := range forward.MaxDeaths {
+		for _, n := range nodes {
+			if n.parent != nil || unseen >= len(n.Message.Deaths) {
+				continue
+			}
+			if at := slices.IndexFunc(nodes, func(earlier *chainNode) bool { return n.continues(earlier, unseen) }); at >= 0 {
+				n.Unseen = unseen
+				nodes[at].moved = true
+				nodes[at].adopt(n, ViaMoved)
+			}
+		}
+	}
+}
+
+// continues reports whether n is the message of an earlier step, with a number of stays between them. The entry that
+// moves a message gives its record and its death the same time.
+func (n *chainNode) continues(earlier *chainNode, unseen int) bool {
+	deaths := n.Message.Deaths[len(n.Message.Deaths)-1-unseen:]
+	from, _, _ := strings.Cut(deaths[0].Queue, "::")
+	to := n.Message.Queue
+	if unseen > 0 {
+		to, _, _ = strings.Cut(deaths[1].Queue, "::")
+	}
+	if earlier.moved || earlier.Message.Queue != from || earlier.To != to || !earlier.Left.Equal(deaths[0].Time) {
 		return false
 	}
-	last, from := deaths[len(deaths)-1], earlier.Message.Queue
-	return last.Time.Equal(earlier.Left) && (last.Queue == from || strings.HasPrefix(last.Queue, from+"::")) &&
-		bytes.Equal(n.found.MessageID(), earlier.found.MessageID()) && !earlier.descendsFrom(n)
+	return earlier.SentBy == n.SentBy && earlier.first.MessageID == n.first.MessageID && earlier.Replay == n.Replay &&
+		!earlier.descendsFrom(n)
 }
 
 func (n *chainNode) descendsFrom(other *chainNode) bool {
@@ -101,9 +140,9 @@ func (n *chainNode) adopt(child *chainNode, via string) {
 	n.children = append(n.children, child)
 }
 
-func (n *chainNode) appendTree(steps []ChainStep, depth int) []ChainStep {
+func (n *chainNode) appendTree(steps []*chainNode, depth int) []*chainNode {
 	n.Depth = depth
-	steps = append(steps, n.ChainStep)
+	steps = append(steps, n)
 	for _, child := range n.children {
 		steps = child.appendTree(steps, depth+1)
 	}
@@ -115,10 +154,13 @@ func (n *chainNode) note(format string, args ...any) {
 }
 
 // explainTransactions notes what is not shown of the transactions that sent and consumed the message.
-func (n *chainNode) explainTransactions(carriers map[string]*chainNode, truncated bool) {
+func (n *chainNode) explainTransactions(carriers map[string]*chainNode, coverage *Chain) {
 	why := "history is off or too short there, or that queue was not searched"
-	if truncated {
+	if coverage.Truncated || coverage.Inconclusive {
 		why = "the search has reached its limit, or history is off or too short there"
+	}
+	if len(coverage.Hidden) > 0 {
+		why = "you may not read its record, " + why
 	}
 	if n.parent == nil && n.SentBy != "" && n.found.Earlier {
 		n.Origin = "a transaction sent it, but what that consumed was not found: " + why
@@ -151,6 +193,8 @@ func (n *chainNode) countSent() int {
 func (n *chainNode) explainMove(coverage *Chain) {
 	switch {
 	case n.To == "" || n.moved || !n.found.Later || coverage.Truncated || coverage.Inconclusive:
+	case slices.Contains(coverage.Hidden, n.To):
+		n.note("it is no longer in %s, some of whose records you may not read", n.To)
 	case slices.Contains(coverage.HistoryOff, n.To):
 		n.note("it is no longer in %s, where history is off", n.To)
 	case slices.ContainsFunc(coverage.Reach, func(r HistoryReach) bool { return r.Queue == n.To }):

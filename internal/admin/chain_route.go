@@ -98,7 +98,7 @@ func (s *chainSearch) run(q trace.Query) (*Chain, error) {
 		if err = cmp.Or(err, s.pace(found.Searched, found.Searched)); err != nil {
 			return nil, err
 		}
-		steps = append(steps, &chainNode{ChainStep: step, found: x})
+		steps = append(steps, &chainNode{ChainStep: step, found: x, first: x.Origin()})
 	}
 	s.line.Searched, s.line.Total = found.Searched, found.Searched
 	s.audit(steps)

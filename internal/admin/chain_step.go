@@ -16,7 +16,7 @@ import (
 func (a *api) describeStep(r *http.Request, x *trace.Step) (ChainStep, error) {
 	at, record := &x.Located, &x.Record
 	step := ChainStep{
-		Match: x.Match, Left: timeOf(record.Time), To: record.To, Replay: x.Replay(),
+		Match: x.Match, Left: timeOf(record.Time), To: record.To, Replay: x.Origin().Replay, Prepared: at.Prepared,
 		User: record.User, Client: record.Client, Transaction: record.Transaction, Attempts: record.Attempts,
 		SentBy: decimal(record.SentBy), Commit: decimal(record.Commit), Sent: record.Sent,
 		Stored: MessageLocation{x.Address, decimal(uint64(at.ListedIn)), decimal(at.ListedAs)},
@@ -37,6 +37,9 @@ func (a *api) describeStep(r *http.Request, x *trace.Step) (ChainStep, error) {
 		return step, err
 	}
 	step.State = step.Message.State()
+	if at.Delayed {
+		step.Due = timeOf(min(at.Due, command.MaxWall-1)) // a sender can name a year that JSON cannot hold
+	}
 	if record.Reason != 0 {
 		step.State = record.Reason.String()
 		step.Stored.Queue = command.HistoryName(x.Address)
@@ -73,7 +76,7 @@ func decimal(n uint64) string {
 func describeCoverage(found *trace.Result, who caller) *Chain {
 	chain := &Chain{
 		Truncated: found.Truncated, MoreMatches: found.MoreMatches, Inconclusive: found.Inconclusive,
-		Searched:   found.Searched,
+		Searched: found.Searched, Hidden: found.Hidden,
 		HistoryOff: []string{}, Reach: []HistoryReach{}, NotSearched: []SkippedQueue{},
 	}
 	for _, h := range found.Histories {
@@ -95,6 +98,13 @@ func describeCoverage(found *trace.Result, who caller) *Chain {
 		}
 		return cmp.Or(rank[a.Queue]-rank[b.Queue], shorter)
 	})
+	for _, send := range found.Prepared {
+		shown := PreparedSend{Queue: send.Address}
+		if who.canView(toCluster) {
+			shown.XID = ShowXID(send.XID)
+		}
+		chain.Prepared = append(chain.Prepared, shown)
+	}
 	for _, name := range found.Denied {
 		why := fmt.Sprintf("user %s lacks the browse permission on %q", who.name, name)
 		if who.permit.Allows(command.PermBrowse, name) {

@@ -190,6 +190,8 @@ type OpenTransaction struct {
 	Idle   int            `json:"idle_s"`
 	Sends  map[string]int `json:"sends"`
 	Holds  map[string]int `json:"holds"`
+	// Empty reports that it has neither sent, received nor failed. JMS clients keep one for each transacted session.
+	Empty bool `json:"empty"`
 }
 
 func showAll[S, T any](all []S, show func(*S) T) []T {

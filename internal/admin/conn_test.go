@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -55,5 +56,15 @@ func TestClosingAConnectionIsLeftToItsNodeIfPossible(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestOnlyATransactionWithoutWorkOrFailureIsEmpty(t *testing.T) {
+	one := map[string]int{"q": 1}
+	x := activity{Transactions: []OpenTransaction{{Sends: one}, {Holds: one}, {Reason: "timeout"}, {ID: "idle"}}}
+	w := httptest.NewRecorder()
+	x.write(w, httptest.NewRequest(http.MethodGet, "/?where=empty=true&fields=id", nil), "transactions", nil)
+	if got := strings.TrimSpace(w.Body.String()); got != `{"total":1,"transactions":[{"id":"idle"}]}` {
+		t.Error(got)
 	}
 }

@@ -31,10 +31,10 @@ func consoleOperations() []operation {
 			viewer, (*api).listClusterActivity, nil, clusterList{"events", NodeEvent{}}, ""),
 
 		op("listMessagePreviews", "GET /api/v1/queues/{name}/previews", "Browse a page of messages, each summarized as text",
-			browse, listPreviews, nil, Previews{}, "incarnation after selector page-size"),
+			browse, listPreviews, nil, Previews{}, "incarnation after selector page-size since until newest-first subscription"),
 		op("getMessagePreview", "GET /api/v1/queues/{name}/previews/{id}",
 			"Read the message at position id, with a part of its body",
-			browse, showMessage, nil, MessageDetail{}, "incarnation body-offset body-length"),
+			browse, showMessage, nil, MessageDetail{}, "incarnation body-offset body-length subscription"),
 		op("retryDeadLetters", "POST /api/v1/queues/{name}/retry",
 			"Move dead letters back to where they came from; also needs view and browse, and view and send there",
 			named(command.PermConsume), running(retryDeadLetters), Retry{}, Retried{}, ""),

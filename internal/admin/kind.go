@@ -22,7 +22,7 @@ func WrongKind(name, is, want string) error {
 func noAddress(noun, name, advice string) error {
 	switch {
 	case strings.Contains(name, "::"):
-		advice = "a name with :: is a subscription's: see oncemq sub --help, or read it with an AMQP browser"
+		advice = "a name with :: is a subscription's: see oncemq sub --help, or read it with oncemq msg browse"
 	case strings.HasPrefix(name, command.HistoryPrefix):
 		advice = "a history needs the policy setting history on its queue or topic: see oncemq queue histories"
 	case command.IsWildcard(name):

@@ -18,6 +18,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/selector"
 )
@@ -30,6 +31,10 @@ type Slice struct {
 	// follow.
 	Next uint64 `json:"next" format:"uint64"`
 	More bool   `json:"more"`
+	// Hidden reports that records were passed over which the caller may not read.
+	Hidden bool `json:"hidden,omitempty"`
+	// Narrowed confirms the parameters since, until, newest-first and subscription, which nodes up to v0.6 ignore.
+	Narrowed bool `json:"narrowed,omitempty"`
 
 	Messages []Message `json:"-"`
 }
@@ -123,10 +128,16 @@ type sliceQuery struct {
 	incarnation, after uint64
 	filter             *selector.Selector
 	reader             state.Reader
+	subscription       uint64
+	period             state.Period
 }
 
-// sliceQueryOf parses a request's parameters. On failure it writes the response.
-func sliceQueryOf(w http.ResponseWriter, r *http.Request) (q sliceQuery, ok bool) {
+// sliceQueryOf parses a request's parameters, and checks the further permissions that they need. On failure it writes
+// the response.
+func (a *api) sliceQueryOf(w http.ResponseWriter, r *http.Request) (q sliceQuery, ok bool) {
+	if !a.mayOpen(w, r) {
+		return q, false
+	}
 	q.reader = state.Reader{User: callerOf(r).name, Permit: callerOf(r).permit}
 	var err error
 	for key, number := range map[string]*uint64{"life": &q.incarnation, "after": &q.after} {
@@ -145,14 +156,43 @@ func sliceQueryOf(w http.ResponseWriter, r *http.Request) (q sliceQuery, ok bool
 			return q, false
 		}
 	}
-	return q, true
+	if err := a.narrow(&q, r); err != nil {
+		writeError(w, http.StatusBadRequest, err)
+		return q, false
+	}
+	// The topic's messages are open to the caller, but not how far a subscription has come with them.
+	return q, q.subscription == 0 || a.require(w, r, command.PermView, r.PathValue("name"))
+}
+
+// narrow reads the parameters of a Narrowing into q.
+func (a *api) narrow(q *sliceQuery, r *http.Request) error {
+	query, now, p := r.URL.Query(), a.now().UnixMilli(), &q.period
+	var errs [4]error
+	p.Since, errs[0] = parseTimeOrAge(query.Get("since"), now)
+	p.Until, errs[1] = parseTimeOrAge(query.Get("until"), now)
+	errs[2] = parameter(query, "newest-first", input.Bool, &p.NewestFirst)
+	q.subscription, errs[3] = parseSubscriptionID(query.Get("subscription"))
+	name, isHistory := command.CutHistory(r.PathValue("name"))
+	switch {
+	case !isHistory && *p != (state.Period{}):
+		return fmt.Errorf("only a history can be browsed by time, such as %.300q", command.HistoryName(name))
+	case p.Until != 0 && p.Until <= p.Since:
+		return errors.New("since must be before until")
+	}
+	return cmp.Or(errs[:]...)
 }
 
 // read returns the slice without the message bodies, which are not in memory [4.7].
 func (q sliceQuery) read(v *state.View, queue string) (Slice, bool) {
-	list, of, next, more, ok := v.BrowseAs(&q.reader, nil, queue, command.Incarnation(q.incarnation), q.after,
-		command.MaxMoved, q.filter)
-	return Slice{Incarnation: uint64(of), Next: next, More: more, Messages: messagesOf(v, queue, list)}, ok
+	found, ok := v.List(nil, state.BrowseQuery{
+		Name: queue, Incarnation: command.Incarnation(q.incarnation), After: q.after, Limit: command.MaxMoved,
+		Match: q.filter, Reader: &q.reader, Subscription: q.subscription, Period: q.period,
+	})
+	return Slice{
+		Incarnation: uint64(found.Incarnation), Next: found.Next, More: found.More, Hidden: found.Hidden,
+		Narrowed: q.subscription != 0 || q.period != state.Period{},
+		Messages: messagesOf(v, queue, found.Messages),
+	}, ok
 }
 
 // messagesOf converts the messages that v has listed for a queue.
@@ -173,16 +213,16 @@ func messagesOf(v *state.View, queue string, list []command.Browsed) (messages [
 // readSlice reads a slice of the path's queue. On failure it writes the response.
 func (a *api) readSlice(w http.ResponseWriter, r *http.Request, q sliceQuery) (Slice, bool) {
 	name := r.PathValue("name")
-	return find(a, w, r, noAddress(KindQueue, name, "it may have been deleted"),
-		func(v *state.View) (Slice, bool) { return q.read(v, name) })
+	gone := noAddress(KindQueue, name, "it may have been deleted")
+	if q.subscription != 0 {
+		gone = fmt.Errorf("%.300q has no subscription %x; it may have been deleted", name, q.subscription)
+	}
+	return find(a, w, r, gone, func(v *state.View) (Slice, bool) { return q.read(v, name) })
 }
 
 // browse writes one line of JSON for each message of a slice, and then one for the Slice.
 func (a *api) browse(w http.ResponseWriter, r *http.Request) {
-	if !a.mayOpen(w, r) {
-		return
-	}
-	q, ok := sliceQueryOf(w, r)
+	q, ok := a.sliceQueryOf(w, r)
 	if !ok {
 		return
 	}
@@ -242,6 +282,17 @@ type Browse struct {
 	Incarnation, After uint64
 	// NoBodies leaves Message.Encoded out.
 	NoBodies bool
+	Narrow   Narrowing
+}
+
+// Narrowing holds the parts of a Browse that nodes up to v0.6 ignore. With those, Client.Browse fails after its calls
+// of fn, unless this is zero.
+type Narrowing struct {
+	// Since and Until are as in a ReplayRequest. They and NewestFirst need a history.
+	Since, Until string
+	NewestFirst  bool
+	// Subscription is the ID of one of a topic's subscriptions.
+	Subscription string
 }
 
 // Before returns the value for Browse.After with which a slice starts at a position, if that has a message.
@@ -267,12 +318,19 @@ func (c Client) Browse(ctx context.Context, b Browse, fn func(*Message) error) (
 		}
 		return err
 	})
+	if err == nil && b.Narrow != (Narrowing{}) && !slice.Narrowed {
+		err = errors.New("this node is too old to browse by time or by subscription; upgrade it")
+	}
 	return slice, cmp.Or(stopped, err)
 }
 
 func (c Client) browseOnce(ctx context.Context, b Browse, fn func(*Message) error) (Slice, error) {
 	path := fmt.Sprintf("%s?life=%d&after=%d&bodies=%t&selector=%s", Path("queues", b.Queue, "messages"), b.Incarnation,
 		b.After, !b.NoBodies, url.QueryEscape(b.Selector))
+	if n := b.Narrow; n != (Narrowing{}) {
+		path += fmt.Sprintf("&since=%s&until=%s&newest-first=%t&subscription=%s",
+			url.QueryEscape(n.Since), url.QueryEscape(n.Until), n.NewestFirst, url.QueryEscape(n.Subscription))
+	}
 	resp, err := c.Open(ctx, http.MethodGet, path, nil)
 	if err != nil {
 		return Slice{}, err

@@ -42,8 +42,13 @@ var parameterDocs = map[string]string{
 	"body-offset": "the first byte of the body to return",
 	"body-length": "how many bytes of the body to return, up to 4194304 (default 65536)",
 
+	"since":        "only records of messages that left at or after this time with a zone, or age such as 1h",
+	"until":        "only records of messages that left before this time or age",
+	"newest-first": "true lists a history from its end",
+	"subscription": "only a topic's messages that the subscription with this ID has; also needs view",
+
 	"max-messages":  "count at most this many messages; 0 means all",
-	"message-id":    "the ID of the message, as JMS shows it; required",
+	"message-id":    "the ID of the message, as a client shows it; required",
 	"in":            "a regular expression for the names of the queues to search",
 	"max-steps":     "at most this many messages, 1 to 2000 (default 200); a tenth for each side of a transaction",
 	"max-depth":     "critical above this many messages (default: no limit)",

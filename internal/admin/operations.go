@@ -101,7 +101,7 @@ func addressOperations() []operation {
 		op("browseMessages", "GET /api/v1/queues/{name}/messages",
 			"Browse a batch of messages: one line each, then a line with the position at which to continue",
 			named(command.PermBrowse), (*api).browse, nil, linesOf{Message{}, Slice{}},
-			"incarnation after selector bodies"),
+			"incarnation after selector bodies since until newest-first subscription"),
 		op("sendMessage", "POST /api/v1/queues/{name}/messages", "Send a message of up to 512 KiB",
 			named(command.PermSend), (*api).send, Send{}, Done{}, ""),
 		op("moveMessages", "POST /api/v1/queues/{name}/move",

@@ -101,17 +101,21 @@ func byAddress[S any](
 
 // listAddresses responds with a page of the queues and topics that the caller may view.
 func listAddresses[T any](a *api, w http.ResponseWriter, r *http.Request, show func(*state.Watched) T) {
+	where, watchPage := r.URL.Query()["where"], (*state.View).WatchPage
+	if len(where) > 0 && where[0] == "temporary=false" { // as the console asks
+		where, watchPage = where[1:], (*state.View).WatchLastingPage
+	}
 	routing, onlyKind := map[string]command.Routing{
 		"kind=" + KindQueue: command.Anycast, "kind=" + KindTopic: command.Multicast,
-	}[strings.Join(r.URL.Query()["where"], " ")]
+	}[strings.Join(where, " ")]
 	l := stateList[state.Watched, T]{
 		key: "queues", tiebreak: "name", narrow: byNamePrefix,
 		page: func(v *state.View, p state.Page, now int64) ([]state.Watched, int) {
-			return v.WatchPage(routing, p, now)
+			return watchPage(v, routing, p, now)
 		},
 		show: func(q *state.Watched) (T, string) { return show(q), q.Name },
 	}
-	if onlyKind && l.takesDefaultOrder(r) {
+	if (onlyKind || len(where) == 0) && l.takesDefaultOrder(r) {
 		l.writeUnfiltered(a, w, r)
 		return
 	}

@@ -19,7 +19,12 @@ func TestPageOfQueuesEqualsThatOfTheWholeList(t *testing.T) {
 		b.must(&command.QueueCreate{Name: name, Routing: command.Multicast})
 	}
 	b.must(&command.QueueDelete{Name: "gone"})
+	opened := b.must(&command.ConnOpen{Local: 2, Principal: "team", ContainerID: "app"})
+	replies := &command.TemporaryCreate{Address: command.TemporaryAddress(command.Anycast, "replies")}
+	replies.Conn = opened[0].Detail.(*command.ConnOpened).Conn
+	b.must(replies)
 	for _, query := range []string{
+		"where=temporary=false", "where=temporary=false&offset=6", "where=temporary=false&where=kind=queue&limit=2",
 		"", "limit=3", "limit=3&offset=3", "limit=4&offset=3", "offset=7", "offset=9223372036854775807", "limit=0",
 		"sort=name&limit=2", "sort=-name&limit=2", "where=kind=queue&limit=2&offset=1", "where=kind=topic",
 		"where=kind=queue&where=kind=topic", "where=", "search=b", "fields=name,kind&limit=2", "fields=none",

@@ -27,8 +27,12 @@ type Codec interface {
 type TextMessage struct {
 	Body string `json:"body"`
 	// ID is random if it is empty.
-	ID          string `json:"id,omitempty"`
-	DuplicateID string `json:"duplicate_id,omitempty"`
+	ID            string `json:"id,omitempty"`
+	DuplicateID   string `json:"duplicate_id,omitempty"`
+	CorrelationID string `json:"correlation_id,omitempty"`
+	ReplyTo       string `json:"reply_to,omitempty"`
+	// Priority is 0 to 9. Without it, the message has the priority 4.
+	Priority *uint8 `json:"priority,omitempty"`
 	// Properties that look like integers are sent as integers.
 	Properties map[string]string `json:"properties,omitempty"`
 	// TTL and Delay are times such as 30s.
@@ -44,6 +48,8 @@ type Previews struct {
 	// Next is the parameter after for the following page, or absent at the end of the queue. A page can be short or
 	// empty before the end, because the work for one request is limited.
 	Next string `json:"next,omitempty"`
+	// Hidden reports that records were passed over which the caller may not read.
+	Hidden bool `json:"hidden,omitempty"`
 }
 
 // MessageDetail is one message, with a part of its body.
@@ -77,8 +83,8 @@ func listPreviews(a *api, w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusBadRequest, fmt.Errorf("page-size must be 1 to %d", command.MaxMoved))
 		return
 	}
-	q, ok := sliceQueryOf(w, r)
-	if !ok || !a.mayOpen(w, r) {
+	q, ok := a.sliceQueryOf(w, r)
+	if !ok {
 		return
 	}
 	page, read := Previews{Messages: []MessageSummary{}}, 0
@@ -88,6 +94,7 @@ func listPreviews(a *api, w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		page.Incarnation = strconv.FormatUint(s.Incarnation, 10)
+		page.Hidden = page.Hidden || s.Hidden
 		for _, m := range s.Messages {
 			if uint64(len(page.Messages)) == size || read >= previewBytes {
 				writeJSON(w, http.StatusOK, page)
@@ -127,8 +134,8 @@ func showMessage(a *api, w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusBadRequest, cmp.Or(err, fmt.Errorf("body-length must be at most %d", maxBodyPart)))
 		return
 	}
-	q, ok := sliceQueryOf(w, r)
-	if !ok || !a.mayOpen(w, r) {
+	q, ok := a.sliceQueryOf(w, r)
+	if !ok {
 		return
 	}
 	name := r.PathValue("name")
@@ -156,7 +163,8 @@ func showMessage(a *api, w http.ResponseWriter, r *http.Request) {
 
 // messageAt returns a slice whose only message is at the position.
 func (q sliceQuery) messageAt(v *state.View, queue string, position uint64) (Slice, bool) {
-	s, _ := sliceQuery{incarnation: q.incarnation, reader: q.reader, after: Before(position)}.read(v, queue)
+	from := sliceQuery{incarnation: q.incarnation, reader: q.reader, subscription: q.subscription, after: Before(position)}
+	s, _ := from.read(v, queue)
 	s.Messages = slices.DeleteFunc(s.Messages, func(x Message) bool { return x.Position != position })
 	return s, len(s.Messages) == 1
 }

@@ -26,7 +26,8 @@ Dead letters from a deleted queue or subscription are skipped; use "oncemq msg m
 		lister("queues", "List the queues whose names start with \"DLQ.\"", queueColumns, `name~^DLQ\.`),
 		withSelection(onCluster("browse QUEUE", "List dead letters", func(c *call) error {
 			c.suggestDeadLetterQueue(c.args[0])
-			return c.browse(c.args[0], "position id from reason description body | properties bytes arrived")
+			return c.browse(admin.Browse{Queue: c.args[0]},
+				"position id from reason description body | properties bytes arrived")
 		}), 20),
 		withSelection(onCluster("explain QUEUE", "Count dead letters by source queue, reason and description\n"+
 			"Descriptions that differ only in numbers and IDs count as one, and have * in their place.", explain), 0),

@@ -31,3 +31,10 @@ func (c *call) warnIfKept(q *admin.Queue) {
 	c.PrintErrf("warning: the messages stay in %s, within its limits, for those who may browse %s; "+
 		"erase them there with msg rm or queue purge\n", quoteIfUnsafe(q.History.Name), quoteIfUnsafe(q.Name))
 }
+
+// hiddenRecords says why a user has not seen all records of some histories, and what would help.
+func hiddenRecords(names ...string) string {
+	return "you may not read some records of " + quoteIfUnsafe(firstOf(names, len(names))) +
+		": other users' subscriptions need the permission browse on $history.TOPIC, " +
+		"and a deleted queue or topic needs an administrator"
+}

@@ -20,17 +20,11 @@ import (
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
-	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cli/export"
 	"github.com/oncemq/oncemq/internal/cli/terminal"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
 )
-
-const messageColumns = "position id count held properties body arrived | delayed bytes reason from"
-
-// recordColumns are those of a history, in which a message arrives when it leaves its queue.
-const recordColumns = "position id reason description properties body arrived | bytes from"
 
 const aboutMoves = `
 Each message moves atomically, even if a node fails. Messages held by consumers are not moved,
@@ -55,9 +49,7 @@ func msgCommand() *cobra.Command {
 	}
 	count := withSelection(onCluster("count QUEUE", "Count messages", countMessages), 0)
 	count.Flags().String("by", "", "count per value of this application `PROPERTY`")
-	c := noun("msg", "Send, inspect, move and remove messages", sendCommand(), count,
-		withSelection(onCluster("browse QUEUE", "List messages without consuming them",
-			func(c *call) error { return c.browse(c.args[0], messageColumns) }), 20),
+	c := noun("msg", "Send, inspect, move and remove messages", sendCommand(), count, browseCommand(),
 		onCluster("get QUEUE POSITION", "Show one message in full", getMessage),
 		withSelection(onCluster("recv QUEUE", "Consume waiting messages and print their bodies\nEach message is removed "+
 			"before it is printed. Use this for experiments; programs should use AMQP.", receive), 1),
@@ -100,6 +92,7 @@ func (c *call) scan(
 	b admin.Browse, each func(*admin.Message) (taken bool, err error), flush func(incarnation uint64) error,
 ) error {
 	b.Selector = cmp.Or(b.Selector, c.text("selector"))
+	warned := false
 	for left := cmp.Or(c.number("limit"), math.MaxUint64); left > 0; {
 		slice, err := c.api.Browse(c.Context(), b, func(m *admin.Message) error {
 			if left == 0 {
@@ -113,6 +106,10 @@ func (c *call) scan(
 			}
 			return err
 		})
+		if slice.Hidden && !warned {
+			warned = true
+			c.PrintErrln("warning:", hiddenRecords(b.Queue))
+		}
 		if err == nil && flush != nil {
 			err = flush(slice.Incarnation)
 		}
@@ -122,20 +119,6 @@ func (c *call) scan(
 		}
 	}
 	return nil
-}
-
-func (c *call) browse(queue, columns string) error {
-	if _, isHistory := command.CutHistory(queue); isHistory {
-		columns = recordColumns
-	}
-	var rows []admin.MessageSummary
-	if err := c.scan(admin.Browse{Queue: queue}, func(m *admin.Message) (bool, error) {
-		rows = append(rows, diagnose.Summarize(queue, m))
-		return true, nil
-	}, nil); err != nil {
-		return err
-	}
-	return c.table("messages", rows, columns)
 }
 
 func getMessage(c *call) error {
@@ -222,6 +205,14 @@ func sendCommand() *cobra.Command {
 		func(c *call) (err error) {
 			m.ID = cmp.Or(c.text("id"), "ID:"+rand.Text())
 			m.CreatedAt = time.Now()
+			if id := c.text("correlation-id"); id != "" {
+				m.CorrelationID = id
+			}
+			if priority := c.number("priority"); priority > diagnose.MaxPriority {
+				return config.Fault("priority", c.text("priority"), "out of range", fmt.Sprint("0 to ", diagnose.MaxPriority))
+			} else if c.Flags().Changed("priority") {
+				m.Priority, m.HasPriority = uint8(priority), true
+			}
 			m.Properties = object{}
 			for _, p := range properties {
 				name, text, ok := strings.Cut(p, "=")
@@ -253,6 +244,9 @@ func sendCommand() *cobra.Command {
 		"application property as `NAME=VALUE`, where VALUE is a string or an integer; may be repeated")
 	c.Flags().StringVar(&m.DuplicateID, "duplicate-id", "",
 		"duplicate `ID`; the message is stored once, however often it is sent")
+	c.Flags().String("correlation-id", "", "correlation `ID`, such as that of the request which this answers")
+	c.Flags().StringVar(&m.ReplyTo, "reply-to", "", "the `ADDRESS` for replies")
+	c.Flags().Uint("priority", 4, "priority `N`, from 0 to 9; a queue delivers higher ones first")
 	c.Flags().DurationVar(&m.TTL, "ttl", 0, "`TIME` after which the message expires")
 	c.Flags().DurationVar(&m.DeliveryDelay, "delay", 0, "`TIME` to wait before delivering the message")
 	return c

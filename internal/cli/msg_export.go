@@ -149,6 +149,9 @@ func exportQueue(
 	if err != nil && r.Messages == 0 {
 		return err
 	}
+	if r.Hidden {
+		c.PrintErrln("warning:", hiddenRecords(args[0]))
+	}
 	_, printErr := fmt.Fprintf(c.ErrOrStderr(), "%d messages of queue %s, up to position %d\n",
 		r.Messages, args[0], r.Position)
 	return errors.Join(err, printErr)

@@ -202,16 +202,14 @@ func replayTarget(r *admin.Replay) string {
 	return quoteIfUnsafe(r.To)
 }
 
-func withZone(t time.Time) string { return t.Local().Format(time.DateTime + " -07:00") }
-
 // explain says on standard error what the flags have turned out to mean.
 func (x *replayer) explain(r *admin.ReplayReport) {
 	since := "the start of the history"
 	if !r.Since.IsZero() {
-		since = withZone(r.Since)
+		since = input.MomentText(r.Since)
 	}
 	x.PrintErrf("replay %s: %s %s from %s until %s\n",
-		r.Name, counted(r.Total, "message"), strings.Join(r.Reasons, " or "), since, withZone(r.Until))
+		r.Name, counted(r.Total, "message"), strings.Join(r.Reasons, " or "), since, input.MomentText(r.Until))
 	r.Advise(x.Context(), x.api, x.source, &x.request, time.Local)
 	for _, note := range r.Notes {
 		x.PrintErrln(quoteIfUnsafe(note))

@@ -46,6 +46,8 @@ func TestOperatorCommands(t *testing.T) {
 		"definitions escape direction overrides":                     definitionsEscapeOverrides,
 		"trace tells the story":                                      traceTellsTheStory,
 		"trace lists all waiting messages despite its limit":         traceListsAllWaitingMessagesDespiteItsLimit,
+		"trace tells a gap and a delay":                              traceTellsAGapAndADelay,
+		"browse takes times and subscriptions":                       browseTakesTimesAndSubscriptions,
 		"top fits 80 columns":                                        topFits80Columns,
 		"create says what it made permanent":                         createSaysWhatItMadePermanent,
 		"a created subscription keeps its messages for the consumer": createdSubscriptionKeepsMessages,
@@ -75,7 +77,7 @@ func commandsRefuseTheOtherKind(o operator, _ testNode) {
 	}
 	wantText(o.T, "a missing topic", o.run(exitFailed, "topic rm kind.none"), "there is no topic")
 	wantText(o.T, "a new wildcard", o.run(exitFailed, "sub create kind.* s"), "a consumer must create the first")
-	for _, line := range []string{"msg browse kind.t::kind", "msg move kind.t::kind kind.q"} {
+	for _, line := range []string{"msg count kind.t::kind", "msg move kind.t::kind kind.q"} {
 		wantText(o.T, line, o.run(exitFailed, line), "is a subscription's")
 	}
 	for _, line := range []string{"queue info kind.q", "sub info kind.t kind"} {

@@ -49,6 +49,9 @@ func traceMessage(c *call) error {
 	}
 	if len(result.Steps) == 0 {
 		c.PrintErr(coverageText(&result.Chain))
+		if len(result.Prepared) > 0 {
+			return fmt.Errorf("no queue has a message %q, but a prepared transaction has; see oncemq tx ls", q.ID)
+		}
 		if result.Inconclusive || result.Truncated {
 			return fmt.Errorf("the search could not tell whether there is a message %q", q.ID)
 		}

@@ -39,17 +39,17 @@ func traceTellsTheStory(o operator, n testNode) {
 	o.all("queue create story.parked", "msg move story.out story.parked --limit 1")
 
 	got := o.run(exitOK, "trace case-9 --in story")
-	got = regexp.MustCompile(`[-\d]{10} [:\d]{8}`).ReplaceAllString(got, "yyyy-mm-dd hh:mm:ss")
+	got = regexp.MustCompile(`[-\d]{10} [:\d]{8}[-+][:\d]{5}`).ReplaceAllString(got, "yyyy-mm-dd hh:mm:ss+hh:mm")
 	got = regexp.MustCompile(`transaction \S+,`).ReplaceAllString(got, "transaction T,")
-	wantText(o.T, "the story", got, `yyyy-mm-dd hh:mm:ss  order-1 in story.in
-yyyy-mm-dd hh:mm:ss  consumed from story.in by ANONYMOUS (client billing-1)
-                     in transaction T, which sent 2 messages
-                     ├─ "mail\n1 in story.out"
-yyyy-mm-dd hh:mm:ss  │  moved from story.out to story.parked by ANONYMOUS
-now                  │  waits in story.parked at position 1, delivery-count 0
-                     └─ receipt-1 in story.out (found by its correlation-id)
-now                     waits in story.out at position 2, delivery-count 0
-`, "history reaches back to ", "hh:mm:ss in story.parked")
+	wantText(o.T, "the story", got, `yyyy-mm-dd hh:mm:ss+hh:mm  order-1 in story.in
+yyyy-mm-dd hh:mm:ss+hh:mm  consumed from story.in by ANONYMOUS (client billing-1)
+                           in transaction T, which sent 2 messages
+                           ├─ "mail\n1 in story.out"
+yyyy-mm-dd hh:mm:ss+hh:mm  │  moved from story.out to story.parked by ANONYMOUS
+now                        │  waits in story.parked at position 1, delivery-count 0
+                           └─ receipt-1 in story.out (found by its correlation-id)
+now                           waits in story.out at position 2, delivery-count 0
+`, "history reaches back to ", "hh:mm:ss+hh:mm in story.parked")
 	wantText(o.T, "a history without a gap", coverageText(&admin.Chain{Reach: []admin.HistoryReach{{Queue: "new"}}}),
 		"history is empty in new")
 	wantText(o.T, "a consumed message", o.run(exitOK, "trace order-1 --in story -o json"),
@@ -62,6 +62,27 @@ func traceListsAllWaitingMessagesDespiteItsLimit(o operator, _ testNode) {
 	o.all("queue create twins", "msg send twins a --id twin", "msg send twins b --id twin")
 	wantText(o.T, "JSON", o.run(exitOK, "trace twin --max-steps 1 -o json"), `"body":"b"`, `"truncated":true`)
 	wantText(o.T, "text", o.run(exitOK, "trace twin --max-steps 1"), "some messages are left out")
+}
+
+func traceTellsAGapAndADelay(o operator, _ testNode) {
+	o.all("policy set gap.a history=1h", "queue create gap.a", "queue create gap.b",
+		"msg send gap.a figs --id gap-1 --delay 1h", "msg move gap.a gap.b", "msg move gap.b gap.a", "msg copy gap.a gap.b")
+	wantText(o.T, "the story", o.run(exitOK, "trace gap-1 --in gap"),
+		"moved from gap.a to gap.b", "left gap.b (moved)", "delayed until 2", "the same message:")
+}
+
+func browseTakesTimesAndSubscriptions(o operator, _ testNode) {
+	o.all("policy set desk history=1h", "topic create desk", "sub create desk early", "msg send desk a",
+		"sub create desk late", "msg send desk b", "sub purge desk early --yes")
+	for line, want := range map[string]string{
+		"desk::late": "2\n", "desk::early": "", "$history.desk --since 1h --newest-first": "2\n1\n",
+		"$history.desk --until yesterday": "",
+	} {
+		if got := o.run(exitOK, "msg browse -o name "+line); got != want {
+			o.Errorf("%s: got %q, want %q", line, got, want)
+		}
+	}
+	wantText(o.T, "a topic", o.run(exitFailed, "msg browse desk --since now"), "only a history")
 }
 
 func TestScriptOfV05TracesOnlyWaitingMessages(t *testing.T) {

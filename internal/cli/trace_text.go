@@ -8,18 +8,32 @@ import (
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/admin/trace"
+	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // story is the text of a chain. Each line has a time, the branches of the tree, and an event.
-type story struct{ strings.Builder }
+type story struct {
+	strings.Builder
+	timeWidth int
+}
+
+// relationLines introduces a further tree for the same message ID, by its ChainStep.Relation.
+var relationLines = map[string]string{
+	"":                 "another message with the same id:\n",
+	admin.RelationSame: "the same message:\n",
+	admin.RelationCopy: "the same id, which a route, wildcard, bridge or replay has passed on:\n",
+}
 
 func chainText(steps []admin.ChainStep) string {
-	var s story
+	s := story{timeWidth: len(time.DateTime)}
+	if slices.ContainsFunc(steps, hasTime) {
+		s.timeWidth = len(input.MomentText(time.Time{}))
+	}
 	for i, tree := range subtrees(steps) {
 		root := &tree[0]
 		if i > 0 && root.Match == trace.MessageID && steps[0].Match == trace.MessageID {
-			s.WriteString("another message with the same id:\n")
+			s.WriteString(relationLines[root.Relation])
 		} else if i > 0 {
 			s.WriteString("\n")
 		}
@@ -30,6 +44,11 @@ func chainText(steps []admin.ChainStep) string {
 		s.tell(tree, "")
 	}
 	return s.String()
+}
+
+// hasTime is false for a message that has only waited. Its line stays as scripts know it.
+func hasTime(step admin.ChainStep) bool {
+	return step.Match != trace.MessageID || !step.Left.IsZero() || len(step.Message.Deaths) > 0
 }
 
 // subtrees splits steps before each one that is as deep as the first.
@@ -45,7 +64,7 @@ func subtrees(steps []admin.ChainStep) (trees [][]admin.ChainStep) {
 }
 
 func (s *story) line(when, branches, event string) {
-	fmt.Fprintf(s, "%-19s  %s%s\n", when, branches, quoteIfUnsafe(event))
+	fmt.Fprintf(s, "%-*s  %s%s\n", s.timeWidth, when, branches, quoteIfUnsafe(event))
 }
 
 // tell writes what happened to the first step of a tree, and then to the others.
@@ -62,6 +81,9 @@ func (s *story) tell(tree []admin.ChainStep, indent string) {
 	}
 	if step.Subscribers > 0 && len(step.Subscriptions) > 0 {
 		s.line("", indent, "for "+firstOf(step.Subscriptions, step.Subscribers))
+	}
+	if why := obstacleText(step); why != "" {
+		s.line("", indent, why)
 	}
 	if step.Replay != "" {
 		s.line("", indent, "as a copy from the replay "+step.Replay)
@@ -88,17 +110,18 @@ func (s *story) tell(tree []admin.ChainStep, indent string) {
 	}
 }
 
-// tellDeaths writes which queues a message has left before, or only why if its parent has told the rest.
+// tellDeaths writes which queues a message has left before. Of its parent's queue, it writes only why.
 func (s *story) tellDeaths(step *admin.ChainStep, indent string) {
 	deaths := step.Message.Deaths
 	if step.Via == admin.ViaMoved {
-		if last := deaths[len(deaths)-1]; last.Reason != forward.ReasonMoved && last.Reason != forward.ReasonExpired {
+		told := len(deaths) - step.Unseen
+		if last := deaths[told-1]; last.Reason != forward.ReasonMoved && last.Reason != forward.ReasonExpired {
 			s.line("", indent, strings.TrimSpace("cause: ("+last.Reason+") "+last.Description))
 		}
-		return
+		deaths = deaths[told:]
 	}
 	for _, d := range deaths {
-		fmt.Fprintf(s, "%-19s  %sleft %s\n", localTime(d.Time), indent,
+		fmt.Fprintf(s, "%-*s  %sleft %s\n", s.timeWidth, localTime(d.Time), indent,
 			quoteIfUnsafe(strings.TrimSpace(d.Queue+" ("+d.Reason+") "+d.Description)))
 	}
 }
@@ -117,6 +140,19 @@ func waitingText(step *admin.ChainStep) string {
 		verb = "is held by a consumer of"
 	}
 	return fmt.Sprintf("%s %s at position %s, delivery-count %d", verb, m.Queue, m.Position, m.Count)
+}
+
+// obstacleText says what keeps a message from its consumers, or returns "".
+func obstacleText(step *admin.ChainStep) string {
+	switch {
+	case step.Prepared:
+		return "a prepared transaction has received it, and is not decided yet; see oncemq tx ls"
+	case !step.Due.IsZero():
+		return "delayed until " + localTime(step.Due)
+	case step.Message.Delayed:
+		return "delayed, so no consumer gets it yet"
+	}
+	return ""
 }
 
 func leavingText(step *admin.ChainStep) string {
@@ -154,7 +190,7 @@ func transactionText(step *admin.ChainStep) string {
 	}
 	switch step.Sent {
 	case 0:
-		return text + "sent nothing"
+		return text + "sent nothing new" // a record does not count the sends that were skipped as duplicates
 	case 1:
 		return text + "sent 1 message"
 	}
@@ -179,6 +215,13 @@ func coverageText(chain *admin.Chain) (text string) {
 	add("history is off in ", chain.HistoryOff)
 	add("history is empty in ", empty)
 	add("history reaches back to ", reaching)
+	if len(chain.Hidden) > 0 {
+		text += hiddenRecords(chain.Hidden...) + "\n"
+	}
+	for _, send := range chain.Prepared {
+		text += fmt.Sprintf("%s has sent a message with this ID to %s, where it arrives if that commits\n",
+			strings.TrimSpace("a prepared transaction "+send.XID), quoteIfUnsafe(send.Queue))
+	}
 	if chain.Inconclusive {
 		text += "warning: messages kept moving between queues, so some may be left out; try again\n"
 	}
@@ -202,5 +245,5 @@ func localTime(t time.Time) string {
 	if t.IsZero() {
 		return ""
 	}
-	return t.Local().Format(time.DateTime)
+	return input.MomentText(t)
 }

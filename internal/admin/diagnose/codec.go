@@ -117,12 +117,25 @@ func PropertyValue(text string) any {
 	return text
 }
 
+// MaxPriority is the highest priority that a queue tells apart.
+const MaxPriority = 9
+
 // Compose implements [admin.Codec].
 func (Service) Compose(t *admin.TextMessage) (encoded []byte, err error) {
 	m := oncemq.NewText(t.Body)
 	m.ID = cmp.Or(t.ID, "ID:"+rand.Text())
 	m.DuplicateID = t.DuplicateID
 	m.CreatedAt = time.Now()
+	m.ReplyTo = t.ReplyTo
+	if t.CorrelationID != "" {
+		m.CorrelationID = t.CorrelationID
+	}
+	if t.Priority != nil {
+		m.Priority, m.HasPriority = *t.Priority, true
+	}
+	if m.Priority > MaxPriority {
+		return nil, fmt.Errorf("priority %d: want 0 to %d", m.Priority, MaxPriority)
+	}
 	m.Properties = map[string]any{}
 	for name, text := range t.Properties {
 		m.Properties[name] = PropertyValue(text)

@@ -130,13 +130,19 @@ func (b *broker) reject(queue string) {
 	})
 }
 
-// request returns the last line of the response. query is an ID, and perhaps further parameters.
-func (b *broker) request(query string) (last admin.ChainLine) {
-	b.t.Helper()
-	r := httptest.NewRequest(http.MethodGet, "http://127.0.0.1/api/v1/trace/chain?message-id="+query, nil)
+// get makes a request as the reader.
+func (b *broker) get(path string) *httptest.ResponseRecorder {
+	r := httptest.NewRequest(http.MethodGet, "http://127.0.0.1"+path, nil)
 	r.Header.Set("Authorization", "Bearer "+b.token)
 	w := httptest.NewRecorder()
 	admin.Handler(admin.Config{Node: b, Codec: diagnose.Service{}, RequestTimeout: b.timeout}).ServeHTTP(w, r)
+	return w
+}
+
+// request returns the last line of the response. query is an ID, and perhaps further parameters.
+func (b *broker) request(query string) (last admin.ChainLine) {
+	b.t.Helper()
+	w := b.get("/api/v1/trace/chain?message-id=" + query)
 	if w.Code != http.StatusOK {
 		b.t.Fatalf("%s: %s", query, w.Body)
 	}

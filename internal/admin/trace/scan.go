@@ -60,6 +60,34 @@ func (sc *scan) add(position uint64, note []byte) {
 	b.consumed.add(commit)
 }
 
+// scanPrepared looks for the ID among the sends of prepared transactions.
+func (s *search) scanPrepared(ctx context.Context) error {
+	for after := (state.PreparedSend{}); ; {
+		var page []state.PreparedSend
+		if err := s.replica.ReadStale(ctx, func(v *state.View) { page = v.PreparedSends(after) }); err != nil {
+			return err
+		}
+		if len(page) == 0 {
+			return nil
+		}
+		for _, send := range page {
+			if !s.In.MatchString(send.Address) || !s.mayRead(send.Address) || s.ID.match(send.Head) == "" {
+				continue
+			}
+			if len(s.result.Prepared) == s.MaxSteps {
+				s.result.Truncated = true
+				return nil
+			}
+			send.Head = nil
+			s.result.Prepared = append(s.result.Prepared, send)
+		}
+		after = page[len(page)-1]
+		if err := s.pace(len(page)); err != nil {
+			return err
+		}
+	}
+}
+
 // scanAll scans either the histories or all other addresses, up to their present ends.
 func (s *search) scanAll(ctx context.Context, histories bool) error {
 	all, err := s.searchables(ctx)
@@ -106,6 +134,9 @@ func (s *search) scanSpan(ctx context.Context, x *state.Searchable, span state.S
 		unread--
 		s.result.Searched++
 		sc.add(position, note)
+		if x.IsHistory && !s.hidden[x.Name] && !x.Records.Allows(new(forward.DecodeRecord(note))) {
+			s.hidden[x.Name] = true
+		}
 		examine(position, head, note)
 	})
 	s.mayMiss = s.mayMiss || unread > 0

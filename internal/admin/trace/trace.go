@@ -73,6 +73,10 @@ type Result struct {
 	Histories []state.HistoryInfo
 	// Denied has the sorted names of the addresses with messages that the caller may view but not read.
 	Denied []string
+	// Hidden has the sorted names of the addresses with records that the caller may not read, whatever their IDs.
+	Hidden []string
+	// Prepared has the sends with the ID that are in prepared transactions, without their Head.
+	Prepared []state.PreparedSend
 	// Searched counts the messages that were read.
 	Searched uint64
 	// Truncated is true if messages were left out because of Query.MaxSteps or their size, and MoreMatches if
@@ -97,6 +101,7 @@ type search struct {
 	scans     map[scanKey]*scan
 	histories map[string]state.HistoryInfo
 	denied    map[string]bool
+	hidden    map[string]bool
 	// forwards is state.View.Forwards at the latest look. mayMiss is set if this round may have looked for a message
 	// where it no longer was.
 	forwards uint64
@@ -112,8 +117,12 @@ type search struct {
 func Search(ctx context.Context, replica Replica, q Query) (Result, error) {
 	s := &search{
 		Query: q, replica: replica, heads: replica.Heads(), scans: map[scanKey]*scan{},
-		histories: map[string]state.HistoryInfo{}, denied: map[string]bool{},
+		histories: map[string]state.HistoryInfo{}, denied: map[string]bool{}, hidden: map[string]bool{},
 		taken: map[location]bool{}, transactions: map[uint64]*transaction{},
+	}
+	// These come first, so that one which is committed meanwhile is found in its queue.
+	if err := s.scanPrepared(ctx); err != nil {
+		return Result{}, err
 	}
 	for fruitless := 0; !s.result.Inconclusive; {
 		taken, kept := len(s.taken), len(s.result.Steps)
@@ -132,6 +141,7 @@ func Search(ctx context.Context, replica Replica, q Query) (Result, error) {
 		s.result.Inconclusive = fruitless == maxFruitless
 	}
 	s.result.Denied = slices.Sorted(maps.Keys(s.denied))
+	s.result.Hidden = slices.Sorted(maps.Keys(s.hidden))
 	s.result.Histories = slices.SortedFunc(maps.Values(s.histories),
 		func(a, b state.HistoryInfo) int { return cmp.Compare(a.Name, b.Name) })
 	return s.result, nil

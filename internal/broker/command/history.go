@@ -13,3 +13,12 @@ func HistoryName(address string) string { return HistoryPrefix + address }
 
 // CutHistory is the inverse of HistoryName. For any other name it returns that name and false.
 func CutHistory(name string) (address string, ok bool) { return strings.CutPrefix(name, HistoryPrefix) }
+
+// BrowsesHistoryOf reports whether a grant whose pattern begins with HistoryPrefix gives browse on the history of an
+// address. No built-in role has one, and no wildcard stands for the prefix.
+func (p *Permit) BrowsesHistoryOf(address string) bool {
+	return p.allows(PermBrowse, address, func(grant, address string) bool {
+		pattern, isHistory := CutHistory(grant)
+		return isHistory && grantCovers(pattern, address)
+	})
+}

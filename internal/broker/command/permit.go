@@ -98,7 +98,8 @@ type Permit struct {
 // it. All temporary queues go by the name temp-queue, and all temporary topics by temp-topic. Allows does not
 // allocate, because the anonymous relay calls it for each message.
 //
-// A history has no grants. It can only be browsed, viewed and managed, by those who may do so to its address.
+// A history can only be browsed, viewed and managed, by those who may do so to its address. Grants on its own name
+// count only in BrowsesHistoryOf.
 func (p *Permit) Allows(perms Permission, address string) bool {
 	address, isHistory := CutHistory(address)
 	if isHistory && perms&^historyPerms != 0 {

@@ -13,7 +13,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message/selector"
 )
 
-// This file lists messages without consuming them: Slice for clients' queue browsers, and Browse for the admin API.
+// This file lists messages without consuming them: Slice for clients' queue browsers, and List for the admin API.
 // Both read the local replica between log entries, so each call does a limited amount of work, counted in steps. A
 // position is a message's sequence number. An incarnation is the ID of an address from its creation to its
 // deletion. An overlay holds annotations that are merged over a message's own when it is delivered. mi is the slab
@@ -85,36 +85,74 @@ func (v *View) Slice(b *Browser) (s command.BrowseSlice, steps int) {
 	return s, scan.steps + 1
 }
 
-// Browse appends a queue's messages to dst in delivery order, including held and delayed ones. It lists the
-// messages that follow the position given as after, or all if that is 0. It stops at limit messages, or after a
-// fixed amount of work, because no entry can be applied while it runs. If match is not nil, only matching
-// messages are listed.
-//
-// next is the value of after for the next call, and more is true if there may be further messages. ok is false
-// if the queue does not exist, or if inc is not 0 and is not its incarnation.
+// BrowseQuery selects messages for the admin API.
+type BrowseQuery struct {
+	// Name is that of a queue, topic or history. Incarnation is the expected one, or 0 to accept any.
+	Name        string
+	Incarnation command.Incarnation
+	// After is the position after which the list starts, or 0 for the beginning. Limit is a number of messages.
+	After uint64
+	Limit int
+	// Match is nil to select all messages, and Reader is nil to read all records.
+	Match  *selector.Selector
+	Reader *Reader
+	// Subscription, unless it is 0, selects those of a topic's messages that the subscription with this ID has.
+	Subscription uint64
+	// Period applies only to a history.
+	Period Period
+}
+
+// BrowseResult answers a BrowseQuery. It belongs to the caller.
+type BrowseResult struct {
+	Messages    []command.Browsed
+	Incarnation command.Incarnation
+	// Next is the After of the next query, and More is true if there may be further messages.
+	Next uint64
+	More bool
+	// Hidden is true if records were passed over that the reader may not read, whether or not they match.
+	Hidden bool
+}
+
+// Browse is List for a reader who may see everything. It appends the messages to dst.
 func (v *View) Browse(
 	dst []command.Browsed, name string, inc command.Incarnation, after uint64, limit int, match *selector.Selector,
 ) (list []command.Browsed, incarnation command.Incarnation, next uint64, more, ok bool) {
-	return v.BrowseAs(nil, dst, name, inc, after, limit, match)
+	r, ok := v.List(dst, BrowseQuery{Name: name, Incarnation: inc, After: after, Limit: limit, Match: match})
+	return r.Messages, r.Incarnation, r.Next, r.More, ok
 }
 
-// BrowseAs is like Browse, but leaves out the records of a history that the reader may not read. nil reads all.
-func (v *View) BrowseAs(reader *Reader,
-	dst []command.Browsed, name string, inc command.Incarnation, after uint64, limit int, match *selector.Selector,
-) (list []command.Browsed, incarnation command.Incarnation, next uint64, more, ok bool) {
-	if v.addresses.isEmptyHistory(name) {
-		return dst, max(inc, 1), after, false, true // no address has the incarnation 1
+// List appends messages to dst in delivery order, including held and delayed ones. It also stops after a fixed amount
+// of work, because no entry can be applied while it runs. ok is false if the address, its incarnation or the
+// subscription does not exist.
+func (v *View) List(dst []command.Browsed, q BrowseQuery) (r BrowseResult, ok bool) {
+	r = BrowseResult{Messages: dst, Next: q.After}
+	if v.addresses.isEmptyHistory(q.Name) {
+		r.Incarnation = max(q.Incarnation, 1) // no address has the incarnation 1
+		return r, true
 	}
-	a := v.addresses.readable(name)
-	if a == nil || inc != 0 && a.inc != inc {
-		return dst, 0, after, false, false
+	a := v.addresses.readable(q.Name)
+	if a == nil || q.Incarnation != 0 && a.inc != q.Incarnation {
+		return r, false
 	}
-	scan := browseScan{list: dst, limit: limit, delayed: true, match: match}
-	if a.history != nil {
-		scan.records = v.RecordAccess(reader, a.history.origin)
+	scan := browseScan{a: a, s: a.queue, list: dst, limit: q.Limit, delayed: true, match: q.Match, period: q.Period}
+	switch {
+	case q.Subscription != 0:
+		s := v.addresses.subscriptionByID[q.Subscription]
+		if s == nil || s.unreachable() || s.address != a {
+			return r, false
+		}
+		scan.public = true
+		r.Next, r.More = v.scanAfter(&scan, s, a.resumeIndex(q.After), q.After)
+	case a.history != nil:
+		scan.records = v.RecordAccess(q.Reader, a.history.origin)
+		r.Next, r.More = v.scanHistory(&scan, q.After)
+	default:
+		r.Next, r.More = v.scanAddress(&scan, a, q.After)
 	}
-	next, more = v.scanAddress(&scan, a, after)
-	return scan.list, a.inc, next, more, true
+	r.Messages = scan.list
+	r.Incarnation = a.inc
+	r.Hidden = scan.hidden
+	return r, true
 }
 
 // Selection names the messages that Select lists.
@@ -188,7 +226,7 @@ func (v *View) scanAfter(scan *browseScan, s *subscription, at int, after uint64
 	return next, false
 }
 
-// browseScan holds the parameters and the results of one call of Slice or Browse.
+// browseScan holds the parameters and the results of one call of Slice or List.
 type browseScan struct {
 	a     *address
 	s     *subscription
@@ -199,8 +237,12 @@ type browseScan struct {
 	// delayed is true for the admin API. It includes the messages that are not due yet, and adds arrival times,
 	// itineraries and imported deaths to the results.
 	delayed bool
-	expired bool         // includes the messages that only wait for their timer
-	records RecordAccess // only for a history
+	expired bool // includes the messages that only wait for their timer
+	public  bool // leaves out what a subscription's consumers have added, which is private to them
+	// These are only for a history. hidden is BrowseResult.Hidden.
+	records RecordAccess
+	period  Period
+	hidden  bool
 }
 
 // scanRange examines the sequence numbers in [seq, to), which have the same priority, and returns the first one
@@ -246,7 +288,12 @@ func (v *View) collect(scan *browseScan, seq uint64, mi uint32) {
 	}
 	if scan.a.history != nil {
 		scan.steps += matchSteps
-		if record := v.store.recordOf(mi); !scan.records.Allows(&record) {
+		record := v.store.recordOf(mi)
+		if !scan.records.Allows(&record) {
+			scan.hidden = true
+			return
+		}
+		if !scan.period.includes(record.Time) {
 			return
 		}
 	}
@@ -258,8 +305,12 @@ func (v *View) collect(scan *browseScan, seq uint64, mi uint32) {
 		}
 	}
 	if scan.delayed {
-		x.Overlay = v.withImportedDeaths(x.Overlay, mi)
-		x.Overlay = v.duplicates.withItinerary(x.Overlay, scan.s, mi)
+		s := scan.s
+		if scan.public {
+			s = scan.a.queue
+		}
+		x.Overlay = v.withImportedDeaths(v.store.overlayOf(s, mi), mi)
+		x.Overlay = v.duplicates.withItinerary(x.Overlay, s, mi)
 		x.Arrived = v.cluster.arrived(v.store.messages.At(mi).arrival)
 	}
 	if scan.a.history != nil {

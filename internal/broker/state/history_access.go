@@ -18,6 +18,7 @@ type Reader struct {
 type RecordAccess struct {
 	user             string
 	browses, manages bool
+	browsesHistory   bool
 	// The log indexes since which the user has existed, and has had those permissions.
 	userSince, browsesSince, managesSince uint64
 	// current is the incarnation of the address that has the name now, or 0.
@@ -31,6 +32,10 @@ func (v *View) RecordAccess(r *Reader, name string) RecordAccess {
 	}
 	x := RecordAccess{
 		user: r.User, browses: r.Permit.Allows(command.PermBrowse, name), manages: r.Permit.Allows(command.PermManage, name),
+		browsesHistory: r.Permit.BrowsesHistoryOf(name),
+	}
+	if a := v.addresses.byName[name]; a != nil {
+		x.current = uint64(a.inc)
 	}
 	// An administrator could log in as anyone.
 	if !x.browses && !x.manages || r.Permit.Allows(command.PermManage, command.ClusterAddress) {
@@ -40,21 +45,19 @@ func (v *View) RecordAccess(r *Reader, name string) RecordAccess {
 	x.userSince = user.dates.at(0)
 	x.browsesSince = v.access.allowedSince(&user, command.PermBrowse, name)
 	x.managesSince = v.access.allowedSince(&user, command.PermManage, name)
-	if a := v.addresses.byName[name]; a != nil {
-		x.current = uint64(a.inc)
-	}
 	return x
 }
 
 // Allows reports whether the reader may see a record. That needs browse. A subscription is private, so its records also
-// need manage, except for its own user. If the address has been deleted, the permissions must be older than the record:
-// later ones were meant for another address with that name.
+// need manage, or browse on the history's own name, except for its own user. If the address has been deleted, the
+// permissions must be older than the record: later ones were meant for another address with that name. A grant on the
+// history's name has no date of its own, so it then opens nothing.
 func (x *RecordAccess) Allows(r *forward.Record) bool {
 	left, exists := x.originOf(r)
 	browses := x.browses && (exists || x.browsesSince < left)
 	manages := x.manages && (exists || x.managesSince < left)
 	owns := r.Owner == x.user && x.userSince < left
-	return browses && (r.SubscriptionID == 0 || owns || manages)
+	return browses && (r.SubscriptionID == 0 || owns || manages || x.browsesHistory && exists)
 }
 
 // originOf returns the log index at which a record's message left, and whether its address still exists.

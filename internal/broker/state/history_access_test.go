@@ -25,9 +25,10 @@ func (b *testBroker) putPerms(s command.Subject, perms command.Permission, roles
 func (b *testBroker) wantReadable(name string, want map[string]int) {
 	b.Helper()
 	for user, n := range want {
-		list, _, _, _, _ := b.m.BrowseAs(&Reader{user, b.m.Permit(user)}, nil, command.HistoryName(name), 0, 0, 99, nil)
-		if len(list) != n {
-			b.Errorf("%s reads %d records, want %d", user, len(list), n)
+		reader := &Reader{user, b.m.Permit(user)}
+		r, _ := b.m.List(nil, BrowseQuery{Name: command.HistoryName(name), Limit: 99, Reader: reader})
+		if len(r.Messages) != n {
+			b.Errorf("%s reads %d records, want %d", user, len(r.Messages), n)
 		}
 	}
 }

@@ -189,8 +189,8 @@ func TestRecordsOfASubscriptionAreForItsUserAndTheTopicsManagers(t *testing.T) {
 		{"bob", "#", command.PermBrowse | command.PermManage, 1},
 	} {
 		reader := Reader{c.user, &command.Permit{Grants: []command.Grant{{Pattern: c.pattern, Perms: c.perms}}}}
-		if list, _, _, _, _ := b.m.BrowseAs(&reader, nil, "$history.t.#", 0, 0, 9, nil); len(list) != c.want {
-			t.Errorf("%+v reads %d records", c, len(list))
+		if r, _ := b.m.List(nil, BrowseQuery{Name: "$history.t.#", Limit: 9, Reader: &reader}); len(r.Messages) != c.want {
+			t.Errorf("%+v reads %d records", c, len(r.Messages))
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
 // This file serves a search through all stored messages. The view only tells which positions are in use. The caller
@@ -85,7 +86,7 @@ func (v *View) Positions(inc command.Incarnation, span Span) (sets []PositionSet
 	return sets, Span{from, span.To}
 }
 
-// Located describes a stored message as Browse does.
+// Located describes a stored message as Browse does. A topic's is held or delayed if it is so in all its subscriptions.
 type Located struct {
 	command.Browsed
 	// ListedIn and ListedAs are its incarnation and position for Browse, which lists a schedule with its topic.
@@ -95,6 +96,8 @@ type Located struct {
 	// names among them.
 	Subscribers   int
 	Subscriptions []string
+	// Prepared is set if a prepared transaction has received it, from a topic through any subscription.
+	Prepared bool
 	// Unrecorded is set if it is purged or deleted, and a job has yet to add it to the history.
 	Unrecorded bool
 }
@@ -127,10 +130,16 @@ func (v *View) Locate(inc command.Incarnation, position uint64) (x Located, ok b
 	if a.isSchedule {
 		x.ListedAs |= scheduledBit
 	}
+	x.Prepared = v.isPrepared(a.queue, mi)
 	for _, s := range a.subs {
 		if s.deleting || !v.backlog.has(s, mi) {
 			continue
 		}
+		there, isFirst := v.browsed(s, position, mi), x.Subscribers == 0
+		x.Held = there.Held && (isFirst || x.Held)
+		x.Delayed = there.Delayed && (isFirst || x.Delayed)
+		x.Due = max(x.Due, there.Due)
+		x.Prepared = x.Prepared || v.isPrepared(s, mi)
 		x.Subscribers++
 		if s.options.Name != "" && len(x.Subscriptions) < maxNames {
 			x.Subscriptions = append(x.Subscriptions, s.options.Name)
@@ -140,6 +149,44 @@ func (v *View) Locate(inc command.Incarnation, position uint64) (x Located, ok b
 		return Located{Unrecorded: v.history.keeps(a)}, false
 	}
 	return x, true
+}
+
+func (v *View) isPrepared(s *subscription, mi uint32) bool {
+	holder, di := v.links.byID[s.id|holdingLinkBit], v.store.deliveryOf(s, mi)
+	return holder != nil && di != 0 && v.store.deliveries.At(di).link == holder.slot
+}
+
+// PreparedSend is a message that no address has yet, because its transaction is only prepared.
+type PreparedSend struct {
+	// User and XID identify the transaction, and Number counts its sends from 1.
+	User, XID string
+	Number    int
+	Address   string
+	// Head is a copy of the sections before the body.
+	Head []byte
+}
+
+// PreparedSends lists a limited number of them, and none at the end. after is zero, or the last of the previous call.
+func (v *View) PreparedSends(after PreparedSend) (list []PreparedSend) {
+	const perCall, bytesPerCall = 1024, 1 << 20
+	copied := 0
+	last := &branch{owner: clientKey{principal: after.User}, xid: after.XID}
+	for b := range v.branches.waiting.Seek(func(b *branch) bool { return b.Compare(last) >= 0 }) {
+		first := 0
+		if b.Compare(last) == 0 {
+			first = after.Number
+		}
+		for i := first; i < len(b.sends); i++ {
+			send := &b.sends[i]
+			head := bytes.Clone(send.Message[:msgcodec.SplitHead(send.Message).Size])
+			copied += len(head)
+			list = append(list, PreparedSend{b.owner.principal, b.xid, i + 1, send.Address, head})
+			if len(list) == perCall || copied >= bytesPerCall {
+				return list
+			}
+		}
+	}
+	return list
 }
 
 // HeadReader reads the stored records of messages without their bodies. It needs no view, and so may be used on any

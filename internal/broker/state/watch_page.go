@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/compact"
 )
 
 // This file reads parts of the admin API's lists, at a cost that follows the size of the part. Each method returns the
@@ -49,6 +50,35 @@ func whole[Info any](items []Info, _ int) []Info { return items }
 // WatchPage is like Watch for addresses in the order of their names. routing selects queues, topics or both.
 func (v *View) WatchPage(routing command.Routing, p Page, now int64) ([]Watched, int) {
 	return describePage(v.addresses.order.of(routing), p, func(a *address) Watched { return v.watch(a, now) })
+}
+
+// WatchLastingPage is like WatchPage without the temporary addresses.
+func (v *View) WatchLastingPage(routing command.Routing, p Page, now int64) ([]Watched, int) {
+	list := lastingList{v.addresses.order.of(routing)}
+	return describePage(list, p, func(a *address) Watched { return v.watch(a, now) })
+}
+
+// lastingList is the orderedList of the addresses that are not temporary.
+type lastingList struct{ all *compact.Sorted[*address] }
+
+func (l lastingList) Len() int {
+	queues := appendWhile(nil, l.all, command.TemporaryQueuePrefix, strings.HasPrefix)
+	topics := appendWhile(nil, l.all, command.TemporaryTopicPrefix, strings.HasPrefix)
+	return l.all.Len() - len(queues) - len(topics)
+}
+
+func (l lastingList) From(skip int) iter.Seq[*address] {
+	return func(yield func(*address) bool) {
+		for a := range l.all.From(0) {
+			switch {
+			case command.IsTemporary(a.name):
+			case skip > 0:
+				skip--
+			case !yield(a):
+				return
+			}
+		}
+	}
 }
 
 // WatchPrefix is like WatchAll for the addresses whose names start with prefix.

@@ -23,6 +23,8 @@ type Result struct {
 	Position uint64
 	// Expired counts the imported messages whose expiry time had passed, by the cluster's clock.
 	Expired uint64
+	// Hidden is set if an export has left out records that its user may not read.
+	Hidden bool
 }
 
 // retryTimeout is how long an export keeps retrying a node that does not answer.
@@ -62,6 +64,7 @@ func Export(ctx context.Context, node admin.Client, b admin.Browse, w io.Writer)
 		case err == nil:
 			markAnswered()
 			b.Incarnation, b.After = slice.Incarnation, slice.Next
+			r.Hidden = r.Hidden || slice.Hidden
 			if !slice.More {
 				return r, out.Flush()
 			}

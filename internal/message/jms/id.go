@@ -38,28 +38,53 @@ func hasPrefix(b []byte, prefix string) bool {
 
 // readID returns the JMS form of a message-id or correlation-id, or nil for null.
 func (m *Message) readID(v message.Encoded, needsPrefix bool) []byte {
+	switch v[0] {
+	case message.CodeString8, message.CodeString32:
+		if text, _ := v.Text(); stringIDPrefix(text, needsPrefix) == "" {
+			return text
+		}
+	case message.CodeBinary8, message.CodeBinary32, message.CodeUUID:
+	case message.CodeUlong0, message.CodeUlong8, message.CodeUlong:
+	default:
+		return nil
+	}
+	return m.Commit(AppendMessageID(m.Scratch(), v))
+}
+
+// stringIDPrefix returns what JMS puts before an id that is a string.
+func stringIDPrefix(text []byte, needsPrefix bool) string {
+	if prefix, _ := cutIDType(text); prefix != "" {
+		return idString
+	}
+	if needsPrefix && !hasPrefix(text, idPrefix) {
+		return idWithoutStart
+	}
+	return ""
+}
+
+// AppendStringID appends the JMSMessageID of a message-id that is a string.
+func AppendStringID(dst, text []byte) []byte {
+	return append(append(dst, stringIDPrefix(text, true)...), text...)
+}
+
+// AppendMessageID appends the JMSMessageID of a message-id, or nothing if no id has its type. v must not be empty.
+func AppendMessageID(dst []byte, v message.Encoded) []byte {
 	text, _ := v.Text()
 	switch v[0] {
 	case message.CodeString8, message.CodeString32:
-		if prefix, _ := cutIDType(text); prefix != "" {
-			return m.Commit(append(append(m.Scratch(), idString...), text...))
-		} else if needsPrefix && !hasPrefix(text, idPrefix) {
-			return m.Commit(append(append(m.Scratch(), idWithoutStart...), text...))
-		}
-		return text
+		return AppendStringID(dst, text)
 	case message.CodeBinary8, message.CodeBinary32:
 		const digits = "0123456789ABCDEF"
-		id := append(m.Scratch(), idBinary...)
+		dst = append(dst, idBinary...)
 		for _, c := range text {
-			id = append(id, digits[c>>4], digits[c&15])
+			dst = append(dst, digits[c>>4], digits[c&15])
 		}
-		return m.Commit(id)
 	case message.CodeUUID:
-		return m.Commit(AppendUUID(append(m.Scratch(), idUUID...), [16]byte(v[1:])))
+		return AppendUUID(append(dst, idUUID...), [16]byte(v[1:]))
 	case message.CodeUlong0, message.CodeUlong8, message.CodeUlong:
-		return m.Commit(strconv.AppendUint(append(m.Scratch(), idUlong...), unsigned(v[1:]), 10))
+		return strconv.AppendUint(append(dst, idUlong...), unsigned(v[1:]), 10)
 	}
-	return nil
+	return dst
 }
 
 // appendID appends the AMQP value of a JMS id. An id that does not fit its prefix stays a string.

@@ -18,6 +18,16 @@ func appendMessageID(dst []byte, id [16]byte) []byte {
 	return jms.AppendUUID(append(dst, messageIDPrefix...), id)
 }
 
+// AppendShownID appends the JMSMessageID that a core client shows for a message which other JMS clients know by
+// messageID.
+func AppendShownID(dst, messageID []byte) []byte {
+	id, _ := userID(messageID)
+	// The client overwrites the version and the variant, as if the UUID were time-based.
+	id[6] = id[6]&0x0f | 0x10
+	id[8] = id[8]&0x3f | 0x80
+	return appendMessageID(dst, id)
+}
+
 // userID returns the UUID that represents a JMS message ID: the one that the ID contains, or else a hash. exact
 // reports whether a client will show the same ID for it.
 func userID(messageID []byte) (id [16]byte, exact bool) {

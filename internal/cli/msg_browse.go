@@ -1,0 +1,62 @@
+package cli
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/diagnose"
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+const messageColumns = "position id count held properties body arrived | delayed bytes reason from"
+
+// recordColumns are those of a history, in which a message arrives when it leaves its queue.
+const recordColumns = "position id reason description properties body arrived | bytes from"
+
+func browseCommand() *cobra.Command {
+	c := withSelection(onCluster("browse QUEUE", `List messages without consuming them
+QUEUE may also be a topic, the subscription TOPIC::NAME, or the history $history.NAME.
+A TIME is written as for "msg replay".`, browseMessages), 20)
+	c.Flags().String("since", "", "in a history, only messages that left at or after `TIME`")
+	c.Flags().String("until", "", "in a history, only messages that left before `TIME`")
+	c.Flags().Bool("newest-first", false, "list a history from its end")
+	c.Flags().String("id", "", "the `ID` of a subscription of the topic, from \"sub ls -o wide\"")
+	return c
+}
+
+func browseMessages(c *call) error {
+	since, sinceErr := c.timeOrAge("since")
+	until, untilErr := c.timeOrAge("until")
+	if err := cmp.Or(sinceErr, untilErr); err != nil {
+		return err
+	}
+	b := admin.Browse{Queue: c.args[0], Narrow: admin.Narrowing{
+		Since: since, Until: until, NewestFirst: c.is("newest-first"), Subscription: c.text("id"),
+	}}
+	if topic, name, ok := strings.Cut(b.Queue, "::"); ok && !command.IsTemporary(b.Queue) {
+		s, err := findOne[admin.Subscription](c, "subscription "+name, "subscriptions",
+			"topic="+topic, "name="+name, exactly("id", c.text("id")))
+		if err != nil {
+			return err
+		}
+		b.Queue, b.Narrow.Subscription = topic, s.ID
+	}
+	return c.browse(b, messageColumns)
+}
+
+func (c *call) browse(b admin.Browse, columns string) error {
+	if _, isHistory := command.CutHistory(b.Queue); isHistory {
+		columns = recordColumns
+	}
+	var rows []admin.MessageSummary
+	if err := c.scan(b, func(m *admin.Message) (bool, error) {
+		rows = append(rows, diagnose.Summarize(b.Queue, m))
+		return true, nil
+	}, nil); err != nil {
+		return err
+	}
+	return c.table("messages", rows, columns)
+}
