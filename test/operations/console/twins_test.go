@@ -47,6 +47,10 @@ func (c *twinClient) play(ctx context.Context, scene, name string) (err error) {
 		_, err = s.NewReceiver(ctx, name, nil)
 		return err
 	}
+	if scene == "idle" {
+		_, err = s.NewReceiver(ctx, "", &oncemq.ReceiverOptions{Temporary: true})
+		return err
+	}
 	to, err := s.Sender(ctx, "twin.q")
 	if err != nil {
 		return err

@@ -102,8 +102,9 @@ function decode(path, response, text) {
  * the request.
  * @param {string[]} path
  * @param {Query} query
+ * @param {unknown} [body] makes it a POST
  */
-export async function* streamLines(path, query) {
+export async function* streamLines(path, query, body) {
   const cancel = new AbortController();
   /** @type {<T>(step: Promise<T>) => Promise<T>} */
   const inTime = (step) => {
@@ -112,7 +113,10 @@ export async function* streamLines(path, query) {
       .finally(() => clearTimeout(timer));
   };
   try {
-    const response = await inTime(fetch(urlOf(path, query), { headers: credentials(), signal: cancel.signal }));
+    const response = await inTime(fetch(urlOf(path, query), {
+      method: body ? "POST" : "GET", body: JSON.stringify(body),
+      headers: { "Content-Type": "application/json", ...credentials() }, signal: cancel.signal,
+    }));
     if (!response.ok) decode(path, response, await inTime(response.text()));
     const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
     for (let rest = ""; reader;) {

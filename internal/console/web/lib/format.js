@@ -47,13 +47,37 @@ export function clock(time) {
 }
 
 /**
- * The local date and time, or nothing for an absent time.
+ * The offset of the local zone at a time, such as +01:00.
+ * @param {string | number} time
+ */
+export function offset(time) {
+  const west = new Date(time).getTimezoneOffset();
+  return `${west > 0 ? "-" : "+"}${two(Math.floor(Math.abs(west) / 60))}:${two(Math.abs(west) % 60)}`;
+}
+
+/** The name of the browser's zone. One without a slash is an abbreviation, which nodes do not accept. */
+export function localZone() {
+  const { timeZone } = new Intl.DateTimeFormat().resolvedOptions();
+  return /^UTC$|\/(?!Unknown)/.test(timeZone) ? timeZone : offset(Date.now());
+}
+
+/**
+ * Adds the browser's zone to a typed date or time of day that has none, because a node's or a shell's may differ.
+ * @param {string} text
+ */
+export function zoned(text) {
+  const time = text.trim();
+  return /(^|[ t])(\d{4}-\d\d-\d\d|today|yesterday|\d\d?:[\d:.,]+)$/i.test(time) ? `${time} ${localZone()}` : time;
+}
+
+/**
+ * The local date and time with its offset, or nothing for an absent time.
  * @param {string | undefined} time
  */
 export function moment(time) {
   if (!time || time.startsWith("0001")) return "";
   const d = new Date(time);
-  return `${d.getFullYear()}-${two(d.getMonth() + 1)}-${two(d.getDate())} ${clock(time)}`;
+  return `${d.getFullYear()}-${two(d.getMonth() + 1)}-${two(d.getDate())} ${clock(time)}${offset(time)}`;
 }
 
 /**

@@ -19,3 +19,7 @@ export const originOf = (name) => (name.startsWith(prefix) ? name.slice(prefix.l
  */
 export const messagesLink = (name) =>
   href(originOf(name) ? ["queues", originOf(name), "history"] : ["queues", name, "messages"]);
+
+/** What a user needs for the records that are hidden from it. */
+export const hiddenAdvice = "Other users’ subscriptions need the permission browse on $history.TOPIC, " +
+  "and a deleted queue or topic needs an administrator.";

@@ -78,8 +78,8 @@ function subscriptionActions(s) {
 const subscriptionColumns = [
   {
     title: "Name", sort: "name",
-    cell: (s) => [s.name ? name(s.name) : muted("unnamed"), s.durable && badge("durable"), s.shared && badge("shared"),
-      s.paused && badge("paused", "warning")],
+    cell: (s) => [name(s.name || "unnamed", href(["queues", s.topic, "subscriptions", s.id])),
+      s.durable && badge("durable"), s.shared && badge("shared"), s.paused && badge("paused", "warning")],
   },
   { title: "User", sort: "user", minor: true, cell: (s) => name(s.user) },
   { title: "Selector", wraps: true, minor: true, cell: selectorOf },

@@ -22,7 +22,8 @@ const asFacts = (entries) => facts(entries.map(([key, value]) => [key, mono(valu
  * @param {string} position
  */
 async function load(queue, position) {
-  const query = { incarnation: param("incarnation") || param("life"), "body-offset": param("offset") };
+  const subscription = param("subscription");
+  const query = { incarnation: param("incarnation") || param("life"), subscription, "body-offset": param("offset") };
   /** @type {[API.MessageDetail, string]} */
   const [detail, lacking] = await Promise.all([
     get(["queues", queue, "previews", position], query), lacksForActions(queue)]);
@@ -30,13 +31,14 @@ async function load(queue, position) {
   const missing = m.held ? "A consumer holds this message." : lacking;
   const origin = originOf(queue);
   const id = m.id || detail.headers["duplicate-id"] || detail.headers["correlation-id"];
+  const list = subscription ? href(["queues", queue, "subscriptions", subscription]) : messagesLink(queue);
   const extras = [...Object.entries(m.properties), ...Object.entries(detail.annotations)];
   return [
     heading(`Message ${position}`, {
-      up: [["Queues and topics", href(["queues"])], [origin ? `History of ${origin}` : queue, messagesLink(queue)]],
+      up: [["Queues and topics", href(["queues"])], [origin ? `History of ${origin}` : queue, list]],
       badges: messageBadges(m),
       actions: [id && h("a", { class: "button", href: href(["trace"], { id }) }, "Trace"),
-        messageActions({ queue, incarnation: detail.incarnation, messages: [m] }, { lacks: missing })],
+        !subscription && messageActions({ queue, incarnation: detail.incarnation, messages: [m] }, { lacks: missing })],
     }),
     columns(
       card("Headers", padded(asFacts(Object.entries({

@@ -3,19 +3,21 @@
 import { get } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { h, patch } from "../lib/dom.js";
-import { bytes, count, moment, number } from "../lib/format.js";
-import { originOf } from "../lib/history.js";
+import { bytes, count, localZone, moment, number, zoned } from "../lib/format.js";
+import { hiddenAdvice, originOf } from "../lib/history.js";
 import { region, reload, setParams } from "../lib/live.js";
 import { href, param, withParams } from "../lib/route.js";
 import { form } from "../ui/form.js";
-import { badge, button, empty, mono, muted, name, padded, turn } from "../ui/parts.js";
+import { badge, button, empty, heading, mono, muted, name, notice, padded, turn } from "../ui/parts.js";
 import { figure, table } from "../ui/table.js";
 import { terminal } from "../ui/terminal.js";
 import { lacksForActions, messageActions } from "./message-actions.js";
+import { periodFields } from "./replay.js";
 
 /** @param {API.MessageSummary} m */
 export function messageBadges(m) {
-  return [m.held && badge("in flight", "info"), m.delayed && badge("delayed"), m.reason && badge(m.reason, "warning")];
+  return [m.held && badge("in flight", "info"), m.delayed && badge("delayed"),
+    m.reason && badge(m.reason, m.reason === "consumed" ? "ok" : "warning")];
 }
 
 /**
@@ -48,17 +50,20 @@ function selectable(queue, { incarnation, messages }, missing) {
 /**
  * @param {string} queue
  * @param {string} incarnation
+ * @param {string} [subscription] its messages get no checkbox, because they cannot be moved or removed one by one
  * @returns {import("../ui/table.js").Column<API.MessageSummary>[]}
  */
-function columnsOf(queue, incarnation) {
+function columnsOf(queue, incarnation, subscription) {
+  /** @param {API.MessageSummary} m */
+  const link = (m) => href(["queues", m.queue, "messages", m.position], { incarnation, subscription });
   return [
     {
       title: "Message ID",
       cell: (m) => h("div", { class: "choice" },
-        h("input", { type: "checkbox", disabled: m.held, "aria-label": `Select position ${m.position}` }),
-        h("div", {},
-          name(m.id || `position ${m.position}`, href(["queues", m.queue, "messages", m.position], { incarnation })),
-          messageBadges(m))),
+        !subscription &&
+          h("input", { type: "checkbox", disabled: m.held, "aria-label": `Select position ${m.position}` }),
+        h("div", {}, name(m.id || `position ${m.position}`, link(m)), messageBadges(m),
+          originOf(queue) && m.from !== originOf(queue) && h("div", {}, h("small", {}, name(m.from))))),
     },
     { title: originOf(queue) ? "Left" : "Arrived", cell: (m) => muted(moment(m.arrived) || "unknown") },
     {
@@ -71,35 +76,81 @@ function columnsOf(queue, incarnation) {
   ];
 }
 
-/** @param {string} queue */
-async function load(queue) {
-  const [selector, after] = [param("selector"), param("after")];
+/**
+ * @param {string} queue
+ * @param {string} [subscription]
+ */
+async function load(queue, subscription) {
+  const [after, isHistory] = [param("after"), Boolean(originOf(queue))];
+  const filter = { selector: param("selector"), since: zoned(param("since")), until: zoned(param("until")) };
   /** @type {[API.Previews, string]} */
   const [page, lacking] = await Promise.all([
-    get(["queues", queue, "previews"], { selector, after }), lacksForActions(queue)]);
-  let content = selectable(queue, page, lacking);
-  if (page.messages.length === 0 && page.next) {
-    content = empty("No match so far", "A request searches only a part of a long queue. Continue with Next.", "search");
-  } else if (page.messages.length === 0) {
-    content = selector ? empty("No message matches", "Change the selector.", "search")
-      : empty(after ? "No more messages" : `The ${originOf(queue) ? "history" : "queue"} is empty`);
+    get(["queues", queue, "previews"], { ...filter, after, subscription, "newest-first": String(isHistory) }),
+    lacksForActions(queue)]);
+  let content = subscription ? table("Messages", columnsOf(queue, page.incarnation, subscription), page.messages)
+    : selectable(queue, page, lacking);
+  if (page.messages.length === 0) {
+    const kind = subscription ? "subscription" : "queue";
+    content = nothing(page, isHistory ? "history" : kind, Object.values(filter).some(Boolean));
   }
-  return [content, h("footer", {}, terminal(command("msg browse", [queue], { selector })),
-    h("div", { class: "row pager" }, muted(count(page.messages.length, "message")),
-      button("Refresh", reload, { small: true }),
-      after && turn("First", withParams({ after: "" })),
-      page.next && turn("Next", withParams({ after: page.next }))))];
+  return [
+    page.hidden && padded(notice("warning", `You may not read some of these records. ${hiddenAdvice}`)),
+    content,
+    h("footer", {},
+      terminal(command("msg browse", [queue], { ...filter, id: subscription, "newest-first": isHistory })),
+      h("div", { class: "row pager" }, muted(count(page.messages.length, "message")),
+        button("Refresh", reload, { small: true }),
+        after && turn("First", withParams({ after: "" })),
+        page.next && turn("Next", withParams({ after: page.next })))),
+  ];
 }
 
-/** @param {string} queue */
-export function messageBrowser(queue) {
+/**
+ * Says why a page has no messages.
+ * @param {API.Previews} page
+ * @param {string} noun
+ * @param {boolean} filtered
+ */
+function nothing(page, noun, filtered) {
+  if (page.next) {
+    return empty("No match so far", `A request searches only a part of a long ${noun}. Continue with Next.`, "search");
+  }
+  if (page.hidden) return empty("Nothing that you may read", undefined, "lock");
+  if (filtered) return empty("No message matches", "Change the filter.", "search");
+  return empty(param("after") ? "No more messages" : `The ${noun} is empty`);
+}
+
+/**
+ * @param {string} queue or a history, or the topic of the subscription
+ * @param {string} [subscription] its ID
+ */
+export function messageBrowser(queue, subscription) {
   const filter = form({
-    inline: true, label: "Filter", submit: ({ selector }) => setParams({ selector, after: "" }),
-    fields: [{
-      name: "selector", label: "Selector", value: param("selector"), placeholder: "region = 'EU' AND amount > 100",
-    }],
+    inline: true, label: "Filter", submit: (values) => setParams({ ...values, after: "" }),
+    fields: [
+      ...originOf(queue) ? periodFields() : [],
+      { name: "selector", label: "Selector", value: param("selector"), placeholder: "region = 'EU' AND amount > 100" },
+    ],
   });
-  return h("section", { class: "card" },
-    padded(filter, h("small", {}, "Browsing never consumes a message or changes its delivery count.")),
-    region(() => load(queue), { polls: false }));
+  const about = originOf(queue) ? `The newest come first. A time without a zone is in ${localZone()}.`
+    : "Browsing never consumes a message or changes its delivery count.";
+  return h("section", { class: "card" }, padded(filter, h("small", {}, about)),
+    region(() => load(queue, subscription), { polls: false }));
+}
+
+/**
+ * The messages that one subscription has yet to consume.
+ * @param {string} topic
+ * @param {string} id
+ */
+export function backlogPage(topic, id) {
+  const top = async () => {
+    /** @type {{subscriptions: API.Subscription[]}} */
+    const { subscriptions: [s] } = await get(["subscriptions"], { where: [`topic=${topic}`, `id=${id}`] });
+    return heading(`Subscription ${s?.name || id}`, {
+      up: [["Queues and topics", href(["queues"])], [topic, href(["queues", topic, "subscriptions"])]],
+      about: s && `It belongs to ${s.user}, and has ${count(s.depth, "message")}.`,
+    });
+  };
+  return [region(top), messageBrowser(topic, id)];
 }

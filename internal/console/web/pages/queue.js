@@ -14,10 +14,11 @@ import { table } from "../ui/table.js";
 import { terminal } from "../ui/terminal.js";
 import { consumerList, subscriptionList } from "./consumers.js";
 import { messagePage } from "./message.js";
-import { messageBrowser } from "./messages.js";
+import { backlogPage, messageBrowser } from "./messages.js";
 import { policyButton, settingTexts } from "./policies.js";
 import { queueActions } from "./queue-actions.js";
 import { stateBadges } from "./queues.js";
+import { replayButton } from "./replay.js";
 import { routesPanel } from "./routes.js";
 
 /** @param {API.Queue} q */
@@ -32,8 +33,10 @@ function reach({ name: address, message_history: kept }) {
 /** @param {API.QueueHistory} kept */
 function historyFigures(kept) {
   const [day, time] = moment(kept.oldest).split(" ");
+  const gap = Date.parse(kept.complete_since) > (Date.parse(kept.oldest) || 0) &&
+    `complete only since ${moment(kept.complete_since)}`;
   return stats([
-    { label: "Reaches back to", value: time ?? "–", note: day },
+    { label: "Reaches back to", value: day || "–", note: [time, gap].filter(Boolean).join("; ") },
     { label: "Messages kept", value: number(kept.records), note: bytes(kept.bytes) },
     {
       label: "Kept for", value: duration(kept.retention_ms / 1000),
@@ -94,7 +97,8 @@ async function top(address, tab, below) {
   return [
     heading(address, {
       up: [["Queues and topics", href(["queues"])]], badges: stateBadges(q),
-      actions: tab !== "history" && queueActions(q, granted), // Purge and Delete would seem to mean the history
+      // Purge and Delete would seem to mean the history.
+      actions: tab === "history" ? replayButton(q, granted) : queueActions(q, granted),
     }),
     tabs(`Views of the ${q.kind}`, names.map((t) => [
       t ? t[0].toUpperCase() + t.slice(1) : "Summary", href(t ? ["queues", address, t] : ["queues", address]),
@@ -108,12 +112,13 @@ async function top(address, tab, below) {
 /**
  * @param {string} address
  * @param {string} [tab]
- * @param {string} [position] of a message
+ * @param {string} [item] a message's position, or a subscription's ID
  */
-export function queuePage(address, tab = "", position = "") {
-  if (tab === "messages" && position) return messagePage(address, position);
+export function queuePage(address, tab = "", item = "") {
+  if (tab === "messages" && item) return messagePage(address, item);
+  if (tab === "subscriptions" && item) return backlogPage(address, item);
   const view = new Map([
-    ["messages", messageBrowser], ["consumers", consumerList], ["subscriptions", subscriptionList],
+    ["messages", () => messageBrowser(address)], ["consumers", consumerList], ["subscriptions", subscriptionList],
     ["history", () => messageBrowser(historyOf(address))],
   ]).get(tab);
   const below = h("div", { class: "region" }, view ? view(address) : [

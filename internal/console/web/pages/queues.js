@@ -49,6 +49,9 @@ function askCreate() {
   });
 }
 
+/** Clients have temporary queues of their own, which would crowd the list. */
+const lasting = "temporary=false";
+
 export function queuesPage() {
   return [
     heading("Queues and topics", {
@@ -56,8 +59,10 @@ export function queuesPage() {
     }),
     list({
       label: "queues", path: ["queue-rates"], key: "queues", columns, sort: "name",
+      usual: ["Queues and topics", [lasting]],
       filters: {
-        Queues: ["kind=queue"], Topics: ["kind=topic"], "With messages": ["depth>0"], Paused: ["paused=true"],
+        Queues: [lasting, "kind=queue"], Topics: [lasting, "kind=topic"], "With messages": ["depth>0"],
+        Paused: ["paused=true"], Temporary: ["temporary=true"],
       },
       none: ["No queues yet", "Create one here. By default, a queue is also created when a client first uses it."],
     }),

@@ -21,7 +21,8 @@ function sendCommand(v) {
   const to = v.to || "QUEUE";
   const flags = {
     property: lines(v.properties).map((line) => line.replace(/\s*=\s*/, "=")), // the command keeps such spaces
-    id: v.id, "duplicate-id": v.duplicate, ttl: v.ttl, delay: v.delay,
+    id: v.id, "duplicate-id": v.duplicate, "correlation-id": v.correlation, "reply-to": v.reply, priority: v.priority,
+    ttl: v.ttl, delay: v.delay,
   };
   if (v.body) return command("msg send", [to, v.body], flags);
   return `${command("msg send", [to], { ...flags, text: true })} </dev/null`; // it refuses an empty argument
@@ -29,15 +30,18 @@ function sendCommand(v) {
 
 /** @param {import("../ui/form.js").Values} v */
 async function send(v) {
-  /** @type {API.TextMessage} */
+  if (!/^\d?$/.test(v.priority)) throw new Error("the priority must be 0 to 9");
+  const id = v.id || `ID:${crypto.randomUUID()}`;
+  /** @type {Partial<API.TextMessage>} */
   const text = {
-    body: v.body, id: v.id || `ID:${crypto.randomUUID()}`, duplicate_id: v.duplicate, ttl: v.ttl, delay: v.delay,
+    body: v.body, id, duplicate_id: v.duplicate, ttl: v.ttl, delay: v.delay,
+    correlation_id: v.correlation, reply_to: v.reply, priority: v.priority ? Number(v.priority) : undefined,
     properties: Object.fromEntries(lines(v.properties).map(property)),
   };
   /** @type {API.Done} */
   const done = await change("POST", ["queues", v.to, "messages"], { body: { text } });
   if (done.existed) return notice("warning", "The duplicate ID is known, so the message was not stored again.");
-  return notice("ok", "Sent as ", mono(text.id), ". ", h("a", { href: href(["queues", v.to]) }, `Open ${v.to}`));
+  return notice("ok", "Sent as ", mono(id), ". ", h("a", { href: href(["queues", v.to]) }, `Open ${v.to}`));
 }
 
 export function sendPage() {
@@ -55,6 +59,9 @@ export function sendPage() {
         },
         { name: "id", label: "Message ID", half: true, placeholder: "random" },
         { name: "duplicate", label: "Duplicate ID", half: true, placeholder: "none" },
+        { name: "correlation", label: "Correlation ID", half: true, placeholder: "none" },
+        { name: "reply", label: "Reply to", half: true, placeholder: "none" },
+        { name: "priority", label: "Priority, 0 to 9", half: true, placeholder: "4" },
         { name: "ttl", label: "Time to live", half: true, placeholder: "such as 1h" },
         { name: "delay", label: "Delay", half: true, placeholder: "such as 30s" },
       ],

@@ -5,7 +5,7 @@ import { command } from "../lib/command.js";
 import { h, patch } from "../lib/dom.js";
 import { number } from "../lib/format.js";
 import { region, setParams } from "../lib/live.js";
-import { param, withParams } from "../lib/route.js";
+import { href, param, withParams } from "../lib/route.js";
 import { coverage, drawChain } from "../ui/chain.js";
 import { form } from "../ui/form.js";
 import { card, empty, heading, notice, padded } from "../ui/parts.js";
@@ -48,6 +48,9 @@ async function load(progress, wanted) {
   return [
     chain.inconclusive && notice("warning", "Messages kept moving between queues, so some may be left out."),
     chain.truncated && notice("warning", "Some messages are left out. ", more),
+    chain.prepared?.map(({ queue, xid }) => notice("info", "A prepared transaction ",
+      xid && h("a", { href: href(["transactions", "prepared"], { id: xid }) }, xid),
+      ` has sent a message with this ID to ${queue}, where it arrives if that commits.`)),
     h("div", { class: "traced" },
       card("What happened",
         [drawChain(chain, { links: true }), h("footer", {}, terminal(command("trace", [id], flags)))]),

@@ -96,8 +96,9 @@ const heuristicColumns = [
 const lists = new Map([
   ["Open", () => list({
     label: "transactions", path: ["cluster", "transactions"], key: "transactions", columns: openColumns,
-    words: "tx open",
-    none: ["No open transactions", "Most transactions end within milliseconds, so only slow ones appear here."],
+    words: "tx open", usual: ["With work", ["empty=false"]], filters: { Empty: ["empty=true"] },
+    none: ["No open transactions with work",
+      "Most transactions end within milliseconds, so only slow ones appear here."],
   })],
   ["Prepared", () => list({
     label: "transactions", path: ["transactions"], key: "transactions", where: ["heuristic=false"], words: "tx ls",

@@ -2,6 +2,7 @@
 
 import { h } from "../lib/dom.js";
 import { count, moment, number, sentence } from "../lib/format.js";
+import { hiddenAdvice } from "../lib/history.js";
 import { href } from "../lib/route.js";
 import { icon } from "./icons.js";
 import { badge, empty, facts, mono, muted, name } from "./parts.js";
@@ -39,6 +40,7 @@ function circumstances(step) {
   const attempts = step.left ? step.attempts : step.message.count;
   const user = step.user !== "ANONYMOUS" && step.user;
   return [
+    step.due && ` until ${moment(step.due)}`,
     step.to && ` to ${step.to}`, (user || step.client) && ` by ${user || step.client}`,
     names.length > 0 && ` for ${firstFew(names, step.subscribers)}`,
     names.length === 0 && step.subscribers > 0 && ` for ${count(step.subscribers, "subscription")}`,
@@ -48,15 +50,17 @@ function circumstances(step) {
 }
 
 /**
- * Tells which queues the message has left before, or only why if the box above has told the rest.
+ * Tells which queues the message has left before. Of the queue in the box above, it tells only why.
  * @param {API.ChainStep} step
  */
-function pastOf({ via, message }) {
+function pastOf({ via, unseen, message }) {
   const deaths = message.deaths ?? [];
   /** @param {API.Death} d */
   const cause = (d) => (d.description ? `${d.reason} (${d.description.replace(/^oncemq:\w+: /, "")})` : d.reason);
-  if (via !== "moved") return deaths.map((d) => `Left ${d.from} at ${moment(d.time)}: ${cause(d)}`);
-  return deaths.slice(-1).filter((d) => !["moved", "expired"].includes(d.reason)).map((d) => `Cause: ${cause(d)}`);
+  const told = via === "moved" ? deaths.length - (unseen ?? 0) : 0;
+  const last = deaths[told - 1];
+  const untold = deaths.slice(told).map((d) => `Left ${d.from} at ${moment(d.time)}: ${cause(d)}`);
+  return last && !["moved", "expired"].includes(last.reason) ? [`Cause: ${cause(last)}`, ...untold] : untold;
 }
 
 /** @param {API.ChainStep} step */
@@ -76,11 +80,13 @@ function box(step, links) {
       h("header", { class: "spread" },
         h("div", { class: "row" }, h("strong", {}, name(idOf(m), links ? whole : undefined)),
           h("span", { class: "place" }, muted("in"), name(m.queue, links ? href(["queues", m.queue]) : undefined)),
-          step.match && step.match !== "message-id" && badge(`found by its ${step.match.replace("-id", " ID")}`)),
+          step.match && step.match !== "message-id" && badge(`found by its ${step.match.replace("-id", " ID")}`),
+          step.relation === "same" && badge("the same message")),
         h("time", { title: m.arrived && `Arrived ${moment(m.arrived)}` },
           step.left ? moment(step.left) : m.arrived && `since ${moment(m.arrived)}`)),
       h("div", { class: "spread" }, h("p", {}, h("strong", { class: "state" }, label), circumstances(step)),
         !step.sent && transactionID(step)),
+      step.prepared && h("p", {}, "A prepared transaction has received it, and is not decided yet"),
       step.replay && h("p", { class: "muted" }, `A copy from the replay ${step.replay}`),
       pastOf(step).map((text) => h("p", { class: "muted" }, text)),
       step.via !== "moved" && m.body && !m.body.includes("\ufffd") && mono(m.body.replace(/\s+…$/, ""))));
@@ -125,6 +131,9 @@ function tree([step, ...rest], links) {
  * @param {{links: boolean}} options links makes names lead to the console's pages
  */
 export function drawChain(chain, { links }) {
+  if (chain.steps.length === 0 && chain.prepared) {
+    return empty("No queue has it", "Only a prepared transaction has a message with this ID.", "transactions");
+  }
   if (chain.steps.length === 0 && (chain.inconclusive || chain.truncated)) {
     return empty("The search could not tell", "Try again.", "search");
   }
@@ -150,5 +159,6 @@ export function coverage(chain) {
     ["History is empty in", firstFew(chain.reach.filter((r) => !r.since).map((r) => r.queue))],
     ["History is off in", firstFew(chain.history_off)],
     ["You may not browse", firstFew(chain.not_searched.map((skipped) => skipped.queue))],
+    ["You may not read some records of", chain.hidden && [firstFew(chain.hidden), h("p", {}, muted(hiddenAdvice))]],
   ]);
 }

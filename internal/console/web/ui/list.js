@@ -24,6 +24,7 @@ import { terminal } from "./terminal.js";
  * @property {string[]} [where] conditions that always apply
  * @property {string[]} [implicit] conditions that the equivalent command applies by itself
  * @property {Record<string, string[]>} [filters] further conditions to choose from, by their label
+ * @property {[label: string, where: string[]]} [usual] applies until a filter is chosen; by default all items show
  * @property {string} [sort]
  * @property {() => Promise<unknown>} [prepare] loads what the columns need
  */
@@ -74,8 +75,8 @@ function missingNodes(nodes) {
 async function load(spec) {
   const page = Math.max(1, Math.trunc(Number(param("page"))) || 1);
   const sort = param("sort") || (spec.sort ?? "");
-  const filter = new Map(Object.entries(spec.filters ?? {})).get(param("show")) ?? [];
-  const where = [...spec.where ?? [], ...filter];
+  const filter = new Map(Object.entries(spec.filters ?? {})).get(param("show"));
+  const where = [...spec.where ?? [], ...filter ?? spec.usual?.[1] ?? []];
   const query = {
     where: [...where, ...spec.implicit ?? []], sort, search: param("search"),
     limit: pageSize, offset: (page - 1) * pageSize,
@@ -85,7 +86,7 @@ async function load(spec) {
   const rows = answer[spec.key] ?? [];
   if (rows.length === 0 && page > 1) setParams({ page: Math.ceil(answer.total / pageSize) }); // the list has shrunk
   if (rows.length === 0) {
-    const narrowed = query.search || filter.length > 0;
+    const narrowed = query.search || filter;
     return [missingNodes(answer.unreachable),
       narrowed ? empty(`No ${spec.label} match`, "Change the search or the filter.", "search") : empty(...spec.none)];
   }
@@ -103,7 +104,8 @@ async function load(spec) {
 export function list(spec) {
   const choices = spec.filters && ["", ...Object.keys(spec.filters)];
   const filters = choices && region(async () => tabs("Filter", choices.map((show) =>
-    [show || "All", withParams({ show, page: "" }), show === param("show")]), "segments"), { polls: false });
+    [show || (spec.usual?.[0] ?? "All"), withParams({ show, page: "" }), show === param("show")]), "segments"),
+  { polls: false });
   return h("section", { class: "card list" }, h("header", {}, searchBox(spec.label), filters),
     region(() => load(spec)));
 }

@@ -2,6 +2,7 @@
 
 import { get } from "../lib/api.js";
 import { h } from "../lib/dom.js";
+import { localZone } from "../lib/format.js";
 import { region } from "../lib/live.js";
 import { param, withParams } from "../lib/route.js";
 import { chart } from "./chart.js";
@@ -44,7 +45,8 @@ export function sampleCharts(path, charts) {
     })));
   };
   return [
-    h("div", { class: "section" }, h("h2", {}, "Activity"), region(choice, { polls: false })),
+    h("div", { class: "section" }, h("h2", {}, "Activity", h("small", {}, ` times in ${localZone()}`)),
+      region(choice, { polls: false })),
     region(load),
   ];
 }

@@ -2,7 +2,7 @@
 
 import { hasSession } from "../lib/api.js";
 import { h, patch } from "../lib/dom.js";
-import { clock } from "../lib/format.js";
+import { clock, offset } from "../lib/format.js";
 import { nodeName, overview, probe, suspendedRoutes } from "../lib/health.js";
 import { href } from "../lib/route.js";
 import { checkSession, lacks, me } from "../lib/session.js";
@@ -111,7 +111,8 @@ export class Shell {
     const o = this.#overview;
     if (this.#state === "silent") {
       return notice("critical", h("strong", {}, "This node does not answer. "),
-        `What you see is from ${clock(this.#lastAnswer)}. The console keeps trying; other nodes serve it too.`,
+        `What you see is from ${clock(this.#lastAnswer)}${offset(this.#lastAnswer)}. ` +
+        "The console keeps trying; other nodes serve it too.",
         this.#otherNodes());
     }
     if (!o) return this.#state === "not ready" && notice("critical", "This node is cut off from its cluster.", stale);

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { after, afterEach, describe } from "node:test";
 import { actionTests } from "./actions.js";
 import { demoTests } from "./demo.js";
+import { deskTests } from "./desk.js";
 import { failureTests } from "./failures.js";
 import { forwardingTests } from "./forwarding.js";
 import { browser, drawNothing, incidents, long, newPage } from "./harness.js";
@@ -19,8 +20,8 @@ describe("console", () => {
   afterEach(() => assert.deepEqual(incidents.splice(0), []));
   after(() => browser.close());
   const all = [
-    loginTests, pageTests, lookupTests, forwardingTests, twinTests, actionTests, drainTwinTests, failureTests,
-    demoTests,
+    loginTests, pageTests, lookupTests, deskTests, forwardingTests, twinTests, actionTests, drainTwinTests,
+    failureTests, demoTests,
   ];
   for (const tests of all) tests(page);
 });

@@ -51,7 +51,9 @@ export function drawNothing() {
 
 /** Opens a page with its own cookies and storage. */
 export async function newPage() {
-  const page = await browser.newPage({ viewport: { width: 1360, height: 860 }, reducedMotion: "reduce" });
+  const page = await browser.newPage({
+    viewport: { width: 1360, height: 860 }, reducedMotion: "reduce", timezoneId: "Europe/Berlin",
+  });
   page.setDefaultTimeout(patience);
   page.on("pageerror", (error) => incidents.push(String(error.stack)));
   page.on("dialog", (dialog) => incidents.push(`alert ${dialog.message()}`));
@@ -186,7 +188,7 @@ export async function fill(page, values) {
   for (const [name, value] of Object.entries(values)) {
     const field = page.locator(`[name="${name}"]`).last();
     if (typeof value === "boolean") await field.setChecked(value);
-    else await (["kind", "permission"].includes(name) ? field.selectOption(value) : field.fill(value));
+    else await (["kind", "permission", "work"].includes(name) ? field.selectOption(value) : field.fill(value));
   }
 }
 

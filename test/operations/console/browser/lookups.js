@@ -6,7 +6,7 @@ import { api, eventually, fill, fixture, long, open, press, see, views } from ".
 
 /** @import { Page } from "playwright-core" */
 
-const time = /\d{4}-\d\d-\d\d \d\d:\d\d:\d\d/.source;
+const time = /\d{4}-\d\d-\d\d \d\d:\d\d:\d\d[-+]\d\d:\d\d/.source;
 
 /** @param {Page} page */
 function detailTests(page) {

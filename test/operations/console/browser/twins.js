@@ -24,7 +24,7 @@ import { api, fill, fixture, long, longOnly, open, press, shell } from "./harnes
 const call = (method, path, body) => api(path, { method, body: JSON.stringify(body) });
 
 /** @type {(scene: string, name?: string) => Promise<void>} */
-async function client(scene, name = "") {
+export async function client(scene, name = "") {
   const response = await fetch(`${fixture.control}/client/${scene}?name=${name}`, { method: "PUT" });
   assert.ok(response.ok, await response.text());
 }
@@ -86,6 +86,8 @@ function messageTwins() {
     { ...dead, name: "retry all", button: ["Retry all"], result: /"abcd","",""/ },
     { ...dead, name: "purge dead letters", button: ["Purge"], result: /"","",""/ },
     { ...send, name: "send a long text", values: { ...extras, id: "x", body: "it's long\n".repeat(100) } },
+    { ...send, name: "send a request", values: { id: "x", correlation: "c-1", reply: "twin.to", priority: "4" },
+      result: /"correlation-id":"c-1".*"priority":"4","reply-to":"twin.to"/ },
     { ...send, name: "send an empty text", values: { id: "x" }, result: /"text"/ },
   ];
 }

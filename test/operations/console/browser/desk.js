@@ -1,0 +1,74 @@
+// What a support desk does: it looks into histories and backlogs, and replays.
+
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { api, checkAccessibility, fill, long, longOnly, open, press, see, shell } from "./harness.js";
+import { client } from "./twins.js";
+
+/** @import { Page } from "playwright-core" */
+
+/** @type {(path: string, body?: unknown) => Promise<any>} */
+const post = (path, body) => api(path, { method: "POST", body: JSON.stringify(body) });
+
+/** @param {Page} page */
+function browseTests(page) {
+  it("lists a history from its end, by times in the browser's zone", async () => {
+    await open(page, "queues/web.sales/history");
+    await see(page, "order-4712", "tbody tr:first-child");
+    await fill(page, { until: "yesterday 09:00" });
+    await press(page, "Filter");
+    await see(page, "No message matches");
+    await see(page, "--until 'yesterday 09:00 Europe/Berlin' --newest-first", ".terminal");
+  });
+
+  it("opens a subscription's backlog, and a message in it", longOnly, async () => {
+    await open(page, "queues/prices/subscriptions");
+    await page.click("tbody >> text=tills");
+    await see(page, "has 42 messages");
+    await checkAccessibility(page, "light");
+    await page.click("tbody >> text=order-48001");
+    await see(page, "Headers");
+    assert.equal(await page.locator("button:text-is('Remove')").count(), 0);
+  });
+
+  it("shows temporary queues only on request", longOnly, async () => {
+    await client("idle");
+    await open(page, "queues?show=Temporary");
+    await see(page, "temp-queue:", "tbody");
+    await open(page, "queues?search=temp-queue");
+    await see(page, "No queues match");
+    await client("leave");
+  });
+}
+
+/** @param {Page} page */
+function replayTests(page) {
+  it("replays only what its preview has counted, as the command that it shows", async () => {
+    const queue = "queues/web.returns";
+    const addRecord = async () => {
+      await post(`${queue}/messages`, { text: { body: "a pear" } });
+      await post(`${queue}/purge`);
+    };
+    await api(queue, { method: "PUT" });
+    await addRecord();
+    await open(page, `${queue}/history?since=1h+ago`);
+    await press(page, "Replay");
+    await fill(page, { reason: "purged", work: "new work", name: "fix-1" });
+    await page.click("dialog button:text-is('Preview')");
+    await see(page, "Replay 1 message to web.returns?", "dialog");
+    await see(page, "The copies get new IDs", "dialog");
+    if (long) await checkAccessibility(page, "light");
+    const line = await page.locator("dialog .terminal code").last().innerText();
+    await addRecord();
+    await page.locator("dialog .buttons button").last().click();
+    await page.locator("dialog").first().waitFor({ state: "detached" });
+    assert.match(await shell(line), /^0 messages were replayed to web.returns, after 1 in earlier runs/);
+    assert.equal((await api(queue)).depth, 1);
+    await api(queue, { method: "DELETE" });
+  });
+}
+
+/** @param {Page} page */
+export function deskTests(page) {
+  for (const tests of [browseTests, replayTests]) tests(page);
+}
