@@ -8,8 +8,8 @@ import (
 // This file refuses a command whose copies would take a node beyond its memory (entry_memory.go). Every node would be
 // killed at that entry, and again after each restart. A message's head is everything before its body.
 
-// deathBytes is roughly the size of the annotations that a dead letter gets.
-const deathBytes = 256
+// deathBytes stands for the annotations that a dead letter gets, besides its description and three names.
+const deathBytes = 384
 
 // footprint estimates the memory that one command needs while it is applied, in bytes.
 type footprint struct {
@@ -50,14 +50,15 @@ func (am *admission) checkCommitMemory(c *command.Commit, p *plan) *command.Refu
 	if !am.cluster.has(command.EntriesFitMemory) {
 		return nil
 	}
-	f := footprint{operations: int64(len(c.Settles)) * operationPeak}
+	var f footprint
 	for i := range c.Settles {
+		f.operations += settlementPeak
 		if s := &c.Settles[i]; s.Outcome == command.Rejected {
-			f.deadLetters += am.deadLetterPeak(am.clients.linkOf(p.conn, s), s.Ref)
-			if !f.fitsInto(&am.entry.memory) {
-				return refusal(command.CondLimit, "a node has memory for the dead letters of only %d of its %d "+
-					"settlements: use smaller transactions, or raise the setting memory", i, len(c.Settles))
-			}
+			f.deadLetters += am.deadLetterPeak(am.clients.linkOf(p.conn, s), s.Ref, s.Reason)
+		}
+		if !f.fitsInto(&am.entry.memory) {
+			return refusal(command.CondLimit, "with the dead letters, a node has memory for only %d of its %d "+
+				"settlements: use smaller transactions, or raise the setting memory", i, len(c.Settles))
 		}
 	}
 	var planned demands
@@ -99,14 +100,15 @@ func (am *admission) checkBranchMemory(b *branch, p *plan) *command.Refusal {
 }
 
 // deadLetterPeak returns the memory that rejecting a delivery takes, or 0 if l does not hold it.
-func (am *admission) deadLetterPeak(l *link, ref command.DeliveryRef) int64 {
+func (am *admission) deadLetterPeak(l *link, ref command.DeliveryRef, description string) int64 {
 	di := am.store.held(l, ref)
 	if di == 0 {
 		return 0
 	}
 	mi := am.store.deliveries.At(di).message
 	head, _ := am.store.headAndNote(mi)
-	return forwardPeak(l.sub.address, len(head), len(am.store.overlayOf(l.sub, mi))+deathBytes)
+	death := deathBytes + min(len(description), maxDescription) + 3*len(l.sub.address.name)
+	return forwardPeak(l.sub.address, len(head), len(am.store.overlayOf(l.sub, mi))+death)
 }
 
 // targetOrPlanned returns the address of a send, or a placeholder if the send will create it.
@@ -125,7 +127,7 @@ func (am *admission) multiplies(a *address) bool {
 // addSend adds a message that the client from sends to a. from may be nil.
 func (am *admission) addSend(f *footprint, a *address, s sent, from *clientKey) {
 	head := msgcodec.SplitHead(s.message)
-	f.operations += int64(operationPeak + sentTimes*len(s.message) + headTimes*head.Size)
+	f.operations += int64(sendPeak + sentTimes*len(s.message) + headTimes*head.Size)
 	if s.only != nil || !am.multiplies(a) {
 		return
 	}

@@ -9,10 +9,11 @@ import "math"
 // These estimate, in bytes, the peak memory of a node on the way from the log to the disk. They decide which sends are
 // refused, so changing one needs a new feature level.
 const (
-	operationPeak = 320 // of a transaction's send or settlement
-	copyPeak      = 288 // of a copy, besides its head
-	extraPeak     = 128 // of a copy's overlay, besides its bytes, or of its timer or payer
-	deliveryPeak  = 192 // of a delivery or skip marker in a topic
+	sendPeak       = 320  // of a transaction's send, besides its bytes
+	settlementPeak = 1024 // of a transaction's settlement, with its connection's record of the delivery
+	copyPeak       = 288  // of a copy, besides its head
+	extraPeak      = 128  // of a copy's overlay, besides its bytes, or of its timer or payer
+	deliveryPeak   = 192  // of a delivery or skip marker in a topic
 	// sentTimes is how often a sent message is in memory: in its connection, its node's proposal, and the joined command.
 	sentTimes = 3
 	// headTimes is how often a head is in memory unless it is shared: in the state, its changes, and the store's batch.

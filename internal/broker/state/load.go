@@ -183,23 +183,6 @@ func (m *loader) addressRecord(kind byte, k, v *varint.Reader) error {
 	return fmt.Errorf("%w: key kind %#x: written by a newer version", ErrState, kind)
 }
 
-func (m *loader) node(k, v *varint.Reader) {
-	n := &node{
-		persistence: persistence{stored: true}, id: command.NodeID(k.BigEndian64()), epoch: command.Epoch(v.Uint()),
-		last:  v.Uint(),
-		nonce: readID(v), level: uint32(v.Uint()),
-	}
-	for range min(v.Uint(), keptReports) {
-		n.reports = append(n.reports, report{v.Uint(), v.BigEndian64()})
-	}
-	n.disk, n.memory = command.Capacity(v.Byte()), v.Uint()
-	n.tight = v.Len() > 0 && v.Byte()&1 != 0
-	if v.Len() > 0 {
-		n.executed = v.Uint()
-	}
-	m.members.setNode(n.id, n)
-}
-
 func (m *loader) clock(v *varint.Reader) {
 	m.cluster.wall.now = v.Int()
 	m.cluster.uptime = v.Int()

@@ -7,6 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // An epoch is one period in which a node takes part in the cluster. It starts with a NodeUp command, and its ID is
@@ -137,6 +138,23 @@ func (mb *membership) flushNodes() {
 		}
 	}
 	d.nodes, d.parts = resetList(d.nodes), resetList(d.parts)
+}
+
+func (m *loader) node(k, v *varint.Reader) {
+	n := &node{
+		persistence: persistence{stored: true}, id: command.NodeID(k.BigEndian64()), epoch: command.Epoch(v.Uint()),
+		last:  v.Uint(),
+		nonce: readID(v), level: uint32(v.Uint()),
+	}
+	for range min(v.Uint(), keptReports) {
+		n.reports = append(n.reports, report{v.Uint(), v.BigEndian64()})
+	}
+	n.disk, n.memory = command.Capacity(v.Byte()), v.Uint()
+	n.tight = v.Len() > 0 && v.Byte()&1 != 0
+	if v.Len() > 0 {
+		n.executed = v.Uint()
+	}
+	m.members.setNode(n.id, n)
 }
 
 // startTimeline applies ClusterInit, which either gives a new cluster its identity or starts a later timeline.

@@ -261,6 +261,7 @@ func (tr *transactions) applyOperations(c *command.Commit, p *plan) {
 func (tr *transactions) rollBackSettles(
 	c *conn, settles []command.TxSettle, reason string, cause *command.CommitRefusal, first bool,
 ) {
+	tr.entry.memory.used += int64(len(settles)) * settlementPeak
 	for i := range settles {
 		s, mode := &settles[i], returnFailed
 		if s.ByCause {
