@@ -321,6 +321,9 @@ const (
 	// WokenLinksStayReady lets a delivery wake other links; before, one of them can lose its turn to a link without
 	// credit, except on a node that restarts.
 	WokenLinksStayReady Feature = Level7
+	// SortedGroupWrites writes an entry's groups in order of their keys; before, a restarted node can write them in
+	// another order, and so get another digest.
+	SortedGroupWrites Feature = Level7
 	// EntriesFitMemory counts the memory of the copies that an entry makes, and postpones or refuses what does not fit.
 	// Large headers and properties cost more steps.
 	EntriesFitMemory Feature = Level7

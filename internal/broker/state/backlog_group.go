@@ -1,6 +1,9 @@
 package state
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -303,6 +306,12 @@ type groupRef struct {
 }
 
 func (bl *backlog) flushGroups() {
+	if bl.cluster.has(command.SortedGroupWrites) {
+		// A group that is forgotten and assigned again keeps its place in the list only if the index still has it.
+		slices.SortFunc(bl.dirty.groups, func(a, b groupRef) int {
+			return cmp.Or(a.subscription.Compare(b.subscription), cmp.Compare(a.group.id, b.group.id))
+		})
+	}
 	for _, at := range bl.dirty.groups {
 		g := at.group
 		g.marked = false

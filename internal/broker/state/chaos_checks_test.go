@@ -1,6 +1,7 @@
 package state
 
 import (
+	"encoding/hex"
 	"slices"
 	"strings"
 
@@ -210,6 +211,7 @@ type knownFault struct{}
 func (c *chaos) stopAtKnownFault() {
 	m := c.m
 	if !m.cluster.has(command.EmptiedPurgesEnd) && slices.ContainsFunc(m.addresses.cleanups, m.hasEmptiedPurge) ||
+		!m.cluster.has(command.SortedGroupWrites) && slices.ContainsFunc(c.disk.log, c.reopensGroup) ||
 		!m.cluster.has(command.NoStaleReturns) && slices.ContainsFunc(m.links.bySlot, mayRescanFromStaleReturn) ||
 		!m.cluster.has(command.PurgedGapsCountOnce) && slices.ContainsFunc(m.addresses.subscriptions, discardsGaps) ||
 		!m.cluster.has(command.SharingCountsHeldGroups) && slices.ContainsFunc(m.links.bySlot, m.holdsUncountedGroup) {
@@ -224,6 +226,12 @@ func (m *Machine) hasEmptiedPurge(s *subscription) bool {
 // mayRescanFromStaleReturn reports whether l's scan position can depend on entries that a restarted node lacks.
 func mayRescanFromStaleReturn(l *link) bool {
 	return l != nil && l.filter != nil && l.sub.groups != nil && len(l.sub.staleReturns) > 0
+}
+
+// reopensGroup reports whether a change has deleted a group that the same entry has written again.
+func (c *chaos) reopensGroup(change string) bool {
+	key, err := hex.DecodeString(strings.TrimPrefix(change, "delete "))
+	return err == nil && key[2] == keys.Group && c.disk.kv[string(key)] != ""
 }
 
 func discardsGaps(s *subscription) bool {

@@ -356,3 +356,19 @@ func TestConsumerThatWaitsForAForgottenGroupGetsIt(t *testing.T) {
 	p.send("q", message("new", 2)) // it takes the last credit of link 2, and the place of the old group
 	b.wantDelivered(message("new", 2)+"/0", message("old", 1)+"/0")
 }
+
+func TestGroupThatClosesAndReopensInOneEntryGivesARestartedNodeTheSameDigest(t *testing.T) {
+	b := newBroker(t)
+	p := b.connect(1, "p")
+	p.receiver(1, "q", 2)
+	p.send("q", string(grouped("g", false, []byte("first"))), string(grouped("g", true, []byte("last"))))
+	held := b.refs()
+	p.attach(&command.LinkOpen{Link: 2, Address: "q", Filter: colours(t, 1)}, 5)
+	again, other := grouped("g", false, coloured("m", 1)), withPriority(grouped("h", false, coloured("m", 1)), 9)
+	p.send("q", string(again))
+
+	b.do(1, // the twin compares the digests
+		&command.Settle{Conn: p.id, Link: 1, Refs: held, Disposition: command.Disposition{Outcome: command.Accepted}},
+		&command.Send{Conn: p.id, Link: 99, Address: "q", Message: other})
+	b.wantDelivered(string(other)+"/0", string(again)+"/0")
+}

@@ -3,6 +3,7 @@ package state
 import (
 	"errors"
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -20,7 +21,6 @@ type pagingTwin struct {
 func (b *testBroker) restartPagingTwin() {
 	b.Helper()
 	d := b.disk.copy()
-	d.quiet = true
 	m, err := LoadPaged(testGroup, d.records(testGroup), Paging{d, 4 << 10})
 	if err != nil {
 		b.Fatal(err)
@@ -34,11 +34,15 @@ func (w *pagingTwin) follow(b *testBroker, apply func(*Machine, Changes) ([]comm
 ) {
 	b.Helper()
 	b.shareLimits(w.m)
+	w.disk.log, w.disk.quiet = nil, b.disk.quiet
 	effects, err := apply(w.m, w.disk)
 	if err != nil {
 		b.Fatalf("entry %d with paging: %v", b.index, err)
 	}
 	b.trim(w.m)
+	if !slices.Equal(w.disk.log, b.disk.log) {
+		b.Fatalf("entry %d: changes differ\nwith paging: %q\nwithout: %q", b.index, w.disk.log, b.disk.log)
+	}
 	show := func(m *Machine) []any {
 		return []any{m.Digest(), m.entry.steps, m.meter.memoryUsed(), m.Jobs(), m.Queues()}
 	}
