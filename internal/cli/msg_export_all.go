@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -93,6 +94,9 @@ func (x *fullExport) exportDefinitions() (err error) {
 	bridges := &definitions.File{Bridges: x.definitions.Bridges}
 	rest := *x.definitions
 	rest.Bridges = nil
+	if rest.Policies, err = x.setLimitsAside(); err != nil {
+		return err
+	}
 	err = errors.Join(save(&x.steps, "definitions.yaml", &rest), save(&x.afterBridges, "bridges.yaml", bridges))
 	for _, b := range x.from.Machine.Bridges(x.from.Machine.Clocks().Wall) {
 		if b.State == command.BridgePaused {
@@ -100,6 +104,32 @@ func (x *fullExport) exportDefinitions() (err error) {
 		}
 	}
 	return err
+}
+
+// setLimitsAside returns the policies without the settings that would refuse or drop imported messages. It writes the
+// whole of each such policy to limits.yaml. An import can exceed a limit that the old cluster kept: messages that were
+// in flight now wait, and each subscription gets its own copies.
+func (x *fullExport) setLimitsAside() (map[string]admin.Settings, error) {
+	lifted := map[string]admin.Settings{}
+	limits := &definitions.File{Policies: map[string]admin.Settings{}}
+	for pattern, settings := range x.definitions.Policies {
+		rest := maps.Clone(settings)
+		for _, name := range []string{"max-messages", "max-bytes", "when-full", "last-value-key"} {
+			delete(rest, name)
+		}
+		if len(rest) > 0 {
+			lifted[pattern] = rest
+		}
+		if len(rest) < len(settings) {
+			limits.Policies[pattern] = settings
+		}
+	}
+	if limits.Empty() {
+		return lifted, nil
+	}
+	x.reminders.addf(`printf '%%s\n' %s"$here/limits.yaml"`,
+		"to do: queue limits and last values are off; once the consumers have caught up, run: oncemq def apply ")
+	return lifted, x.create("limits.yaml", func(w io.Writer) error { return writeYAML(w, limits) })
 }
 
 // exportMessages writes one file, and adds the command that imports it into target. what names the messages' place.

@@ -2,8 +2,8 @@
 # Loads this directory into a new cluster: that of $ONCEMQ_CONTEXT, or else of the selected context.
 # The arguments go to each "oncemq msg import".
 #
-# Run it once. If an import stops, finish it as its output says. Then delete the lines from "require_empty" at the
-# start of the steps up to that import, and run the rest.
+# Run it once. If an import stops, finish it as its output says; any other step can be repeated. Then delete the
+# lines from "require_empty" at the start of the steps up to that step, and run the rest.
 set -eu
 
 require_empty() {

@@ -67,8 +67,12 @@ func limitRefusal(err error) string {
 		return ""
 	}
 	// The reason is a stored constant, which the broker sends at the start of its description.
-	_, why, _ := strings.Cut(tx.Err.Error(), command.ReasonLimit+": ")
-	return why
+	for _, reason := range []string{command.ReasonLimit, command.ReasonTooLarge} {
+		if _, why, found := strings.Cut(tx.Err.Error(), reason+": "); found {
+			return why
+		}
+	}
+	return ""
 }
 
 // destination sends transactions to one queue.

@@ -68,6 +68,7 @@ oncemq grant set shop '#=send,consume,create'
 for queue in junk copies bridged; do oncemq queue create $queue; done
 oncemq queue pause junk
 oncemq topic create prices.eu
+oncemq policy set prices.eu max-messages=25
 oncemq route add copy --from orders --to copies --copy
 oncemq bridge add feed --from prices.eu --to bridged
 oncemq bridge pause feed
@@ -98,6 +99,8 @@ func TestEveryConfirmedMessageComesBackAfterABug(t *testing.T) {
 		` + steps[2].Code + "{\n" + steps[3].Code + `} > import.txt
 		"$TEST_BINARY" subscribe-wildcard
 		sed -n 's/^  then run: //p' import.txt | sh -e
+		grep 'oncemq def apply rescued/limits.yaml' import.txt
+		grep 'max-messages: 25' rescued/limits.yaml
 		says 'has messages already.*exit 1' sh rescued/import.sh
 		says '"paused":true' oncemq queue info junk -o json
 		`
