@@ -29,7 +29,7 @@ type Inspection struct {
 	StartUnknown string `json:"start_unknown,omitempty"`
 	// DataInMemory reports that the data directory is on tmpfs or ramfs.
 	DataInMemory bool `json:"data_in_memory,omitempty"`
-	// CAs has the CA that expires next, for each setting and each bridge that names trusted CAs.
+	// CAs has the CA for clients that expires next, and the last to expire of each other setting and of each bridge.
 	CAs []TrustedCA `json:"cas,omitempty"`
 }
 

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -107,23 +108,24 @@ func checkNewPorts(next, running *config.Serve) (results []error) {
 // trustedCAs returns the value of admin.Inspection.CAs.
 func (n *Node) trustedCAs(ctx context.Context) (all []admin.TrustedCA, err error) {
 	now := time.Now()
-	add := func(use string, cas certs.CAs) {
-		if ca := cas.NextToExpire(now); ca != nil {
+	add := func(use string, ca *x509.Certificate) {
+		if ca != nil {
 			all = append(all, admin.TrustedCA{For: use, Subject: certs.Subject(ca), Expires: ca.NotAfter.UTC()})
 		}
 	}
 	p := n.opts.process
 	if p.tls != nil {
-		add("tls-client-ca", p.tls.ClientCAs())
+		add("tls-client-ca", p.tls.ClientCAs().NextToExpire(now))
 	}
-	add("ldap-ca", p.logins.Load().LDAPCAs)
-	add("oidc-ca", p.logins.Load().OIDCCAs)
+	// A server needs only one CA of a bundle, and some CA of a system's bundle is always about to expire.
+	add("ldap-ca", p.logins.Load().LDAPCAs.LastToExpire())
+	add("oidc-ca", p.logins.Load().OIDCCAs.LastToExpire())
 	bridges, err := admin.Ask(ctx, n.replica.ReadStale, func(v *state.View) []state.BridgeInfo {
 		return v.Bridges(now.UnixMilli())
 	})
 	for i := range bridges {
 		if b := &bridges[i]; b.State.Active() {
-			add("bridge "+b.Name, certs.ParseCAs([]byte(b.CA)))
+			add("bridge "+b.Name, certs.ParseCAs([]byte(b.CA)).LastToExpire())
 		}
 	}
 	return all, err

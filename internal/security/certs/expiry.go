@@ -40,6 +40,14 @@ func (cas CAs) NextToExpire(now time.Time) (next *x509.Certificate) {
 	return next
 }
 
+// LastToExpire returns the CA that expires last, or nil if there are no CAs.
+func (cas CAs) LastToExpire() *x509.Certificate {
+	if len(cas) == 0 {
+		return nil
+	}
+	return slices.MaxFunc(cas, byExpiry)
+}
+
 func byExpiry(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }
 
 // chainExpiry returns when a certificate expires, or one of the CAs above it if that is sooner. It looks for those in
