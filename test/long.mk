@@ -45,6 +45,7 @@ REST         = $(filter-out $(OWN_TARGETS) $(ALL_STEPS:long/%=%),$(TEST_PACKAGES
 steps-of = $(or $(STEPS_$(1)),$(error there is no part "$(1)"; the parts are: $(ALL_PARTS)))
 
 long: ## Start here: run every test in its long form, and every mutant; needs root; NIGHTLY=1 raises the counts
+	@: $(foreach part,$(PARTS),$(call steps-of,$(part))) # a wrong name must not cost the last run's progress
 	@rm -rf $(CACHE)/long
 	@$(MAKE) --no-print-directory long-continue
 
