@@ -41,7 +41,7 @@ final class Coordinator {
     private final Set<Prefetch> consumers = new LinkedHashSet<>(); // those in the open transaction
     private Wire wire;
     private volatile JmsTransactionInfo open; // null if none is declared
-    private ReservedSender names;
+    private DirectSender names;
 
     Coordinator(LayerProvider provider, JmsSessionId session) {
         this.provider = provider;
@@ -116,7 +116,7 @@ final class Coordinator {
     /** Sends the transaction's name, and returns once it is written, so that the commit cannot overtake it. */
     void name(String name) throws ProviderException, JMSException {
         if (names == null || !names.isOpenOn(wire)) {
-            ReservedSender sender = new ReservedSender(wire, session, "$oncemq.tx", true);
+            DirectSender sender = new DirectSender(wire, session, "$oncemq.tx", true);
             wire.call(sender::open);
             names = sender;
         }

@@ -218,6 +218,7 @@ final class LayerProvider extends ProviderWrapper<Provider> {
         if (consumer != null) {
             consumer.counts.arrived(envelope);
         }
+        Arrival.note(envelope, (AmqpConnection) info.getId().getProviderHint());
         listener.onInboundMessage(envelope);
     }
 

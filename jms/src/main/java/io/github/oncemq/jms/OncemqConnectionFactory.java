@@ -182,7 +182,20 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
     }
 
     private JmsConnection open(Connections.Kind kind, String username, String password) throws JMSException {
-        JmsConnectionInfo info = infoFor(username, password);
+        return open(kind, infoFor(username, password), username, password).info.getConnection();
+    }
+
+    /** Opens a connection with a client ID of its own, for a relay. It logs in when it is started. */
+    LayerProvider openOwn() throws JMSException {
+        JmsConnectionInfo info = ownInfoFor(getUsername(), getPassword());
+        info.setAwaitClientID(true);
+        LayerProvider provider = open(Connections.Unified::new, info, getUsername(), getPassword());
+        info.getConnection().setExceptionListener(null); // the relay replaces a failed connection itself
+        return provider;
+    }
+
+    private LayerProvider open(Connections.Kind kind, JmsConnectionInfo info, String username, String password)
+            throws JMSException {
         LayerProvider provider;
         OwnAddresses addresses;
         try {
@@ -207,7 +220,14 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
         if (usesAccessTokens(info)) {
             accessTokens.keepRenewed(connection, provider);
         }
-        return connection;
+        return provider;
+    }
+
+    private JmsConnectionInfo ownInfoFor(String username, String password) throws JMSException {
+        JmsConnectionInfo info = infoFor(username, password);
+        info.setClientId("oncemq-jms:" + UUID.randomUUID(), false); // the application's may be in use
+        info.setTracer(JmsNoOpTracer.INSTANCE); // closing the connection would close the application's tracer
+        return info;
     }
 
     private JmsConnectionInfo infoFor(String username, String password) throws JMSException {
@@ -232,12 +252,10 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
 
     /** Prepares a connection to one node with this factory's settings. Each step of connecting may take timeout ms. */
     LayerProvider providerFor(URI node, long timeout, String username, String password) throws JMSException {
-        JmsConnectionInfo info = infoFor(username, password);
-        info.setClientId("oncemq-jms:" + UUID.randomUUID(), false); // the application's may be in use
+        JmsConnectionInfo info = ownInfoFor(username, password);
         info.setAwaitClientID(false);
         info.setConnectTimeout(timeout);
         info.setCloseTimeout(Math.min(timeout, 500));
-        info.setTracer(JmsNoOpTracer.INSTANCE); // closing the connection would close the application's tracer
         OpenProperties.announce(info, node, clientName);
         try {
             Provider provider = transportFor(info,

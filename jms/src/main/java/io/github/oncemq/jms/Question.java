@@ -47,7 +47,7 @@ final class Question {
 
     /** Sends a request with one property, and returns the reply. */
     Message ask(String property, Object value) throws ProviderException, JMSException {
-        ReservedSender sender = new ReservedSender(wire, session.getId(), ADDRESS, false);
+        DirectSender sender = new DirectSender(wire, session.getId(), ADDRESS, false);
         JmsConsumerInfo consumer = new JmsConsumerInfo(new JmsConsumerId(session.getId(), 1), new Reader());
         consumer.setDestination(replyTo);
         consumer.setAcknowledgementMode(Session.AUTO_ACKNOWLEDGE);
@@ -74,7 +74,7 @@ final class Question {
 
     /** Gives a token back. That has no reply, and an older broker rejects it for lack of a reply-to. */
     void closeToken(Token token) throws ProviderException, JMSException {
-        ReservedSender sender = new ReservedSender(wire, session.getId(), ADDRESS, false);
+        DirectSender sender = new DirectSender(wire, session.getId(), ADDRESS, false);
         try {
             call(result -> wire.provider.create(session, result));
             call(sender::open);

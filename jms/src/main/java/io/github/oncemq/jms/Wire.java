@@ -109,7 +109,8 @@ final class Wire {
         }));
     }
 
-    private Request start(Operation operation, ProviderSynchronization callback) {
+    /** Starts a request on the calling thread. The callback may be null. */
+    Request start(Operation operation, ProviderSynchronization callback) {
         Request request = new Request(callback);
         pending.add(request);
         try {
@@ -125,7 +126,8 @@ final class Wire {
         return request;
     }
 
-    private final class Request implements AsyncResult {
+    /** A request whose result can be awaited. */
+    final class Request implements AsyncResult {
         final CompletableFuture<Void> result = new CompletableFuture<>();
         private final ProviderSynchronization callback;
 

@@ -1,0 +1,118 @@
+package io.github.oncemq.jms;
+
+import java.sql.SQLException;
+import java.util.Collections;
+import java.util.IdentityHashMap;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.ThreadLocalRandom;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Repeats a database transaction that fails through no fault of the message. Every JMS rollback counts towards the
+ * redelivery limit, so without this an outage of the database would turn good messages into dead letters.
+ */
+public final class DatabaseRetry {
+    /** A whole database transaction, from taking a connection to the commit or rollback. */
+    @FunctionalInterface
+    public interface Transaction<E extends Exception> {
+        /** Runs the transaction once. */
+        void run() throws E;
+    }
+
+    private static final Logger LOG = LoggerFactory.getLogger(DatabaseRetry.class);
+    private static final long FIRST_PAUSE_MILLIS = 10;
+    private static final long MAX_PAUSE_MILLIS = 1000;
+
+    /** SQLSTATEs, and classes of them. All our languages agree on these; see testdata/sql-errors.json. */
+    private static final List<String> TRANSIENT_STATES = List.of(
+            "08", "28", // connection, login
+            "25006", "25P03", "25P04", // read-only; time-outs of the transaction
+            "26000", "42P05", // behind a pooler, a prepared statement is missing or belongs to another client
+            "3D", "3F", "42P01", "42703", "42S02", "42S22", // missing database, schema, table or column
+            "40000", "40001", "40003", "40P01", // serialization failure, deadlock
+            "42501", // permission
+            "53", "55", "HY001", // disk, memory, connections, locks
+            "57", "58", "70100", "72", // shutdown, cancelled statement, I/O, snapshot too old
+            "XX001", "XX002"); // corruption
+
+    /** The errors for which MySQL and MariaDB have only a general SQLSTATE. */
+    private static final Set<Integer> TRANSIENT_NUMBERS = Set.of(
+            1020, 1205, 1206, 1412, 1615, // changed row, lock time-out, full lock table, changed table
+            1036, 1290, 1836, // read-only
+            3, 1021, 1024, 1026, 1030, 1114, 1180, 1598, 1712, 1932, // disk and storage engine
+            1041, 1135, 1203, 1226, 1461, 1637, // resources
+            1044, 1049, 1142, 1143, 1227, 1370, // permission, missing database
+            3024, 3100, 3101, 3572, 4031); // statement time-out, group replication, NOWAIT, idle connection
+
+    /** It has the state of a lost connection, but the same statement always fails. */
+    private static final int PACKET_TOO_LARGE = 1153;
+
+    private DatabaseRetry() {}
+
+    /**
+     * Runs a transaction until it succeeds, or fails with an error that is not {@linkplain #isTransient transient}. It
+     * logs each other failure, and pauses for up to 10 ms at first and up to 1 s later.
+     *
+     * <p>Call it outside any database transaction. A commit whose answer was lost is repeated too, so the transaction
+     * must recognize its own work, as by an {@link Inbox}.
+     *
+     * @throws E the last error. It is transient only if the thread was interrupted, and that status stays set.
+     */
+    public static <E extends Exception> void run(Transaction<E> transaction) throws E {
+        for (long limit = FIRST_PAUSE_MILLIS; true; limit = Math.min(2 * limit, MAX_PAUSE_MILLIS)) {
+            try {
+                transaction.run();
+                return;
+            } catch (Exception e) {
+                if (!isTransient(e) || !pause(limit)) {
+                    throw e;
+                }
+                LOG.warn("Trying the database again after {}", String.valueOf(sqlCause(e)));
+            }
+        }
+    }
+
+    private static boolean pause(long limitMillis) {
+        try {
+            // The jitter separates the parties to a deadlock.
+            Thread.sleep(ThreadLocalRandom.current().nextLong(limitMillis / 2, limitMillis));
+            return true;
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            return false;
+        }
+    }
+
+    /**
+     * Reports whether an error is caused by an SQLException that is no message's fault: a conflict, a time-out, a lost
+     * connection, a read-only or full database, or a missing permission, table or column. That includes an SQLException
+     * without an SQLSTATE, because connection pools report their errors so.
+     */
+    public static boolean isTransient(Throwable error) {
+        SQLException cause = sqlCause(error);
+        if (cause == null || cause.getErrorCode() == PACKET_TOO_LARGE) {
+            return false;
+        }
+        String state = cause.getSQLState();
+        if ("S1009".equals(state)) { // MySQL's driver refuses a write itself, with its state for any wrong argument
+            return String.valueOf(cause.getMessage()).contains("Connection is read-only");
+        }
+        return state == null
+                || TRANSIENT_NUMBERS.contains(cause.getErrorCode())
+                || TRANSIENT_STATES.stream().anyMatch(state::startsWith);
+    }
+
+    /** Returns the first SQLException that has a state, or else the last, or else null. */
+    private static SQLException sqlCause(Throwable error) {
+        Set<Throwable> seen = Collections.newSetFromMap(new IdentityHashMap<>());
+        SQLException found = null;
+        for (Throwable cause = error; cause != null && seen.add(cause); cause = cause.getCause()) {
+            if (cause instanceof SQLException && (found == null || found.getSQLState() == null)) {
+                found = (SQLException) cause;
+            }
+        }
+        return found;
+    }
+}

@@ -1,0 +1,110 @@
+package io.github.oncemq.jms;
+
+import jakarta.jms.JMSException;
+import jakarta.jms.JMSRuntimeException;
+import jakarta.jms.Message;
+import jakarta.jms.MessageFormatRuntimeException;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.time.Instant;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import javax.sql.DataSource;
+
+/**
+ * Stores each message's ID in the same database transaction as the message's work, and so detects a repeat. It works
+ * with PostgreSQL, MySQL and MariaDB, and shares its table with our other languages. Safe for use by several threads.
+ *
+ * <p>With {@link OncemqConnectionFactory}, two messages are the same if they have the same ID, were sent to the same
+ * address, and were first stored in the same queue or subscription. With any other factory, only IDs are compared. The
+ * ID is the string property {@code _AMQ_DUPL_ID}, or else the message ID.
+ */
+public final class Inbox {
+    private static final String CREATE = "CREATE TABLE IF NOT EXISTS {table} (consumer {key} NOT NULL, "
+            + "id {key} NOT NULL, handled_at BIGINT NOT NULL, PRIMARY KEY (consumer, id)";
+    private static final Map<Dialect, List<String>> DDL = Map.of(
+            Dialect.POSTGRESQL,
+            List.of(CREATE + ")", "CREATE INDEX IF NOT EXISTS {index}_age ON {table} (consumer, handled_at)"),
+            Dialect.MYSQL,
+            List.of(CREATE + ", INDEX {index}_age (consumer, handled_at)) ENGINE=InnoDB"));
+
+    private static final String OLD = " FROM {table} WHERE consumer = ? AND handled_at < ? "
+            + "ORDER BY handled_at LIMIT 1000";
+    private static final Map<Dialect, String> DELETE_OLD = Map.of(
+            Dialect.POSTGRESQL, "DELETE FROM {table} WHERE (consumer, id) IN (SELECT consumer, id" + OLD + ")",
+            Dialect.MYSQL, "DELETE" + OLD);
+
+    private final String consumer;
+    private final String tableName;
+
+    /**
+     * Creates an inbox on the table oncemq_inbox. The consumer is a namespace for IDs. All workers of a queue or
+     * subscription must use the same one.
+     */
+    public Inbox(String consumer) {
+        this(consumer, "oncemq_inbox");
+    }
+
+    /** Creates an inbox on another table: up to 50 lower-case letters, digits and _, optionally after a schema. */
+    public Inbox(String consumer, String table) {
+        this.consumer = Objects.requireNonNull(consumer, "consumer");
+        tableName = Table.checkName(table);
+    }
+
+    /** Creates the table if it is missing. Otherwise it needs no permission to create tables, and blocks no worker. */
+    public void createTable(DataSource database) throws SQLException {
+        Table.inTransaction(database, tableName, table -> table.create("", DDL.get(table.dialect)));
+    }
+
+    /** Returns the statements that create the table on "postgresql", "mysql" or "mariadb", without semicolons. */
+    public List<String> ddl(String database) {
+        Dialect dialect = Dialect.of(database);
+        return dialect.expand(DDL.get(dialect), tableName);
+    }
+
+    /**
+     * Stores a received message's ID in the connection's transaction, and reports whether the message is new. Do its
+     * work only then, in the same transaction, and acknowledge it after the commit. Roll back after any exception. If
+     * another open transaction has recorded the same ID, this call waits for it.
+     *
+     * @throws MessageFormatRuntimeException if the message has no ID, or the inbox cannot tell whether it is a repeat.
+     *     Let such a message fail, so that it becomes a dead letter.
+     * @throws IllegalStateException if the connection is in auto-commit mode
+     */
+    public boolean record(Connection connection, Message message) throws SQLException {
+        Identity identity;
+        try {
+            identity = Identity.of(message);
+        } catch (JMSException e) {
+            throw new JMSRuntimeException("reading the message's ID: " + e.getMessage(), e.getErrorCode(), e);
+        }
+        if (identity.id.isEmpty()) {
+            throw new MessageFormatRuntimeException("the message has no ID of its own by which to detect a repeat: "
+                    + "its sender must set a message ID, or the string property " + Identity.DUPLICATE_ID);
+        }
+        return new InboxEntry(new Table(connection, tableName), consumer, identity).claim();
+    }
+
+    /**
+     * Deletes the consumer's IDs that were handled before that time, 1,000 in each transaction, and returns their
+     * number. A message with a deleted ID would be handled again, so keep IDs for longer than any message can wait in a
+     * queue or a dead-letter queue.
+     */
+    public long clean(DataSource database, Instant before) throws SQLException {
+        long forgotten = deleteOld(database, InboxEntry.key(consumer), before);
+        deleteOld(database, InboxEntry.placesOf(consumer), before); // last, because an ID without places looks old
+        return forgotten;
+    }
+
+    private long deleteOld(DataSource database, String owner, Instant before) throws SQLException {
+        long total = 0;
+        int deleted;
+        do {
+            deleted = Table.inTransaction(database, tableName,
+                    table -> table.execute(DELETE_OLD.get(table.dialect), owner, before.toEpochMilli()));
+            total += deleted;
+        } while (deleted > 0);
+        return total;
+    }
+}

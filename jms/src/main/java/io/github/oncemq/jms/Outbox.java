@@ -1,0 +1,123 @@
+package io.github.oncemq.jms;
+
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.util.List;
+import java.util.Objects;
+import java.util.UUID;
+import javax.sql.DataSource;
+
+/**
+ * Stores messages in the same database transaction as the change that they describe, until a relay sends them. It works
+ * with PostgreSQL, MySQL and MariaDB, and shares its table with our other languages. Safe for use by several threads.
+ */
+public final class Outbox {
+    private static final List<String> POSTGRES_TABLE = List.of(
+            "CREATE TABLE IF NOT EXISTS {table} (seq BIGINT GENERATED ALWAYS AS IDENTITY PRIMARY KEY, "
+                    + "order_key BIGINT NOT NULL, message BYTEA NOT NULL)",
+            "ALTER TABLE {table} ADD added_at BIGINT NOT NULL DEFAULT {now}, ADD blocked_address {key} NOT NULL "
+                    + "DEFAULT '', ADD blocked_reason {key} NOT NULL DEFAULT '', ADD blocked_group BIGINT",
+            "CREATE INDEX {base}_blocked ON {table} (blocked_address, seq)",
+            "CREATE INDEX {base}_groups ON {table} (blocked_group, seq) WHERE blocked_group IS NOT NULL");
+    private static final String MYSQL_TABLE = "CREATE TABLE IF NOT EXISTS {table} ("
+            + "seq BIGINT AUTO_INCREMENT PRIMARY KEY, order_key BIGINT NOT NULL, message LONGBLOB NOT NULL, "
+            + "added_at BIGINT NOT NULL DEFAULT {now}, blocked_address {key} NOT NULL DEFAULT '', "
+            + "blocked_reason {key} NOT NULL DEFAULT '', blocked_group BIGINT, "
+            + "INDEX {base}_blocked (blocked_address, seq), INDEX {base}_groups (blocked_group, seq)) ENGINE=InnoDB";
+    /** It gets all its rows at once: transactions that wait for a row whose insert is rolled back would deadlock. */
+    private static final String MYSQL_LOCKS = "CREATE TABLE IF NOT EXISTS {table}_locks (slot INT PRIMARY KEY) "
+            + "ENGINE=InnoDB WITH RECURSIVE bytes (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM bytes WHERE n < 255) "
+            + "SELECT -1 AS slot UNION ALL SELECT a.n * 256 + b.n FROM bytes AS a, bytes AS b ORDER BY slot";
+
+    private static final int MAX_MESSAGE_BYTES = 64 << 20;
+    private static final int SMALL_MESSAGE_BYTES = 4 << 10; // assumed to fit into a packet of MySQL
+    private static final int STATEMENT_BYTES = 1 << 10; // the rest of such a packet
+
+    private final String tableName;
+
+    /** Creates an outbox on the table oncemq_outbox. */
+    public Outbox() {
+        this("oncemq_outbox");
+    }
+
+    /** Creates an outbox on another table: up to 50 lower-case letters, digits and _, optionally after a schema. */
+    public Outbox(String table) {
+        tableName = Table.checkName(table);
+    }
+
+    /**
+     * Creates the table if it is missing. Otherwise it needs no permission to create tables, and blocks no writer. On
+     * MySQL and MariaDB there is a second table, with the suffix _locks and 65,537 rows.
+     */
+    public void createTable(DataSource database) throws SQLException {
+        Table.inTransaction(database, tableName, table -> {
+            if (table.isPostgres()) {
+                return table.create("", POSTGRES_TABLE);
+            }
+            table.create("", List.of(MYSQL_TABLE));
+            return table.create("_locks", List.of(MYSQL_LOCKS));
+        });
+    }
+
+    /** Returns the statements that create the table on "postgresql", "mysql" or "mariadb", without semicolons. */
+    public List<String> ddl(String database) {
+        Dialect dialect = Dialect.of(database);
+        return dialect.expand(dialect == Dialect.MYSQL ? List.of(MYSQL_TABLE, MYSQL_LOCKS) : POSTGRES_TABLE, tableName);
+    }
+
+    /**
+     * Arranges for a message to be sent if the connection's transaction commits, and returns its duplicate ID. It needs
+     * no broker, and neither changes nor keeps the message. Roll back after any exception.
+     *
+     * <p>Messages with the same address and group arrive in commit order. This call locks that pair until the
+     * transaction ends, so it can block or deadlock. Messages without a group have no guaranteed order.
+     *
+     * @throws IllegalArgumentException if the message has more than 64 MiB, or on MySQL and MariaDB does not fit into
+     *     half of max_allowed_packet
+     * @throws IllegalStateException if the connection is in auto-commit mode
+     */
+    public String add(Connection connection, OutboxMessage message) throws SQLException {
+        Table table = new Table(connection, tableName);
+        String id = Identity.either(message.duplicateId, UUID.randomUUID().toString());
+        byte[] encoded = message.encode(id);
+        checkSize(table, encoded.length);
+        long order = OutboxLocks.keyOf(message.address + "\0" + Identity.either(message.group, id));
+        if (!message.group.isEmpty()) {
+            OutboxLocks.lockGroup(table, order); // before the insert assigns seq
+        }
+        table.execute("INSERT INTO {table} (order_key, message) VALUES (?, ?)", order, encoded);
+        return id;
+    }
+
+    private static void checkSize(Table table, int size) throws SQLException {
+        if (size > MAX_MESSAGE_BYTES) {
+            throw new IllegalArgumentException(
+                    "the message is " + size + " bytes; the broker's limit is " + MAX_MESSAGE_BYTES);
+        }
+        // A driver's escapes can double the size. The server would close the connection, which looks like an outage.
+        long packet = 2L * size + STATEMENT_BYTES;
+        if (!table.isPostgres() && size > SMALL_MESSAGE_BYTES && packet > table.number("SELECT @@max_allowed_packet")) {
+            throw new IllegalArgumentException("the message is " + size
+                    + " bytes: raise the server's max_allowed_packet to at least " + (packet + STATEMENT_BYTES));
+        }
+    }
+
+    /**
+     * Starts a thread that sends the table's messages until you close the relay. It returns at once, even if the
+     * database or the broker is down. Several relays may run, in any language, and take turns.
+     *
+     * @param database a pool, from which the relay borrows one connection at a time
+     * @param broker the factory for the relay's own connection, which does not use the factory's client ID
+     */
+    public OutboxRelay startRelay(DataSource database, OncemqConnectionFactory broker) {
+        OutboxRelay relay = new OutboxRelay(
+                Objects.requireNonNull(database, "database"), tableName, Objects.requireNonNull(broker, "broker"));
+        relay.start();
+        return relay;
+    }
+
+    /** Reports on the table, from any process. It reads every row, so call it at the pace of a metrics scrape. */
+    public OutboxStatus status(DataSource database) throws SQLException {
+        return Table.inTransaction(database, tableName, OutboxStatus::read);
+    }
+}

@@ -1,0 +1,71 @@
+package io.github.oncemq.jms;
+
+import java.nio.charset.StandardCharsets;
+import java.sql.SQLException;
+
+/** The locks that the writers and relays of all languages share. Each lasts until the transaction ends. */
+final class OutboxLocks {
+    // These keys are locked like groups, whose keys are never negative.
+    private static final long RELAY = -1;
+    private static final long ALL_GROUPS = -2; // shared with each group's lock, or exclusive
+    private static final long ESCALATION = -3; // held by the one transaction that may wait for ALL_GROUPS
+
+    /** From this many locks on, a transaction locks all groups, because PostgreSQL's lock table is small. */
+    private static final int ESCALATE_AT = 500;
+    private static final int SLOTS = 1 << 16;
+    private static final String LOCK_SLOT = "INSERT INTO {table}_locks VALUES (?) ON DUPLICATE KEY UPDATE slot = slot";
+
+    /**
+     * Counts its calls in a setting, which is -1 once all groups are locked. The group's lock comes first, so that a
+     * transaction which waits for it does not keep the holder from escalating.
+     */
+    private static final String LOCK_GROUP = "SELECT "
+            + "set_config('oncesql.{index}', (CASE WHEN n >= 0 THEN n + 1 ELSE n END)::text, true)::int, "
+            + "CASE WHEN n >= 0 THEN pg_advisory_xact_lock(?)::text END, "
+            + "CASE WHEN n >= 0 THEN pg_advisory_xact_lock_shared(?)::text END FROM (SELECT "
+            + "COALESCE(NULLIF(current_setting('oncesql.{index}', true), ''), '0')::int AS n OFFSET 0) AS calls";
+
+    /**
+     * Two transactions that both wait for all groups deadlock, so the second goes on with single ones. With half of the
+     * lock table it accepts the deadlock, which fails only one transaction; a full lock table fails everyone's.
+     */
+    private static final String MUST_ESCALATE = "SELECT 1 FROM pg_locks "
+            + "WHERE pid = pg_backend_pid() AND locktype = 'advisory' HAVING CASE WHEN count(*) < ? THEN false "
+            + "WHEN count(*) * 2 >= current_setting('max_locks_per_transaction')::bigint "
+            + "* current_setting('max_connections')::int THEN true ELSE pg_try_advisory_xact_lock(?) END";
+
+    private OutboxLocks() {}
+
+    /** Returns the 64-bit FNV-1a hash of a text, without its lowest bit. */
+    static long keyOf(String text) {
+        long hash = 0xcbf29ce484222325L;
+        for (byte next : text.getBytes(StandardCharsets.UTF_8)) {
+            hash = (hash ^ (next & 0xff)) * 0x100000001b3L;
+        }
+        return hash >>> 1;
+    }
+
+    /** Keeps other transactions from adding to a group. */
+    static void lockGroup(Table table, long key) throws SQLException {
+        if (!table.isPostgres()) {
+            table.execute(LOCK_SLOT, key % SLOTS);
+            return;
+        }
+        long salt = keyOf(table.name);
+        long calls = table.number(LOCK_GROUP, key ^ salt, ALL_GROUPS ^ salt);
+        if (calls % ESCALATE_AT == 0 && table.number(MUST_ESCALATE, ESCALATE_AT, ESCALATION ^ salt) == 1) {
+            table.execute("SELECT pg_advisory_xact_lock(?), set_config('oncesql.{index}', '-1', true)",
+                    ALL_GROUPS ^ salt);
+        }
+    }
+
+    /** Makes relays take turns. On PostgreSQL it also rules out plans that read blocked rows. */
+    static void lockRelay(Table table) throws SQLException {
+        if (table.isPostgres()) {
+            table.execute("SELECT pg_advisory_xact_lock(?), set_config('enable_seqscan', 'off', true), "
+                    + "set_config('enable_bitmapscan', 'off', true)", RELAY ^ keyOf(table.name));
+        } else {
+            table.execute(LOCK_SLOT, RELAY);
+        }
+    }
+}

@@ -1,0 +1,169 @@
+package io.github.oncemq.jms;
+
+import java.time.Duration;
+import java.util.Date;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import java.util.Set;
+import java.util.UUID;
+import org.apache.qpid.jms.exceptions.IdConversionException;
+import org.apache.qpid.jms.provider.amqp.message.AmqpDestinationHelper;
+import org.apache.qpid.jms.provider.amqp.message.AmqpMessageIdHelper;
+import org.apache.qpid.jms.provider.amqp.message.AmqpMessageSupport;
+import org.apache.qpid.proton.amqp.Binary;
+import org.apache.qpid.proton.amqp.Symbol;
+import org.apache.qpid.proton.amqp.UnsignedByte;
+import org.apache.qpid.proton.amqp.UnsignedInteger;
+import org.apache.qpid.proton.amqp.messaging.AmqpValue;
+import org.apache.qpid.proton.amqp.messaging.ApplicationProperties;
+import org.apache.qpid.proton.amqp.messaging.Data;
+import org.apache.qpid.proton.amqp.messaging.Header;
+import org.apache.qpid.proton.amqp.messaging.MessageAnnotations;
+import org.apache.qpid.proton.amqp.messaging.Properties;
+import org.apache.qpid.proton.amqp.messaging.Section;
+
+/**
+ * A persistent message for an {@link Outbox}. Unlike a JMS message it needs no session, so a program can create it
+ * while the broker is down. Each method changes this object and returns it, or throws IllegalArgumentException for a
+ * value that a message cannot have. Not safe for use by several threads.
+ */
+public final class OutboxMessage {
+    private static final Duration MAX_TIME_TO_LIVE = Duration.ofMillis(0xffffffffL);
+    private static final Set<Class<?>> VALUE_TYPES = Set.of(
+            String.class, Boolean.class, Byte.class, Short.class, Integer.class, Long.class, Float.class, Double.class);
+
+    final String address;
+    String group = "";
+    String duplicateId;
+    private final Header header = new Header();
+    private final Map<Symbol, Object> annotations = new LinkedHashMap<>();
+    private final Properties fields = new Properties();
+    private final Map<String, Object> properties = new LinkedHashMap<>();
+    private Section body;
+
+    private OutboxMessage(String address) {
+        this.address = address;
+        header.setDurable(true);
+        body(new AmqpValue(null), AmqpMessageSupport.JMS_MESSAGE);
+    }
+
+    /** Creates a message without a body. The address is a queue's name, or "topic://" and a topic's name. */
+    public static OutboxMessage to(String address) {
+        require(address != null && !address.isEmpty(), "an outbox message needs an address");
+        return new OutboxMessage(address);
+    }
+
+    /** Makes it a TextMessage. */
+    public OutboxMessage text(String text) {
+        return body(new AmqpValue(text), AmqpMessageSupport.JMS_TEXT_MESSAGE);
+    }
+
+    /** Makes it a BytesMessage, with a copy of the bytes. */
+    public OutboxMessage bytes(byte[] bytes) {
+        return body(new Data(new Binary(bytes.clone())), AmqpMessageSupport.JMS_BYTES_MESSAGE);
+    }
+
+    /** Makes it a MapMessage, with a copy of the entries. Their values are like those of properties. */
+    public OutboxMessage map(Map<String, ?> entries) {
+        entries.forEach(OutboxMessage::checkEntry);
+        return body(new AmqpValue(new LinkedHashMap<>(entries)), AmqpMessageSupport.JMS_MAP_MESSAGE);
+    }
+
+    private OutboxMessage body(Section section, byte type) {
+        body = section;
+        annotations.put(AmqpMessageSupport.JMS_MSG_TYPE, type);
+        return this;
+    }
+
+    /** Sets a property to a string, a boolean, a primitive number or null. */
+    public OutboxMessage property(String name, Object value) {
+        checkEntry(name, value);
+        require(!name.equals("JMSXGroupID"), "set JMSXGroupID with the method group");
+        require(!name.equals(Identity.DUPLICATE_ID), "set _AMQ_DUPL_ID with the method duplicateId");
+        properties.put(name, value);
+        return this;
+    }
+
+    /** Sets JMSXGroupID, or none for null. The messages of a group arrive in commit order. */
+    public OutboxMessage group(String name) {
+        group = Identity.either(name);
+        return this;
+    }
+
+    /** Sets the ID by which the broker and inboxes detect a repeat. Without one, each add gives it a random ID. */
+    public OutboxMessage duplicateId(String id) {
+        duplicateId = id;
+        return this;
+    }
+
+    /** Sets JMSType, which other languages call the subject. */
+    public OutboxMessage type(String type) {
+        fields.setSubject(type);
+        return this;
+    }
+
+    /** Sets JMSCorrelationID. */
+    public OutboxMessage correlationId(String id) {
+        try {
+            fields.setCorrelationId(
+                    AmqpMessageIdHelper.hasMessageIdPrefix(id) ? AmqpMessageIdHelper.toIdObject(id) : id);
+        } catch (IdConversionException e) {
+            throw new IllegalArgumentException("the correlation ID is " + id + ": " + e.getMessage(), e);
+        }
+        return this;
+    }
+
+    /** Sets JMSReplyTo to an address like that of {@link #to}. */
+    public OutboxMessage replyTo(String replyAddress) {
+        boolean isTopic = replyAddress.startsWith("topic://");
+        fields.setReplyTo(replyAddress);
+        annotations.put(Symbol.valueOf("x-opt-jms-reply-to"),
+                isTopic ? AmqpDestinationHelper.TOPIC_TYPE : AmqpDestinationHelper.QUEUE_TYPE);
+        return this;
+    }
+
+    /** Sets the priority, from 0 to 9. The default is 4. */
+    public OutboxMessage priority(int priority) {
+        require(priority >= 0 && priority <= 9, "the priority must be from 0 to 9");
+        header.setPriority(UnsignedByte.valueOf((byte) priority));
+        return this;
+    }
+
+    /** Lets the message expire that long after the add: at most 49 days, or never for zero. */
+    public OutboxMessage timeToLive(Duration time) {
+        require(!time.isNegative() && time.compareTo(MAX_TIME_TO_LIVE) <= 0, "the time to live must be 0 to 49 days");
+        header.setTtl(time.isZero() ? null : UnsignedInteger.valueOf(Math.max(1, time.toMillis())));
+        return this;
+    }
+
+    /** Keeps the message from consumers for that long after the add. */
+    public OutboxMessage deliveryDelay(Duration delay) {
+        require(!delay.isNegative(), "the delivery delay must not be negative");
+        annotations.put(OutboxCodec.DELAY, delay.toMillis());
+        return this;
+    }
+
+    byte[] encode(String id) {
+        Properties allFields = new Properties(fields);
+        allFields.setTo(address);
+        allFields.setGroupId(group.isEmpty() ? null : group);
+        allFields.setMessageId("ID:" + UUID.randomUUID());
+        allFields.setCreationTime(new Date());
+        Map<String, Object> allProperties = new LinkedHashMap<>(properties);
+        allProperties.put(Identity.DUPLICATE_ID, id);
+        return OutboxCodec.encode(
+                header, new MessageAnnotations(annotations), allFields, new ApplicationProperties(allProperties), body);
+    }
+
+    private static void checkEntry(String name, Object value) {
+        require(name != null && !name.isEmpty(), "a property or an entry needs a name");
+        require(value == null || VALUE_TYPES.contains(value.getClass()),
+                "the value of " + name + " must be a string, a boolean or a primitive number");
+    }
+
+    private static void require(boolean condition, String problem) {
+        if (!condition) {
+            throw new IllegalArgumentException(problem);
+        }
+    }
+}

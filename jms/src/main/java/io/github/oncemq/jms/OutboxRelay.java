@@ -1,0 +1,176 @@
+package io.github.oncemq.jms;
+
+import jakarta.jms.JMSException;
+import java.sql.SQLException;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+import javax.sql.DataSource;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * A thread that sends the messages of an {@link Outbox}, and deletes their rows. It looks at an empty table every
+ * 250 ms, and logs and retries all errors. If it sends a row again, the broker skips the repeat by its duplicate ID.
+ *
+ * <p>A message that the broker refuses or holds back stays in the table, and blocks the later ones of its group; see
+ * {@link Outbox#status}. A message for a temporary address that is gone is logged and deleted.
+ */
+public final class OutboxRelay implements AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(OutboxRelay.class);
+    private static final long POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(250);
+    private static final long ROUND_NANOS = TimeUnit.SECONDS.toNanos(1);
+    private static final long CLOSE_MILLIS = 10_000;
+    /** After a retry in vain, the relay keeps to other rows for this many times as long as that took. */
+    private static final int REST = 4;
+
+    private final DataSource database;
+    private final String tableName;
+    private final RelayConnection broker;
+    private final Courier courier;
+    private final Thread thread = new Thread(this::run, "oncemq-outbox-relay");
+    private volatile boolean closed;
+
+    // The relay marks a row that cannot go. It retries such rows in rounds, with one batch for each address.
+    // Invariant: the earlier rows of a marked row's group are marked too.
+    private long retryAt = System.nanoTime(); // when the round goes on, or the next begins
+    private String turn = ""; // the address that was retried last in this round
+    private final Deque<String> flowing = new ArrayDeque<>(); // the addresses that take their blocked rows again
+    private final Map<String, Long> resume = new HashMap<>(); // by address, the seq after which to try later rows
+
+    OutboxRelay(DataSource database, String tableName, OncemqConnectionFactory factory) {
+        this.database = database;
+        this.tableName = tableName;
+        broker = new RelayConnection(factory);
+        courier = new Courier(broker);
+    }
+
+    void start() {
+        thread.start();
+    }
+
+    /** Stops the relay, and waits up to 10 s for a statement that is running. Unsent rows stay for the next relay. */
+    @Override
+    public void close() {
+        closed = true;
+        thread.interrupt();
+        try {
+            thread.join(CLOSE_MILLIS);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    private void run() {
+        try {
+            while (!closed) {
+                TimeUnit.NANOSECONDS.sleep(tryPass());
+            }
+        } catch (InterruptedException e) {
+            LOG.debug("The relay of {} stops", tableName);
+        } finally {
+            broker.close();
+        }
+    }
+
+    /** Returns how long to pause, in ns. */
+    private long tryPass() throws InterruptedException {
+        try {
+            broker.connect(); // first, so that a relay without a broker does not hold the lock that the others need
+            return pass() ? 0 : Math.min(POLL_NANOS, retryAt - System.nanoTime());
+        } catch (SQLException | JMSException | RuntimeException | OutOfMemoryError e) {
+            // Another thread may have used up the heap, and the program would go on without its relay.
+            if (closed) {
+                return 0;
+            }
+            LOG.warn("The relay of {} will try again after {}", tableName, e.toString());
+            broker.endSessions();
+            return ROUND_NANOS;
+        }
+    }
+
+    /** Moves one batch of new rows, and then blocked rows if it is their turn. It reports whether more may be ready. */
+    private boolean pass() throws SQLException {
+        List<OutboxRow> batch = move("", 0);
+        report(batch);
+        if (System.nanoTime() - retryAt >= 0) {
+            continueRound();
+        }
+        if (!flowing.isEmpty()) {
+            retry(flowing.remove());
+        }
+        return !batch.isEmpty() || !flowing.isEmpty();
+    }
+
+    private void continueRound() throws SQLException {
+        String next = Table.inTransaction(database, tableName, table -> OutboxBatches.nextBlocked(table, turn));
+        if (next.isEmpty() && turn.isEmpty() || resume.size() >= Courier.MAX_REMEMBERED) {
+            resume.clear();
+            courier.closures.clear();
+        }
+        turn = next;
+        if (next.isEmpty()) {
+            retryAt = System.nanoTime() + ROUND_NANOS;
+        } else if (!flowing.contains(next)) {
+            retry(next);
+        }
+    }
+
+    /**
+     * Tries the first blocked rows of an address. If none of them goes, it tries later ones, and others the next time,
+     * because a refusal may have been meant for only one message.
+     */
+    private void retry(String address) throws SQLException {
+        long began = System.nanoTime();
+        List<OutboxRow> batch = move(address, 0);
+        if (batch.isEmpty()) {
+            return;
+        }
+        if (!resume.containsKey(address)) {
+            resume.put(address, 0L);
+            report(batch);
+        }
+        Courier.Closure closure = courier.closures.get(address);
+        if (batch.stream().noneMatch(OutboxRow::isDone) && (closure == null || closure.size > 0)) {
+            batch = move(address, Math.max(resume.get(address), triedUpTo(batch)));
+            resume.put(address, triedUpTo(batch));
+        }
+        if (!courier.closures.containsKey(address) && batch.stream().anyMatch(OutboxRow::isDone)) {
+            flowing.add(address);
+        } else {
+            long now = System.nanoTime();
+            retryAt = now + REST * (now - began);
+        }
+    }
+
+    /** Returns the seq of the row before the first untried one, or 0 for an empty batch. */
+    private static long triedUpTo(List<OutboxRow> batch) {
+        return batch.stream()
+                .takeWhile(row -> row.fate != OutboxRow.Fate.UNTRIED)
+                .mapToLong(row -> row.seq)
+                .max().orElse(0);
+    }
+
+    private void report(List<OutboxRow> batch) {
+        for (OutboxRow row : batch) {
+            if (row.fate == OutboxRow.Fate.REFUSED) {
+                LOG.warn("Row {} stays in {}, and blocks the rest of its group: {}", row.seq, tableName, row.reason);
+            }
+        }
+    }
+
+    /** Sends the blocked rows of an address that follow a seq, or new rows for "", and records their fates. */
+    private List<OutboxRow> move(String address, long after) throws SQLException {
+        courier.closures.remove(address);
+        return Table.inTransaction(database, tableName, table -> {
+            OutboxLocks.lockRelay(table);
+            List<OutboxRow> batch = OutboxBatches.read(table, address, after);
+            courier.deliver(batch, address.isEmpty() ? OutboxBatches.MAX_ROWS : 1);
+            OutboxBatches.settle(table, address, batch);
+            return batch;
+        });
+    }
+}

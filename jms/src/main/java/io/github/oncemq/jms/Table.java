@@ -1,0 +1,156 @@
+package io.github.oncemq.jms;
+
+import java.nio.charset.StandardCharsets;
+import java.sql.Connection;
+import java.sql.PreparedStatement;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.regex.Pattern;
+import javax.sql.DataSource;
+
+/** An inbox's or an outbox's table, within one transaction. Its statements are templates for {@link Dialect}. */
+final class Table {
+    /** A function that uses the database. */
+    interface Use<A, R> {
+        R apply(A argument) throws SQLException;
+    }
+
+    /** These names leave space for a suffix within PostgreSQL's 63 bytes. */
+    private static final Pattern NAME = Pattern.compile("([a-z_][a-z0-9_]*\\.)?[a-z_][a-z0-9_]{0,49}");
+
+    final String name;
+    final Dialect dialect;
+    private final Connection connection;
+
+    /** Joins the connection's transaction. */
+    Table(Connection connection, String name) throws SQLException {
+        if (connection.getAutoCommit()) {
+            throw new IllegalStateException("the connection is in auto-commit mode, so " + name + " would not be "
+                    + "committed together with your work: call setAutoCommit(false), or use @Transactional");
+        }
+        this.connection = connection;
+        this.name = name;
+        dialect = Dialect.of(connection.getMetaData().getDatabaseProductName());
+    }
+
+    static String checkName(String name) {
+        if (!NAME.matcher(name).matches()) {
+            throw new IllegalArgumentException("the table's name is \"" + name
+                    + "\": want up to 50 lower-case letters, digits and _, optionally after a schema and a dot");
+        }
+        return name;
+    }
+
+    /** Does some work in a transaction of its own, and commits unless that throws. */
+    static <R> R inTransaction(DataSource database, String name, Use<Table, R> work) throws SQLException {
+        try (Connection connection = database.getConnection()) {
+            boolean autoCommit = connection.getAutoCommit(); // not every pool restores it
+            connection.setAutoCommit(false);
+            try {
+                R result = work.apply(new Table(connection, name));
+                connection.commit();
+                connection.setAutoCommit(autoCommit);
+                return result;
+            } catch (SQLException | RuntimeException | Error e) {
+                try {
+                    connection.rollback();
+                    connection.setAutoCommit(autoCommit);
+                } catch (SQLException undoing) {
+                    e.addSuppressed(undoing);
+                }
+                throw e;
+            }
+        }
+    }
+
+    boolean isPostgres() {
+        return dialect == Dialect.POSTGRESQL;
+    }
+
+    /**
+     * Runs the statements unless the table with that suffix exists, and reports whether it did. It asks the catalogue,
+     * because DDL with IF NOT EXISTS still needs a permission, and takes a lock that blocks all workers.
+     */
+    boolean create(String suffix, List<String> templates) throws SQLException {
+        if (isPostgres()) { // which refuses the second of two concurrent CREATEs
+            execute("SELECT pg_advisory_xact_lock(hashtext('oncesql {table}'))");
+        }
+        if (exists(suffix)) {
+            return false;
+        }
+        for (String template : templates) {
+            execute(template);
+        }
+        return true;
+    }
+
+    private boolean exists(String suffix) throws SQLException {
+        if (isPostgres()) {
+            return number("SELECT count(to_regclass('{table}" + suffix + "'))") > 0;
+        }
+        String schema = name.contains(".") ? "'" + name.substring(0, name.indexOf('.')) + "'" : "DATABASE()";
+        return number("SELECT count(*) FROM information_schema.tables WHERE table_schema = " + schema
+                + " AND table_name = '{base}" + suffix + "'") > 0;
+    }
+
+    /** Runs a statement, and returns the number of rows that it has changed. */
+    int execute(String template, Object... arguments) throws SQLException {
+        return prepare(template, statement -> {
+            bind(statement, arguments);
+            statement.execute();
+            return statement.getUpdateCount();
+        });
+    }
+
+    <R> List<R> query(String template, Use<ResultSet, R> reader, Object... arguments) throws SQLException {
+        return prepare(template, statement -> {
+            bind(statement, arguments);
+            List<R> all = new ArrayList<>();
+            try (ResultSet rows = statement.executeQuery()) {
+                while (rows.next()) {
+                    all.add(reader.apply(rows));
+                }
+            }
+            return all;
+        });
+    }
+
+    /** Returns the first value that a query finds, or 0 if it finds none. */
+    long number(String template, Object... arguments) throws SQLException {
+        List<Long> found = query(template, row -> row.getLong(1), arguments);
+        return found.isEmpty() ? 0 : found.get(0);
+    }
+
+    <R> R prepare(String template, Use<PreparedStatement, R> use) throws SQLException {
+        try (PreparedStatement statement = connection.prepareStatement(dialect.expand(template, name))) {
+            return use.apply(statement);
+        } catch (SQLException e) {
+            throw explain(e);
+        }
+    }
+
+    private void bind(PreparedStatement statement, Object... arguments) throws SQLException {
+        for (int i = 0; i < arguments.length; i++) {
+            if (arguments[i] instanceof String && !isPostgres()) { // the connection's character set must not matter
+                statement.setBytes(i + 1, ((String) arguments[i]).getBytes(StandardCharsets.UTF_8));
+            } else {
+                statement.setObject(i + 1, arguments[i]);
+            }
+        }
+    }
+
+    private SQLException explain(SQLException e) {
+        String state = String.valueOf(e.getSQLState());
+        String advice;
+        if (state.equals("42P01") || state.equals("42S02")) {
+            advice = " is missing: call createTable at start-up, or run the statements of ddl in a migration: ";
+        } else if (state.equals("42703") || state.equals("42S22")) {
+            advice = " lacks a column: if v0.5.0 has created it, upgrade it with today's Go or Python library: ";
+        } else {
+            return e;
+        }
+        return new SQLException("the table " + name + advice + e.getMessage(), state, e.getErrorCode(), e);
+    }
+}
