@@ -117,7 +117,7 @@ setup-databases: setup-postgres setup-pgbouncer ## Set-up: install PostgreSQL an
 
 build-jms: test/harness/jms/target/ready ## Build and run: build the JMS layer and the Java programs of test/harness/jms
 
-test/harness/jms/target/ready: test/harness/jms/pom.xml $(wildcard test/harness/jms/src/main/java/oncemq/*.java jms/pom.xml jms/*/pom.xml jms/src/main/java/io/github/oncemq/jms/*.java) | setup-java
+test/harness/jms/target/ready: test/harness/jms/pom.xml $(wildcard jms/pom.xml jms/*/pom.xml) $(shell find test/harness/jms/src jms/src jms/junit/src -type f) | setup-java
 	cd jms && mvn -q -B package dependency:copy-dependencies
 	cd test/harness/jms && mvn -q -B package
 	touch $@
@@ -126,9 +126,13 @@ build-spring: examples/spring/target/ready ## Build and run: build the Spring Bo
 
 examples/spring/target/ready: test/harness/jms/target/ready examples/spring/pom.xml $(shell find examples/spring/src -type f)
 	rm -rf examples/spring/target
-	cd jms && mvn -q -B -pl jakarta -am install
+	cd jms && mvn -q -B -pl jakarta,junit -am install
 	cd examples/spring && mvn -q -B compile dependency:copy-dependencies -DoutputDirectory=target/lib -DincludeScope=runtime
+	cd examples/spring && mvn -q -B dependency:copy-dependencies -DoutputDirectory=target/test-lib
 	touch $@
+
+demo-spring: build build-spring setup-postgres ## Build and run: run the Spring Boot example with a temporary node and database
+	pg_virtualenv -t examples/spring/run.sh
 
 test-model: ## Faults and random tests: run HISTORIES against the reference model, and ISOLATIONS seeds of user isolation
 	$(LONG) $(GO) test ./internal/broker/state/reference -count=1 -timeout 0 -model.seed=$(SEED) -model.seeds=$(HISTORIES)
@@ -236,6 +240,9 @@ bench-standby: ## Benchmarks: compare commit latency with a standby 100 ms away 
 
 bench-outbox: setup-databases $(PROTON)/libraries ## Benchmarks: an outbox relay's rate beside 100,000 blocked rows and beside none, in Go and Python
 	$(LONG_TEST) ./guarantees/database -run '^$$' -bench RelayBesideBlockedRows -benchtime 1x
+
+bench-outbox-java: setup-databases setup-mysql build-jms ## Benchmarks: compare the rates of Java's and Go's outbox relays
+	$(LONG_TEST) ./guarantees/database -run '^$$' -bench JavaRelay -benchtime 1x
 
 bench-round-trips: build-jms setup-long-clients $(PROTON)/ready ## Benchmarks: count each client's round trips, and check docs/reference/costs.md
 	cd test && ONCEMQ_SETUP=1 $(GO) test -v -count=1 -run TestRoundTripsAreAsDocumented ./bench/distance -round-trip 200ms

@@ -14,19 +14,13 @@
   <modules>
     <module>jakarta</module>
     <module>javax</module>
+    <module>junit</module>
   </modules>
   <properties>
     <maven.compiler.release>11</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <qpid.version>2.10.0</qpid.version>
   </properties>
-  <dependencies>
-    <dependency>
-      <groupId>org.apache.qpid</groupId>
-      <artifactId>qpid-jms-client</artifactId>
-      <version>${qpid.version}</version>
-    </dependency>
-  </dependencies>
   <build>
     <finalName>${project.artifactId}</finalName>
     <plugins>

@@ -11,9 +11,10 @@ version=${version#v}
 binary=dist/oncemq_${version}_linux_$arch
 (cd dist && diff <(sort SHA256SUMS) <(sha256sum oncemq* | sort))
 "$binary" version | grep -F "oncemq v$version "
-for jar in oncemq-jms oncemq-jms-javax; do
-	python3 -m zipfile --list "dist/$jar-$version.jar" | grep OncemqConnectionFactory.class >/dev/null
-	python3 -m zipfile --list "dist/$jar-$version-sources.jar" | grep OncemqConnectionFactory.java >/dev/null
+for entry in oncemq-jms{,-javax}/OncemqConnectionFactory oncemq-junit/OncemqCluster; do
+	jar=${entry%/*} class=${entry#*/}
+	python3 -m zipfile --list "dist/$jar-$version.jar" | grep "$class.class" >/dev/null
+	python3 -m zipfile --list "dist/$jar-$version-sources.jar" | grep "$class.java" >/dev/null
 done
 
 # The wheel works by itself, outside the source tree.

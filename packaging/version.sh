@@ -23,7 +23,8 @@ copies() {
 }
 
 copies '^' packaging/VERSION
-copies 'oncemq-jms[a-z-]*</artifactId>\s*<version>' jms/pom.xml jms/*/pom.xml examples/spring/pom.xml
+copies 'oncemq-[a-z-]*</artifactId>\s*<version>' jms/pom.xml jms/*/pom.xml examples/spring/pom.xml \
+	docs/clients/java-databases.md
 copies '\sversion = "' python/pyproject.toml
 copies '"version": "' package.json
 copies '\sversion: |appVersion: "?v' packaging/helm/Chart.yaml

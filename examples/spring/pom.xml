@@ -26,11 +26,30 @@
       <artifactId>postgresql</artifactId>
       <scope>runtime</scope>
     </dependency>
-    <!-- This is not on Maven Central: run "mvn install" in jms/ first. -->
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-starter-webmvc</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>org.messaginghub</groupId>
+      <artifactId>pooled-jms</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-starter-test</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <!-- These are not on Maven Central: run "mvn install" in jms/ first. -->
     <dependency>
       <groupId>io.github.oncemq</groupId>
       <artifactId>oncemq-jms</artifactId>
       <version>0.7.0</version>
+    </dependency>
+    <dependency>
+      <groupId>io.github.oncemq</groupId>
+      <artifactId>oncemq-junit</artifactId>
+      <version>0.7.0</version>
+      <scope>test</scope>
     </dependency>
   </dependencies>
 </project>

@@ -6,6 +6,13 @@
     <version>0.7.0</version>
   </parent>
   <artifactId>oncemq-jms</artifactId>
+  <dependencies>
+    <dependency>
+      <groupId>org.apache.qpid</groupId>
+      <artifactId>qpid-jms-client</artifactId>
+      <version>${qpid.version}</version>
+    </dependency>
+  </dependencies>
   <build>
     <sourceDirectory>../src/main/java</sourceDirectory>
   </build>

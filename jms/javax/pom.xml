@@ -9,6 +9,13 @@
   <properties>
     <qpid.version>1.15.0</qpid.version>
   </properties>
+  <dependencies>
+    <dependency>
+      <groupId>org.apache.qpid</groupId>
+      <artifactId>qpid-jms-client</artifactId>
+      <version>${qpid.version}</version>
+    </dependency>
+  </dependencies>
   <build>
     <sourceDirectory>target/sources</sourceDirectory>
     <plugins>

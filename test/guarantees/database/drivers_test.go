@@ -30,6 +30,8 @@ func (d drivers) of(w way) *driver {
 	key := "python+" + w.tracer() // a tracer instruments its whole process
 	if w.isGo() {
 		key = "go"
+	} else if w.isJava() {
+		key = "java"
 	}
 	switch {
 	case d.started[key] != nil:
@@ -43,6 +45,9 @@ func (d drivers) of(w way) *driver {
 
 // driverCommand returns a driver with the libraries of a commit, or with those of the working tree for "".
 func driverCommand(t *testing.T, commit string, w way) *exec.Cmd {
+	if w.isJava() {
+		return javaCommand(t, "oncemq.InboxDriver")
+	}
 	if w.isGo() && commit != "" {
 		return exec.Command(buildWithRelease(commit, "driver", goDriverSource()))
 	}

@@ -70,7 +70,7 @@ func (e *example) until(what string, holds func() bool) {
 
 func (e *example) send(properties map[string]any) {
 	out := must(e.session.Sender(e.t.Context(), "payments"))
-	must(out.SendAsync(e.t.Context(), &oncemq.Message{Properties: properties}))
+	must(out.SendAsync(e.t.Context(), &oncemq.Message{ID: newName(), Properties: properties}))
 }
 
 func (e *example) pay(n int) {

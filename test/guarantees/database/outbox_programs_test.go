@@ -42,10 +42,13 @@ type outboxSite struct {
 // blockingLibraries are the Python libraries for Go's drivers.
 var blockingLibraries = map[string]string{"pgx": "psycopg", "mysql": "pymysql", "sqlite": "sqlite3"}
 
-// start starts a program. Its kind is "go", "python" for a blocking library, or the name of an asynchronous library.
+// start starts a program. Its kind is "go", "java", "python" for a blocking library, or an asynchronous library.
 func (s outboxSite) start(kind string) outboxProgram {
 	if kind == "go" {
 		return s.goProgram(20 * time.Millisecond)
+	}
+	if kind == "java" {
+		return s.startProcess(javaCommand(s.TB, "oncemq.OutboxDriver", s.b.URLs(), s.db.forJava(), s.table))
 	}
 	return s.startProcess(s.pythonCommand(kind))
 }

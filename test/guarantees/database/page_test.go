@@ -52,8 +52,8 @@ func countRows(w way, reasons *[]string) string {
 	all, fast := 0, 0
 	for _, s := range scenarios {
 		if !s.suits(w) {
-			if !slices.Contains(*reasons, s.lack(w)) {
-				*reasons = append(*reasons, s.lack(w))
+			if !slices.Contains(*reasons, s.lackOf(w)) {
+				*reasons = append(*reasons, s.lackOf(w))
 			}
 			continue
 		}

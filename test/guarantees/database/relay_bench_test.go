@@ -56,13 +56,46 @@ func compareRelays(b *testing.B, driver, language string) {
 		ratios = append(ratios, beside[i]/without[i])
 	}
 	want(b, "blocked rows", crowded.goProgram(0).status().BlockedRows, benchBlocked)
-	median := func(all []float64) float64 { return slices.Sorted(slices.Values(all))[len(all)/2] }
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(median(without), "rows/s-without")
 	b.ReportMetric(median(beside), "rows/s-beside")
 	b.ReportMetric(median(ratios), "ratio")
 	if median(ratios) < 0.5 {
 		b.Errorf("beside blocked rows, the relay has less than half of its rate: %.2f", ratios)
+	}
+}
+
+func median(all []float64) float64 { return slices.Sorted(slices.Values(all))[len(all)/2] }
+
+// BenchmarkJavaRelay compares the rates of Java's relay and Go's, once the JVM has compiled its code.
+func BenchmarkJavaRelay(b *testing.B) {
+	for _, driver := range javaDatabases {
+		b.Run(driver, func(b *testing.B) { compareJavaWithGo(b, driver) })
+	}
+}
+
+func compareJavaWithGo(b *testing.B, driver string) {
+	node := newBrokerFor(b, time.Hour)
+	node.setPolicy("open", map[string]any{"max-messages": 1000, "when-full": "ring"})
+	inGo := outboxSite{b, node, newDatabase(b, driver), "oncemq_outbox"}
+	inJava := outboxSite{b, node, newDatabase(b, driver), "oncemq_outbox"}
+	for _, p := range []outboxProgram{inGo.goProgram(0), inJava.start("java")} {
+		p.create()
+		p.relay()
+	}
+	var goRates, javaRates, ratios []float64
+	for i := range 2 * benchPairs { // the first half is a warm-up
+		goRates = append(goRates, inGo.relayRate())
+		javaRates = append(javaRates, inJava.relayRate())
+		ratios = append(ratios, javaRates[i]/goRates[i])
+	}
+	ratio := median(ratios[benchPairs:])
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(median(goRates[benchPairs:]), "rows/s-go")
+	b.ReportMetric(median(javaRates[benchPairs:]), "rows/s-java")
+	b.ReportMetric(ratio, "ratio")
+	if ratio < 0.5 {
+		b.Errorf("Java's relay has less than half of Go's rate: %.2f", ratios)
 	}
 }
 

@@ -37,6 +37,7 @@ func TestRelaysKeepTheirPromises(t *testing.T) {
 		"go/pgx": false, "go/sqlite": true, "go/mysql": false,
 		"python/pgx": false, "python/sqlite": false, "python/mysql": false,
 		"go/mysql8": false, "go/mysql9": false, "python/mysql8": false, "python/mysql9": false,
+		"java/pgx": false, "java/mysql": false, "java/mysql8": false, "java/mysql9": false,
 		"asyncpg/pgx": false, "psycopg_pool/pgx": false, "sqlalchemy/pgx": false,
 	} {
 		t.Run(cell, func(t *testing.T) {

@@ -34,7 +34,7 @@ func TestDatabaseWorkHappensOnce(t *testing.T) {
 		rows := slices.DeleteFunc(slices.Clone(scenarios), func(s scenario) bool {
 			return !s.suits(w) || !testkit.Count(s.isFastFor(w), s.isLongFor(w), true)
 		})
-		if len(rows) == 0 {
+		if len(rows) == 0 || w.isJava() && *release != "" { // no release has an inbox for Java
 			continue
 		}
 		t.Run(w.String(), func(column *testing.T) {
@@ -53,7 +53,9 @@ func TestDatabaseWorkHappensOnce(t *testing.T) {
 func TestTheLongFormPlaysEachRowInEachLanguage(t *testing.T) {
 	for _, s := range scenarios {
 		for _, w := range allWays() {
-			standsIn := func(other way) bool { return other.isGo() == w.isGo() && s.suits(other) }
+			standsIn := func(other way) bool {
+				return other.isGo() == w.isGo() && other.isJava() == w.isJava() && s.suits(other)
+			}
 			if s.suits(w) && !slices.ContainsFunc(longWays, standsIn) {
 				t.Errorf("no way of longWays plays %s in the language of %s", s.name, w)
 			}
@@ -61,7 +63,7 @@ func TestTheLongFormPlaysEachRowInEachLanguage(t *testing.T) {
 	}
 }
 
-func (s scenario) suits(w way) bool { return s.lack == nil || s.lack(w) == "" }
+func (s scenario) suits(w way) bool { return s.lackOf(w) == "" }
 
 func (s scenario) isLongFor(w way) bool {
 	return s.isFastFor(w) || slices.Contains(longWays, w) || slices.Contains(basicRows, s.name)
@@ -73,14 +75,17 @@ func (s scenario) isFastFor(w way) bool {
 
 // needs skips a test if a program for the way is not installed.
 func needs(t *testing.T, w way) {
-	if !w.isGo() {
+	if w.isJava() {
+		cluster.NeedSetup(t, "../../harness/jms/target/ready")
+	}
+	if w.isPython() {
 		cluster.NeedSetup(t, pythonLibraries)
 	}
 	onFurther := w == way{"sqlalchemy-async", "sqlite"} || w.uses("django") && w.isMySQLOrMariaDB()
 	if w.uses("mysqlclient", "mysql-connector", "mariadb", "pg8000") || onFurther {
 		cluster.NeedSetup(t, "../../../.cache/proton/drivers")
 	}
-	if !w.isGo() && testkit.Long() {
+	if w.isPython() && testkit.Long() {
 		cluster.NeedSetup(t, integrations+"/ready")
 	}
 	programs := map[string]string{"postgres": "/usr/lib/postgresql", "pgbouncer": pgbouncer, "mariadb": mariadbd}
@@ -163,6 +168,10 @@ func (s *site) known(source string) bool {
 
 func (s *site) dsn(w way) string {
 	switch {
+	case s.pooled != "" && w.isJava():
+		return jdbcURL(database{source: source{DSN: s.pooled}}) + "&prepareThreshold=0"
+	case w.isJava():
+		return s.db.forJava()
 	case s.pooled != "" && w.isGo():
 		return s.pooled + "&default_query_exec_mode=exec" // as pgx's manual asks
 	case s.pooled != "":

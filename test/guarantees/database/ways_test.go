@@ -8,7 +8,7 @@ import (
 
 // way is a column of the table: a library on a database.
 type way struct {
-	// library is a driver of database/sql, or a name from libraries.py. A tracer may follow after a plus.
+	// library is a driver of database/sql, jdbc, or a name from libraries.py. A tracer may follow after a plus.
 	library string
 	// database is one of databases.
 	database string
@@ -32,11 +32,15 @@ func (w way) tracer() string {
 
 func (w way) isGo() bool { return w.uses("pgx", "mysql", "sqlite") }
 
+func (w way) isJava() bool { return w.uses("jdbc") }
+
+func (w way) isPython() bool { return !w.isGo() && !w.isJava() }
+
 func (w way) isMySQLOrMariaDB() bool { return w.database == "mariadb" || mysqld[w.database] != "" }
 
 // reconnects reports whether each worker has a connection to the server that no pool or pooler keeps after an error.
 func (w way) reconnects() bool {
-	return !w.isGo() && !w.uses("sqlalchemy", "sqlalchemy-async") && ownConnections(w) == ""
+	return w.isPython() && !w.uses("sqlalchemy", "sqlalchemy-async") && ownConnections(w) == ""
 }
 
 // libraries lists the databases of each library.
@@ -47,6 +51,7 @@ var libraries = []struct{ name, databases string }{
 	{"mysql", "mariadb mysql8 mysql9"},
 	{"mysql+otel", "mariadb"},
 	{"sqlite", "sqlite"},
+	{"jdbc", "postgres pgbouncer mariadb mysql8 mysql9"},
 	{"psycopg", "postgres pgbouncer"},
 	{"psycopg/autocommit", "postgres"},
 	{"psycopg/connection", "postgres pgbouncer"},
@@ -105,7 +110,7 @@ func allWays() (ways []way) {
 // The fast form runs all rows in these ways, and the essential rows in those.
 var (
 	wholeWays     = []way{{"sqlite", "sqlite"}}
-	essentialWays = []way{{"psycopg", "pgbouncer"}}
+	essentialWays = []way{{"psycopg", "pgbouncer"}, {"jdbc", "pgbouncer"}}
 )
 
 // The long form runs all rows in these ways, and the basic rows in all others. A nightly run has every cell.
@@ -116,6 +121,10 @@ var (
 		{"mysql", "mariadb"},
 		{"mysql", "mysql8"},
 		{"sqlite", "sqlite"},
+		{"jdbc", "postgres"},
+		{"jdbc", "pgbouncer"},
+		{"jdbc", "mariadb"},
+		{"jdbc", "mysql8"},
 		{"psycopg", "postgres"},
 		{"pymysql", "mysql9"},
 		{"sqlite3", "sqlite"},
@@ -128,6 +137,29 @@ var (
 
 // A lack returns why a way cannot play a scenario, or "" if it can.
 type lack func(way) string
+
+// beyondJava has the rows that Java's inbox leaves to the program, by their reason.
+var beyondJava = map[string]string{
+	"Java's inbox watches no statements: the program owns the transaction, and must end it properly.": `swallowed
+		commit-close close with with-outage with-failure commit-fail rollback-return rollback-commit
+		rollback-commit-raise raw-rollback raw-rollback-error rollback-string rollback-chain rollback-retry
+		rollback-kill raw-rollback-kill routine-rollback routine-kill wildcard-blocked`,
+	"Java's inbox watches no sends, and changes no IDs.": `send-back send-back-later put-off-onward lost-send
+		shared-onward dead-letter-onward send-to-retry split wildcard-onward routes-onward answers-repeat`,
+}
+
+// lackOf returns why a way cannot play the scenario, or "" if it can.
+func (s scenario) lackOf(w way) string {
+	for reason, rows := range beyondJava {
+		if w.isJava() && slices.Contains(strings.Fields(rows), s.name) {
+			return reason
+		}
+	}
+	if s.lack == nil {
+		return ""
+	}
+	return s.lack(w)
+}
 
 func ownEnds(w way) string {
 	switch {
@@ -234,7 +266,7 @@ func poolers(w way) string {
 }
 
 func pythonPackages(w way) string {
-	if w.isGo() {
+	if !w.isPython() {
 		return "Sentry's SDK, DiskCache, Huey and `pickle` are Python's."
 	}
 	return ""

@@ -13,13 +13,18 @@ import (
 // quickStart limits the JIT compiler, which saves CPU time in a short Java run.
 const quickStart = "-XX:TieredStopAtLevel=1"
 
-// TestJavaJarsAreKept runs japicmp on both JMS jars, for binary and source compatibility.
+// TestJavaJarsAreKept runs japicmp on each jar, for binary and source compatibility.
 func TestJavaJarsAreKept(t *testing.T) {
 	eachRelease(t, func(t *testing.T, release version) {
-		for namespace, jar := range map[string]string{"jakarta": "oncemq-jms.jar", "javax": "oncemq-jms-javax.jar"} {
-			t.Run(namespace, func(t *testing.T) {
+		for module, jar := range map[string]string{
+			"jakarta": "oncemq-jms.jar", "javax": "oncemq-jms-javax.jar", "junit": "oncemq-junit.jar",
+		} {
+			if _, err := os.Stat(sourcesOf(t, release, module)); module == "junit" && err != nil {
+				continue // the release is older than this jar
+			}
+			t.Run(module, func(t *testing.T) {
 				japicmp := installed(t, ".cache/java/japicmp.jar")
-				target := filepath.Join("jms", namespace, "target")
+				target := filepath.Join("jms", module, "target")
 				now := installed(t, filepath.Join(target, jar))
 				dependencies, err := filepath.Glob(filepath.Join(installed(t, target), "dependency", "*.jar"))
 				check(t, err)
@@ -27,19 +32,26 @@ func TestJavaJarsAreKept(t *testing.T) {
 				// The report lists the incompatible members, and run shows it if japicmp fails.
 				run(t, ".", "java", quickStart, "-jar", japicmp, "--only-incompatible",
 					"--error-on-binary-incompatibility", "--error-on-source-incompatibility",
-					"--old", buildJar(t, release, namespace, classpath), "--old-classpath", classpath,
+					"--old", buildJar(t, release, module, classpath), "--old-classpath", classpath,
 					"--new", now, "--new-classpath", classpath)
 			})
 		}
 	})
 }
 
-// buildJar compiles a release's JMS layer for the jakarta or javax namespace. It does what
+func sourcesOf(t *testing.T, release version, module string) string {
+	if module == "junit" {
+		return filepath.Join(release.tree(t), "jms", module, "src", "main", "java")
+	}
+	return filepath.Join(release.tree(t), "jms", "src", "main", "java")
+}
+
+// buildJar compiles one of a release's Maven modules. It does what
 // jms/pom.xml does, at a fraction of Maven's start-up cost.
-func buildJar(t *testing.T, release version, namespace, classpath string) string {
+func buildJar(t *testing.T, release version, module, classpath string) string {
 	sources, classes := t.TempDir(), t.TempDir()
 	args := []string{"-J" + quickStart, "-proc:none", "-encoding", "UTF-8", "-cp", classpath, "-d", classes}
-	check(t, os.CopyFS(sources, os.DirFS(filepath.Join(release.tree(t), "jms", "src", "main", "java"))))
+	check(t, os.CopyFS(sources, os.DirFS(sourcesOf(t, release, module))))
 	check(t, filepath.WalkDir(sources, func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || filepath.Ext(path) != ".java" {
 			return err
@@ -49,7 +61,7 @@ func buildJar(t *testing.T, release version, namespace, classpath string) string
 			return err
 		}
 		args = append(args, path)
-		return os.WriteFile(path, bytes.ReplaceAll(text, []byte("jakarta.jms"), []byte(namespace+".jms")), 0o644)
+		return os.WriteFile(path, bytes.ReplaceAll(text, []byte("jakarta.jms"), []byte(module+".jms")), 0o644)
 	}))
 	run(t, ".", "javac", args...)
 

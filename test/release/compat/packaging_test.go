@@ -31,6 +31,7 @@ func TestPackagingKeepsItsFileNames(t *testing.T) {
 		"v0.5.0": "oncemq-jms-parent-VERSION.pom oncemq-jms-VERSION.pom oncemq-jms-javax-VERSION.pom " +
 			"oncemq-jms-VERSION-sources.jar oncemq-jms-javax-VERSION-sources.jar",
 		"v0.6.0": "oncemq-npm-VERSION.tgz",
+		"v0.7.0": "oncemq-junit-VERSION.jar oncemq-junit-VERSION-sources.jar oncemq-junit-VERSION.pom",
 	} {
 		for pattern := range strings.FieldsSeq(names.Replace(patterns)) {
 			if found := glob(t, dist, pattern); len(found) != 1 {

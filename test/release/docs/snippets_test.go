@@ -113,8 +113,8 @@ func TestJavaSnippetsCompile(t *testing.T) {
 	var methods []string
 	for _, page := range must(manual.Guides(root)) {
 		for _, b := range page.In("java") {
-			if strings.HasPrefix(b.Code, "import ") {
-				continue // test/operations/guides runs whole programs
+			if strings.HasPrefix(b.Code, "import ") || strings.HasPrefix(b.Code, "package ") {
+				continue // test/operations/guides and test/guarantees/database run whole programs
 			}
 			methods = append(methods, fmt.Sprintf("void snippet%d() throws Exception {\n%s}\n", len(methods), b.Code))
 		}

@@ -176,7 +176,7 @@ lint_all_java() {
   ((${#java[@]} == 0)) ||
     lint_java 'jms/jakarta/target/classes:test/harness/jms/target/classes:test/harness/jms/target/lib/*' "${java[@]}"
   lint_clients "${clients[@]}"
-  ((${#spring[@]} == 0)) || lint_java 'examples/spring/target/lib/*' "${spring[@]}"
+  ((${#spring[@]} == 0)) || lint_java 'examples/spring/target/test-lib/*' "${spring[@]}"
   ((${#artemis[@]} == 0)) || lint_java 'examples/spring-artemis/target/lib/*' "${artemis[@]}"
   ((${#beans[@]} == 0)) || lint_java "$cache/clients/jakartaee/*" "${beans[@]}"
 }

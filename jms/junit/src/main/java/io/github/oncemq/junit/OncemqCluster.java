@@ -1,0 +1,166 @@
+package io.github.oncemq.junit;
+
+import java.io.IOException;
+import java.net.URLEncoder;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.extension.AfterAllCallback;
+import org.junit.jupiter.api.extension.AfterEachCallback;
+import org.junit.jupiter.api.extension.BeforeAllCallback;
+import org.junit.jupiter.api.extension.BeforeEachCallback;
+import org.junit.jupiter.api.extension.ExtensionContext;
+
+/**
+ * A JUnit extension that runs real nodes on the loopback interface, without users or TLS:
+ *
+ * <pre>&#64;RegisterExtension
+ * static final OncemqCluster CLUSTER = new OncemqCluster(3);</pre>
+ *
+ * <p>In a static field, the tests of a class share the nodes and their messages. In an instance field, each test gets
+ * empty nodes. The binary is named by the system property {@code oncemq.binary}, or else by the environment variable
+ * {@code ONCEMQ}, or else it is {@code oncemq} on the PATH.
+ *
+ * <p>Each wait throws IllegalStateException after two minutes, or if a node has exited by itself. The methods for tests
+ * are safe for use by several threads, but classes that run in parallel need a cluster each.
+ */
+public final class OncemqCluster implements BeforeAllCallback, BeforeEachCallback, AfterEachCallback, AfterAllCallback {
+    private static final Duration PATIENCE = Duration.ofMinutes(2);
+    private static final long POLL_MILLIS = 20;
+    private static final Pattern LEADER = Pattern.compile("\"role\":\\s*\"leader\"");
+    private static final Pattern DEPTH = Pattern.compile("\"depth\":\\s*(\\d+)");
+
+    private final Ports ports = new Ports();
+    private final List<OncemqNode> nodes = new ArrayList<>();
+    private final Thread killer = new Thread(() -> nodes.forEach(OncemqNode::kill));
+    private String owner; // the class or test with which the nodes end; null while there are none
+    private Path directory;
+
+    /** Chooses the ports of 1, 3 or 5 nodes. They start before the first test. */
+    public OncemqCluster(int size) {
+        if (size != 1 && size != 3 && size != 5) {
+            throw new IllegalArgumentException("the cluster's size is " + size + ": want 1, 3 or 5");
+        }
+        for (int id = 1; id <= size; id++) {
+            nodes.add(new OncemqNode(id, ports));
+        }
+    }
+
+    /** Returns the failover URI for OncemqConnectionFactory. It is known before the start, and never changes. */
+    public String uri() {
+        return nodes.stream().map(node -> "amqp://" + node.address())
+                .collect(Collectors.joining(",", "failover:(", ")"));
+    }
+
+    /** Returns all nodes, including killed ones, in the order of the URI. */
+    public List<OncemqNode> nodes() {
+        return List.copyOf(nodes);
+    }
+
+    /** Waits until every node that is not killed is ready. That needs a majority. */
+    public void awaitReady() {
+        for (OncemqNode node : nodes) {
+            await(node + " is ready", () -> node.isRunning() ? node.get("/readyz") : "");
+        }
+    }
+
+    /** Waits until a node is the leader, and returns it. */
+    public OncemqNode leader() {
+        return await("there is a leader", () -> {
+            for (OncemqNode node : nodes) {
+                if (node.isRunning() && LEADER.matcher(node.get("/api/v1/status")).find()) {
+                    return node;
+                }
+            }
+            throw new IOException("no node leads; is a majority running?");
+        });
+    }
+
+    /** Returns the number of messages in a queue, including those that consumers hold, or 0 if it does not exist. */
+    public long depth(String queue) {
+        String path = "/api/v1/queues/" + URLEncoder.encode(queue, StandardCharsets.UTF_8).replace("+", "%20");
+        Matcher depth = DEPTH.matcher(await("the leader describes " + queue, () -> leader().get(path)));
+        return depth.find() ? Long.parseLong(depth.group(1)) : 0;
+    }
+
+    private interface Probe<T> {
+        T ask() throws IOException;
+    }
+
+    private <T> T await(String what, Probe<T> probe) {
+        long began = System.nanoTime();
+        while (true) {
+            nodes.forEach(OncemqNode::checkNotFailed);
+            try {
+                return probe.ask();
+            } catch (IOException e) {
+                if (System.nanoTime() - began > PATIENCE.toNanos()) {
+                    throw new IllegalStateException("timed out waiting until " + what, e);
+                }
+            }
+            try {
+                Thread.sleep(POLL_MILLIS);
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+                throw new IllegalStateException("interrupted while waiting until " + what, e);
+            }
+        }
+    }
+
+    @Override
+    public void beforeAll(ExtensionContext context) throws IOException {
+        beforeEach(context);
+    }
+
+    @Override
+    public synchronized void beforeEach(ExtensionContext context) throws IOException {
+        if (owner != null) {
+            return;
+        }
+        directory = Files.createTempDirectory("oncemq-junit-");
+        owner = context.getUniqueId();
+        Runtime.getRuntime().addShutdownHook(killer);
+        String peers = nodes.stream().map(OncemqNode::peer).collect(Collectors.joining(","));
+        for (OncemqNode node : nodes) {
+            node.configure(directory, peers);
+            node.start();
+        }
+        awaitReady();
+    }
+
+    @Override
+    public synchronized void afterEach(ExtensionContext context) throws IOException {
+        if (!context.getUniqueId().equals(owner)) {
+            return;
+        }
+        owner = null;
+        try {
+            nodes.forEach(OncemqNode::checkNotFailed);
+        } finally {
+            nodes.forEach(OncemqNode::kill);
+            Runtime.getRuntime().removeShutdownHook(killer);
+            deleteData();
+        }
+    }
+
+    @Override
+    public void afterAll(ExtensionContext context) throws IOException {
+        afterEach(context);
+    }
+
+    private void deleteData() throws IOException {
+        try (Stream<Path> paths = Files.walk(directory)) {
+            for (Path path : paths.sorted(Comparator.reverseOrder()).collect(Collectors.toList())) {
+                Files.delete(path);
+            }
+        }
+    }
+}

@@ -1,0 +1,260 @@
+package io.github.oncemq.jms;
+
+import static org.junit.jupiter.api.Assertions.assertArrayEquals;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import com.google.gson.Gson;
+import com.google.gson.JsonObject;
+import com.zaxxer.hikari.HikariDataSource;
+import io.github.oncemq.junit.OncemqCluster;
+import io.github.oncemq.junit.OncemqNode;
+import jakarta.jms.JMSConsumer;
+import jakarta.jms.JMSContext;
+import jakarta.jms.JMSRuntimeException;
+import jakarta.jms.MapMessage;
+import jakarta.jms.Message;
+import jakarta.jms.MessageFormatRuntimeException;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.Callable;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
+
+/** What the shared scenarios leave out. test/guarantees/database runs it, and sets the properties that it reads. */
+class DatabaseTest {
+    @RegisterExtension
+    static final OncemqCluster CLUSTER = new OncemqCluster(1);
+
+    private static final AtomicInteger NAMES = new AtomicInteger();
+    private static final long PATIENCE_MILLIS = 120_000;
+
+    private final String name = "t" + NAMES.incrementAndGet();
+    private final Inbox inbox = new Inbox(name);
+    private final Outbox outbox = new Outbox();
+    private final HikariDataSource pool = new HikariDataSource();
+    // A relay must not use the client ID, which the test's own connection has.
+    private final OncemqConnectionFactory factory = new OncemqConnectionFactory(
+            CLUSTER.uri() + "?jms.clientID=" + name + "&failover.nested.amqp.idleTimeout=" + PATIENCE_MILLIS);
+    private Connection db;
+    private JMSContext jms;
+    private OutboxRelay relay;
+
+    @BeforeEach
+    void open() throws SQLException {
+        pool.setJdbcUrl(System.getProperty("database"));
+        pool.setMinimumIdle(0);
+        inbox.createTable(pool);
+        outbox.createTable(pool);
+        db = pool.getConnection();
+        db.setAutoCommit(false);
+        jms = factory.createContext();
+    }
+
+    @AfterEach
+    void close() throws SQLException {
+        if (relay != null) {
+            relay.close();
+        }
+        jms.close();
+        db.close();
+        pool.close();
+    }
+
+    private static List<JsonObject> examples(String file) throws IOException {
+        String text = Files.readString(Path.of(System.getProperty("testdata"), file));
+        return List.of(new Gson().fromJson(text, JsonObject[].class));
+    }
+
+    private static String text(JsonObject object, String key) {
+        return object.has(key) ? object.get(key).getAsString() : "";
+    }
+
+    private void commitAndRelay() throws SQLException {
+        db.commit();
+        relay = outbox.startRelay(pool, factory);
+    }
+
+    private Message receive(String queue) {
+        try (JMSConsumer consumer = jms.createConsumer(jms.createQueue(queue))) {
+            return Objects.requireNonNull(consumer.receive(PATIENCE_MILLIS));
+        }
+    }
+
+    private Message deliver() {
+        jms.createProducer().send(jms.createQueue(name), "plums");
+        return receive(name);
+    }
+
+    private static void says(String advice, Exception error) {
+        assertTrue(error.getMessage().contains(advice), error.getMessage());
+    }
+
+    @Test
+    void errorsCountAsInAllLanguages() throws IOException {
+        for (JsonObject example : examples("sql-errors.json")) {
+            if (!text(example, "database").equals("sqlite")) {
+                int number = Integer.parseInt("0" + text(example, "number"));
+                SQLException error = new SQLException("", text(example, "state"), number);
+                Exception wrapped = new RuntimeException(new SQLException("from a pool", error));
+                assertEquals(example.get("counts").getAsBoolean(), !DatabaseRetry.isTransient(wrapped), "" + example);
+            }
+        }
+    }
+
+    /** Another language's worker handles each example's message, and sends it on. It returns from a retry queue. */
+    @Test
+    void returningMessageIsNewOnlyWithANewId() throws Exception {
+        for (JsonObject example : examples("identity.json")) {
+            JsonObject place = example.getAsJsonObject("place");
+            JsonObject onward = example.getAsJsonObject("want");
+            Identity message = new Identity();
+            message.id = text(example, "id");
+            message.address = text(place, "address");
+            message.first = text(place, "first");
+            message.here = text(place, "here");
+            message.position = place.get("position").getAsLong();
+            Callable<Boolean> claim = () -> new InboxEntry(new Table(db, "oncemq_inbox"), name, message).claim();
+            assertTrue(claim.call());
+            assertFalse(claim.call());
+
+            message.id = Identity.either(text(onward, "id"), "from an outbox");
+            message.notes = text(onward, "notes");
+            message.address = "retry";
+            message.first = "retry";
+            message.expired = true;
+            if (!message.id.startsWith(text(example, "id"))) {
+                assertTrue(claim.call(), text(example, "name"));
+            } else if (place.has("address") && !place.has("notes")) { // otherwise the suffix does not name this place
+                assertThrows(MessageFormatRuntimeException.class, claim::call, text(example, "name"));
+            }
+            db.rollback();
+        }
+    }
+
+    @Test
+    void mistakesGetAdvice() throws Exception {
+        Message message = deliver();
+        says("_AMQ_DUPL_ID", assertThrows(JMSRuntimeException.class, () -> inbox.record(db, jms.createMessage())));
+        SQLException missing = assertThrows(SQLException.class, () -> new Inbox(name, "missing").record(db, message));
+        says("createTable", missing);
+        assertTrue(DatabaseRetry.isTransient(missing));
+        db.rollback();
+        OutboxMessage order = OutboxMessage.to(name);
+        says("createTable", assertThrows(SQLException.class, () -> new Outbox("missing").add(db, order)));
+        db.rollback();
+        db.setAutoCommit(true);
+        says("auto-commit", assertThrows(IllegalStateException.class, () -> inbox.record(db, message)));
+        says("auto-commit", assertThrows(IllegalStateException.class, () -> outbox.add(db, order)));
+        says("lower-case", assertThrows(IllegalArgumentException.class, () -> new Outbox("my outbox")));
+    }
+
+    @Test
+    void interruptEndsTheRetry() {
+        AtomicInteger attempts = new AtomicInteger();
+        assertThrows(SQLException.class, () -> DatabaseRetry.run(() -> {
+            if (attempts.incrementAndGet() == 3) {
+                Thread.currentThread().interrupt();
+            }
+            throw new SQLException("the pool has no connection");
+        }));
+        assertTrue(Thread.interrupted());
+        assertEquals(3, attempts.get());
+    }
+
+    @Test
+    void readOnlySessionIsAnOutage() throws SQLException {
+        Message message = deliver();
+        Table table = new Table(db, "oncemq_inbox");
+        table.execute(table.isPostgres() ? "SET TRANSACTION READ ONLY" : "SET SESSION TRANSACTION READ ONLY");
+        assertTrue(DatabaseRetry.isTransient(assertThrows(SQLException.class, () -> inbox.record(db, message))));
+    }
+
+    @Test
+    void messageIsKnownUntilItIsCleanedEvenIfItIsSentOn() throws SQLException {
+        Message message = deliver();
+        assertTrue(inbox.record(db, message));
+        db.commit();
+        jms.createProducer().send(jms.createQueue("audit"), message); // changes its ID and its destination
+        assertEquals(0, inbox.clean(pool, Instant.now().minus(Duration.ofDays(1))));
+        assertFalse(inbox.record(db, message));
+        db.commit();
+        assertEquals(1, inbox.clean(pool, Instant.now().plus(Duration.ofDays(1))));
+        assertTrue(inbox.record(db, message));
+    }
+
+    @Test
+    void committedMessagesArriveAsTheyWereBuilt() throws Exception {
+        JMSConsumer consumer = jms.createConsumer(jms.createTopic(name));
+        OutboxMessage message = OutboxMessage.to("topic://" + name).group("g");
+        outbox.add(db, message.text("rolled back"));
+        db.rollback();
+        outbox.add(db, message.bytes(new byte[1 << 20]));
+        outbox.add(db, message.map(Map.of("n", 7)));
+        outbox.add(db, message.text("größe").type("order").priority(3).property("n", 7L).duplicateId("d")
+                .correlationId("ID:AMQP_ULONG:7").replyTo("answers")
+                .timeToLive(Duration.ofHours(1)).deliveryDelay(Duration.ofMillis(1)));
+        commitAndRelay();
+        assertArrayEquals(new byte[1 << 20], consumer.receive(PATIENCE_MILLIS).getBody(byte[].class));
+        assertEquals(7, ((MapMessage) consumer.receive(PATIENCE_MILLIS)).getInt("n"));
+        Message last = consumer.receive(PATIENCE_MILLIS);
+        assertEquals(List.of("größe", "order", 3, 7L, "d", "g", "ID:AMQP_ULONG:7", jms.createQueue("answers")),
+                List.of(last.getBody(String.class), last.getJMSType(), last.getJMSPriority(),
+                        last.getObjectProperty("n"), last.getStringProperty("_AMQ_DUPL_ID"),
+                        last.getStringProperty("JMSXGroupID"), last.getJMSCorrelationID(), last.getJMSReplyTo()));
+        assertNotEquals(0, last.getJMSExpiration());
+    }
+
+    @Test
+    void oneTransactionMayHaveMoreAddressesThanASessionHasLinks() throws SQLException {
+        for (int i = 0; i < 600; i++) {
+            outbox.add(db, OutboxMessage.to(name + "." + i).group("g"));
+        }
+        Table table = new Table(db, "oncemq_outbox");
+        if (table.isPostgres()) {
+            assertTrue(table.number("SELECT count(*) FROM pg_locks WHERE pid = pg_backend_pid()") < 600);
+        }
+        commitAndRelay();
+        receive(name + ".599");
+    }
+
+    @Test
+    void relayReplacesAConnectionThatCannotFailOver() throws SQLException {
+        OncemqNode node = CLUSTER.leader();
+        relay = outbox.startRelay(pool, new OncemqConnectionFactory("amqp://" + node.address()));
+        outbox.add(db, OutboxMessage.to(name));
+        db.commit();
+        receive(name);
+        node.kill();
+        outbox.add(db, OutboxMessage.to(name + ".later"));
+        db.commit();
+        node.start();
+        receive(name + ".later");
+    }
+
+    @Test
+    void relayStartsAndStopsWhileTheBrokerIsDown() throws SQLException {
+        CLUSTER.nodes().forEach(OncemqNode::kill);
+        outbox.add(db, OutboxMessage.to(name));
+        commitAndRelay();
+        relay.close();
+        assertTrue(Thread.getAllStackTraces().keySet().stream().noneMatch(each -> each.getName().contains("relay")));
+        commitAndRelay();
+        CLUSTER.nodes().forEach(OncemqNode::start);
+        receive(name);
+    }
+}
