@@ -206,11 +206,14 @@ func (a *api) listGrants(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
+	address := r.FormValue("address")
+	topic, isHistory := command.CutHistory(address)
 	var all []Granted
 	for _, x := range subjects {
 		for _, g := range x.Grants {
-			if address := r.FormValue("address"); address == "" ||
-				(&command.Permit{Grants: []command.Grant{g}}).Allows(g.Perms, address) {
+			alone := &command.Permit{Grants: []command.Grant{g}}
+			opensRecords := isHistory && alone.BrowsesHistoryOf(topic)
+			if address == "" || opensRecords || alone.Allows(g.Perms, address) {
 				all = append(all, Granted{g.Perms.Names(), g.Pattern, x.Subject.String()})
 			}
 		}

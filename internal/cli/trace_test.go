@@ -68,7 +68,7 @@ func traceTellsAGapAndADelay(o operator, _ testNode) {
 	o.all("policy set gap.a history=1h", "queue create gap.a", "queue create gap.b",
 		"msg send gap.a figs --id gap-1 --delay 1h", "msg move gap.a gap.b", "msg move gap.b gap.a", "msg copy gap.a gap.b")
 	wantText(o.T, "the story", o.run(exitOK, "trace gap-1 --in gap"),
-		"moved from gap.a to gap.b", "left gap.b (moved)", "delayed until 2", "the same message:")
+		"moved from gap.a to gap.b", "left gap.b (moved)", "delayed until 2", "the same message, or a copy of it:")
 }
 
 func browseTakesTimesAndSubscriptions(o operator, _ testNode) {

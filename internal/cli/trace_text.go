@@ -21,8 +21,8 @@ type story struct {
 // relationLines introduces a further tree for the same message ID, by its ChainStep.Relation.
 var relationLines = map[string]string{
 	"":                 "another message with the same id:\n",
-	admin.RelationSame: "the same message:\n",
-	admin.RelationCopy: "the same id, which a route, wildcard, bridge or replay has passed on:\n",
+	admin.RelationSame: "the same message, or a copy of it:\n",
+	admin.RelationCopy: "the same id; one of them came through a route, wildcard, bridge or replay:\n",
 }
 
 func chainText(steps []admin.ChainStep) string {

@@ -200,3 +200,16 @@ func TestDelayedMessageSaysWhenItIsDue(t *testing.T) {
 		}
 	}
 }
+
+func TestTopicsMessageHasTheDeliveryCountOfItsSubscription(t *testing.T) {
+	b := newBroker(t, "#")
+	link := b.subscribeAs("t", "first")
+	b.commit(nil, "m@t")
+	b.must(&command.Settle{
+		Conn: b.conn, Link: link, Refs: []command.DeliveryRef{b.takeFrom(1, link)[0].Ref},
+		Disposition: command.Disposition{Outcome: command.Modified, Failed: true},
+	})
+	if got := b.want("m", "m in t waiting").Steps[0].Message.Count; got != 1 {
+		t.Errorf("the delivery count is %d after one failure", got)
+	}
+}

@@ -139,6 +139,7 @@ func (v *View) Locate(inc command.Incarnation, position uint64) (x Located, ok b
 		x.Held = there.Held && (isFirst || x.Held)
 		x.Delayed = there.Delayed && (isFirst || x.Delayed)
 		x.Due = max(x.Due, there.Due)
+		x.Count = max(x.Count, there.Count)
 		x.Prepared = x.Prepared || v.isPrepared(s, mi)
 		x.Subscribers++
 		if s.options.Name != "" && len(x.Subscriptions) < maxNames {

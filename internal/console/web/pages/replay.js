@@ -139,7 +139,7 @@ function preview(source, typed, plan, closeForm) {
   ask({
     title: `Replay ${count(left, "message")} to ${targetOf(request, plan)}?`,
     label: request.partial ? "Replay what is there" : "Replay", about, after: [...advice, progress],
-    loss: "Consumers get the copies at once. Closing this dialog stops the replay, but takes none back.",
+    loss: "Closing this dialog stops the replay, but takes no copy back.",
     command: () => commandOf(source, request),
     run: async () => {
       const report = await send(source, request, plan, progress);
@@ -160,7 +160,11 @@ function askReplay(q) {
       command: (v) => commandOf(q.name, { ...requestOf(v), dry_run: true }),
       submit: async (v) => {
         const plan = await follow(q.name, { ...requestOf(v), dry_run: true, partial: true }, progress);
-        if (plan && progress.isConnected) preview(q.name, requestOf(v), plan, close);
+        if (!plan || !progress.isConnected) return;
+        if (plan.total > 0 && plan.reasons.includes("consumed") && !v.work) {
+          throw new Error("Choose whether to replay consumed messages as the same work or as new work.");
+        }
+        preview(q.name, requestOf(v), plan, close);
       },
     }),
   ]);

@@ -81,7 +81,7 @@ function box(step, links) {
         h("div", { class: "row" }, h("strong", {}, name(idOf(m), links ? whole : undefined)),
           h("span", { class: "place" }, muted("in"), name(m.queue, links ? href(["queues", m.queue]) : undefined)),
           step.match && step.match !== "message-id" && badge(`found by its ${step.match.replace("-id", " ID")}`),
-          step.relation === "same" && badge("the same message")),
+          step.relation === "same" && badge("the same message, or a copy")),
         h("time", { title: m.arrived && `Arrived ${moment(m.arrived)}` },
           step.left ? moment(step.left) : m.arrived && `since ${moment(m.arrived)}`)),
       h("div", { class: "spread" }, h("p", {}, h("strong", { class: "state" }, label), circumstances(step)),
