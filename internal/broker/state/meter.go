@@ -29,7 +29,8 @@ func (mm *memoryMeter) memoryUsed() uint64 {
 	n := mm.totals.recordBytes + mm.totals.indexBytes + mm.routes.bytes
 	n += uint64(mm.store.messages.Len())*messageCost + uint64(mm.store.chunks.Len())*chunkCost +
 		uint64(mm.store.deliveries.Len())*deliveryCost + uint64(mm.store.cells.Len()+mm.store.sharedCells)*cellCost
-	n += uint64(mm.store.residentTimers())*expiryCost + uint64(mm.totals.groupsKnown)*groupCost
+	residentTimers := mm.store.timers.Len() - mm.store.alarms.Len()
+	n += uint64(residentTimers)*expiryCost + uint64(mm.totals.groupsKnown)*groupCost
 	n += uint64(len(mm.store.lifetimes))*lifetimeCost + uint64(len(mm.store.backoffs))*backoffCost
 	n += uint64(len(mm.access.accounts.payers)) * payerCost
 	n += uint64(mm.store.moved.Len())*movedCost + mm.store.bodyRefs.cost(mm.cluster)

@@ -114,7 +114,8 @@ func (b *testBroker) wantResident(limit int) {
 	b.Helper()
 	for _, when := range []string{"before", "after"} {
 		st := b.paging.m.store
-		if n := max(st.messages.Len(), st.deliveries.Len(), st.residentTimers(), len(st.newest)); n > limit {
+		residentTimers := st.timers.Len() - st.alarms.Len()
+		if n := max(st.messages.Len(), st.deliveries.Len(), residentTimers, len(st.newest)); n > limit {
 			b.Errorf("%s a restart, %d records are resident; want at most %d", when, n, limit)
 		}
 		b.restartPagingTwin()

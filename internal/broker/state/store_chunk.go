@@ -130,8 +130,14 @@ func (st *messageStore) find(a *address, seq uint64) uint32 {
 		return 0
 	}
 	ch := st.chunks.At(c)
-	if ch.paged.has(seq) {
-		st.pageInAround(c, seq)
+	switch {
+	case !ch.paged.has(seq):
+	case ch.tracked > 0 || ch.pagedWeight > maxPagedTogether:
+		st.pageIn(c, seq)
+	default: // without deliveries or last values, the other messages will most likely be read in order
+		for other := range ch.each(ch.paged) {
+			st.pageIn(c, other)
+		}
 	}
 	return st.residentIn(ch, seq)
 }

@@ -193,19 +193,6 @@ func (st *messageStore) pageOutMessage(ch *chunk, mi uint32) {
 // maxPagedTogether is the greatest weight that is paged in for the sake of one message.
 const maxPagedTogether = 256 << 10
 
-// pageInAround pages a message in. If its chunk is light and has no deliveries or last values, the other messages come
-// too, because they will most likely be read in order.
-func (st *messageStore) pageInAround(c uint32, seq uint64) {
-	ch := st.chunks.At(c)
-	if ch.tracked > 0 || ch.pagedWeight > maxPagedTogether {
-		st.pageIn(c, seq)
-		return
-	}
-	for seq := range ch.each(ch.paged) {
-		st.pageIn(c, seq)
-	}
-}
-
 // pageIn makes a message resident again. It panics with a pageFault if that fails.
 func (st *messageStore) pageIn(c uint32, seq uint64) {
 	ch := st.chunks.At(c)

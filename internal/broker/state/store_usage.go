@@ -26,7 +26,7 @@ type storeUsage struct {
 // memoryUsed adds the weights of paged-out records back, so that paging does not change its result.
 func (st *messageStore) weightOf(mi uint32) uint32 {
 	msg := st.messages.At(mi)
-	weight := uint32(messageCost + st.countCells(msg)*cellCost)
+	weight := uint32(messageCost + msg.countCells(&st.cells)*cellCost)
 	if msg.timer != 0 {
 		weight += expiryCost
 	}
@@ -132,9 +132,6 @@ func (st *messageStore) residentWeight() uint64 {
 		uint64(len(st.deliveryAt))*topicDeliveryCost + uint64(len(st.backoffs))*(expiryCost+backoffCost) +
 		uint64(len(st.valueHashes))*valueCost
 }
-
-// residentTimers counts the timers of resident records.
-func (st *messageStore) residentTimers() int { return st.timers.Len() - st.alarms.Len() }
 
 // withPaging takes the memory that the state would use if all records were resident, and returns what it uses with
 // paging. The records that no link holds then cost no more than the cache, but the summaries are added. The result does
