@@ -1,11 +1,14 @@
 package io.github.oncemq.jms;
 
 import java.sql.SQLException;
+import java.sql.SQLNonTransientConnectionException;
+import java.sql.SQLNonTransientException;
 import java.util.Collections;
 import java.util.IdentityHashMap;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.regex.Pattern;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -49,6 +52,9 @@ public final class DatabaseRetry {
     /** It has the state of a lost connection, but the same statement always fails. */
     private static final int PACKET_TOO_LARGE = 1153;
 
+    /** MariaDB's driver writes such a value into the statement, where the server takes it for a missing column. */
+    private static final Pattern NOT_A_NUMBER = Pattern.compile("'(NaN|Infinity)'");
+
     private DatabaseRetry() {}
 
     /**
@@ -88,7 +94,7 @@ public final class DatabaseRetry {
     /**
      * Reports whether an error is caused by an SQLException that is no message's fault: a conflict, a time-out, a lost
      * connection, a read-only or full database, or a missing permission, table or column. That includes an SQLException
-     * without an SQLSTATE, because connection pools report their errors so.
+     * without an SQLSTATE, because connection pools report their errors so, unless its class says otherwise.
      */
     public static boolean isTransient(Throwable error) {
         SQLException cause = sqlCause(error);
@@ -99,8 +105,13 @@ public final class DatabaseRetry {
         if ("S1009".equals(state)) { // MySQL's driver refuses a write itself, with its state for any wrong argument
             return String.valueOf(cause.getMessage()).contains("Connection is read-only");
         }
-        return state == null
-                || TRANSIENT_NUMBERS.contains(cause.getErrorCode())
+        if (state == null) {
+            return cause instanceof SQLNonTransientConnectionException || !(cause instanceof SQLNonTransientException);
+        }
+        if ("42S22".equals(state) && NOT_A_NUMBER.matcher(String.valueOf(cause.getMessage())).find()) {
+            return false;
+        }
+        return TRANSIENT_NUMBERS.contains(cause.getErrorCode())
                 || TRANSIENT_STATES.stream().anyMatch(state::startsWith);
     }
 

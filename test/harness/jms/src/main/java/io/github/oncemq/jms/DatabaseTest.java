@@ -177,6 +177,15 @@ class DatabaseTest {
     }
 
     @Test
+    void badValueIsNoOutage() throws SQLException {
+        try (var select = db.prepareStatement("SELECT 3000000000"); var row = select.executeQuery()) {
+            row.next();
+            assertFalse(DatabaseRetry.isTransient(assertThrows(SQLException.class, () -> row.getInt(1))));
+        }
+        assertFalse(DatabaseRetry.isTransient(new SQLException("Unknown column 'NaN' in 'VALUES'", "42S22", 1054)));
+    }
+
+    @Test
     void readOnlySessionIsAnOutage() throws SQLException {
         Message message = deliver();
         Table table = new Table(db, "oncemq_inbox");
