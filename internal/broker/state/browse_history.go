@@ -1,8 +1,6 @@
 package state
 
 import (
-	"sort"
-
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/message/forward"
 )
@@ -53,10 +51,16 @@ func (v *View) spanOf(h *address, p Period) Span {
 		return all
 	}
 	firstSince := func(time int64) uint64 {
-		return all.From + uint64(sort.Search(int(all.To-all.From), func(i int) bool {
-			record, ok := v.recordFrom(h, all.From+uint64(i))
-			return !ok || record.Time >= time
-		}))
+		low, high := all.From, all.To
+		for low < high {
+			middle := low + (high-low)/2
+			if record, ok := v.recordFrom(h, middle); ok && record.Time < time {
+				low = middle + 1
+			} else {
+				high = middle
+			}
+		}
+		return low
 	}
 	span := all
 	if p.Since != 0 {
