@@ -129,7 +129,15 @@ func (b *barriers) timer(v *raftView, l *leader) {
 		b.answered(v, l, b.seq, v.commit)
 		return
 	}
-	v.node.ReadIndex(ctx[:])
+	if !termIsStuck(l) {
+		v.node.ReadIndex(ctx[:])
+	}
+}
+
+// termIsStuck reports whether a leader has long been unable to commit its first entry, as when the others' disks are
+// full. Raft would keep every barrier until then, without limit. They are dropped instead, and their nodes repeat them.
+func termIsStuck(l *leader) bool {
+	return l != nil && !l.hasCommitted() && l.now-l.electedAt > barrierTimeout
 }
 
 // commitIndexStale reports whether this node is the only voter and must not answer a read barrier yet.
@@ -139,7 +147,7 @@ func (b *barriers) timer(v *raftView, l *leader) {
 // own term is committed, but it skips that check for a single voter. The result is also true while l is
 // nil, because it is created only after events are handled, and Raft may already lead.
 func commitIndexStale(v *raftView, l *leader) bool {
-	return v.soleVoter() && (l == nil || l.termStart == 0 || v.commit < l.termStart)
+	return v.soleVoter() && (l == nil || !l.hasCommitted())
 }
 
 // expire fails the waiters that have waited longer than barrierTimeout, by queueing a job with index 0 for the

@@ -191,8 +191,10 @@ func (c *consensus) onMessage(m *pb.Message) {
 		c.out.fatal = err
 		return
 	}
-	if c.guard.staleAppResp(m) || c.guard.expiredVote(m) ||
-		m.GetType() == pb.MsgReadIndex && commitIndexStale(&c.raftView, c.leader) {
+	if c.guard.staleAppResp(m) || c.guard.expiredVote(m) {
+		return
+	}
+	if m.GetType() == pb.MsgReadIndex && (commitIndexStale(&c.raftView, c.leader) || termIsStuck(c.leader)) {
 		return
 	}
 	if m.GetType() == pb.MsgSnap && !c.guard.onSnapshot(m) {

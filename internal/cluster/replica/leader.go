@@ -26,6 +26,7 @@ type leader struct {
 
 	predecessor   uint64        // the last leader that this node knew before it was elected, or 0
 	termStart     uint64        // the index of this leader's first entry in its term, or 0 until it is appended
+	electedAt     time.Duration // when its term began
 	transferUntil time.Duration // when the current leadership transfer times out
 	packer        *packer
 	early         earlyCommit
@@ -49,7 +50,7 @@ func newLeader(v *raftView, clock *logClock, peers *liveness, pace *pacing) *lea
 	pace.ticks.elected()
 	pace.stall.reset(v.now)
 	l := &leader{
-		raftView: v, clock: clock, liveness: peers, pacing: pace,
+		raftView: v, clock: clock, liveness: peers, pacing: pace, electedAt: v.now,
 		packer: &packer{}, reconciler: reconciler{commit: math.MaxUint64}, confirms: confirmRequests{},
 	}
 	l.reconfigured()
@@ -58,6 +59,9 @@ func newLeader(v *raftView, clock *logClock, peers *liveness, pace *pacing) *lea
 
 // reconfigured adopts the current configuration.
 func (l *leader) reconfigured() { l.packer.setNodes(append([]uint64{l.self}, l.others...)) }
+
+// hasCommitted reports whether an entry of this leader's term is committed.
+func (l *leader) hasCommitted() bool { return l.termStart != 0 && l.commit >= l.termStart }
 
 // appended records an entry that Raft is about to append.
 func (l *leader) appended(e *pb.Entry) {

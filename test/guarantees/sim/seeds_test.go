@@ -168,7 +168,9 @@ var foundAsConfigured = []uint64{
 }
 
 func TestSeedsThatOnceFailedPass(t *testing.T) {
-	var configs []sim.Config
+	stuckTerm := configOf(850007231) // its leader can commit nothing, and gets barriers for minutes
+	stuckTerm.Jobs = 1
+	configs := []sim.Config{stuckTerm}
 	for _, seed := range foundAsConfigured {
 		configs = append(configs, configOf(seed))
 	}
