@@ -127,22 +127,22 @@ func refusedMessageIsDeadLetter(t *testing.T, here, there *site) {
 }
 
 func movedQueueMovesBack(t *testing.T, here, there *site) {
-	here.cli("queue create moved")
-	there.cli("queue create moved")
-	here.fill("moved", 0, 5, 8)
-	there.cli("bridge add moved --skip-routes --to moved --from " + here.url("moved"))
-	here.awaitDepth("moved", 0)
-	there.cli("bridge pause moved")
-	here.cli("bridge add moved --skip-routes --to moved --from " + there.url("moved"))
-	there.awaitDepth("moved", 0)
-	if back := here.depth("moved"); back != 5 {
+	here.cli("queue create lent")
+	there.cli("queue create lent")
+	here.fill("lent", 0, 5, 8)
+	there.cli("bridge add lent --skip-routes --to lent --from " + here.url("lent"))
+	here.awaitDepth("lent", 0)
+	there.cli("bridge pause lent")
+	here.cli("bridge add lent --skip-routes --to lent --from " + there.url("lent"))
+	there.awaitDepth("lent", 0)
+	if back := here.depth("lent"); back != 5 {
 		t.Fatalf("%d of 5 messages are back", back)
 	}
-	here.takeInOrder("moved", 0, 5)
+	here.takeInOrder("lent", 0, 5)
 
-	there.cli("bridge resume moved")
-	here.fill("moved", 0, 1, 8)
-	if why := fmt.Sprint(here.take("DLQ.moved", 1)[0].Annotations); !strings.Contains(why, "loop of bridges") {
+	there.cli("bridge resume lent")
+	here.fill("lent", 0, 1, 8)
+	if why := fmt.Sprint(here.take("DLQ.lent", 1)[0].Annotations); !strings.Contains(why, "loop of bridges") {
 		t.Error(why)
 	}
 }
