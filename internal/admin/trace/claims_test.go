@@ -104,7 +104,8 @@ func TestMessageAndItsCopiesAreFoundAsEachClientPrintsTheID(t *testing.T) {
 			[]string{"[39 255]", "<Buffer 27 ff>", `b"'\xff"`, `b'\'\xff'`},
 		},
 		{
-			oncemq.UUID{1, 255}, "uuid:01ff0000000000000000000000000000", "ID:AMQP_UUID:" + uuid,
+			oncemq.UUID{1, 255},
+			"uuid:01ff0000000000000000000000000000", "ID:AMQP_UUID:" + uuid,
 			[]string{uuid, fmt.Sprint(oncemq.UUID{1, 255})},
 		},
 	} {

@@ -128,6 +128,3 @@ func TestSkip(t *testing.T) {
 	b.do(1, &command.QueueCreate{Name: "c"})
 	b.wantDepth("c", 0, 0)
 }
-
-// since reports whether the cluster has reached a feature level, for tests that choose commands by it.
-func (cl *clusterState) since(level uint32) bool { return cl.level.number >= level }

@@ -80,7 +80,9 @@ func TestPermissionChangesReachConnections(t *testing.T) {
 	alice, role := command.Subject{Name: "alice"}, command.Subject{Role: true, Name: "r"}
 	b.do(1, &command.UserPut{Rule: command.UserNew, Name: "alice"}, grantTo(role, "a.*", command.PermSend))
 	b.connectGo(1, "x", 1, 1)
-	member := &command.AccessPut{Request: 7, Subject: alice, Access: command.Access{Roles: []string{"r"}, Limits: command.Limits{Connections: 1}}}
+	member := &command.AccessPut{
+		Request: 7, Subject: alice, Access: command.Access{Roles: []string{"r"}, Limits: command.Limits{Connections: 1}},
+	}
 	b.do(1, member)
 	b.do(1, grantTo(role, "a.#", command.PermSend))
 	if p := b.one(command.EffectPermit).Detail.(*command.Permit); !p.Allows(command.PermSend, "a.b.c") {
@@ -124,7 +126,11 @@ func TestExistingUsersKeepTheirPermissionsOnUpgrade(t *testing.T) {
 	b := newBroker(t)
 	b.m.cluster.setLevel(1, "v0.1.0")
 	b.noTwin = true
-	for _, c := range []command.Command{&command.UserPut{Rule: command.UserNew, Name: "alice"}, &command.Finalize{Level: 2}, &command.UserPut{Rule: command.UserNew, Name: "bob"}} {
+	for _, c := range []command.Command{
+		&command.UserPut{Rule: command.UserNew, Name: "alice"},
+		&command.Finalize{Level: 2},
+		&command.UserPut{Rule: command.UserNew, Name: "bob"},
+	} {
 		b.do(1, c)
 		if p := b.m.Permit("alice"); !p.Allows(command.ClientPerms, "q") || p.Has(command.PermManage) ||
 			b.m.Permit("bob").Has(command.AllPerms) {

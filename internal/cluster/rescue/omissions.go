@@ -61,7 +61,7 @@ func (c *Copy) omissions() (list []string) {
 	var ids uint64
 	for _, q := range c.Queues() {
 		remembered, _ := c.Duplicates(q.Name)
-		ids += uint64(remembered.IDs)
+		ids += remembered.IDs
 	}
 	addf("%d remembered duplicate IDs", ids)
 	if n := len(c.Bridges(c.Clocks().Wall)) + len(c.BridgeClaims()); n > 0 {

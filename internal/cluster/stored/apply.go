@@ -50,7 +50,7 @@ func Apply(
 	return out, nil
 }
 
-// CatchPanic, when deferred, turns a panic of m at an entry into an *ApplyPanic in *err.
+// CatchPanic turns a panic of m at an entry into an *ApplyPanic in *err. It must be deferred.
 func CatchPanic(m Applier, index, term uint64, err *error) {
 	value := recover()
 	if value == nil {
