@@ -38,7 +38,7 @@ func loadLogins(cfg *config.Serve) (s *logins.Settings, err error) {
 	}
 	var secure *tls.Config
 	if cfg.LDAPURLs != nil {
-		if secure, s.LDAPCAs, err = certs.Outbound(cfg.LDAPCA); err != nil {
+		if secure, s.LDAPCAs, err = certs.OutboundWithCAs(cfg.LDAPCA); err != nil {
 			return nil, fmt.Errorf("ldap-ca: %w", err)
 		}
 		if s.Directory, err = loadDirectory(&cfg.Logins, secure); err != nil {
@@ -49,7 +49,7 @@ func loadLogins(cfg *config.Serve) (s *logins.Settings, err error) {
 		}
 	}
 	if cfg.OIDCIssuer != "" {
-		if secure, s.OIDCCAs, err = certs.Outbound(cfg.OIDCCA); err != nil {
+		if secure, s.OIDCCAs, err = certs.OutboundWithCAs(cfg.OIDCCA); err != nil {
 			return nil, fmt.Errorf("oidc-ca: %w", err)
 		}
 		s.Providers, err = loadProviders(&cfg.Logins, secure)

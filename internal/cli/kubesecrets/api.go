@@ -41,7 +41,7 @@ func OwnNamespace() (*Namespace, error) {
 		}
 		files[name] = strings.TrimSpace(string(text))
 	}
-	config, _, err := certs.Outbound(accountDir + "ca.crt")
+	config, err := certs.Outbound(accountDir + "ca.crt")
 	if err != nil {
 		return nil, err
 	}

@@ -40,8 +40,14 @@ func Client(ca, cert, key string) (*tls.Config, error) {
 }
 
 // Outbound returns the configuration for a directory or an identity provider, many of which lack TLS 1.3. ca is as for
-// Client, and cas are its certificates.
-func Outbound(ca string) (c *tls.Config, cas CAs, err error) {
+// Client.
+func Outbound(ca string) (*tls.Config, error) {
+	c, _, err := OutboundWithCAs(ca)
+	return c, err
+}
+
+// OutboundWithCAs is like Outbound, but also returns the certificates in ca.
+func OutboundWithCAs(ca string) (c *tls.Config, cas CAs, err error) {
 	c = base()
 	allowTLS12(c)
 	if ca == "" {

@@ -209,7 +209,7 @@ func TestAnotherSpellingOnAnotherNodeHasTheSameSubscription(t *testing.T) {
 func TestNewClusterOffersPlainAndReloadsItsLoginSettings(t *testing.T) {
 	t.Parallel()
 	c := start(t, 1)
-	old, _, err := certs.Outbound(c.ca.File)
+	old, err := certs.Outbound(c.ca.File)
 	c.must(err)
 	old.MaxVersion = tls.VersionTLS12
 	speaksTLS12 := func() bool {
