@@ -183,6 +183,8 @@ func handsOverDeadLetters(c *cell, next way, nextDriver *driver) {
 			m.ID = id
 			c.send(address, m)
 		}
+		// The two workers must not meet at one ID, because a database conflict would use up the first attempt.
+		c.await("these are dead letters", func() bool { return c.dead() == len(c.owed) })
 	}
 	if c.way.isGo() { // it leaves a marker, which must stop Java too
 		c.send(c.name, c.owe(attempt{"book", "commit", "fail"}, books))
