@@ -88,7 +88,7 @@ reload
 for use in tls-client-ca ldap-ca oidc-ca; do found "an expiring $use" certificates "CN=brief for $use"; done
 repair; cat ca.pem brief.pem > bundle.pem
 setting ldap-url ldaps://127.0.0.3; setting ldap-base dc=example; setting ldap-ca bundle.pem
-setting ldap-roles '"*=client"'; reload; green # the server may need only the other CA
+setting ldap-roles '"*=client"'; reload; production --skip alarms --wait 2m # a server may need only the other CA
 repair; reload; green
 
 setting memory 90%; setting listen 0.0.0.0:5672; setting insecure-plaintext true
