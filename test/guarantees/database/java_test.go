@@ -170,20 +170,18 @@ func TestGoAndJavaShareAnInbox(t *testing.T) {
 
 func handsOverDeadLetters(c *cell, next way, nextDriver *driver) {
 	topic := "topic://" + c.name + ".news"
-	start := func() {
-		c.start(topic, "billing")
-		c.start(c.name, "")
-	}
-	start()
+	c.start(topic, "billing")
+	c.start(c.name, "")
+	ids := []any{"größe", strings.Repeat("x", 256), uint64(1 << 63), oncemq.UUID{200}, []byte{0, 200}}
 	c.route(c.name+".routed", c.name)
 	for _, address := range []string{topic, c.name, c.name + ".routed"} {
-		for _, id := range []any{"größe", strings.Repeat("x", 256), uint64(1 << 63), oncemq.UUID{200}, []byte{0, 200}} {
+		for _, id := range ids {
 			m := c.owe(attempt{"book", "then", "reject"}, books)
 			m.DuplicateID = ""
 			m.ID = id
 			c.send(address, m)
 		}
-		// The two workers must not meet at one ID, because a database conflict would use up the first attempt.
+		// The two workers take turns here and below, because a database conflict would use up the first attempt.
 		c.await("these are dead letters", func() bool { return c.dead() == len(c.owed) })
 	}
 	if c.way.isGo() { // it leaves a marker, which must stop Java too
@@ -194,8 +192,10 @@ func handsOverDeadLetters(c *cell, next way, nextDriver *driver) {
 	c.stop()
 	c.way = next
 	c.driver = nextDriver
-	start()
 	c.retryDeadLetters(len(c.owed))
+	c.start(topic, "billing")
+	c.await("the topic's messages are dead letters again", func() bool { return c.dead() == len(ids) })
+	c.start(c.name, "")
 	c.retryDeadLetters(len(c.owed)) // the new worker has begun with the first attempt again
 	c.finish()
 }
