@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -17,41 +18,39 @@ const root = "../../.."
 
 // row is one entry of the table.
 type row struct {
-	Statement string // how the statement begins
+	Statement string   // how the statement begins
+	Tests     []string // as "DIR: NAME"
 	Edits     []edit
-
-	tests []string // those that SECURITY.md names, as "DIR: NAME"
 }
 
 // testsOf returns the statement's tests that an edit must fail.
 func (r row) testsOf(t *testing.T, e edit) (tests []string) {
 	t.Helper()
 	for _, name := range e.Fails {
-		at := slices.IndexFunc(r.tests, func(test string) bool { return strings.HasSuffix(test, name) })
+		at := slices.IndexFunc(r.Tests, func(test string) bool { return strings.HasSuffix(test, name) })
 		if at < 0 {
-			t.Errorf("SECURITY.md does not name %s for %q", name, r.Statement)
+			t.Errorf("%s is not among the tests of %q", name, r.Statement)
 			continue
 		}
-		tests = append(tests, r.tests[at])
+		tests = append(tests, r.Tests[at])
 	}
 	if len(e.Fails) == 0 {
-		return r.tests
+		return r.Tests
 	}
 	return tests
 }
 
-// readStatements returns the tests of each statement of SECURITY.md.
-func readStatements(t *testing.T) map[string][]string {
+// listItem matches an item of a Markdown list, with its indented further lines.
+var listItem = regexp.MustCompile(`(?m)^ *(?:[-*+]|\d+\.) (.*(?:\n +[^-*+ \n].*)*)`)
+
+// readStatements returns the statements of SECURITY.md, which are the items of its lists.
+func readStatements(t *testing.T) (statements []string) {
 	page, err := os.ReadFile(filepath.Join(root, "SECURITY.md"))
 	testkit.Must(t, err)
-	all := map[string][]string{}
-	for line := range strings.Lines(string(page)) {
-		statement, tests, _ := strings.Cut(strings.Trim(line, "| \n"), " | ")
-		if strings.HasPrefix(line, "| ") && statement != "Statement" {
-			all[statement] = strings.Split(tests, "; ")
-		}
+	for _, item := range listItem.FindAllStringSubmatch(string(page), -1) {
+		statements = append(statements, strings.Join(strings.Fields(item[1]), " "))
 	}
-	return all
+	return statements
 }
 
 // readTable fails the test unless its rows and the statements match one to one.
@@ -67,16 +66,17 @@ func readTable(t *testing.T) (table []row) {
 		testkit.Must(t, decoder.Decode(&rows))
 		table = append(table, rows...)
 	}
-	for statement, tests := range readStatements(t) {
+	stated := make([]bool, len(table))
+	for _, statement := range readStatements(t) {
 		at := slices.IndexFunc(table, func(r row) bool { return strings.HasPrefix(statement, r.Statement) })
-		if at < 0 || table[at].tests != nil {
+		if at < 0 || stated[at] {
 			t.Errorf("testdata needs a row of its own for %q", statement)
 			continue
 		}
-		table[at].tests = tests
+		stated[at] = true
 	}
-	for _, r := range table {
-		if r.tests == nil {
+	for at, r := range table {
+		if !stated[at] {
 			t.Errorf("no statement of SECURITY.md begins with %q", r.Statement)
 		}
 	}
@@ -87,11 +87,14 @@ func TestEveryTestOfAStatementHasAnEditThatApplies(t *testing.T) {
 	table := readTable(t)
 	editedFiles(t, table)
 	for _, r := range table {
+		if len(r.Tests) == 0 {
+			t.Errorf("%q has no tests", r.Statement)
+		}
 		var covered []string
 		for _, e := range r.Edits {
 			covered = append(covered, r.testsOf(t, e)...)
 		}
-		for _, test := range r.tests {
+		for _, test := range r.Tests {
 			if !slices.Contains(covered, test) {
 				t.Errorf("no edit of %q fails %s", r.Statement, test)
 			}

@@ -186,14 +186,17 @@ func TestEveryPromiseNamesTestsThatExist(t *testing.T) {
 	}
 }
 
+// The package guards checks that its table has a row for each statement of SECURITY.md.
 func TestEverySecurityStatementNamesTestsThatExist(t *testing.T) {
-	page := strings.ReplaceAll(string(must(os.ReadFile("SECURITY.md"))), "| Statement | Tests |", "")
-	rows := regexp.MustCompile(`(?m)^\| .*`).FindAllString(page, -1)
-	if len(rows) == 0 {
-		t.Error("SECURITY.md has no statements")
+	files := must(filepath.Glob("test/release/guards/testdata/*.yaml"))
+	if len(files) == 0 {
+		t.Error("there is no table of security statements")
 	}
-	for _, row := range rows {
-		wantTestsIn(t, row)
+	for _, file := range files {
+		for _, row := range strings.Split(string(must(os.ReadFile(file))), "- statement: ")[1:] {
+			statementAndTests, _, _ := strings.Cut(row, "  edits:")
+			wantTestsIn(t, statementAndTests)
+		}
 	}
 }
 

@@ -1,4 +1,7 @@
 - statement: The [admin API]
+  tests:
+    - 'test/operations/guides: TestAPIAcceptsOnlyValidTokensAndCertificates'
+    - 'internal/admin: TestListenRefusesOpenAddress'
   edits:
     - in: admin resolve
       find: a.Dev
@@ -14,18 +17,25 @@
       fails: [TestListenRefusesOpenAddress]
 
 - statement: '`admin.token` is refused over TLS'
+  tests:
+    - 'internal/admin: TestOverTLSTheCookieIsSecureAndTheNodesTokenIsRefused'
   edits:
     - in: admin resolve
       find: r.TLS == nil
       use: true
 
 - statement: At a listener's connection limit
+  tests:
+    - 'internal/admin: TestConnectionLimitDisplacesUnauthenticatedClients'
   edits:
     - in: admin limitedListener.add
       find: x.authenticated.Load()
       use: false
 
 - statement: The [console]
+  tests:
+    - 'internal/admin: TestASessionHasItsUsersPermissions'
+    - 'internal/admin: TestGuessingPasswordsIsSlowedDown'
   edits:
     - in: admin resolve
       run: 'if c.user != "" { return caller{name: c.user, permit: command.BuiltinRoles[command.RoleAdmin]}, nil }'
@@ -35,6 +45,8 @@
       fails: [TestGuessingPasswordsIsSlowedDown]
 
 - statement: A session needs both a cookie and a random header value
+  tests:
+    - 'internal/admin: TestASessionNeedsBothItsCookieAndItsHeader'
   edits:
     - in: admin sessionStore.find
       find: r.Header.Get(CSRFHeader)
@@ -47,6 +59,9 @@
       run: csrf = "constant"
 
 - statement: A session lasts at most 12 hours
+  tests:
+    - 'internal/admin: TestSessionsExpireAndAreBounded'
+    - 'internal/admin: TestASessionEndsWithItsCredentials'
   edits:
     - in: admin sessionStore.open
       find: sessionLifetime
@@ -66,12 +81,17 @@
       fails: [TestASessionEndsWithItsCredentials]
 
 - statement: A node without a majority cannot learn of those
+  tests:
+    - 'internal/admin: TestWithoutAMajorityAUserCanLogInAndView'
   edits:
     - in: admin resolve
       find: n.permission == command.PermView
       use: true
 
 - statement: A browser's request from another origin is refused
+  tests:
+    - 'internal/admin: TestOtherSitesAreRefused'
+    - 'internal/admin: TestRebindingAndCrossSiteRequestsAreRefused'
   edits:
     - in: admin Guard
       find: cross.Check(r)
@@ -87,6 +107,9 @@
       fails: [TestRebindingAndCrossSiteRequestsAreRefused]
 
 - statement: The content security policy
+  tests:
+    - 'internal/console: TestEveryFileIsServedUnderTheSecurityPolicy'
+    - 'internal/console: TestSecurityPolicyNamesNoSourceButTheNode'
   edits:
     - in: console ServeHTTP
       find: securityPolicy

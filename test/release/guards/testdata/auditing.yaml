@@ -1,4 +1,7 @@
 - statement: The file of [`audit-log`]
+  tests:
+    - 'test/operations/security: TestAuditFileHasEveryLoginAndReload'
+    - 'internal/admin/events: TestAuditLogKeepsEveryLoginAndChangeWhileItIsReopened'
   edits:
     - in: admin/events record
       find: audited(e.Code)
@@ -20,6 +23,9 @@
       fails: [TestAuditLogKeepsEveryLoginAndChangeWhileItIsReopened]
 
 - statement: It has each queue or topic that a client deletes
+  tests:
+    - 'test/clients/stock: TestCoreAPIOfHornetQAndArtemis'
+    - 'internal/admin/events: TestAuditLogKeepsEveryLoginAndChangeWhileItIsReopened'
   edits:
     - in: admin/events audited
       run: if code == "audit.deleted" { return false }
@@ -30,6 +36,8 @@
       fails: [TestCoreAPIOfHornetQAndArtemis]
 
 - statement: A refused login is logged
+  tests:
+    - 'internal/server: TestRefusalsAreLogged'
   edits:
     - in: server attempt.Audit
       find: x.user
@@ -42,6 +50,9 @@
       use: nil
 
 - statement: Beyond 100 in 10 s
+  tests:
+    - 'internal/admin/events: TestRepeatsAreBoundedButChangesAreNot'
+    - 'internal/admin/events: TestHundredDenialsAreWrittenInTenSeconds'
   edits:
     - in: admin/events alwaysWritten
       find: return false

@@ -1,10 +1,14 @@
 - statement: Changing a bridge needs `manage`
+  tests:
+    - 'test/operations/guides: TestAccessTableOfTheAPI'
   edits:
     - in: admin api.mount
       find: paths[path][method] = &op
       run: if op.route == "PUT /api/v1/bridges/{name}" { op.need.to = toEach }
 
 - statement: With `amqps://`, a bridge verifies
+  tests:
+    - 'test/operations/bridge: TestBridgeLogsInAndHidesItsPassword'
   edits:
     - in: bridge/host dial
       find: secure := tlsconn.Client
@@ -13,11 +17,16 @@
       run: return true
 
 - statement: It sends the password itself only over TLS
+  tests:
+    - 'internal/bridge/host: TestPasswordIsSentInClearOnlyWhereAllowed'
   edits:
     - in: bridge/host elsewhere
       run: return false
 
 - statement: Another user can take over a bridge's end only
+  tests:
+    - 'internal/broker/state: TestOnlyItsKeyPassesABridgesEndToAnotherUser'
+    - 'internal/broker/state: TestBridgesEndWithoutAKeyPassesToNobody'
   edits:
     - in: broker/state findClaim
       find: k.secret == secret
@@ -29,12 +38,17 @@
       fails: [TestBridgesEndWithoutAKeyPassesToNobody]
 
 - statement: With `--secret`, the password stays in a file
+  tests:
+    - 'test/operations/security: TestBridgeMovesFromAStoredPasswordToASecret'
   edits:
     - in: admin checkBridgePassword
       find: a.HasBridgeSecrets()
       use: false
 
 - statement: A bridge can name no file outside that directory
+  tests:
+    - 'test/operations/security: TestBridgeMovesFromAStoredPasswordToASecret'
+    - 'internal/config: TestBridgeSecretsMayNotIncludeTheNodesOwnFiles'
   edits:
     - in: admin BridgeSpec.Parse
       find: bridgeName.MatchString(s.Secret)

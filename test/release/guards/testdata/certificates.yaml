@@ -1,4 +1,7 @@
 - statement: A certificate logs in only as a user that it names
+  tests:
+    - 'internal/server: TestCertificates'
+    - 'internal/security/auth: TestCertificateUser'
   edits:
     - in: security/auth CertificateUser
       run: names = append(names, asked)
@@ -8,6 +11,8 @@
       fails: [TestCertificates]
 
 - statement: A certificate that `tls-crl` revokes is refused
+  tests:
+    - 'test/operations/security: TestRevokedCertificateLosesEveryKindOfConnection'
   edits:
     - in: security/certs configFor
       find: st.VerifiedChains
@@ -25,11 +30,17 @@
       use: false
 
 - statement: Revoking a CA revokes all certificates below it
+  tests:
+    - 'internal/security/certs: TestRevokedCATakesAllBelowItAlsoIfTheyAreTrusted'
   edits:
     - in: security/certs withIssuers
       run: return chain
 
 - statement: Removing a certificate's subject or CA
+  tests:
+    - 'test/operations/security: TestRemovingASubjectClosesItsConnections'
+    - 'internal/security/certs: TestHoldersEndOnlyWhenTheirCertificateIsWithdrawn'
+    - 'internal/security/certs: TestRemovalOfACADependsOnNoOtherFile'
   edits:
     - in: security/certs checkHolder
       find: '!h.NamesUser()'
@@ -47,6 +58,11 @@
       fails: [TestRemovalOfACADependsOnNoOtherFile]
 
 - statement: A damaged, outdated or older revocation list
+  tests:
+    - 'internal/security/certs: TestOnlyTheNewestListUndoesARevocation'
+    - 'internal/security/certs: TestRevocationListsAreReadWholeOrRefused'
+    - 'internal/security/certs: TestStoredRevocationsAreNeverLostInSilence'
+    - 'test/operations/security: TestRevocationSurvivesARestartWithAnOlderList'
   edits:
     - in: security/certs series.add
       find: digest == s.Newest
@@ -68,6 +84,8 @@
       fails: [TestStoredRevocationsAreNeverLostInSilence, TestRevocationSurvivesARestartWithAnOlderList]
 
 - statement: A list in the name of a CA
+  tests:
+    - 'internal/security/certs: TestInvalidAndUnsupportedListsAreRefusedByName'
   edits:
     - in: security/certs checkSignature
       run: return nil
@@ -79,6 +97,8 @@
       use: false
 
 - statement: Any other CA's list cannot be verified
+  tests:
+    - 'internal/security/certs: TestListOfAnUnknownCAOnlyAddsRevocations'
   edits:
     - in: security/certs series.add
       run: verified = true
@@ -87,6 +107,8 @@
       use: false
 
 - statement: A listener in `tls-require-client-cert` refuses
+  tests:
+    - 'test/operations/security: TestListenerCanRequireAClientCertificate'
   edits:
     - in: security/certs configFor
       find: t.required

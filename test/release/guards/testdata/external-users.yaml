@@ -1,4 +1,6 @@
 - statement: An account in a [directory]
+  tests:
+    - 'test/operations/logins: TestDirectoryAccountsLogIn'
   edits:
     - in: security/directory Directory.Find
       find: err != nil || password == nil
@@ -8,6 +10,9 @@
       run: if roles == nil { return []string{command.RoleClient} }
 
 - statement: An access token needs the right signature
+  tests:
+    - 'test/operations/logins: TestOnlyValidTokensLogIn'
+    - 'test/operations/logins: TestExpiryEndsOnlyConnectionsThatDoNotRenew'
   edits:
     - in: security/openid metadata.verify
       run: return signed.UnsafePayloadWithoutVerification(), nil
@@ -25,11 +30,16 @@
       fails: [TestExpiryEndsOnlyConnectionsThatDoNotRenew]
 
 - statement: A change in the directory reaches
+  tests:
+    - 'test/operations/logins: TestDirectoryChangesReachOpenConnectionsAndSessions'
   edits:
     - in: security/logins recheckAccounts
       run: return nil
 
 - statement: A connection or request has only the roles of its own token
+  tests:
+    - 'test/operations/logins: TestEachTokenHasOnlyItsOwnRoles'
+    - 'internal/gateway: TestWeakTokenStaysWeakBeforeAndAfterFinalize'
   edits:
     - in: gateway adoptCredential
       run: return
@@ -39,11 +49,15 @@
       fails: [TestEachTokenHasOnlyItsOwnRoles]
 
 - statement: A token can delete its user's subscription
+  tests:
+    - 'internal/gateway: TestWeakTokenCannotDeleteItsUsersSubscription'
   edits:
     - in: broker/state accessControl.checkUnsubscribe
       run: return nil
 
 - statement: One issuer cannot sign for another
+  tests:
+    - 'test/operations/logins: TestIssuersCannotSpeakForEachOther'
   edits:
     - in: security/openid reserves
       run: return false
@@ -52,6 +66,8 @@
       run: for _, other := range ps { if err != nil { t, err = other.verify(ctx, text, issuer, renews) } }
 
 - statement: A role that is mapped to a DN
+  tests:
+    - 'test/operations/logins: TestRoleGoesOnlyToTheGroupThatIsNamed'
   edits:
     - in: security/directory keyOf
       run: return strings.ToLower(dn.RDNs[0].String())
@@ -59,6 +75,8 @@
       run: return nil, nil
 
 - statement: In Active Directory, a mailing list
+  tests:
+    - 'test/operations/logins: TestSambaDomainController'
   edits:
     - in: security/directory isMailingList
       run: return false
@@ -66,11 +84,18 @@
       run: return nil
 
 - statement: A node does not [repeat a refused password]
+  tests:
+    - 'test/operations/logins: TestOldPasswordReachesTheDirectoryOnce'
+    - 'test/operations/logins: TestNodeDoesNotLockItsSearchAccount'
   edits:
     - in: security/directory stillWrong
       run: return false
 
 - statement: Only an outage of the provider
+  tests:
+    - 'internal/security/logins: TestOnlyAnOutageKeepsASignOnThatIsNotRenewed'
+    - 'internal/security/logins: TestOnlyAnOutageKeepsAConnectionWithAnExpiredToken'
+    - 'internal/security/logins: TestCallerWhoHangsUpDoesNotMakeTheProviderDown'
   edits:
     - in: security/openid classify
       find: isOutage(status)
@@ -86,6 +111,8 @@
       fails: [TestCallerWhoHangsUpDoesNotMakeTheProviderDown]
 
 - statement: A token that its provider marks
+  tests:
+    - 'internal/security/logins: TestTokensForOtherPurposesDoNotLogIn'
   edits:
     - in: security/openid otherKind
       find: cognito == "id"
@@ -95,6 +122,8 @@
       use: false
 
 - statement: If the directory hides
+  tests:
+    - 'test/operations/logins: TestSambaDomainController'
   edits:
     - in: security/logins recheckPasswords
       run: return nil

@@ -1,4 +1,7 @@
 - statement: A token is 128 random bits
+  tests:
+    - 'internal/protocol/openwire/frontend: TestTokenHasOnlyRandomBytes'
+    - 'internal/protocol/openwire/frontend: TestEveryBitOfATokenVariesByDefault'
   edits:
     - in: protocol/openwire/frontend failover.open
       find: token[:]
@@ -10,6 +13,9 @@
       fails: [TestEveryBitOfATokenVariesByDefault]
 
 - statement: It logs nobody in
+  tests:
+    - 'internal/protocol/openwire/frontend: TestNothingButTheLoginIsAcceptedBeforeIt'
+    - 'internal/protocol/openwire/frontend: TestEverySessionGetsItsLostAnswer'
   edits:
     - in: protocol/openwire/frontend handshake.handle
       run: 'if !h.answered.Session.IsZero() { return protocol.Step{Status: protocol.LoggedIn} }'
@@ -19,6 +25,9 @@
       fails: [TestEverySessionGetsItsLostAnswer]
 
 - statement: Each use rolls back at most one commit
+  tests:
+    - 'internal/node: TestTokenCostsALiveConnectionOneCommit'
+    - 'internal/protocol/openwire/frontend: TestFencedConnectionCommitsOnceItsClientHasReadAnAnswer'
   edits:
     - in: protocol/openwire/frontend failover.admit
       find: '!f.sinceFence.add(x)'
@@ -29,6 +38,8 @@
       fails: [TestTokenCostsALiveConnectionOneCommit]
 
 - statement: After the client has reconnected, the token is void
+  tests:
+    - 'internal/protocol/openwire/frontend: TestTokenIsVoidOnceTheClientHasTheNextOne'
   edits:
     - in: protocol/openwire/frontend failover.admit
       find: f.sinceLogin.add(x)

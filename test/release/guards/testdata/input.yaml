@@ -1,4 +1,10 @@
 - statement: Before a login, only small frames
+  tests:
+    - 'internal/protocol/amqp/engine: TestSASLHostile'
+    - 'internal/protocol/openmq/frontend: TestNothingButTheLoginIsAcceptedBeforeIt'
+    - 'internal/protocol/openwire/frontend: TestNothingButTheLoginIsAcceptedBeforeIt'
+    - 'internal/protocol/stomp/frontend: TestNothingButTheLoginIsAcceptedBeforeIt'
+    - 'internal/protocol/core/frontend: TestFactoryWithoutASessionMayWaitButNotSendMuch'
   edits:
     - in: protocol/amqp/engine NewSASLServer
       find: amqp.MinMaxFrameSize
@@ -30,6 +36,9 @@
       fails: [TestFactoryWithoutASessionMayWaitButNotSendMuch]
 
 - statement: TLS, the login and the open each have a deadline
+  tests:
+    - 'internal/server: TestDeadlines'
+    - 'internal/server: TestSilentTLSPeers'
   edits:
     - in: server withDefaults
       run: c.TLSTimeout = time.Hour
@@ -48,12 +57,17 @@
       fails: [TestDeadlines]
 
 - statement: The clients of ActiveMQ, Artemis and HornetQ log in only on their first use
+  tests:
+    - 'internal/server: TestClientThatPutsOffItsLoginIsDisplaced'
   edits:
     - in: server reserveSlot
       find: age >= slowGrace
       use: false
 
 - statement: The AMQP decoder does not allocate
+  tests:
+    - 'internal/protocol/amqp: TestHostileValues'
+    - 'internal/protocol/amqp: TestDeepestNesting'
   edits:
     - in: message Reader.take
       find: r.Fail("bytes are missing")
@@ -69,6 +83,13 @@
       fails: [TestDeepestNesting]
 
 - statement: Every protocol's decoder is fuzzed
+  tests:
+    - 'internal/protocol/amqp: FuzzFrame'
+    - 'internal/protocol/core: FuzzDecode'
+    - 'internal/protocol/openmq: FuzzPacket'
+    - 'internal/protocol/openwire: FuzzDecode'
+    - 'internal/protocol/openwire: FuzzToStored'
+    - 'internal/protocol/stomp: FuzzReader'
   edits:
     - in: protocol/amqp Decoder.Decode
       find: body > size
@@ -96,6 +117,9 @@
       fails: [FuzzReader]
 
 - statement: Malformed input closes only its own connection
+  tests:
+    - 'test/clients/amqp: TestHostileClientsDisturbNoOtherClient'
+    - 'internal/server: TestPanicClosesOnlyItsConnection'
   edits:
     - in: protocol/amqp framingError
       run: go func() { panic(what) }()
@@ -105,6 +129,10 @@
       fails: [TestPanicClosesOnlyItsConnection]
 
 - statement: Compressed bodies are inflated only
+  tests:
+    - 'internal/protocol/core: TestCompressedBodiesAreInflatedUnderTheLimit'
+    - 'internal/message/jms: TestInflateStopsAtItsLimit'
+    - 'internal/protocol/openwire: TestRefusalNamesItsCause'
   edits:
     - in: message/jms Inflate
       find: int64(limit)+1
@@ -117,6 +145,8 @@
       fails: [TestRefusalNamesItsCause]
 
 - statement: Java-serialized maps and streams are read as plain data
+  tests:
+    - 'internal/protocol/openmq: TestOnlyDataIsAcceptedInJavaStreams'
   edits:
     - in: protocol/openmq javaReader.descriptor
       find: r.fail("has a class

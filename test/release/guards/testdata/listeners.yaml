@@ -1,4 +1,7 @@
 - statement: By default, a listener without TLS is limited to loopback
+  tests:
+    - 'internal/config: TestServeFaults'
+    - 'internal/server: TestRefusedListeners'
   edits:
     - in: config Loopback
       find: '!ip.IsLoopback()'
@@ -14,17 +17,25 @@
       fails: [TestRefusedListeners]
 
 - statement: A TLS listener accepts only TLS 1.3
+  tests:
+    - 'internal/security/certs: TestOldVersionsAreRefused'
+    - 'test/operations/logins: TestNewClusterOffersPlainAndReloadsItsLoginSettings'
   edits:
     - in: security/certs Files.load
       find: f.TLS12
       use: true
 
 - statement: A node refuses to serve other machines while it has no user
+  tests:
+    - 'internal/node: TestExposedListenerNeedsAUser'
   edits:
     - in: node users.check
       run: exposed = false
 
 - statement: '`insecure-plaintext` allows listeners without TLS'
+  tests:
+    - 'internal/config: TestServeInsecure'
+    - 'internal/server: TestSASLCannotBeBypassed'
   edits:
     - in: config checkAddresses
       find: a.flag == "listen" && s.Insecure
@@ -35,6 +46,8 @@
       fails: [TestSASLCannotBeBypassed]
 
 - statement: Only `--insecure-dev` opens a node to the network
+  tests:
+    - 'internal/config: TestOnlyInsecureDevOpensAnAnonymousNodeToTheNetwork'
   edits:
     - in: config checkInsecureDev
       find: f.Insecure && f.Dev
@@ -44,6 +57,9 @@
       use: false
 
 - statement: The client ports serve
+  tests:
+    - 'internal/server: TestEachPortServesItsProtocols'
+    - 'internal/server: TestClientOfASwitchedOffProtocolIsRefusedByName'
   edits:
     - in: server recognise
       find: speaks != l.only
@@ -55,12 +71,16 @@
       fails: [TestClientOfASwitchedOffProtocolIsRefusedByName]
 
 - statement: Open MQ's port mapper needs no TLS or login
+  tests:
+    - 'internal/server: TestOtherMachinesGetOnlyThePortMapperWithoutTLS'
   edits:
     - in: server recognise
       find: l.directoryOnly
       use: false
 
 - statement: A web page can open a WebSocket only
+  tests:
+    - 'internal/server: TestWebSocketOrigin'
   edits:
     - in: transport/websocket Accept
       run: origins = []string{"*"}

@@ -1,4 +1,9 @@
 - statement: Nodes without certificates talk only on loopback
+  tests:
+    - 'internal/config: TestServeFaults'
+    - 'internal/cluster/peer: TestSecure'
+    - 'internal/security/certs: TestPeerConfigurationsAreStrict'
+    - 'internal/node: TestPeersNeedCertificates'
   edits:
     - in: config parsePeers
       find: Loopback("peers", addr)
@@ -25,6 +30,9 @@
       fails: [TestPeerConfigurationsAreStrict]
 
 - statement: A node accepts only members of its cluster
+  tests:
+    - 'internal/cluster/peer: TestCertificateOfAnotherNode'
+    - 'internal/cluster/peer: TestRemovedMember'
   edits:
     - in: cluster/peer Network.admit
       find: h.identity.Node != certified
@@ -39,6 +47,9 @@
       fails: [TestRemovedMember]
 
 - statement: A new node needs a join token
+  tests:
+    - 'internal/node: TestJoinWithoutAValidTokenIsRefused'
+    - 'internal/node: TestJoinCreatesAMemberAndUsesUpTheToken'
   edits:
     - in: broker/state changeTokenPut
       find: c.Expires
@@ -52,6 +63,8 @@
       fails: [TestJoinCreatesAMemberAndUsesUpTheToken]
 
 - statement: The token has the fingerprint of the cluster's CA
+  tests:
+    - 'internal/security/certs: TestJoiningNodeTrustsOnlyTheTokensCA'
   edits:
     - in: security/certs verifyMember
       find: Fingerprint(c.Raw) == caFingerprint
@@ -61,6 +74,8 @@
       run: err = nil
 
 - statement: The cluster secret is never sent
+  tests:
+    - 'internal/security/certs: TestProofHoldsOnlyForItsSecretSideAndConnection'
   edits:
     - in: security/certs Proof
       find: mac := hmac.New
@@ -75,12 +90,17 @@
       run: return mac.Sum(s.key())
 
 - statement: Without the secret, an impostor can make a node stop serving only
+  tests:
+    - 'internal/cluster/forming: TestUnverifiedClusterHaltsOnlyOneThatIsNoLarger'
   edits:
     - in: cluster/forming compareClaims
       find: sizes[id] < sizes[ownID]
       use: false
 
 - statement: Unauthenticated peers cannot keep nodes from connecting
+  tests:
+    - 'internal/cluster/peer: TestFlood'
+    - 'internal/cluster/peer: TestIdleConnectionsDisplaceOnlyEachOther'
   edits:
     - in: cluster/peer handshakeLimiter.enter
       find: s.oldestOfBusiestHost()

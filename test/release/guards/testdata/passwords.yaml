@@ -1,10 +1,15 @@
 - statement: No protocol can admit a client
+  tests:
+    - 'internal/server: TestProtocolCannotAdmitWhomTheLoginRefuses'
   edits:
     - in: server conn.handshake
       find: status = step.Status
       run: login.principal = cmp.Or(login.principal, "alice")
 
 - statement: Over TLS, the SCRAM PLUS mechanisms bind the login
+  tests:
+    - 'internal/server: TestBoundToTLS'
+    - 'internal/security/auth: TestChannelBinding'
   edits:
     - in: security/auth exporter
       run: binding = []byte("any connection")
@@ -13,6 +18,10 @@
       use: false
 
 - statement: SASL PLAIN, STOMP, OpenWire
+  tests:
+    - 'internal/server: TestRemotePeerGetsPlainOnlyOverTLS'
+    - 'internal/security/logins: TestPlainWithoutTLSNeedsTheSettingAndThisMachine'
+    - 'test/operations/security: TestClearPasswordsAreAcceptedOnlyFromListedNetworks'
   edits:
     - in: server newLogin
       find: plain || trusted
@@ -23,6 +32,8 @@
       fails: [TestPlainWithoutTLSNeedsTheSettingAndThisMachine]
 
 - statement: The exception is a client in `cleartext-networks`
+  tests:
+    - 'test/operations/security: TestClearPasswordsAreAcceptedOnlyFromListedNetworks'
   edits:
     - in: node trustsNetwork
       run: return len(p.security.Load().CleartextNetworks) > 0
@@ -32,6 +43,9 @@
       run: return ""
 
 - statement: Open MQ's `digest` login is off
+  tests:
+    - 'internal/server: TestDigestLoginNeedsTheUsersDigestKey'
+    - 'internal/node: TestDigestKeyIsStoredOnlyOnRequest'
   edits:
     - in: server attempt.Digest
       find: u.Keys.HasDigest()
@@ -42,6 +56,9 @@
       fails: [TestDigestKeyIsStoredOnlyOnRequest]
 
 - statement: An unknown user gets the same answer
+  tests:
+    - 'internal/security/auth: TestUnknownUserLooksLikeAnother'
+    - 'internal/server: TestUsersAreRefused'
   edits:
     - in: security/auth Unknown
       find: return u
@@ -53,6 +70,9 @@
       fails: [TestUsersAreRefused]
 
 - statement: After the fourth failed login
+  tests:
+    - 'internal/security/auth: TestLockout'
+    - 'internal/server: TestLockedOut'
   edits:
     - in: security/auth Lockout.Allow
       run: return nil
@@ -62,6 +82,9 @@
       fails: [TestLockout]
 
 - statement: A node's protocols and its admin API share that count
+  tests:
+    - 'test/operations/logins: TestClientsAndTheAdminAPIShareOneLockout'
+    - 'internal/security/auth: TestSimultaneousGuessesTakeTurns'
   edits:
     - in: admin Handler
       find: cfg.Lockout
@@ -73,12 +96,17 @@
       fails: [TestSimultaneousGuessesTakeTurns]
 
 - statement: A wrong password that is sent in clear counts only once
+  tests:
+    - 'internal/security/auth: TestEachPasswordCountsOnceEvenWithoutAVerdict'
   edits:
     - in: security/auth Lockout.Check
       find: l.counted.Get(pair, *g.Password)
       use: false
 
 - statement: A SCRAM or `digest` login with the user's previous password
+  tests:
+    - 'internal/server: TestProofOfThePreviousPasswordIsDeniedButIsNoGuess'
+    - 'test/operations/logins: TestForgottenSCRAMClientDoesNotKeepTheNewPasswordOut'
   edits:
     - in: security/auth Lockout.Check
       find: errors.Is(err, ErrPreviousPassword)
@@ -93,6 +121,9 @@
       fails: [TestProofOfThePreviousPasswordIsDeniedButIsNoGuess]
 
 - statement: Only a proxy in `proxy-networks`
+  tests:
+    - 'internal/transport/proxied: TestOnlyAListedProxyCanNameAClient'
+    - 'internal/server: TestLoginRulesSeeTheClientBehindAProxy'
   edits:
     - in: transport/proxied Wrap
       find: isProxy(peer.AddrPort().Addr())

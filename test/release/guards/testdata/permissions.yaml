@@ -1,4 +1,11 @@
 - statement: A user can do only what it has been granted
+  tests:
+    - 'internal/protocol/amqp/frontend: TestUsersStayWithinTheirGrants'
+    - 'internal/protocol/core/frontend: TestUsersStayWithinTheirGrants'
+    - 'internal/protocol/openmq/frontend: TestUsersStayWithinTheirGrants'
+    - 'internal/protocol/openwire/frontend: TestUsersStayWithinTheirGrants'
+    - 'internal/protocol/stomp/frontend: TestUsersStayWithinTheirGrants'
+    - 'internal/admin: TestUsersStayWithinTheirGrants'
   edits:
     - in: gateway gives
       run: return true
@@ -15,11 +22,15 @@
       fails: ['admin: TestUsersStayWithinTheirGrants']
 
 - statement: Revoking a permission
+  tests:
+    - 'test/operations/guides: TestPermissionsAndLimitsApplyToConnectedClients'
   edits:
     - in: broker/state losesPermission
       run: return false
 
 - statement: A policy cannot give its author messages
+  tests:
+    - 'internal/admin: TestPolicyChangesStayWithinTheAuthorsRights'
   edits:
     - in: admin checkSource
       find: mayRead(author, source)
@@ -29,6 +40,9 @@
       use: false
 
 - statement: Nor can a [route]
+  tests:
+    - 'internal/admin: TestRouteChangesStayWithinTheAuthorsRights'
+    - 'internal/broker/state: TestRouteIsSuspendedWhileItsOwnerLacksAPermission'
   edits:
     - in: admin unlessManager
       run: return ""
@@ -38,6 +52,9 @@
       fails: [TestRouteIsSuspendedWhileItsOwnerLacksAPermission]
 
 - statement: A user's route gets no message
+  tests:
+    - 'internal/admin: TestUsersRoutesTakeNothingFromTheClustersInAnyOrder'
+    - 'internal/broker/state: TestOwnerOfARouteIsTheSenderOfWhatItPassesOn'
   edits:
     - in: broker/state indexSource
       find: rt.cluster.has(command.ClusterRoutesFirst)
@@ -49,6 +66,11 @@
       fails: [TestOwnerOfARouteIsTheSenderOfWhatItPassesOn]
 
 - statement: With the policy setting [`stamp-sender`]
+  tests:
+    - 'test/operations/security: TestNoSenderCanPoseAsAnother'
+    - 'test/clients/features: TestEveryJMSClientReadsTheRealSender'
+    - 'internal/broker/state: TestEveryWayInStampsTheSender'
+    - 'internal/broker/state: TestEachUserOfAnXABranchIsTheSenderOfItsOwnMessages'
   edits:
     - in: broker/state stamped
       run: return payload
@@ -58,12 +80,16 @@
       fails: [TestEachUserOfAnXABranchIsTheSenderOfItsOwnMessages]
 
 - statement: A false name cannot reach such an address
+  tests:
+    - 'internal/broker/state: TestClaimedSenderDoesNotEnterAStampingQueue'
   edits:
     - in: broker/state admitFrom
       find: am.policies.rulesOf(to).stampSender
       use: false
 
 - statement: An OpenWire client learns the names
+  tests:
+    - 'internal/protocol/openwire/frontend: TestTemporaryQueueIsAnnouncedOnlyToItsUserAndToPermittedOnes'
   edits:
     - in: gateway onTemporaries
       find: c.access.has(command.PermConsume, advisory)

@@ -1,4 +1,6 @@
 - statement: No password, token or private key is in
+  tests:
+    - 'test/operations/security: TestNoPlantedSecretIsFound'
   edits:
     - in: node newKeys
       run: u.logger.Debug("new keys", "password", string(*s.Password))
@@ -6,6 +8,8 @@
       run: a.Logger.Debug("a caller", "token", c.token)
 
 - statement: No log, metric or report contains a message body
+  tests:
+    - 'test/operations/guides: TestSecretsAppearInNoOutput'
   edits:
     - in: admin api.serve
       find: if r = a.admit(
@@ -15,12 +19,16 @@
       run: a.Logger.Debug("sent", "message", string(body.Encoded))
 
 - statement: Only their owner can read the files
+  tests:
+    - 'internal/node: TestNoSecretIsKept'
   edits:
     - in: security/certs WriteFile
       find: 0o600
       use: os.FileMode(0o644)
 
 - statement: A backup [with `--recipient`]
+  tests:
+    - 'test/operations/security: TestEncryptedBackupOpensOnlyWithItsKeys'
   edits:
     - in: cluster/backup readInto
       run: recipients = nil
