@@ -75,8 +75,9 @@ func TestSingleNodeGuidesRun(t *testing.T) {
 func TestClusterGuidesRunUnderLoad(t *testing.T) {
 	enter(t)
 	forcedRecovery := must(manual.Read(root, recovery)).In("sh")[0].Code // rescue_test.go runs the rest
+	const installNew = "PATH=$(dirname $NEW):$PATH\n"
 	t.Log(sh(t, guide(threeNodes)+"mkfifo loaded; $TEST_BINARY load > loaded & load=$!; read < loaded\n"+
-		guide(underLoad...)+"kill $load; wait $load\n"+forcedRecovery))
+		installNew+guide(underLoad...)+"kill $load; wait $load\n"+forcedRecovery))
 }
 
 func TestExamplesOfHelp(t *testing.T) {
