@@ -190,7 +190,7 @@ func (c *Conn) checkNewLink() *Refusal {
 		return nil
 	}
 	for _, k := range c.out.consumers {
-		if !k.detached {
+		if !k.Detached() {
 			n++
 		}
 	}

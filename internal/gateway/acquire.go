@@ -79,12 +79,12 @@ func (t *Tx) closeAcquired(committed bool) {
 	t.acquired = nil
 	for _, d := range list {
 		d.acquired = nil
-		if committed || d.k.over || d.proposed || d.tx == t && t.settles[d.place].Settled {
+		if committed || d.k.Done() || d.proposed || d.tx == t && t.settles[d.place].Settled {
 			continue
 		}
 		if d.transfer.Sent() {
 			d.k.port.Resolved(d, TakenBack)
-		} else if !d.k.detached {
+		} else if !d.k.Detached() {
 			d.abort()
 			aborted = true
 		}

@@ -42,13 +42,13 @@ func (o *outflow) review() {
 		k := o.dirty[i]
 		k.inDirty = false
 		switch {
-		case k.detached || o.c.records.closed:
+		case k.Detached() || o.c.records.closed:
 		case k.browser != nil:
 			k.browser.step()
-		case k.open && !k.finder:
+		case k.phase == consumerOpen && !k.finder:
 			k.allow()
 			k.stepDrain()
-		case k.earlyCredit && !k.over && !k.drain.on:
+		case k.earlyCredit && !k.drain.on:
 			k.allow() // the state ignores it if it refuses the consumer
 		}
 	}
@@ -131,7 +131,7 @@ func (k *Consumer) allow() {
 // must be back in order before the settlements that follow.
 func (k *Consumer) Withdraw() {
 	c := k.c
-	if k.replicated.withdrawing || !k.open || k.detached || k.browser != nil || c.records.closed {
+	if k.replicated.withdrawing || k.phase != consumerOpen || k.browser != nil || c.records.closed {
 		return
 	}
 	k.recall()
@@ -165,7 +165,7 @@ func onWithdrawn(r request, _ *command.Effect) {
 func (o *outflow) audit() (next time.Time) {
 	stalled := o.stalled()
 	for _, k := range inOrder(o.consumers) {
-		if !k.open || k.detached {
+		if k.phase != consumerOpen {
 			continue
 		}
 		if k.browser != nil {

@@ -22,7 +22,7 @@ type Claimed struct {
 // once, unless the producer ends first.
 func (p *Producer) ClaimTarget(claim command.BridgeClaim, done func(Claimed)) {
 	p.credit.wide, claim.Link = true, 0
-	p.c.claim(&claim, &p.over, done)
+	p.c.claim(&claim, p.Done, done)
 }
 
 // bridgesAnySize reports whether a bridge on this connection may exceed the node's limit on messages to an address.
@@ -66,10 +66,10 @@ func (k *Consumer) ClaimSource(claim command.BridgeClaim, done func(Claimed)) {
 		return
 	}
 	claim.Link = k.link
-	k.c.claim(&claim, &k.detached, done)
+	k.c.claim(&claim, k.Detached, done)
 }
 
-func (c *Conn) claim(claim *command.BridgeClaim, ended *bool, done func(Claimed)) {
+func (c *Conn) claim(claim *command.BridgeClaim, ended func() bool, done func(Claimed)) {
 	if !c.has(command.BridgeClaims) {
 		done(Claimed{Refusal: refuse(command.CondPrecondition,
 			"a bridge needs feature level 4 at both ends: upgrade every node, then run oncemq cluster finalize")})
@@ -80,7 +80,7 @@ func (c *Conn) claim(claim *command.BridgeClaim, ended *bool, done func(Claimed)
 	}
 	claim.Conn = c.id
 	claim.Request = c.expectFunc(command.EffectQueue, func(e *command.Effect) {
-		if cluster, _ := e.Detail.([16]byte); !*ended {
+		if cluster, _ := e.Detail.([16]byte); !ended() {
 			done(Claimed{e.Refusal, e.Number, cluster, e.Refusal == nil && !claim.Key.IsZero()})
 		}
 	})

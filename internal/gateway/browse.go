@@ -49,9 +49,9 @@ func (b *browser) step() {
 	switch {
 	case b.asked || b.creating || k.drain.asked:
 		// An answer is on its way.
-	case !k.open && !b.caughtUp:
+	case k.phase == consumerOpening && !b.caughtUp:
 		b.catchUp()
-	case !k.open:
+	case k.phase == consumerOpening:
 		b.ask(1, false)
 	case k.outbox.queue.len() > 0:
 		// Queued messages go first. The consumer is marked dirty again afterwards.
@@ -85,7 +85,7 @@ func (b *browser) catchUp() {
 func (b *browser) onCaughtUp(ok bool, turn uint32) {
 	k := b.k
 	k.drain.asked = false
-	if k.detached {
+	if k.Detached() {
 		return
 	}
 	b.caughtUp = b.caughtUp || ok
@@ -119,7 +119,7 @@ func (b *browser) onSlice(s *command.BrowseSlice) {
 	case s.Refusal != nil:
 		b.fail(s.Refusal)
 		return
-	case !k.open:
+	case k.phase == consumerOpening:
 		b.open(s)
 		return
 	case s.Incarnation == 0:
@@ -159,7 +159,7 @@ func (b *browser) open(s *command.BrowseSlice) {
 }
 
 func (b *browser) onCreated(e *command.Effect) {
-	if b.k.detached {
+	if b.k.Detached() {
 		return
 	}
 	b.creating = false
@@ -171,7 +171,7 @@ func (b *browser) onCreated(e *command.Effect) {
 }
 
 func (b *browser) fail(r *Refusal) {
-	if b.k.open {
+	if b.k.phase == consumerOpen {
 		b.k.fail(r)
 		return
 	}
@@ -182,7 +182,7 @@ func (b *browser) fail(r *Refusal) {
 // end cancels the browser's pending query.
 func (b *browser) end() {
 	c := b.k.c
-	if !b.k.open {
+	if b.k.phase == consumerOpening {
 		c.requests.due--
 	}
 	if b.waiting {

@@ -219,7 +219,7 @@ func (t *Tx) Settle(k *Consumer, deliveries []*Delivery, outcome command.Disposi
 	if k.Aborted() {
 		t.Stray()
 	}
-	if r := CheckDisposition(&outcome); r != nil || k.over || k.presettled || k.browser != nil {
+	if r := CheckDisposition(&outcome); r != nil || k.Done() || k.presettled || k.browser != nil {
 		return r
 	}
 	if t.phase == txDeciding && !settled {

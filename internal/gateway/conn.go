@@ -229,7 +229,7 @@ func (c *Conn) onEffect(e *command.Effect) {
 // onSettleTimeout ends a consumer that works ahead, and counts no failure. The time-out would blame its oldest
 // delivery, which the client may have finished.
 func (c *Conn) onSettleTimeout(e *command.Effect) {
-	if k := c.out.consumers[e.Link]; k != nil && k.mayBeAhead != nil && !k.detached {
+	if k := c.out.consumers[e.Link]; k != nil && k.mayBeAhead != nil && !k.Detached() {
 		k.fail(refuse(command.CondDetached, "the queue now has a settle-timeout: attach again"))
 	}
 }
@@ -238,7 +238,7 @@ func (c *Conn) onSettleTimeout(e *command.Effect) {
 func (c *Conn) onLinkEnded(e *command.Effect) {
 	r := refusalOr(e, command.CondDeleted, "the queue was deleted")
 	if k := c.out.consumers[e.Link]; k != nil {
-		k.gone = true
+		k.linkEnded = true
 		k.fail(r)
 	}
 	if p := c.in.producers[e.Link]; p != nil {

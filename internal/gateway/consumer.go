@@ -2,6 +2,36 @@ package gateway
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
+// consumerPhase is a stage in the life of a Consumer. It may skip a phase, but never goes back.
+type consumerPhase uint8
+
+const (
+	consumerOpening consumerPhase = iota // its port waits for Opened or Refused
+	consumerOpen
+	consumerSuspended // it gets no more messages, but its settlements still count
+	consumerOver      // it has ended or was refused
+)
+
+// sourceKind tells what a consumer has turned out to read.
+type sourceKind uint8
+
+const (
+	sourceUnknown sourceKind = iota // the consumer has never been open
+	sourceQueue
+	sourceNonDurable // a subscription that ends with its consumers
+	sourceDurable    // a durable subscription
+)
+
+func sourceKindOf(opened *command.LinkOpened) sourceKind {
+	switch {
+	case opened.Subscription.Durable:
+		return sourceDurable
+	case opened.Routing == command.Multicast:
+		return sourceNonDurable
+	}
+	return sourceQueue
+}
+
 // Consumer delivers the messages of a queue or subscription to a client. A browser is a consumer that gets copies.
 type Consumer struct {
 	c       *Conn
@@ -16,8 +46,7 @@ type Consumer struct {
 	// visitor is set if the consumer reads a subscription by name, and cannot end it. finder is set if it gets
 	// no messages: see Session.FindSubscription.
 	visitor, finder bool
-	durable         bool // it reads a durable subscription
-	topic           bool // it reads a subscription of any kind
+	reads           sourceKind
 	bound           bool // it reads a queue in place of its durable subscription
 	disposable      bool // its queue may be deleted or purged when it has no consumer
 	temporary       Temporary
@@ -35,12 +64,12 @@ type Consumer struct {
 	// mayBeAhead is the option of that name.
 	mayBeAhead func() bool
 
-	open        bool
+	phase consumerPhase
+	// closeMode is that of the latest Close, or else Leave. A client may still close a consumer that has ended.
+	closeMode CloseMode
+	// linkEnded is set if the state has ended its link, for example because the queue was deleted.
+	linkEnded   bool
 	redelivered bool // see Redelivered
-	// A detached consumer gets no more messages, but its settlements still count. Once over is set, they no
-	// longer do. gone is set if the state has ended its link, and unsubscribed if the client closed it with
-	// Unsubscribe.
-	detached, over, gone, unsubscribed bool
 
 	outbox     outbox
 	replicated replicatedCredit
@@ -188,7 +217,7 @@ func (k *Consumer) propose(open *command.LinkOpen) {
 }
 
 func (k *Consumer) onOpened(e *command.Effect) {
-	if k.over || k.detached {
+	if k.phase != consumerOpening {
 		return
 	}
 	detail, ok := e.Detail.(*command.LinkOpened)
@@ -204,8 +233,7 @@ func (k *Consumer) onOpened(e *command.Effect) {
 	if k.ifMissing != nil {
 		k.c.LogRefusal("a consumer gets only what is sent to that very name: " + k.ifMissing.Description)
 	}
-	k.durable, k.address = detail.Subscription.Durable, detail.Address
-	k.topic = detail.Routing == command.Multicast
+	k.address = detail.Address
 	k.bound = detail.Bound != nil && detail.Bound.Subscribes
 	k.disposable = !detail.Disposal.IsZero()
 	k.checkDisposal(detail)
@@ -221,9 +249,10 @@ func (k *Consumer) onOpened(e *command.Effect) {
 }
 
 func (k *Consumer) accept(detail *command.LinkOpened) {
-	k.open = true
+	k.phase = consumerOpen
+	k.reads = sourceKindOf(detail)
 	k.port.Opened(detail)
-	if !k.detached {
+	if k.phase == consumerOpen { // the port may have closed it
 		k.wake()
 		k.c.wakeBy(k.c.now.Add(watchTick))
 	}
@@ -239,13 +268,13 @@ func (k *Consumer) Redelivered() bool { return k.redelivered }
 func (k *Consumer) Keeps() bool { return k.keeps }
 
 // Detached reports whether the consumer gets no more messages.
-func (k *Consumer) Detached() bool { return k.detached }
+func (k *Consumer) Detached() bool { return k.phase >= consumerSuspended }
 
 // Done reports whether the consumer has ended, so that its deliveries can no longer be settled.
-func (k *Consumer) Done() bool { return k.over }
+func (k *Consumer) Done() bool { return k.phase == consumerOver }
 
 // Aborted reports whether the consumer has ended in another way than by Unsubscribe, so the client may not know.
-func (k *Consumer) Aborted() bool { return k.over && !k.unsubscribed }
+func (k *Consumer) Aborted() bool { return k.Done() && k.closeMode != Unsubscribe }
 
 // CloseMode specifies what closing a consumer does with its deliveries and its subscription.
 type CloseMode uint8
@@ -270,10 +299,10 @@ func (k *Consumer) CheckUnsubscribe() *Refusal {
 // Close ends the consumer at the client's request. It returns true if the client must wait for the port's Unsubscribed,
 // which is called once no failover can bring the subscription back.
 func (k *Consumer) Close(mode CloseMode) (wait bool) {
-	k.unsubscribed = mode == Unsubscribe
+	k.closeMode = mode
 	k.end(mode != Suspend)
-	// Until it is open, the subscription may turn out to be durable.
-	if !k.endsSubscription() || !k.inState() || !k.durable && k.open {
+	mayBeDurable := k.reads == sourceDurable || k.reads == sourceUnknown
+	if !k.endsSubscription() || !k.inState() || !mayBeDurable {
 		return false
 	}
 	k.c.records.add(&command.Settle{
@@ -285,7 +314,7 @@ func (k *Consumer) Close(mode CloseMode) (wait bool) {
 
 // Abort ends the consumer because of the client's mistake. Outcomes that the state keeps stay there, because the client
 // may lose its connection before it hears of the end, and resume the consumer [3.3].
-func (k *Consumer) Abort() { k.end(!k.keeps || k.gone) }
+func (k *Consumer) Abort() { k.end(!k.keeps || k.linkEnded) }
 
 // fail ends the consumer for a reason in the broker.
 func (k *Consumer) fail(r *Refusal) {
@@ -293,16 +322,16 @@ func (k *Consumer) fail(r *Refusal) {
 	k.Abort()
 }
 
-func (k *Consumer) endsSubscription() bool { return k.unsubscribed && !k.visitor }
+func (k *Consumer) endsSubscription() bool { return k.closeMode == Unsubscribe && !k.visitor }
 
 // inState reports whether the state has a link for the consumer.
-func (k *Consumer) inState() bool { return !k.gone && k.browser == nil }
+func (k *Consumer) inState() bool { return !k.linkEnded && k.browser == nil }
 
 // end stops the deliveries. Unless forGood is set, those that the client has can still be settled until a second call.
 func (k *Consumer) end(forGood bool) {
 	c := k.c
 	forGood = forGood || k.temporary.endsWithLink() || k.browser != nil // nothing would be left to settle
-	if k.over || k.detached && !forGood {
+	if k.phase == consumerOver || (k.phase == consumerSuspended && !forGood) {
 		return
 	}
 	if k.browser != nil {
@@ -317,7 +346,7 @@ func (k *Consumer) end(forGood bool) {
 		c.records.add(&end)
 		c.records.markUnanswered()
 	}
-	k.detached = true
+	k.phase = consumerSuspended
 	k.outbox.clear()
 	if k.drain.on {
 		k.drain.on = false
@@ -335,7 +364,7 @@ func (k *Consumer) end(forGood bool) {
 
 // forget marks the consumer as over, and removes it from its connection, its session and its transaction.
 func (k *Consumer) forget() {
-	k.over = true
+	k.phase = consumerOver
 	k.acquireIn(nil)
 	delete(k.c.out.consumers, k.link)
 	delete(k.s.consumers, k.link)

@@ -63,7 +63,7 @@ func (d *Delivery) Transfer() Transfer { return d.transfer }
 
 // onDispatched queues a message that the state has assigned to the consumer.
 func (k *Consumer) onDispatched(e *command.Effect) {
-	if k.detached {
+	if k.Detached() {
 		return // the link's end is on its way through the log, and returns it
 	}
 	k.outbox.received++
@@ -134,7 +134,7 @@ func (o *outflow) pump() {
 	for len(o.ready) > 0 && o.c.codec.Pending() < maxPending {
 		o.turn %= len(o.ready)
 		k := o.ready[o.turn]
-		if !k.detached && k.outbox.queue.len() > 0 && k.takes() > 0 && k.deliverNext() {
+		if !k.Detached() && k.outbox.queue.len() > 0 && k.takes() > 0 && k.deliverNext() {
 			o.turn++
 			continue
 		}
@@ -279,7 +279,7 @@ func (k *Consumer) noteWritten() {
 	}
 	clear(box.sending[len(rest):])
 	box.sending = rest
-	if len(box.written) > 0 && !k.over && !k.gone { // writing them has consumed them (C13)
+	if len(box.written) > 0 && !k.Done() && !k.linkEnded { // writing them has consumed them (C13)
 		s := k.settleCommand(command.Disposition{Outcome: command.Accepted})
 		s.Refs = box.written
 		c.records.add(s)

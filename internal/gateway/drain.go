@@ -31,7 +31,7 @@ type drainBarrier struct {
 // Flow reports that the port's credit has changed. With drain, the port's Drained is called once every message that is
 // available now has been delivered or the credit is used up. Without it, a drain in progress is cancelled.
 func (k *Consumer) Flow(drain bool) {
-	if k.detached {
+	if k.Detached() {
 		return
 	}
 	if drain {

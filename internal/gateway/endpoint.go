@@ -115,7 +115,7 @@ func (e *Endpoint) BarrierDone(id uint64, ok bool, _ time.Time) {
 // BrowseDone takes the slice that Options.Browsed received, and owns it.
 func (e *Endpoint) BrowseDone(s *command.BrowseSlice, now time.Time) {
 	c := e.at(now)
-	if k := c.out.consumers[s.Link]; k != nil && k.browser != nil && !k.detached && c.phase != phaseOver {
+	if k := c.out.consumers[s.Link]; k != nil && k.browser != nil && !k.Detached() && c.phase != phaseOver {
 		k.browser.onSlice(s)
 	} else if l := c.listings[s.Link]; l != nil && c.phase != phaseOver {
 		l.onSlice(s)

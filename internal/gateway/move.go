@@ -107,7 +107,7 @@ func (c *Conn) moveLosesMessages() bool {
 		switch {
 		case command.IsTemporary(k.address):
 			temporary++
-		case !k.open, k.presettled, k.disposable, k.browser != nil, k.topic && !k.durable:
+		case k.reads == sourceUnknown, k.reads == sourceNonDurable, k.presettled, k.disposable, k.browser != nil:
 			return true
 		}
 	}

@@ -43,7 +43,7 @@ func CheckDisposition(d *command.Disposition) *Refusal {
 //
 // Outcomes for a browser's copies have no effect, except that they free places for more.
 func (k *Consumer) Settle(deliveries []*Delivery, outcome command.Disposition, settled bool) *Refusal {
-	if r := CheckDisposition(&outcome); r != nil || k.over || k.presettled {
+	if r := CheckDisposition(&outcome); r != nil || k.Done() || k.presettled {
 		return r
 	}
 	if k.browser == nil {

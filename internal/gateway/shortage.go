@@ -102,7 +102,7 @@ func (s *Session) consuming() bool {
 		consumers = c.out.consumers
 	}
 	for _, k := range consumers {
-		if k.open && k.inState() && k.port.Unsettled() > 0 {
+		if k.reads != sourceUnknown && k.inState() && k.port.Unsettled() > 0 {
 			return true
 		}
 	}

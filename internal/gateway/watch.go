@@ -167,7 +167,7 @@ func (e *Endpoint) Activity(now time.Time) (a Activity) {
 	}
 	for _, k := range inOrder(c.out.consumers) {
 		switch {
-		case k.detached:
+		case k.Detached():
 		case k.browser != nil:
 			link(k.s, k.port, k.name, "browser", k.browser.query.Queue, false)
 		default:

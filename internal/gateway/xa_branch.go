@@ -209,7 +209,7 @@ func (b *Branch) review() (next time.Time) {
 // can close after another connection's rollback, and leave them to a transaction that is already over.
 func (t *Tx) returnOrphans() {
 	for _, d := range t.deliveries {
-		if d.k.over && !t.settles[d.place].Settled {
+		if d.k.Done() && !t.settles[d.place].Settled {
 			d.returnAs(released)
 		}
 	}
