@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// vendor is a real broker with its page in docs/clients and its listed differences.
+// vendor is a real broker with its page in docs/moving and its listed differences.
 type vendor struct {
 	name  string
 	known []*known
@@ -89,7 +89,7 @@ func TestManualListsTheKnownDifferences(t *testing.T) {
 		page, err := os.ReadFile("../../../docs/moving/" + v.name + ".md")
 		must(t, err)
 		// This section has only differences which the programs find.
-		calls := regexp.MustCompile(`(?s)### Rare calls.*?\n#`).Find(page)
+		calls := regexp.MustCompile(`(?s)### Rare calls.*?(\n#|$)`).Find(page)
 		rows := firstCells(string(page))
 		for _, k := range v.known {
 			if !slices.Contains(rows, k.topic) {

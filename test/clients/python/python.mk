@@ -21,9 +21,9 @@ test-python: setup-long ## Tests of one subject: run all tests of the Python pac
 $(PEERS)/rabbit:
 	$(MAKE) $(PEERS)/versions
 
-bench-python: build $(PROTON)/libraries | $(PEERS)/rabbit ## Benchmarks: compare the Python package with pika, into docs/clients/python.md; needs root
+bench-python: build $(PROTON)/libraries | $(PEERS)/rabbit ## Benchmarks: compare the Python package with pika, into docs/reference/costs.md; needs root
 	ONCEMQ=$(CURDIR)/bin/oncemq PYTHONPATH=python unshare --net --pid --mount-proc --kill-child sh -c \
-		'ip link set lo up && exec $(PROTON)/bin/python test/clients/python/compare.py $(PEERS)/rabbit --page docs/clients/python.md'
+		'ip link set lo up && exec $(PROTON)/bin/python test/clients/python/compare.py $(PEERS)/rabbit --page docs/reference/costs.md'
 
 bench-python-memory: build ## Benchmarks: check that a Python client's memory stays level over 100,000 calls
 	ONCEMQ=$(CURDIR)/bin/oncemq PYTHONPATH=python python3 test/clients/python/memory.py
