@@ -15,7 +15,7 @@ import (
 	"github.com/oncemq/oncemq/test/harness/manual"
 )
 
-// readmeProgram runs the README's worker until it has made four receipts, and prints them.
+// readmeProgram runs the README's worker until it has made a receipt, which it prints and leaves in its queue.
 const readmeProgram = `package main
 
 import (
@@ -41,10 +41,8 @@ func main() {
 	defer cancel()
 	go func() { panic(example(context.Background())) }()
 	session := must(must(oncemq.Dial(ctx, "amqp://127.0.0.1", nil)).OpenSession(ctx, nil))
-	receipts := must(session.NewReceiver(ctx, "receipts", nil))
-	for range 4 {
-		fmt.Println(must(receipts.Receive(ctx)).Message.Value)
-	}
+	receipts := must(session.NewReceiver(ctx, "receipts", &oncemq.ReceiverOptions{Browse: true}))
+	fmt.Println(must(receipts.Receive(ctx)).Message.Value)
 }
 `
 
@@ -60,44 +58,38 @@ func installed(t *testing.T, path string) string {
 
 func fileText(name string) string { return string(must(os.ReadFile(name))) }
 
-// TestReadmeRuns runs the quick start, then the clients' examples against the node that it has started. The demo is
-// shortened, and the make commands are only compared with those that CI runs. Helm is left to
-// test/operations/kubernetes.
+// TestReadmeRuns runs the README's commands and its worker, and compares the output with what the page shows. The demo
+// is shortened, and the make commands are only compared with those that CI runs.
 func TestReadmeRuns(t *testing.T) {
-	lib := installed(t, "test/harness/jms/target/lib")
-	python := installed(t, ".cache/proton/bin/python")
-	packages := root + "/python:" + installed(t, ".cache/stomp/python")
 	enter(t)
 	readme := must(manual.Read(root, "README.md"))
 	for _, b := range readme.Blocks {
-		if !slices.Contains([]string{"sh", "text", "go", "java", "python", "console"}, b.Language) {
+		if !slices.Contains([]string{"sh", "text", "go"}, b.Language) {
 			t.Errorf("README.md:%d: no test runs a block of %q", b.Line, b.Language)
 		}
 	}
-	main := "public static void main(String[] args) throws Exception {\n" + readme.Code("java") + "}\n"
-	check(os.WriteFile("Readme.java", []byte(manual.JavaClass("Readme", main)), 0o600))
 	check(os.WriteFile("worker.go", fmt.Appendf(nil, readmeProgram, readme.Code("go")), 0o600))
-	check(os.WriteFile("readme.py", []byte(readme.Code("python")), 0o600))
 	dir := must(os.Getwd())
 	build := exec.CommandContext(t.Context(), "go", "build", "-C", root, "-o", dir+"/worker", dir+"/worker.go")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v:\n%s", err, out)
 	}
 
-	quickStart := strings.Replace(readme.Code("sh"), "make demo", "oncemq demo --duration 1s --rate 50 > demo", 1)
-	sh(t, `make() { echo "make $*" >> made; }`+"\n"+quickStart+
-		"java -XX:TieredStopAtLevel=1 -cp '"+lib+"/*' Readme.java > java.out\n"+
-		"PYTHONPATH='"+packages+"' '"+python+"' readme.py\n"+
-		"./worker | sort > receipts\n")
+	script := strings.NewReplacer(
+		"make demo", "oncemq demo --duration 1s --rate 50 > demo",
+		"oncemq trace", "./worker > receipts\n> trace oncemq trace",
+	).Replace(readme.Code("sh"))
+	sh(t, `make() { echo "make $*" >> made; }`+"\n"+script)
 
-	if got := fileText("java.out"); got != "" {
-		t.Errorf("the JMS example printed %q", got)
-	}
-	if got, want := fileText("receipts"), "paid: a fig\npaid: a lime\npaid: a plum\npaid: two pears\n"; got != want {
+	if got, want := fileText("receipts"), "paid: two pears\n"; got != want {
 		t.Errorf("receipts %q, want %q", got, want)
 	}
-	if got, want := wording(fileText("demo")), wording(readme.Code("text")); want == "" || !strings.HasSuffix(got, want) {
+	shown := readme.In("text")
+	if got, want := wording(fileText("demo")), wording(shown[0].Code); want == "" || !strings.HasSuffix(got, want) {
 		t.Errorf("the demo ends with\n%s\nbut the README shows\n%s", got, want)
+	}
+	if got, want := fileText("trace"), shown[1].Code; traceWording(got) != traceWording(want) {
+		t.Errorf("the trace is\n%s\nbut the README shows\n%s", got, want)
 	}
 	for command := range strings.Lines(fileText("made")) {
 		if !strings.Contains(fileText(root+"/.ci/run"), "\n"+command) {
@@ -109,6 +101,13 @@ func TestReadmeRuns(t *testing.T) {
 // wording removes the figures from the demo's output.
 func wording(output string) string {
 	return regexp.MustCompile(`\d+ times: min \d+, median \d+, max \d+ ms|none|\d+`).ReplaceAllString(output, "N")
+}
+
+// traceWording removes the times and the random IDs from a trace. It also removes the indentation, which depends on
+// the time zone.
+func traceWording(trace string) string {
+	varying := regexp.MustCompile(`\d{4}-\d\d-\d\d \S+|[0-9a-f]{16,}`)
+	return strings.Join(strings.Fields(varying.ReplaceAllString(trace, "")), " ")
 }
 
 func TestPythonExamplesRun(t *testing.T) {
