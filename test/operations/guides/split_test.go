@@ -26,6 +26,9 @@ const splitGuide = "docs/operations/split.md"
 func TestSplitGuideMovesEachMessageOnceAndInOrder(t *testing.T) {
 	enter(t)
 	steps := must(manual.Read(root, splitGuide)).In("sh")
+	if !testkit.Long() { // an empty node that lists only itself would wait 5 s
+		steps[0].Code = strings.Replace(steps[0].Code, "start 6", "oncemq cluster init -c mq6.yaml; start 6", 1)
+	}
 	move := []string{
 		steps[1].Code,
 		"programs stop-worker",

@@ -47,7 +47,7 @@ harmless() {
 }
 
 issue brief 3 ca
-openssl rand -hex 32 > secret
+cp cluster.secret secret
 echo pears > first.password
 setting cluster-secret-file secret
 setting admin-password-file first.password
@@ -72,7 +72,7 @@ setting memory lots; fatal 'a wrong value' lots
 setting tls-client-ca lost.pem; fatal 'no file of CAs' lost.pem
 setting audit-log lost/audit.log; fatal 'no directory for the audit log' 'no such file'
 setting listen-tls 127.0.0.3:5673; fatal 'two listeners on one port' 'same address'
-setting node 2; fatal "another node's ID" '(node |/)2'
+setting node 1; fatal "another node's ID" '(node |/)1' # the other IDs depend on the order of joining
 echo short > secret; fatal 'a broken cluster secret' cluster-secret-file
 setting data mq4; found 'another data directory' restart 'data now names'; repair
 
@@ -111,7 +111,7 @@ undrain 2; harmless 'one drained node'
 rm first.password; setting log-level warn
 cat brief.pem >> mq3.pem; cat brief.pem >> mq3/pki/ca.crt
 harmless 'no first password, a setting that was not reloaded, and an unused CA that expires'
-setting peer-listen 127.0.0.3:5674; harmless 'another port between nodes'
+sed -i s/127.0.0.3:5673/127.0.0.3:5674/ mq[123].yaml; harmless 'another port between nodes'
 
 kill $load
 wait $load
