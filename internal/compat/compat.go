@@ -1,5 +1,5 @@
 // Package compat reads $ONCEMQ_COMPAT, which gives an unchanged program the behaviour of v0.5.0 where v0.6.0
-// contradicts it. docs/operations/upgrade.md lists the differences.
+// contradicts it. docs/reference/versions.md lists the differences.
 //
 // Only the client and the commands ask it. A node must not, because replicas must behave alike. It repairs past
 // breaks, and is no way to allow a new one.

@@ -1,4 +1,4 @@
-"""The environment variable ONCEMQ_COMPAT. docs/operations/upgrade.md lists its effects."""
+"""The environment variable ONCEMQ_COMPAT. docs/reference/versions.md lists its effects."""
 
 import logging
 import os
