@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/apivalue"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/security/auth"
@@ -226,14 +227,6 @@ func withoutToken(tokens []command.APIToken, name string) []command.APIToken {
 	return slices.DeleteFunc(slices.Clone(tokens), func(t command.APIToken) bool { return t.Name == name })
 }
 
-// timeOf converts a wall-clock time in Unix milliseconds. It maps 0 to the zero time.
-func timeOf(ms int64) time.Time {
-	if ms == 0 {
-		return time.Time{}
-	}
-	return time.UnixMilli(ms).UTC()
-}
-
 func (a *api) createAPIToken(w http.ResponseWriter, r *http.Request) {
 	var want lifetimeBody
 	err := bodyOf(r, &want)
@@ -265,7 +258,7 @@ func (a *api) createAPIToken(w http.ResponseWriter, r *http.Request) {
 		c.Access.Tokens = append(withoutToken(c.Access.Tokens, t.Name), t)
 		return nil
 	}); ok {
-		writeJSON(w, http.StatusCreated, Token{t.Name, text, timeOf(expires)})
+		writeJSON(w, http.StatusCreated, Token{t.Name, text, apivalue.Time(expires)})
 	}
 }
 

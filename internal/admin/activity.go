@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/apivalue"
 	"github.com/oncemq/oncemq/internal/admin/events"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/gateway"
@@ -72,7 +73,7 @@ func showActivity(node uint64, all gateway.Activity, key string) (x activity) {
 		x.Connections = map[string]Socket{}
 		for _, c := range all.Connections {
 			x.Connections[showID(c.Conn)] = Socket{
-				Address: c.Address, Since: timeOf(c.Since.UnixMilli()), BytesIn: c.BytesIn, BytesOut: c.BytesOut,
+				Address: c.Address, Since: apivalue.Time(c.Since.UnixMilli()), BytesIn: c.BytesIn, BytesOut: c.BytesOut,
 				TLS: c.TLS, Certificate: c.Certificate, Login: c.Login, Name: c.Name,
 			}
 		}

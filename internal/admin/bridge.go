@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/apivalue"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/security/auth"
@@ -106,7 +107,7 @@ func describeBridge(x *state.BridgeInfo) Bridge {
 	b := Bridge{
 		Name: x.Name, BridgeSpec: ShowBridge(&x.Bridge), Password: x.Password != "", State: x.State.String(),
 		Why: strings.ReplaceAll(explainBridge[x.State], "%s", x.Name), Node: uint64(x.Node), Error: x.Error,
-		ErrorAt: timeOf(x.ErrorAt), Moved: x.Moved,
+		ErrorAt: apivalue.Time(x.ErrorAt), Moved: x.Moved,
 	}
 	if x.RemoteEnd {
 		b.RemoteEnd = x.ClaimName

@@ -8,8 +8,8 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/oncemq/oncemq/internal/admin/apivalue"
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/message/selector"
 	"github.com/oncemq/oncemq/internal/transport/addrlist"
 )
 
@@ -51,10 +51,9 @@ const (
 )
 
 var (
-	bridgeName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
-	anyScheme  = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9+]*)://`)
-	oneSlash   = regexp.MustCompile(`^(?i)amqps?:/[^/]`)
-	brokerURL  = regexp.MustCompile(`(?i)amqps?://`)
+	anyScheme = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9+]*)://`)
+	oneSlash  = regexp.MustCompile(`^(?i)amqps?:/[^/]`)
+	brokerURL = regexp.MustCompile(`(?i)amqps?://`)
 
 	errBridgeURL = fmt.Errorf("want amqp[s]://HOST[:PORT]/ADDRESS, with up to %d hosts separated by commas, "+
 		"and no options", maxBridgeHosts)
@@ -81,7 +80,7 @@ func (s BridgeSpec) Parse(name string) (*command.BridgePut, error) {
 		return nil, err
 	}
 	switch local := b.From.Local() && b.To.Local(); {
-	case !bridgeName.MatchString(name):
+	case !apivalue.IsName(name):
 		return nil, errors.New("a bridge's name has 1 to 100 letters, digits, dots, hyphens and underscores")
 	case !b.From.Local() && !b.To.Local():
 		return nil, errors.New("from or to must be in this cluster: use two bridges, with a queue between them")
@@ -91,7 +90,7 @@ func (s BridgeSpec) Parse(name string) (*command.BridgePut, error) {
 		return nil, errors.New("both ends are in this cluster, so the bridge needs no login")
 	case len(s.User) > command.MaxName || strings.ContainsRune(s.User, 0):
 		return nil, fmt.Errorf("user: want up to %d bytes of text", command.MaxName)
-	case s.Secret != "" && !bridgeName.MatchString(s.Secret):
+	case s.Secret != "" && !apivalue.IsName(s.Secret):
 		return nil, errors.New("secret: want the name of a file in the nodes' bridge-secrets, without a directory: " +
 			"1 to 100 letters, digits, dots, hyphens and underscores")
 	case s.Secret != "" && s.User == "":
@@ -103,7 +102,7 @@ func (s BridgeSpec) Parse(name string) (*command.BridgePut, error) {
 	case s.CA != "" && (len(s.CA) > maxBridgeCA || !x509.NewCertPool().AppendCertsFromPEM([]byte(s.CA))):
 		return nil, errors.New("the CA must be up to 64 KiB of certificates in PEM format")
 	}
-	filter, err := encodeSelector(s.Selector)
+	filter, err := apivalue.EncodeSelector(s.Selector)
 	if err != nil {
 		return nil, err
 	}
@@ -128,18 +127,6 @@ func parseTarget(b *command.Bridge) error {
 		b.To.Address, b.Subscription = topic, subscription
 	}
 	return nil
-}
-
-// encodeSelector returns a selector in the form that commands carry, or nil for an empty text.
-func encodeSelector(text string) ([]byte, error) {
-	if text == "" {
-		return nil, nil
-	}
-	parsed, err := selector.Parse(text)
-	if err != nil {
-		return nil, err
-	}
-	return parsed.AppendTo(nil), nil
 }
 
 // Keeping returns s with the CA and the secret of was, if s has none and they still apply. Dropping the CA would make

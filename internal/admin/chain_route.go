@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/apivalue"
 	"github.com/oncemq/oncemq/internal/admin/trace"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
@@ -85,33 +86,50 @@ type chainSearch struct {
 	admitted, reported, rested time.Time
 }
 
-func (s *chainSearch) run(q trace.Query) (*Chain, error) {
+func (s *chainSearch) run(q trace.Query) (*trace.Chain, error) {
 	s.rested = time.Now()
 	q.Pace, q.Wait = s.pace, s.wait
 	found, err := trace.Search(s.request.Context(), s.api.Node, q)
 	if err != nil {
 		return nil, err
 	}
-	var steps []*chainNode
-	for _, x := range found.Steps {
-		step, err := s.api.describeStep(s.request, x)
-		if err = cmp.Or(err, s.pace(found.Searched, found.Searched)); err != nil {
-			return nil, err
-		}
-		steps = append(steps, &chainNode{ChainStep: step, found: x, first: x.Origin()})
-	}
 	s.line.Searched, s.line.Total = found.Searched, found.Searched
-	s.audit(steps)
-	chain := describeCoverage(&found, callerOf(s.request))
-	chain.Steps = arrangeChain(steps, chain)
+	chain, err := trace.NewChain(&found, q.Reader, s)
+	if err != nil {
+		return nil, err
+	}
+	s.audit(found.Steps)
 	return chain, nil
 }
 
+// Summarize implements [trace.Presenter].
+func (s *chainSearch) Summarize(x *trace.Step) (summary MessageSummary, err error) {
+	a, at := s.api, &x.Located
+	m := Message{
+		Position: at.ListedAs, Count: at.Count, Held: at.Held, Delayed: at.Delayed, Overlay: at.Overlay,
+		Arrived: apivalue.Time(at.Arrived), size: at.Size, storedAs: at.Position,
+	}
+	err = a.withMessage(s.request.Context(), uint64(x.Incarnation), &m, func() error {
+		summary = a.Codec.Summarize(x.Address, &m)
+		return nil
+	})
+	if errors.Is(err, command.ErrNoMessage) { // it has left since the search ended, which found it with this head
+		m.Encoded = x.Head
+		summary = a.Codec.Summarize(x.Address, &m)
+		summary.Bytes = int(at.Size)
+		err = nil
+	}
+	return summary, cmp.Or(err, s.pace(s.line.Searched, s.line.Total))
+}
+
+// ShowXID implements [trace.Presenter].
+func (*chainSearch) ShowXID(xid string) string { return ShowXID(xid) }
+
 // audit logs whose messages the caller gets to see, which the request's path does not tell.
-func (s *chainSearch) audit(steps []*chainNode) {
+func (s *chainSearch) audit(steps []*trace.Step) {
 	who, logged := callerOf(s.request), map[string]bool{}
 	for _, x := range steps {
-		if queue := x.Stored.Queue; !logged[queue] {
+		if queue := x.StoredIn(); !logged[queue] {
 			logged[queue] = true
 			s.api.Logger.Info("admin API request", "event", "audit.request", "user", who.name, "peer", s.request.RemoteAddr,
 				"source", who.source(), "method", http.MethodGet, "path", Path("queues")+"/"+queue+"/messages",

@@ -3,6 +3,9 @@ package admin
 import (
 	"context"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/admin/apivalue"
+	"github.com/oncemq/oncemq/internal/admin/trace"
 )
 
 // Source is the admin API as one caller sees it. A command supplies a [Client] of a remote node. The server supplies
@@ -70,15 +73,12 @@ func (r *UserRemoval) OwnsAnything() bool {
 	return len(r.Subscriptions)+len(r.Transactions)+len(r.Routes) > 0
 }
 
-// Death records that a message was dead-lettered, expired or moved out of a queue.
-type Death struct {
-	Queue       string    `json:"from"`
-	Reason      string    `json:"reason"`
-	Description string    `json:"description"`
-	Time        time.Time `json:"time"`
-	// Subscription is the ID of the topic's subscription that it left. Below feature level 3 it is not recorded.
-	Subscription string `json:"subscription,omitempty"`
-}
+// These types are also parts of a [trace.Chain].
+type (
+	MessageSummary = apivalue.MessageSummary
+	Death          = apivalue.Death
+	SkippedQueue   = trace.SkippedQueue
+)
 
 // DeadLetterGroup counts the messages with one source and reason whose descriptions differ at most in numbers and IDs.
 // If they do differ, its description has * for each of those. Its time is that of the last message.
@@ -96,29 +96,6 @@ type DeadLetters struct {
 	Next string `json:"next,omitempty"`
 }
 
-// MessageSummary is a short description of a stored message, as text.
-type MessageSummary struct {
-	Queue    string `json:"queue"`
-	Position string `json:"position"`
-	// ID is nil if the message has none.
-	ID *string `json:"id,omitempty"`
-	// Count is the delivery count.
-	Count   uint32 `json:"count"`
-	Held    bool   `json:"held"`
-	Delayed bool   `json:"delayed"`
-	Bytes   int    `json:"bytes"`
-	// Arrived is when it entered the queue, to the second. It is absent if it was stored below feature level 4.
-	Arrived time.Time `json:"arrived,omitzero"`
-	// Body has at most 60 characters.
-	Body       string            `json:"body"`
-	Properties map[string]string `json:"properties"`
-	// Deaths are in order, the oldest first. From, Reason and Description are those of the last failure among them.
-	Deaths      []Death `json:"deaths"`
-	From        string  `json:"from"`
-	Reason      string  `json:"reason"`
-	Description string  `json:"description"`
-}
-
 // Trace lists the stored messages that have one ID.
 type Trace struct {
 	Messages []MessageSummary `json:"messages"`
@@ -126,12 +103,6 @@ type Trace struct {
 	NotSearched []SkippedQueue `json:"not_searched"`
 	// Next is set if the scan ran out of time. It continues the scan as Scan.After.
 	Next string `json:"next,omitempty"`
-}
-
-// SkippedQueue is a queue that a Trace left out, and why.
-type SkippedQueue struct {
-	Queue string `json:"queue"`
-	Error string `json:"error"`
 }
 
 // These are the default thresholds of a Check.

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/apivalue"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
@@ -36,7 +37,7 @@ func (a *api) showDuplicates(w http.ResponseWriter, r *http.Request) {
 			x.OnDuplicate = "reject"
 		}
 		if info.IDs > 0 {
-			x.Oldest, x.Newest = new(timeOf(info.Oldest)), new(timeOf(info.Newest))
+			x.Oldest, x.Newest = new(apivalue.Time(info.Oldest)), new(apivalue.Time(info.Newest))
 		}
 		if id != "" {
 			x.Known = new(v.IsDuplicate(name, id))

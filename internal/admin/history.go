@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/apivalue"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
@@ -35,7 +36,7 @@ func showHistory(h *state.HistoryInfo) *QueueHistory {
 	}
 	return &QueueHistory{
 		Name: command.HistoryName(h.Name), Address: h.Name, Records: h.Records, Bytes: h.Bytes,
-		Oldest: timeOf(h.Oldest), CompleteSince: timeOf(h.CompleteSince), Retention: h.Retention, MaxBytes: h.MaxBytes,
+		Oldest: apivalue.Time(h.Oldest), CompleteSince: apivalue.Time(h.CompleteSince), Retention: h.Retention, MaxBytes: h.MaxBytes,
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oncemq/oncemq/internal/admin/trace"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/testkit"
@@ -27,8 +28,8 @@ func (x *isolation) trace(in string) {
 	chain, err := readChain(strings.NewReader(answer), nil)
 	testkit.Must(x.t, err)
 	x.count("trace", len(chain.Steps) > 0)
-	browsed := slices.Concat(chain.HistoryOff, showAll(chain.Reach, func(r *HistoryReach) string { return r.Queue }),
-		showAll(chain.Steps, func(s *ChainStep) string { return s.Message.Queue }))
+	browsed := slices.Concat(chain.HistoryOff, showAll(chain.Reach, func(r *trace.HistoryReach) string { return r.Queue }),
+		showAll(chain.Steps, func(s *trace.ChainStep) string { return s.Message.Queue }))
 	viewed := showAll(chain.NotSearched, func(s *SkippedQueue) string { return s.Queue })
 	for perm, names := range map[command.Permission][]string{command.PermBrowse: browsed, command.PermView: viewed} {
 		for _, name := range names {

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/apivalue"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/input"
@@ -168,10 +169,10 @@ func (a *api) sliceQueryOf(w http.ResponseWriter, r *http.Request) (q sliceQuery
 func (a *api) narrow(q *sliceQuery, r *http.Request) error {
 	query, now, p := r.URL.Query(), a.now().UnixMilli(), &q.period
 	var errs [4]error
-	p.Since, errs[0] = parseTimeOrAge(query.Get("since"), now)
-	p.Until, errs[1] = parseTimeOrAge(query.Get("until"), now)
+	p.Since, errs[0] = apivalue.ParseTimeOrAge(query.Get("since"), now)
+	p.Until, errs[1] = apivalue.ParseTimeOrAge(query.Get("until"), now)
 	errs[2] = parameter(query, "newest-first", input.Bool, &p.NewestFirst)
-	q.subscription, errs[3] = parseSubscriptionID(query.Get("subscription"))
+	q.subscription, errs[3] = apivalue.ParseSubscriptionID(query.Get("subscription"))
 	name, isHistory := command.CutHistory(r.PathValue("name"))
 	switch {
 	case !isHistory && *p != (state.Period{}):
@@ -201,10 +202,10 @@ func messagesOf(v *state.View, queue string, list []command.Browsed) (messages [
 		storedIn, storedAs := v.StoredAs(queue, x.Position)
 		messages = append(messages, Message{
 			Position: x.Position, Count: x.Count, Held: x.Held, Delayed: x.Delayed, Overlay: x.Overlay,
-			Arrived: timeOf(x.Arrived), size: x.Size, Backoff: x.Delayed && x.Due == 0,
+			Arrived: apivalue.Time(x.Arrived), size: x.Size, Backoff: x.Delayed && x.Due == 0,
 			storedIn: storedIn, storedAs: storedAs,
 			// A sender can name a year that JSON cannot hold.
-			Due: timeOf(min(x.Due, command.MaxWall-1)), Expires: timeOf(min(x.Expires, command.MaxWall-1)),
+			Due: apivalue.Time(min(x.Due, command.MaxWall-1)), Expires: apivalue.Time(min(x.Expires, command.MaxWall-1)),
 		})
 	}
 	return messages

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/apivalue"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/input"
@@ -157,7 +158,7 @@ func parseSetting(info *command.SettingInfo, v any) (command.PolicyValue, error)
 }
 
 func showPolicy(p *state.PolicyInfo) (shown Policy, pattern string) {
-	return Policy{p.Pattern, ShowSettings(p.Values), timeOf(p.Changed)}, p.Pattern
+	return Policy{p.Pattern, ShowSettings(p.Values), apivalue.Time(p.Changed)}, p.Pattern
 }
 
 func (a *api) listPolicies(w http.ResponseWriter, r *http.Request) {

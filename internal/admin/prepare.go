@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/apivalue"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
@@ -101,7 +102,7 @@ func (a *api) listTransactions(w http.ResponseWriter, r *http.Request) {
 func (a *api) showTransaction(b *state.BranchInfo) (shown Transaction, address string) {
 	x := Transaction{
 		XID: ShowXID(b.XID), User: b.Principal, Client: b.ContainerID, State: b.Outcome.String(),
-		PreparedAt: timeOf(b.Prepared), DecidedAt: timeOf(b.Decided),
+		PreparedAt: apivalue.Time(b.Prepared), DecidedAt: apivalue.Time(b.Decided),
 		Age: max(0, a.now().UnixMilli()-b.Prepared) / 1000, Heuristic: b.Decided != 0, Sends: b.Sends, Holds: b.Holds,
 	}
 	if !b.Tx.IsZero() {
@@ -122,7 +123,7 @@ func (a *api) showOutcome(w http.ResponseWriter, r *http.Request) {
 	}
 	xid, _ := e.Detail.(string)
 	o := Outcome{
-		ID: id.String(), XID: ShowXID(xid), State: e.Outcome.String(), Reason: e.Reason, DecidedAt: timeOf(e.Wall),
+		ID: id.String(), XID: ShowXID(xid), State: e.Outcome.String(), Reason: e.Reason, DecidedAt: apivalue.Time(e.Wall),
 	}
 	if e.Outcome == command.TxOpen {
 		o.Why = WhyOpen

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/oncemq/oncemq/internal/admin/apivalue"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/security/auth"
@@ -53,7 +54,7 @@ func (s RouteSpec) Named(name string) command.Route {
 func (s RouteSpec) Parse(name string) (*command.RoutePut, error) {
 	put := &command.RoutePut{Route: s.Named(name)}
 	switch {
-	case !bridgeName.MatchString(name):
+	case !apivalue.IsName(name):
 		return nil, errors.New("a route's name has 1 to 100 letters, digits, dots, hyphens and underscores")
 	case s.From == "" || s.To == "":
 		return nil, errors.New("a route needs both from and to")
@@ -70,7 +71,7 @@ func (s RouteSpec) Parse(name string) (*command.RoutePut, error) {
 	if owner, err := auth.Name(s.Owner); s.Owner != "" && (err != nil || owner != s.Owner) {
 		return nil, fmt.Errorf("owner %.300q: want the name of a local user, as oncemq user ls shows it", s.Owner)
 	}
-	filter, err := encodeSelector(s.Selector)
+	filter, err := apivalue.EncodeSelector(s.Selector)
 	if err != nil {
 		return nil, err
 	}

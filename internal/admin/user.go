@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/apivalue"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/security/auth"
@@ -65,11 +66,11 @@ func usersPage(v *state.View, p state.Page, now int64) (users []User, total int)
 	infos, total := v.UsersPage(p, now)
 	for _, info := range infos {
 		x, _ := v.Access(command.Subject{Name: info.Name})
-		u := User{Name: info.Name, Password: !info.Keys.None(), Changed: timeOf(info.Changed), Access: ShowAccess(&x.Access)}
+		u := User{Name: info.Name, Password: !info.Keys.None(), Changed: apivalue.Time(info.Changed), Access: ShowAccess(&x.Access)}
 		u.Digest, u.Source = info.Keys.HasDigest(), sourceOf(info)
 		u.Usage = showUsage(v.Usage(info.Name, now), x.Limits.Quotas)
 		for _, t := range x.Tokens {
-			u.Tokens = append(u.Tokens, Token{Name: t.Name, Expires: timeOf(v.TokenExpiry(t))})
+			u.Tokens = append(u.Tokens, Token{Name: t.Name, Expires: apivalue.Time(v.TokenExpiry(t))})
 		}
 		users = append(users, u)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/replay"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
 )
@@ -65,7 +66,7 @@ func listReplays(c *call) error {
 type replayer struct {
 	*call
 	source  string
-	request admin.ReplayRequest
+	request replay.Request
 	wait    time.Duration
 	// counted is the latest count of a replay that has yet to begin.
 	counted uint64
@@ -83,7 +84,7 @@ func replayMessages(c *call) error {
 	}
 	x.explain(&plan)
 	left := plan.Total - plan.Sent - plan.Skipped - plan.Missing
-	if c.is("dry-run") || plan.State == admin.ReplayComplete || plan.Total == 0 {
+	if c.is("dry-run") || plan.State == replay.Complete || plan.Total == 0 {
 		return x.printOutcome(&plan, left)
 	}
 	if err := x.request.CheckWork(); err != nil {
@@ -113,7 +114,7 @@ func replayMessages(c *call) error {
 }
 
 func newReplayer(c *call) (*replayer, error) {
-	x := &replayer{call: c, request: admin.ReplayRequest{
+	x := &replayer{call: c, request: replay.Request{
 		Name: cmp.Or(c.text("resume"), c.text("name")), Resume: c.text("resume") != "", SubscriptionID: c.text("id"),
 		Typed: c.text("since") + "/" + c.text("until"), Selector: c.text("selector"), To: c.text("to"),
 		ToID: c.text("to-id"), NewWork: c.is("new-work"), SameWork: c.is("same-work"),
@@ -164,11 +165,11 @@ func (x *replayer) run() (admin.ReplayReport, error) {
 	latest.Store(&admin.ReplayReport{})
 	defer redraw(x.Command, func(time.Duration) string { return replayProgress(latest.Load()) })()
 	for advanced := time.Now(); ; {
-		_, err := x.api.Replay(x.Context(), x.source, x.request, func(r admin.ReplayReport) {
-			if latest.Swap(&r).Sent != r.Sent || r.State == admin.ReplayCounting {
+		_, err := x.api.Replay(x.Context(), x.source, admin.ReplayRequest(x.request), func(r admin.ReplayReport) {
+			if latest.Swap(&r).Sent != r.Sent || r.State == replay.Counting {
 				advanced = time.Now()
 			}
-			if !r.Existed && r.State != admin.ReplayCounting {
+			if !r.Existed && r.State != replay.Counting {
 				x.counted = r.Total
 			}
 			x.request.AsOf = r.AsOf
@@ -185,7 +186,7 @@ func (x *replayer) run() (admin.ReplayReport, error) {
 }
 
 func replayProgress(r *admin.ReplayReport) string {
-	if r.State == admin.ReplayCounting || r.Total == 0 {
+	if r.State == replay.Counting || r.Total == 0 {
 		return fmt.Sprintf("%d messages match", r.Total)
 	}
 	line := fmt.Sprintf("%s %d of %d messages", bar(r.Sent+r.Skipped, r.Total), r.Sent, r.Total)
@@ -195,7 +196,7 @@ func replayProgress(r *admin.ReplayReport) string {
 	return line
 }
 
-func replayTarget(r *admin.Replay) string {
+func replayTarget(r *replay.Replay) string {
 	if r.ToID != "" {
 		return fmt.Sprintf("subscription %s of %s", r.ToID, quoteIfUnsafe(r.To))
 	}
@@ -210,7 +211,8 @@ func (x *replayer) explain(r *admin.ReplayReport) {
 	}
 	x.PrintErrf("replay %s: %s %s from %s until %s\n",
 		r.Name, counted(r.Total, "message"), strings.Join(r.Reasons, " or "), since, input.MomentText(r.Until))
-	r.Advise(x.Context(), x.api, x.source, &x.request, time.Local)
+	unread := func(queue string) string { return admin.UnreadWarning(x.Context(), x.api, queue) }
+	r.Advise(x.source, &x.request, time.Local, unread)
 	for _, note := range r.Notes {
 		x.PrintErrln(quoteIfUnsafe(note))
 	}

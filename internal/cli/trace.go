@@ -32,7 +32,7 @@ left, and follows the transactions that sent and consumed them. It fails if it f
 // traced is the result of the command. Messages lists those with the message ID that have not left their queues.
 type traced struct {
 	Messages []admin.MessageSummary `json:"messages"`
-	admin.Chain
+	trace.Chain
 }
 
 func traceMessage(c *call) error {
@@ -104,9 +104,9 @@ func (c *call) search(q admin.ChainQuery) (traced, error) {
 // scanWaiting browses each queue for the message ID, which works with every release.
 func (c *call) scanWaiting(q admin.ChainQuery) (traced, error) {
 	found, err := diagnose.Service{}.Trace(c.Context(), c.api, q.ID, q.In, admin.Scan{})
-	result := traced{found.Messages, admin.Chain{NotSearched: found.NotSearched}}
+	result := traced{found.Messages, trace.Chain{NotSearched: found.NotSearched}}
 	for _, m := range found.Messages {
-		result.Steps = append(result.Steps, admin.ChainStep{Match: trace.MessageID, Message: m, State: m.State()})
+		result.Steps = append(result.Steps, trace.ChainStep{Match: trace.MessageID, Message: m, State: m.State()})
 	}
 	return result, err
 }

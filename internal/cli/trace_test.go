@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/trace"
 	"github.com/oncemq/oncemq/internal/compat"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
@@ -50,7 +50,7 @@ now                        │  waits in story.parked at position 1, delivery-co
                            └─ receipt-1 in story.out (found by its correlation-id)
 now                           waits in story.out at position 2, delivery-count 0
 `, "history reaches back to ", "hh:mm:ss+hh:mm in story.parked")
-	wantText(o.T, "a history without a gap", coverageText(&admin.Chain{Reach: []admin.HistoryReach{{Queue: "new"}}}),
+	wantText(o.T, "a history without a gap", coverageText(&trace.Chain{Reach: []trace.HistoryReach{{Queue: "new"}}}),
 		"history is empty in new")
 	wantText(o.T, "a consumed message", o.run(exitOK, "trace order-1 --in story -o json"),
 		`"messages":[]`, `"state":"consumed"`)

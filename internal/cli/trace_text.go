@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/admin/trace"
 	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/message/forward"
@@ -21,11 +20,11 @@ type story struct {
 // relationLines introduces a further tree for the same message ID, by its ChainStep.Relation.
 var relationLines = map[string]string{
 	"":                 "another message with the same id:\n",
-	admin.RelationSame: "the same message, or a copy of it:\n",
-	admin.RelationCopy: "the same id; one of them came through a route, wildcard, bridge or replay:\n",
+	trace.RelationSame: "the same message, or a copy of it:\n",
+	trace.RelationCopy: "the same id; one of them came through a route, wildcard, bridge or replay:\n",
 }
 
-func chainText(steps []admin.ChainStep) string {
+func chainText(steps []trace.ChainStep) string {
 	s := story{timeWidth: len(time.DateTime)}
 	if slices.ContainsFunc(steps, hasTime) {
 		s.timeWidth = len(input.MomentText(time.Time{}))
@@ -47,12 +46,12 @@ func chainText(steps []admin.ChainStep) string {
 }
 
 // hasTime is false for a message that has only waited. Its line stays as scripts know it.
-func hasTime(step admin.ChainStep) bool {
+func hasTime(step trace.ChainStep) bool {
 	return step.Match != trace.MessageID || !step.Left.IsZero() || len(step.Message.Deaths) > 0
 }
 
 // subtrees splits steps before each one that is as deep as the first.
-func subtrees(steps []admin.ChainStep) (trees [][]admin.ChainStep) {
+func subtrees(steps []trace.ChainStep) (trees [][]trace.ChainStep) {
 	for len(steps) > 0 {
 		end := 1
 		for end < len(steps) && steps[end].Depth > steps[0].Depth {
@@ -68,7 +67,7 @@ func (s *story) line(when, branches, event string) {
 }
 
 // tell writes what happened to the first step of a tree, and then to the others.
-func (s *story) tell(tree []admin.ChainStep, indent string) {
+func (s *story) tell(tree []trace.ChainStep, indent string) {
 	step := &tree[0]
 	if step.Origin != "" {
 		s.line("", indent, "("+step.Origin+")")
@@ -95,7 +94,7 @@ func (s *story) tell(tree []admin.ChainStep, indent string) {
 		s.line("", indent, "("+note+")")
 	}
 	children := subtrees(tree[1:])
-	isMove := func(child []admin.ChainStep) bool { return child[0].Via == admin.ViaMoved }
+	isMove := func(child []trace.ChainStep) bool { return child[0].Via == trace.ViaMoved }
 	sent := slices.DeleteFunc(slices.Clone(children), isMove)
 	for i, child := range sent {
 		branch, below := "├─ ", "│  "
@@ -111,9 +110,9 @@ func (s *story) tell(tree []admin.ChainStep, indent string) {
 }
 
 // tellDeaths writes which queues a message has left before. Of its parent's queue, it writes only why.
-func (s *story) tellDeaths(step *admin.ChainStep, indent string) {
+func (s *story) tellDeaths(step *trace.ChainStep, indent string) {
 	deaths := step.Message.Deaths
-	if step.Via == admin.ViaMoved {
+	if step.Via == trace.ViaMoved {
 		told := len(deaths) - step.Unseen
 		if last := deaths[told-1]; last.Reason != forward.ReasonMoved && last.Reason != forward.ReasonExpired {
 			s.line("", indent, strings.TrimSpace("cause: ("+last.Reason+") "+last.Description))
@@ -126,7 +125,7 @@ func (s *story) tellDeaths(step *admin.ChainStep, indent string) {
 	}
 }
 
-func titleOf(step *admin.ChainStep) string {
+func titleOf(step *trace.ChainStep) string {
 	title := step.Message.Label()
 	if step.Match != "" && step.Match != trace.MessageID {
 		title += " (found by its " + step.Match + ")"
@@ -134,7 +133,7 @@ func titleOf(step *admin.ChainStep) string {
 	return title
 }
 
-func waitingText(step *admin.ChainStep) string {
+func waitingText(step *trace.ChainStep) string {
 	m, verb := &step.Message, "waits in"
 	if m.Held {
 		verb = "is held by a consumer of"
@@ -143,7 +142,7 @@ func waitingText(step *admin.ChainStep) string {
 }
 
 // obstacleText says what keeps a message from its consumers, or returns "".
-func obstacleText(step *admin.ChainStep) string {
+func obstacleText(step *trace.ChainStep) string {
 	switch {
 	case step.Prepared:
 		return "a prepared transaction has received it, and is not decided yet; see oncemq tx ls"
@@ -155,7 +154,7 @@ func obstacleText(step *admin.ChainStep) string {
 	return ""
 }
 
-func leavingText(step *admin.ChainStep) string {
+func leavingText(step *trace.ChainStep) string {
 	text := step.State + " from " + strings.Join(append([]string{step.Message.Queue}, step.Subscriptions...), "::")
 	if step.To != "" {
 		text += " to " + step.To
@@ -172,7 +171,7 @@ func leavingText(step *admin.ChainStep) string {
 	return text
 }
 
-func transactionText(step *admin.ChainStep) string {
+func transactionText(step *trace.ChainStep) string {
 	text := "in a transaction, which "
 	if step.Transaction != "" {
 		text = "in transaction " + step.Transaction + ", which "
@@ -198,7 +197,7 @@ func transactionText(step *admin.ChainStep) string {
 }
 
 // coverageText has a line for each reason why a chain may be incomplete.
-func coverageText(chain *admin.Chain) (text string) {
+func coverageText(chain *trace.Chain) (text string) {
 	var empty, reaching []string
 	for _, r := range chain.Reach {
 		if r.Since.IsZero() {

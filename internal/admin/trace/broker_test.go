@@ -15,6 +15,7 @@ import (
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
+	"github.com/oncemq/oncemq/internal/admin/trace"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/broker/state/statetest"
@@ -153,7 +154,7 @@ func (b *broker) request(query string) (last admin.ChainLine) {
 }
 
 // outline has a line for each step, with a dot for each level.
-func outline(chain *admin.Chain) string {
+func outline(chain *trace.Chain) string {
 	var lines []string
 	for _, s := range chain.Steps {
 		line := strings.Repeat(". ", s.Depth) + s.Message.Label() + " " + s.State
@@ -168,7 +169,7 @@ func outline(chain *admin.Chain) string {
 	return strings.Join(lines, "\n")
 }
 
-func (b *broker) want(query string, lines ...string) *admin.Chain {
+func (b *broker) want(query string, lines ...string) *trace.Chain {
 	b.t.Helper()
 	chain := b.request(query).Chain
 	if got, want := outline(chain), strings.Join(lines, "\n"); got != want {

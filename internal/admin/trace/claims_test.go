@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/trace"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/protocol/core"
 )
@@ -58,22 +58,22 @@ func TestOnlyASecondSendIsAnotherMessage(t *testing.T) {
 			b.must(&command.QueueDelete{Name: "q"})
 			b.commit(nil, "m@q")
 		}},
-		"two subscriptions": {admin.RelationSame, func(b *broker) {
+		"two subscriptions": {trace.RelationSame, func(b *broker) {
 			first := b.subscribeAs("t", "first")
 			b.subscribeAs("t", "second")
 			b.commit(nil, "m@t")
 			b.commit(b.takeFrom(1, first))
 		}},
-		"an operator's copy": {admin.RelationSame, func(b *broker) {
+		"an operator's copy": {trace.RelationSame, func(b *broker) {
 			b.commit(nil, "m@q")
 			b.moveFirst("q", "r", true)
 		}},
-		"a wildcard": {admin.RelationCopy, func(b *broker) {
+		"a wildcard": {trace.RelationCopy, func(b *broker) {
 			b.subscribeAs("t.a", "first")
 			b.subscribeAs("t.#", "second")
 			b.commit(nil, "m@t.a")
 		}},
-		"a route and a dead letter": {admin.RelationCopy, func(b *broker) {
+		"a route and a dead letter": {trace.RelationCopy, func(b *broker) {
 			b.must(&command.QueueCreate{Name: "q"})
 			b.must(&command.QueueCreate{Name: "r"})
 			b.must(&command.RoutePut{Route: command.Route{Name: "audit", From: "q", To: "r", Copy: true}})

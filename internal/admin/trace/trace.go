@@ -8,7 +8,9 @@
 // The broker goes on meanwhile. A message only ever moves to a new position at the end of an address, so the search
 // reads those ends again, in rounds, until a round finds nothing new and no message can have escaped it.
 //
-// Package admin calls it. It must not know about HTTP, and it changes nothing.
+// NewChain arranges the result as trees, and explains where they break off.
+//
+// Package admin calls both. This package must not know about HTTP, and it changes nothing.
 package trace
 
 import (

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/trace"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/message/forward"
 )
@@ -23,7 +23,7 @@ func (b *broker) sell() {
 	b.commit(b.take(1, "orders"), "unrelated@invoices")
 }
 
-func wantNote(t *testing.T, step admin.ChainStep, text string) {
+func wantNote(t *testing.T, step trace.ChainStep, text string) {
 	t.Helper()
 	if !strings.Contains(step.Origin+strings.Join(step.Notes, "\n"), text) {
 		t.Errorf("the notes of %s are %q, want %q", step.Message.Label(), step.Notes, text)
@@ -93,7 +93,7 @@ func TestChainSaysWhereHistoryEnds(t *testing.T) {
 	consumed := time.UnixMilli(b.state.Now).UTC()
 	b.commit(b.take(1, "invoices"))
 	chain := b.want("order", "order in orders consumed, missing 1", ". parcel in parcels waiting")
-	reach := []admin.HistoryReach{{Queue: "parcels"}, {Queue: "orders", Since: consumed}}
+	reach := []trace.HistoryReach{{Queue: "parcels"}, {Queue: "orders", Since: consumed}}
 	if !slices.Equal(chain.HistoryOff, []string{"invoices"}) || !slices.Equal(chain.Reach, reach) {
 		t.Errorf("history is off in %q, and reaches %v", chain.HistoryOff, chain.Reach)
 	}
@@ -164,7 +164,7 @@ func TestChainEndsAtWhatTheCallerMayNotRead(t *testing.T) {
 	b := newBroker(t, "#")
 	b.sell()
 	b.grant("reader", command.PermBrowse, "orders", "receipts")
-	for _, chain := range []*admin.Chain{
+	for _, chain := range []*trace.Chain{
 		b.want("order", "order in orders consumed, missing 2"), b.want("receipt", "receipt in receipts waiting"),
 		b.want("invoice"),
 	} {
@@ -203,7 +203,7 @@ func TestScheduledMessageHasItsPositionInTheTopic(t *testing.T) {
 	}))
 	step := b.want("price", "price in prices delayed").Steps[0]
 	list, inc, _, _, _ := b.state.Machine.Browse(nil, "prices", 0, 0, 1, nil)
-	want := admin.MessageLocation{Queue: "prices", Incarnation: fmt.Sprint(inc), Position: fmt.Sprint(list[0].Position)}
+	want := trace.MessageLocation{Queue: "prices", Incarnation: fmt.Sprint(inc), Position: fmt.Sprint(list[0].Position)}
 	if step.Stored != want || step.Message.Body != "7" || want.Position == "1" {
 		t.Errorf("got %+v, want it in the schedule at %+v", step, want)
 	}

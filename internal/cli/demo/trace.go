@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/trace"
 )
 
 // anyNode returns a client of the admin API that moves on from a node with a fault.
@@ -46,7 +47,7 @@ func (c *Checker) Latest() (id OrderID, ok bool) {
 	return c.latest, c.latest != OrderID{}
 }
 
-// traceOrder answers with the admin.Chain of the order that the visitor names, such as 1/25, or else of the latest.
+// traceOrder answers with the trace.Chain of the order that the visitor names, such as 1/25, or else of the latest.
 func (p *page) traceOrder(w http.ResponseWriter, r *http.Request) {
 	id := strings.TrimSpace(r.FormValue("order"))
 	switch latest, ok := p.demo.checker.Latest(); {
@@ -60,7 +61,7 @@ func (p *page) traceOrder(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), resolveTimeout)
 	defer cancel()
-	var chain admin.Chain
+	var chain trace.Chain
 	if err := untilAvailable(ctx, func() (err error) {
 		chain, err = p.demo.anyNode().Chain(ctx, admin.ChainQuery{ID: id}, nil)
 		return err

@@ -1,4 +1,4 @@
-package admin
+package replay
 
 import (
 	"math/rand/v2"
@@ -13,24 +13,24 @@ func TestReplayOrderYieldsTheNewestRecordOfEachMessageInQueueOrder(t *testing.T)
 	const records = 2000
 	for _, disorder := range []uint64{1, 10, 300, 5000} {
 		rng := rand.New(rand.NewPCG(disorder, 0))
-		var history, got, want []replayItem
-		newest := make([]replayItem, records+disorder)
+		var history, got, want []item
+		newest := make([]item, records+disorder)
 		for position := range uint64(records) {
 			origin := state.MessageOrigin{Incarnation: 1, Position: position + rng.Uint64N(disorder)}
-			history = append(history, replayItem{origin: origin, position: position})
+			history = append(history, item{origin: origin, position: position})
 			newest[origin.Position] = history[position]
 		}
-		want = slices.DeleteFunc(newest[101:], func(x replayItem) bool { return x == replayItem{} })
+		want = slices.DeleteFunc(newest[101:], func(x item) bool { return x == item{} })
 
 		var read uint64
-		o := replayOrder{limit: 100, read: func(from, to uint64) ([]replayItem, error) {
+		o := order{limit: 100, read: func(from, to uint64) ([]item, error) {
 			read += to - from
 			return slices.Clone(history[from:to]), nil
 		}}
 		for span := range slices.Chunk(history, 7) {
 			o.add(span)
 		}
-		testkit.Must(t, o.each(state.MessageOrigin{Incarnation: 1, Position: 100}, func(batch []replayItem) error {
+		testkit.Must(t, o.each(state.MessageOrigin{Incarnation: 1, Position: 100}, func(batch []item) error {
 			got = append(got, batch...)
 			return nil
 		}))

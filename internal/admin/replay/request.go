@@ -1,20 +1,56 @@
-package admin
+package replay
 
 import (
 	"cmp"
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/oncemq/oncemq/internal/admin/apivalue"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/message/forward"
 )
+
+// Request asks for copies of the messages in a history. A repeated request continues its replay.
+type Request struct {
+	// Name identifies the replay among those of its queue or topic. Without a name, the request itself does. It is then
+	// refused if it is complete, or selects messages that another replay sends to the same destination.
+	Name string `json:"name,omitempty"`
+	// Resume continues the replay with that Name, whatever it selects.
+	Resume bool `json:"resume,omitempty"`
+	// Subscription or SubscriptionID names the subscription of a topic that the messages have left.
+	Subscription   string `json:"subscription,omitempty"`
+	SubscriptionID string `json:"subscription_id,omitempty"`
+	// The messages left at or after Since and before Until. Each is a time in RFC 3339, or an age such as 1h.
+	Since string `json:"since,omitempty"`
+	Until string `json:"until,omitempty"`
+	// Typed has the times as a person wrote them. It identifies the request instead of Since and Until, because a time
+	// of day means another moment on the next day or in another zone.
+	Typed    string `json:"typed,omitempty"`
+	Selector string `json:"selector,omitempty"`
+	// Reasons says why the messages left. The default is consumed.
+	Reasons []string `json:"reasons,omitempty"`
+	// To is a queue, or topic::name. ToID names a subscription of the topic To instead. The default is the source.
+	To   string `json:"to,omitempty"`
+	ToID string `json:"to_id,omitempty"`
+	// NewWork changes the IDs of the copies, so that inboxes handle them again.
+	NewWork bool `json:"new_work,omitempty"`
+	// SameWork keeps their IDs. A replay of consumed messages needs one of the two, unless it is a dry run or resumed.
+	SameWork bool `json:"same_work,omitempty"`
+	DryRun   bool `json:"dry_run,omitempty"`
+	// Partial allows a new replay although the history is not complete from Since on.
+	Partial bool `json:"partial,omitempty"`
+	// WaitMillis is how long to wait whenever the destination is full.
+	WaitMillis uint32 `json:"wait_ms,omitempty"`
+	// AsOf is that of an earlier response to this request, such as its dry run. The same messages are then selected.
+	AsOf string `json:"as_of,omitempty"`
+	// UTCOffsetSeconds is the zone of the times in notes and warnings, east of UTC.
+	UTCOffsetSeconds int32 `json:"utc_offset_s,omitempty"`
+}
 
 // replayable has the reasons that a replay can select. A moved or dead-lettered message went on to another queue.
 var replayable = []forward.Reason{
@@ -48,7 +84,7 @@ const asOfForm = "%d.%d.%d"
 
 // CheckWork refuses to repeat the work for consumed messages unless the operator has said how. That work sends its
 // messages again, and nothing can recognize all of those, so neither choice is a safe default.
-func (q *ReplayRequest) CheckWork() error {
+func (q *Request) CheckWork() error {
 	reasons, err := parseReasons(q.Reasons)
 	if err != nil || q.Resume || q.NewWork || q.SameWork || reasons&(1<<forward.Consumed) == 0 {
 		return err
@@ -57,9 +93,9 @@ func (q *ReplayRequest) CheckWork() error {
 		"add --same-work after a database restore, or --new-work after a bad release")
 }
 
-// parse checks what needs no cluster, and returns the replay. Ages count from now, unless the request has AsOf.
+// Parse checks what needs no cluster, and returns the replay. Ages count from now, unless the request has AsOf.
 // Subscriptions that are given by name are not looked up.
-func (q *ReplayRequest) parse(source string, now int64) (r command.Replay, err error) {
+func (q *Request) Parse(source string, now int64) (r command.Replay, err error) {
 	r = command.Replay{Source: source, NewWork: q.NewWork}
 	r.To, _, _ = strings.Cut(cmp.Or(q.To, source), "::")
 	for _, name := range [...]string{source, r.To} {
@@ -67,7 +103,7 @@ func (q *ReplayRequest) parse(source string, now int64) (r command.Replay, err e
 			return r, fmt.Errorf("name the queue or topic itself, %.300q, and not its history", address)
 		}
 	}
-	if (q.Name != "" || q.Resume) && !bridgeName.MatchString(q.Name) {
+	if (q.Name != "" || q.Resume) && !apivalue.IsName(q.Name) {
 		return r, errors.New("a replay's name has 1 to 100 letters, digits, dots, hyphens and underscores")
 	}
 	if q.NewWork && q.SameWork {
@@ -83,13 +119,13 @@ func (q *ReplayRequest) parse(source string, now int64) (r command.Replay, err e
 	}
 	var errs [6]error
 	var filter []byte
-	filter, errs[0] = encodeSelector(strings.TrimSpace(q.Selector))
+	filter, errs[0] = apivalue.EncodeSelector(strings.TrimSpace(q.Selector))
 	r.Filter = string(filter)
 	r.Reasons, errs[1] = parseReasons(q.Reasons)
-	r.Since, errs[2] = parseTimeOrAge(q.Since, now)
-	r.Until, errs[3] = parseTimeOrAge(q.Until, now)
-	r.Subscription, errs[4] = parseSubscriptionID(q.SubscriptionID)
-	r.ToSubscription, errs[5] = parseSubscriptionID(q.ToID)
+	r.Since, errs[2] = apivalue.ParseTimeOrAge(q.Since, now)
+	r.Until, errs[3] = apivalue.ParseTimeOrAge(q.Until, now)
+	r.Subscription, errs[4] = apivalue.ParseSubscriptionID(q.SubscriptionID)
+	r.ToSubscription, errs[5] = apivalue.ParseSubscriptionID(q.ToID)
 
 	// Replays that an earlier release began are found by this value, so it must never change.
 	r.Fingerprint = xxhash.Sum64String(fmt.Sprintf("%q %d %q %x %d %q %d %t", q.Subscription, r.Subscription,
@@ -97,28 +133,4 @@ func (q *ReplayRequest) parse(source string, now int64) (r command.Replay, err e
 	r.Name = cmp.Or(q.Name, fmt.Sprintf("r-%08x", uint32(r.Fingerprint)))
 	r.AsOf = now
 	return r, cmp.Or(errs[:]...)
-}
-
-// parseTimeOrAge returns ms since 1970, which are 0 only for an empty text.
-func parseTimeOrAge(text string, now int64) (int64, error) {
-	if text == "" {
-		return 0, nil
-	}
-	if age, ok := input.Age(text); ok {
-		return max(1, now-age.Milliseconds()), nil
-	}
-	at, err := input.ZonedMoment(text, time.UnixMilli(now).UTC())
-	if err != nil {
-		return 0, fmt.Errorf("%.60q: %w", text, err)
-	}
-	return min(max(1, at.UnixMilli()), command.MaxWall-1), nil
-}
-
-// parseSubscriptionID returns 0 for an empty text.
-func parseSubscriptionID(text string) (uint64, error) {
-	id, err := strconv.ParseUint(text, 16, 64)
-	if text != "" && (err != nil || id == 0) {
-		return 0, fmt.Errorf("subscription %.60q: want an ID from the list of subscriptions", text)
-	}
-	return id, nil
 }

@@ -1,14 +1,15 @@
-package admin
+package replay
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/apivalue"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/message/forward"
@@ -16,8 +17,8 @@ import (
 
 // This file finds the replay that a request means, or else works out a new one. It changes nothing.
 
-// replayFacts is what the state knows about a request.
-type replayFacts struct {
+// facts is what the state knows about a request.
+type facts struct {
 	history state.HistoryInfo
 	replays []state.ReplayInfo
 	// The source may have been deleted.
@@ -27,25 +28,24 @@ type replayFacts struct {
 }
 
 // awaitRecords waits for a purge or deletion whose messages a replay selects. It would otherwise get only some of them.
-func (x *replayRun) awaitRecords(r *command.Replay) error {
+func (x *run) awaitRecords(ctx context.Context, r *command.Replay) error {
 	if r.Reasons&(1<<forward.Purged|1<<forward.Deleted) == 0 || x.request.AsOf != "" {
 		return nil
 	}
-	for giveUp := time.Now().Add(x.RequestTimeout / 2); time.Now().Before(giveUp); x.pause(replayPause) {
-		emptying, err := askInTime(x, x.Node.Read, func(v *state.View) bool { return v.IsEmptying(r.Source) })
+	for giveUp := time.Now().Add(x.Timeout / 2); time.Now().Before(giveUp); x.pause(ctx, interval) {
+		emptying, err := askInTime(ctx, x, x.Node.Read, func(v *state.View) bool { return v.IsEmptying(r.Source) })
 		if err != nil || !emptying {
 			return err
 		}
 	}
-	return failure(http.StatusServiceUnavailable, "a purge or deletion is still adding to the history of %.300q; "+
-		"try again in a moment", r.Source)
+	return fmt.Errorf("%w of %.300q; try again in a moment", ErrEmptying, r.Source)
 }
 
 // lookUp sets x.replay, whose ID is 0 if it is new.
-func (x *replayRun) lookUp(wanted command.Replay) error {
+func (x *run) lookUp(ctx context.Context, wanted command.Replay) error {
 	q := x.request
 	_, toName, _ := strings.Cut(q.To, "::")
-	facts, err := askInTime(x, x.Node.Read, func(v *state.View) (f replayFacts) {
+	facts, err := askInTime(ctx, x, x.Node.Read, func(v *state.View) (f facts) {
 		f.history, f.replays = v.History(wanted.Source), v.Replays(wanted.Source)
 		source, exists := v.Queue(wanted.Source)
 		f.exists, f.isTopic = exists, source.Topic
@@ -61,7 +61,7 @@ func (x *replayRun) lookUp(wanted command.Replay) error {
 		wanted.History, wanted.End = facts.history.Incarnation, facts.history.Next
 	}
 	wanted.End = min(wanted.End, facts.history.Next)
-	x.report = ReplayReport{AsOf: fmt.Sprintf(asOfForm, wanted.AsOf, wanted.History, wanted.End)}
+	x.report = Report{AsOf: fmt.Sprintf(asOfForm, wanted.AsOf, wanted.History, wanted.End)}
 	x.replay = state.ReplayInfo{Replay: wanted, Began: wanted.AsOf}
 	at := slices.IndexFunc(facts.replays, func(r state.ReplayInfo) bool { return r.Name == wanted.Name })
 	if at < 0 {
@@ -71,70 +71,72 @@ func (x *replayRun) lookUp(wanted command.Replay) error {
 	x.report.Existed, x.report.SentBefore = true, x.replay.Sent
 	switch r := &x.replay; {
 	case !q.Resume && r.Fingerprint != wanted.Fingerprint:
-		return failure(http.StatusConflict, "%s was asked for with other options; choose another --name, or continue "+
-			"it with --resume %s", describeReplay(r), r.Name)
+		return refuse(command.CondPrecondition, "%s was asked for with other options; choose another --name, or continue "+
+			"it with --resume %s", describe(r), r.Name)
 	case r.Complete && q.Name == "" && q.AsOf == "":
-		return failure(http.StatusConflict, "nothing was sent, because this request is already complete as %s; "+
-			"to replay once more, add a new --name", describeReplay(r))
+		return refuse(command.CondPrecondition, "nothing was sent, because this request is already complete as %s; "+
+			"to replay once more, add a new --name", describe(r))
 	}
 	return nil
 }
 
-func describeReplay(r *state.ReplayInfo) string {
+func describe(r *state.ReplayInfo) string {
 	return fmt.Sprintf("replay %s (begun by %s at %s, %d of %d messages sent)",
-		r.Name, r.By, timeOf(r.Began).Format(time.RFC3339), r.Sent, r.Total)
+		r.Name, r.By, apivalue.Time(r.Began).Format(time.RFC3339), r.Sent, r.Total)
 }
 
-func (x *replayRun) checkNew() error {
+func (x *run) checkNew() error {
 	q, r, history := &x.request, &x.replay, &x.facts.history
-	since := timeOf(r.Since).Format(time.RFC3339)
+	since := apivalue.Time(r.Since).Format(time.RFC3339)
 	switch {
 	case q.Resume:
-		return failure(http.StatusNotFound, "%.300q has no replay %s; see oncemq msg replays", r.Source, r.Name)
+		return refuse(command.CondNotFound, "%.300q has no replay %s; see oncemq msg replays", r.Source, r.Name)
 	case history.Incarnation == 0 && (history.Retention == 0 || !x.facts.exists):
-		return failure(http.StatusNotFound, "%.300q has no history: check the name, or turn it on for later "+
+		return refuse(command.CondNotFound, "%.300q has no history: check the name, or turn it on for later "+
 			"messages with the policy setting history=7d", r.Source)
 	case r.History != 0 && r.History != history.Incarnation:
-		return failure(http.StatusConflict, "the history of %.300q was dropped after the count", r.Source)
+		return refuse(command.CondPrecondition, "the history of %.300q was dropped after the count", r.Source)
 	case r.Since > r.AsOf:
-		return failure(http.StatusBadRequest, "the start, %s, is in the future; add its date or its zone", since)
+		return refuse(command.CondInvalid, "the start, %s, is in the future; add its date or its zone", since)
 	case r.Until != 0 && r.Until <= r.Since:
-		return failure(http.StatusBadRequest, "the start, %s, is not before the end, %s", since,
-			timeOf(r.Until).Format(time.RFC3339))
+		return refuse(command.CondInvalid, "the start, %s, is not before the end, %s", since,
+			apivalue.Time(r.Until).Format(time.RFC3339))
 	case x.facts.isTopic && q.Subscription == "" && r.Subscription == 0:
-		return failure(http.StatusBadRequest, "%.300q is a topic: name the subscription whose messages to replay, as "+
+		return refuse(command.CondInvalid, "%.300q is a topic: name the subscription whose messages to replay, as "+
 			"TOPIC::NAME", r.Source)
 	}
 	return nil
 }
 
 // checkComplete comes after the count, during which the history may lose records.
-func (x *replayRun) checkComplete() error {
+func (x *run) checkComplete(ctx context.Context) error {
 	source := x.replay.Source
-	history, err := askInTime(x, x.Node.ReadStale, func(v *state.View) state.HistoryInfo { return v.History(source) })
+	history, err := askInTime(ctx, x, x.Node.ReadStale, func(v *state.View) state.HistoryInfo {
+		return v.History(source)
+	})
 	switch {
 	case err != nil:
 		return err
 	case history.Retention == 0:
-		return failure(http.StatusConflict, "the history of %.300q was turned off during the count", source)
+		return refuse(command.CondPrecondition, "the history of %.300q was turned off during the count", source)
 	case history.CompleteSince <= x.replay.Since:
 		return nil
 	}
-	x.report.HistorySince = timeOf(history.CompleteSince)
+	x.report.HistorySince = apivalue.Time(history.CompleteSince)
 	if x.request.Partial {
 		return nil
 	}
-	return failure(http.StatusConflict, "nothing was sent, because the history of %.300q is known to be "+
+	return refuse(command.CondPrecondition, "nothing was sent, because the history of %.300q is known to be "+
 		"complete only since %s; choose a later --since, or add --partial to replay what it has", source,
 		x.report.HistorySince.Format(time.RFC3339Nano))
 }
 
 // plan completes a new replay.
-func (x *replayRun) plan() error {
-	if err := x.findSource(); err != nil {
+func (x *run) plan(ctx context.Context) error {
+	if err := x.findSource(ctx); err != nil {
 		return err
 	}
-	if err := x.findTarget(); err != nil {
+	if err := x.findTarget(ctx); err != nil {
 		return err
 	}
 	var others []state.ReplaySelection
@@ -147,9 +149,9 @@ func (x *replayRun) plan() error {
 			others = append(others, s)
 		}
 	}
-	earlier, err := x.count(others)
+	earlier, err := x.count(ctx, others)
 	if err == nil {
-		err = x.checkComplete()
+		err = x.checkComplete(ctx)
 	}
 	if err != nil || earlier == nil || x.request.Name != "" {
 		return err
@@ -158,19 +160,19 @@ func (x *replayRun) plan() error {
 	if !earlier.Complete {
 		advice = "continue that with --resume " + earlier.Name
 	}
-	return failure(http.StatusConflict, "nothing was sent, because some of these messages belong to %s; %s, "+
-		"or add a new --name to send them once more", describeReplay(&earlier.ReplayInfo), advice)
+	return refuse(command.CondPrecondition, "nothing was sent, because some of these messages belong to %s; %s, "+
+		"or add a new --name to send them once more", describe(&earlier.ReplayInfo), advice)
 }
 
 // findSource looks up a subscription's name in the history, because the subscription may have been deleted or replaced.
-func (x *replayRun) findSource() error {
+func (x *run) findSource(ctx context.Context) error {
 	r, name := &x.replay, x.request.Subscription
 	if name == "" || r.Subscription != 0 {
 		return nil
 	}
 	const listed = 10
 	var ids []uint64
-	if err := x.scan(nil, 0, r.End, func(found []state.ReplayCandidate) {
+	if err := x.scan(ctx, nil, 0, r.End, func(found []state.ReplayCandidate) {
 		for _, c := range found {
 			selected := c.Subscription == name && r.Reasons&(1<<c.Reason) != 0
 			if selected && len(ids) < listed && !slices.Contains(ids, c.SubscriptionID) {
@@ -188,7 +190,7 @@ func (x *replayRun) findSource() error {
 	return err
 }
 
-func (x *replayRun) findTarget() (err error) {
+func (x *run) findTarget(ctx context.Context) (err error) {
 	switch q := &x.request; {
 	case strings.Contains(q.To, "::") || q.ToID != "":
 		x.replay.ToSubscription, err = onlySubscription(x.facts.targets, cmp.Or(q.ToID, q.To), "--to-id")
@@ -199,27 +201,29 @@ func (x *replayRun) findTarget() (err error) {
 		return err
 	}
 	r := x.replay.Replay
-	refused, err := askInTime(x, x.Node.ReadStale, func(v *state.View) *command.Refusal { return v.CheckReplayTarget(&r) })
+	refused, err := askInTime(ctx, x, x.Node.ReadStale, func(v *state.View) *command.Refusal {
+		return v.CheckReplayTarget(&r)
+	})
 	return cmp.Or(err, refusalError(refused))
 }
 
 func onlySubscription(ids []uint64, name, flag string) (uint64, error) {
 	switch len(ids) {
 	case 0:
-		return 0, failure(http.StatusNotFound, "there is no subscription %.300q; see oncemq sub ls", name)
+		return 0, refuse(command.CondNotFound, "there is no subscription %.300q; see oncemq sub ls", name)
 	case 1:
 		return ids[0], nil
 	}
-	return 0, failure(http.StatusConflict, "several subscriptions are or were named %.300q: select one of %x with %s",
+	return 0, refuse(command.CondPrecondition, "several subscriptions are or were named %.300q: select one of %x with %s",
 		name, ids, flag)
 }
 
 // count fills x.order and the counts of a new replay. It returns one of others that has some of its messages, or nil.
-func (x *replayRun) count(others []state.ReplaySelection) (earlier *state.ReplaySelection, err error) {
+func (x *run) count(ctx context.Context, others []state.ReplaySelection) (earlier *state.ReplaySelection, err error) {
 	r := &x.replay
 	hasCopies := false
 	x.report.OtherReasons = map[string]uint64{}
-	err = x.scan(others, 0, r.End, func(found []state.ReplayCandidate) {
+	err = x.scan(ctx, others, 0, r.End, func(found []state.ReplayCandidate) {
 		x.order.add(x.selected(found))
 		for _, c := range found {
 			switch {
@@ -239,40 +243,42 @@ func (x *replayRun) count(others []state.ReplaySelection) (earlier *state.Replay
 		return earlier, err
 	}
 	r.Total = 0 // a message and its copies count once
-	return earlier, x.order.each(state.MessageOrigin{}, func(batch []replayItem) error {
+	return earlier, x.order.each(state.MessageOrigin{}, func(batch []item) error {
 		r.Total += uint64(len(batch))
 		return nil
 	})
 }
 
-func (x *replayRun) selected(found []state.ReplayCandidate) (items []replayItem) {
+func (x *run) selected(found []state.ReplayCandidate) (items []item) {
 	for _, c := range found {
 		if c.IsIn(&x.replay.Replay) {
-			items = append(items, replayItem{c.Origin, c.Work, c.Position})
+			items = append(items, item{c.Origin, c.Work, c.Position})
 		}
 	}
 	return items
 }
 
-// readSpan is replayOrder.read.
-func (x *replayRun) readSpan(from, to uint64) (items []replayItem, err error) {
-	err = x.scan(nil, from, to, func(found []state.ReplayCandidate) { items = append(items, x.selected(found)...) })
+// readSpan is order.read.
+func (x *run) readSpan(ctx context.Context, from, to uint64) (items []item, err error) {
+	err = x.scan(ctx, nil, from, to, func(found []state.ReplayCandidate) { items = append(items, x.selected(found)...) })
 	return items, err
 }
 
 // scan calls fn with the candidates between two positions, some at a time. It needs no read barrier, because lookUp
 // has passed one, and no record is added before the replay's end.
-func (x *replayRun) scan(others []state.ReplaySelection, from, to uint64, fn func([]state.ReplayCandidate)) error {
+func (x *run) scan(
+	ctx context.Context, others []state.ReplaySelection, from, to uint64, fn func([]state.ReplayCandidate),
+) error {
 	type part struct {
 		found []state.ReplayCandidate
 		next  uint64
 		err   error
 	}
 	selection, err := state.NewReplaySelection(x.replay)
-	selection.Reader = &state.Reader{User: callerOf(x.r).name, Permit: callerOf(x.r).permit}
+	selection.Reader = &x.Reader
 	for err == nil && from < to {
 		var p part
-		p, err = askInTime(x, x.Node.ReadStale, func(v *state.View) (p part) {
+		p, err = askInTime(ctx, x, x.Node.ReadStale, func(v *state.View) (p part) {
 			p.found, p.next, p.err = v.ReplayCandidates(&selection, others, from, to)
 			return p
 		})
@@ -281,10 +287,10 @@ func (x *replayRun) scan(others []state.ReplaySelection, from, to uint64, fn fun
 		}
 		from = p.next
 		fn(p.found)
-		err = x.writeProgress()
+		err = x.reportIfDue()
 	}
 	if errors.Is(err, state.ErrRecordsDenied) {
-		return failure(http.StatusForbidden, "%v", err)
+		return refuse(command.CondUnauthorized, "%v", err)
 	}
 	return err
 }

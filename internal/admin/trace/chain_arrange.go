@@ -1,4 +1,4 @@
-package admin
+package trace
 
 import (
 	"cmp"
@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin/trace"
 	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
@@ -16,8 +15,8 @@ import (
 // chainNode is a step with its place in a tree.
 type chainNode struct {
 	ChainStep
-	found    *trace.Step
-	first    trace.Origin
+	found    *Step
+	first    Origin
 	parent   *chainNode
 	children []*chainNode
 	moved    bool // its stay in a later queue was found
@@ -57,7 +56,11 @@ func arrangeChain(nodes []*chainNode, coverage *Chain) []ChainStep {
 			steps = n.appendTree(steps, 0)
 		}
 	}
-	return showAll(append(steps, aside...), func(n **chainNode) ChainStep { return (*n).ChainStep })
+	ordered := []ChainStep{}
+	for _, n := range slices.Concat(steps, aside) {
+		ordered = append(ordered, n.ChainStep)
+	}
+	return ordered
 }
 
 // relationTo returns the ChainStep.Relation of a root.
@@ -202,12 +205,4 @@ func (n *chainNode) explainMove(coverage *Chain) {
 	default:
 		n.note("%s was not searched, or no longer exists", n.To)
 	}
-}
-
-// Label names the message and its queue for people.
-func (m *MessageSummary) Label() string {
-	if m.ID == nil {
-		return fmt.Sprintf("message %s in %s", m.Position, m.Queue)
-	}
-	return fmt.Sprintf("%.200s in %s", *m.ID, m.Queue)
 }

@@ -1,11 +1,8 @@
-package admin
+package replay
 
 import (
-	"context"
 	"fmt"
 	"maps"
-	"net/http"
-	"net/url"
 	"slices"
 	"time"
 
@@ -13,12 +10,13 @@ import (
 )
 
 // Advise replaces the Notes and Warnings of the last report of a dry run. q is its request for the history of source,
-// and times are written in zone. A command calls it too, because older nodes give no advice.
-func (r *ReplayReport) Advise(ctx context.Context, from Source, source string, q *ReplayRequest, zone *time.Location) {
+// and times are written in zone. unread returns a warning if nobody reads a queue, or else "". A command calls Advise
+// too, because older nodes give no advice.
+func (r *Report) Advise(source string, q *Request, zone *time.Location, unread func(queue string) string) {
 	show := func(t time.Time) string { return t.In(zone).Format(time.DateTime + "-07:00") }
 	r.Notes, r.Warnings = nil, nil
 	switch {
-	case r.State == ReplayComplete:
+	case r.State == Complete:
 		r.warnf("%s began it at %s, and it is already complete; to replay once more, choose a new --name",
 			r.User, show(r.Began))
 		return
@@ -39,15 +37,15 @@ func (r *ReplayReport) Advise(ctx context.Context, from Source, source string, q
 		r.warnf("the copies come after any newer messages, also of their own group; " +
 			"if their order matters, replay --to another queue, and let the workers empty that first")
 	}
-	if unread := UnreadWarning(ctx, from, r.To); unread != "" {
-		r.warnf("%s", unread)
+	if warning := unread(r.To); warning != "" {
+		r.warnf("%s", warning)
 	}
 	if r.Repeats > 0 {
 		r.warnf("an earlier replay has some of these messages too; see oncemq msg replays")
 	}
 }
 
-func (r *ReplayReport) adviseOnWork(q *ReplayRequest) {
+func (r *Report) adviseOnWork(q *Request) {
 	switch {
 	case r.NewWork:
 		r.notef("the copies get new IDs, so an inbox handles all of them again")
@@ -69,27 +67,10 @@ func (r *ReplayReport) adviseOnWork(q *ReplayRequest) {
 		"is skipped as a duplicate if they give it the same ID as before")
 }
 
-func (r *ReplayReport) notef(format string, args ...any) {
+func (r *Report) notef(format string, args ...any) {
 	r.Notes = append(r.Notes, fmt.Sprintf(format, args...))
 }
 
-func (r *ReplayReport) warnf(format string, args ...any) {
+func (r *Report) warnf(format string, args ...any) {
 	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
-}
-
-// UnreadWarning returns a sentence if a queue has no consumers and a route moves its messages on, because moved and
-// replayed messages take no routes. It returns "" otherwise, or if the node is too old or hides the queue.
-func UnreadWarning(ctx context.Context, from Source, queue string) string {
-	routes, _, err := List[Route](ctx, from, Path("routes"), "routes", url.Values{"where": {"from=" + queue}})
-	at := slices.IndexFunc(routes, func(r Route) bool { return !r.Copy })
-	if err != nil || at < 0 {
-		return ""
-	}
-	var q Queue
-	err = from.Call(ctx, http.MethodGet, Path("queues", queue), nil, &q)
-	if err != nil || q.Kind != KindQueue || q.Consumers > 0 {
-		return ""
-	}
-	return fmt.Sprintf("nobody reads %q: route %s moves what is sent there to %q, but these messages take no routes "+
-		"and stay in %[1]q", queue, routes[at].Name, routes[at].To)
 }

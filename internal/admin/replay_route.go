@@ -1,0 +1,154 @@
+package admin
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/admin/replay"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+)
+
+// maxReplayRuns limits the requests for replays that a node serves at once, because each may take some MiB.
+const maxReplayRuns = 16
+
+// errAnswered ends a replay whose response has been written.
+var errAnswered = errors.New("answered")
+
+func replayOperations() []operation {
+	return []operation{
+		op("listReplays", "GET /api/v1/queues/{name}/replays", "List the replays from a history; also needs browse",
+			named(command.PermManage), (*api).listReplays, nil, listOf{"replays", replay.Replay{}}, ""),
+		op("replayMessages", "POST /api/v1/queues/{name}/replays",
+			"Begin or continue a replay from history, with lines of progress; also needs browse, and send on the destination",
+			named(command.PermManage), (*api).replay, ReplayRequest{}, linesOf{ReplayReport{}}, ""),
+	}
+}
+
+func (a *api) listReplays(w http.ResponseWriter, r *http.Request) {
+	source := r.PathValue("name")
+	if !a.require(w, r, command.PermBrowse, source) { // a selector may reveal message contents
+		return
+	}
+	if all, ok := read(a, w, r, func(v *state.View) []state.ReplayInfo { return v.Replays(source) }); ok {
+		writePage(w, r, "replays", "began", showAll(all, replay.Show))
+	}
+}
+
+// replay responds with lines of ReplayReport. The replay stops when the request ends.
+func (a *api) replay(w http.ResponseWriter, r *http.Request) {
+	var body ReplayRequest
+	source := r.PathValue("name")
+	r.Body = http.MaxBytesReader(w, r.Body, smallBody)
+	err := bodyOf(r, &body)
+	request := replay.Request(body)
+	wanted, invalid := request.Parse(source, a.now().UnixMilli())
+	if err = cmp.Or(err, invalid); err != nil {
+		writeError(w, http.StatusBadRequest, err)
+		return
+	}
+	if !a.require(w, r, command.PermBrowse, source) {
+		return
+	}
+	defer a.replayRuns.Add(-1)
+	if a.replayRuns.Add(1) > maxReplayRuns {
+		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("this node runs %d replays; %s", maxReplayRuns, adviseRetry))
+		return
+	}
+	who := callerOf(r)
+	x := &replayCall{api: a, w: w, r: r, source: source}
+	report, err := replay.Run(r.Context(), request, wanted, replay.Config{
+		Node: a.Node, Timeout: a.RequestTimeout, Caller: x, Reader: state.Reader{User: who.name, Permit: who.permit},
+	})
+	if err == nil && request.DryRun {
+		zone := time.FixedZone("", int(request.UTCOffsetSeconds))
+		unread := func(queue string) string { return UnreadWarning(r.Context(), onBehalfOf(r, a.routes), queue) }
+		report.Advise(source, &request, zone, unread)
+	}
+	x.finish(report, err)
+}
+
+// replayCall is the [replay.Caller] of one HTTP request.
+type replayCall struct {
+	api    *api
+	w      http.ResponseWriter
+	r      *http.Request
+	source string
+	// Until streaming is set, errors get their own status.
+	streaming bool
+}
+
+func (x *replayCall) Authorize(to string) error {
+	if !x.streaming && !x.api.require(x.w, x.r, command.PermSend, to) {
+		return errAnswered
+	}
+	return nil
+}
+
+func (x *replayCall) Reauthorize(to string) (quotaUser string, err error) {
+	who, err := x.api.authenticate(x.r, named(command.PermManage))
+	if err != nil && !isRefusal(err) {
+		return "", err
+	}
+	if who.name == "" || !who.permit.Allows(command.PermManage, x.source) ||
+		!who.permit.Allows(command.PermBrowse, x.source) || !who.permit.Allows(command.PermSend, to) {
+		text := fmt.Sprintf("user %s has lost its login, or a permission that the replay needs", callerOf(x.r).name)
+		return "", &StatusError{Code: http.StatusForbidden, Text: text}
+	}
+	return who.withQuotas(), nil
+}
+
+// Audit leaves out the selector's text, which may reveal message contents.
+func (x *replayCall) Audit(what string, r replay.Replay) {
+	x.api.Logger.Info(what, "event", "audit.replay", "user", callerOf(x.r).name, "peer", x.r.RemoteAddr,
+		"address", x.source, "subscription", r.SubscriptionID, "replay", r.Name, "to", r.To, "to_id", r.ToID,
+		"since", r.Since, "until", r.Until, "reasons", r.Reasons, "selector", r.Selector != "", "new_work", r.NewWork,
+		"total", r.Total, "sent", r.Sent, "state", r.State)
+}
+
+func (x *replayCall) Progress(report replay.Report) error {
+	return x.writeLine(&ReplayReport{Report: report})
+}
+
+func (x *replayCall) writeLine(line *ReplayReport) error {
+	x.w.Header().Set("Content-Type", linesType)
+	x.streaming = true
+	out := &deadlineWriter{w: x.w, control: http.NewResponseController(x.w)}
+	if _, err := out.Write(append(encode(line), '\n')); err != nil {
+		return err
+	}
+	return out.control.Flush()
+}
+
+// finish writes the last line, or else the error as the whole response.
+func (x *replayCall) finish(report replay.Report, err error) {
+	if errors.Is(err, errAnswered) {
+		return
+	}
+	line := &ReplayReport{Report: report, Last: true}
+	if err != nil {
+		failed := replayFailure(err)
+		if !x.streaming {
+			writeError(x.w, failed.Code, failed)
+			return
+		}
+		line.Problem = &Problem{http.StatusText(failed.Code), failed.Code, failed.Text}
+	}
+	_ = x.writeLine(line) // an error means that the client has gone
+}
+
+func replayFailure(err error) *StatusError {
+	if failed, ok := errors.AsType[*StatusError](err); ok {
+		return failed
+	}
+	if refused, ok := errors.AsType[*replay.RefusedError](err); ok {
+		return &StatusError{Code: refusalStatus(refused.Refusal), Text: refused.Error()}
+	}
+	if errors.Is(err, replay.ErrEmptying) {
+		return &StatusError{Code: http.StatusServiceUnavailable, Text: err.Error()}
+	}
+	return &StatusError{Code: http.StatusServiceUnavailable, Text: err.Error() + "; " + adviseRetry}
+}
