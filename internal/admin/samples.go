@@ -15,8 +15,8 @@ import (
 type Monitor interface {
 	// Connected lists the other nodes to which this one has a connection.
 	Connected() []uint64
-	// History returns the samples of the last period for an address, or for the cluster if address is empty.
-	History(address string, last time.Duration) History
+	// Samples returns the samples of the last period for an address, or for the cluster if address is empty.
+	Samples(address string, last time.Duration) History
 	// Rates returns the messages per second that an address stored and that were consumed from it, between the last
 	// two samples.
 	Rates(address string) (stored, consumed float64)
@@ -54,7 +54,7 @@ func showSamples(a *api, w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	writeJSON(w, http.StatusOK, a.Monitor.History(name, last))
+	writeJSON(w, http.StatusOK, a.Monitor.Samples(name, last))
 }
 
 func listQueueRates(a *api, w http.ResponseWriter, r *http.Request) {

@@ -78,7 +78,7 @@ func Force(opts ForceOptions) (f Forced, err error) {
 
 // replace turns the directory of the cluster old into that of the new one.
 func (f *Forced) replace(data string, old [16]byte) error {
-	if err := extendLineage(data, f.Cluster, old); err != nil {
+	if err := extendAncestry(data, f.Cluster, old); err != nil {
 		return err
 	}
 	return offline.ForceNewCluster(offline.ForceOptions{Dir: data, Cluster: f.Cluster, Timeline: f.Timeline})

@@ -44,7 +44,7 @@ type formation struct {
 
 	secretFailed bool         // the secret's file was unusable in the last round
 	halt         forming.Halt // what the data directory has
-	lineage      lineage      // likewise
+	ancestry     ancestry     // likewise
 
 	mu       sync.Mutex
 	machine  *forming.Machine // guarded by mu
@@ -182,7 +182,7 @@ func (f *formation) prepare(ctx context.Context, opts *Options) error {
 		f.halt, err = loadHalt(f.cfg.Data)
 	}
 	if err == nil {
-		f.lineage, err = loadLineage(f.cfg.Data)
+		f.ancestry, err = loadAncestry(f.cfg.Data)
 	}
 	if err != nil {
 		return err
@@ -196,7 +196,7 @@ func (f *formation) setCluster(id peer.Identity) {
 	t := readTraces(f.cfg.Data)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.machine.SetCluster(id.Cluster, id.Timeline, id.Voters, f.lineage.replaces(id, t))
+	f.machine.SetCluster(id.Cluster, id.Timeline, id.Voters, f.ancestry.replaces(id, t))
 	f.machine.SetRestored(startedTimeline(id) && !t.rebuilt)
 	f.machine.Recall(f.halt)
 }

@@ -44,7 +44,7 @@ func TestSwappedVolumesAreReported(t *testing.T) {
 // replacesOf returns what the node of a directory reports as replaced.
 func replacesOf(t *testing.T, data string, id peer.Identity) string {
 	t.Helper()
-	l, err := loadLineage(data)
+	l, err := loadAncestry(data)
 	testkit.Must(t, err)
 	return l.replaces(id, readTraces(data))
 }
@@ -61,14 +61,14 @@ func TestOnlyAForcedRecoveryReplacesACluster(t *testing.T) {
 	data := t.TempDir()
 	first := initCluster(t, data).Cluster
 	second := force(t, data)
-	if got := (lineage{}).replaces(second, readTraces(data)); got != fmt.Sprintf("%x", first) {
+	if got := (ancestry{}).replaces(second, readTraces(data)); got != fmt.Sprintf("%x", first) {
 		t.Errorf("after one recovery by an older release: %q", got)
 	}
 	third := force(t, data)
 	if got := replacesOf(t, data, third); got != fmt.Sprintf("%x,%x", second.Cluster, first) {
 		t.Errorf("after two recoveries: %q", got)
 	}
-	testkit.Must(t, os.Remove(filepath.Join(data, lineageName)))
+	testkit.Must(t, os.Remove(filepath.Join(data, ancestryName)))
 	if got := replacesOf(t, data, third); got != "" {
 		t.Errorf("after two recoveries by an older release: %q", got)
 	}
@@ -83,7 +83,7 @@ func TestOnlyAForcedRecoveryReplacesACluster(t *testing.T) {
 	if got := replacesOf(t, data, third); got != forming.ReplacesNothing {
 		t.Errorf("after cluster init: %q", got)
 	}
-	if got := (lineage{}).replaces(third, readTraces(data)); got != forming.ReplacesNothing {
+	if got := (ancestry{}).replaces(third, readTraces(data)); got != forming.ReplacesNothing {
 		t.Errorf("after cluster init by an older release: %q", got)
 	}
 }
@@ -107,7 +107,7 @@ func TestNodeThatAnOlderReleaseHasRestoredWaitsAndGivesWay(t *testing.T) {
 	restoreAll(t, []byte(saved), stale.Data, 1)
 	stale.Data = filepath.Join(stale.Data, "1")
 	initCluster(t, stale.Data)
-	testkit.Must(t, os.Remove(filepath.Join(stale.Data, lineageName)))
+	testkit.Must(t, os.Remove(filepath.Join(stale.Data, ancestryName)))
 	startListed(t, n[0], stale)
 	stale.awaitReadyz(t, "the old cluster may still have a majority (mq0, mq1)")
 	startListed(t, n[1])

@@ -19,7 +19,7 @@ const (
 	initMarker    = "FOUNDING" // marks an unfinished Init, whose password may not have been shown
 	formingMarker = "FORMING"  // holds the forming.State of a node whose cluster has not opened yet
 	haltMarker    = "HALTED"   // holds the forming.Halt of a node that has given way to another cluster
-	lineageName   = "LINEAGE"  // names the clusters that a restored or recovered one has replaced
+	ancestryName  = "LINEAGE"  // names the clusters that a restored or recovered one has replaced
 )
 
 // ErrIncomplete refuses a data directory in which "cluster init", "cluster join" or a forced recovery was

@@ -93,7 +93,7 @@ func Init(ctx context.Context, opts InitOptions) error {
 	}
 	f.Cluster = owner.Cluster
 	if owner.Timeline > 0 { // a restored backup
-		if err := (lineage{hex.EncodeToString(f.Cluster[:])}).save(opts.Data); err != nil {
+		if err := (ancestry{hex.EncodeToString(f.Cluster[:])}).save(opts.Data); err != nil {
 			return err
 		}
 	}

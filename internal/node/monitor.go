@@ -5,13 +5,13 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
-	"github.com/oncemq/oncemq/internal/admin/history"
+	"github.com/oncemq/oncemq/internal/admin/samples"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 )
 
 // monitor implements admin.Monitor.
 type monitor struct {
-	*history.Recorder
+	*samples.Recorder
 	replica *replica.Replica
 }
 
@@ -28,7 +28,7 @@ func (m monitor) Connected() (nodes []uint64) {
 // recordSamples takes samples for the console's charts until ctx ends. It takes none while the replica is not
 // ready, because replaying the log would look like a burst of traffic.
 func (n *Node) recordSamples(ctx context.Context) {
-	tick := time.NewTicker(history.Step)
+	tick := time.NewTicker(samples.Step)
 	defer tick.Stop()
 	for {
 		select {
@@ -39,8 +39,8 @@ func (n *Node) recordSamples(ctx context.Context) {
 		if n.replica.Ready() != nil {
 			continue
 		}
-		if sample, err := admin.Ask(ctx, n.replica.ReadStale, history.Take); err == nil {
-			n.opts.process.history.Record(sample)
+		if sample, err := admin.Ask(ctx, n.replica.ReadStale, samples.Take); err == nil {
+			n.opts.process.samples.Record(sample)
 		}
 	}
 }

@@ -13,8 +13,8 @@ import (
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/admin/events"
-	"github.com/oncemq/oncemq/internal/admin/history"
 	"github.com/oncemq/oncemq/internal/admin/metrics"
+	"github.com/oncemq/oncemq/internal/admin/samples"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/security/certs"
 	"github.com/oncemq/oncemq/internal/security/logins"
@@ -26,7 +26,7 @@ type process struct {
 	log      *events.Log
 	logger   *slog.Logger
 	metrics  *metrics.Metrics
-	history  history.Recorder
+	samples  samples.Recorder
 	sources  config.Sources
 	watch    atomic.Pointer[config.Watch]
 	logins   atomic.Pointer[logins.Settings]

@@ -35,7 +35,7 @@ func (m *Machine) Overheard(caller Status) {
 		return
 	}
 	c := m.claimant(x.Peer)
-	id, _ := caller.lineage()
+	id, _ := caller.splitCluster()
 	gaveWay := caller.Halted && m.winsTie(m.list.named(x.Name)) && !mutant.On(mutant.ClaimsWeighedByAddresses)
 	if id != c.cluster {
 		c.early = &caller
@@ -93,7 +93,7 @@ func (m *Machine) compareClaims(own Status, verified map[string]Status) (faults 
 		return nil, false
 	}
 	m.countClaims()
-	ownID, _ := own.lineage()
+	ownID, _ := own.splitCluster()
 	clusters := make([]string, len(m.list))
 	sizes := map[string]int{}
 	for i := range m.list {
@@ -146,7 +146,7 @@ func (m *Machine) winsTie(x Item) bool { return m.self.Site == "" && x.Site != "
 func (m *Machine) clusterAt(i int) string {
 	a := m.last[i]
 	if a.Problem == "" {
-		id, _ := a.lineage()
+		id, _ := a.splitCluster()
 		return id
 	}
 	silent := a.Claim == "" && !strings.HasSuffix(a.Problem, SecretsDiffer)

@@ -114,8 +114,8 @@ func (m *Machine) related(rival Status, surrounded bool) bool {
 // forced recovery does so only while b is out of service, so that it cannot stop a healthy cluster. A restore never
 // does, because it says nothing about the nodes that still have data.
 func (m *Machine) supersedes(a, b Status) bool {
-	idA, timelineA := a.lineage()
-	idB, timelineB := b.lineage()
+	idA, timelineA := a.splitCluster()
+	idB, timelineB := b.splitCluster()
 	// A sole voter is about to serve, so old nodes that start together with it must not race it.
 	starting := !a.Halted && (a.Live || a.Voters == 1)
 	inTime := a.Serving && !b.Serving || starting && b.Waiting
@@ -138,8 +138,8 @@ func (m *Machine) replaces(s Status, id string) bool {
 // intrudes reports whether a has a higher timeline than b, and has not replaced it. Nodes of v0.5.0 halt for such a
 // cluster, and serve again only after it has halted too.
 func (m *Machine) intrudes(a, b Status) bool {
-	idA, timelineA := a.lineage()
-	idB, timelineB := b.lineage()
+	idA, timelineA := a.splitCluster()
+	idB, timelineB := b.splitCluster()
 	return timelineA > timelineB && idA != idB && !m.replaces(a, idB) && !mutant.On(mutant.HaltedMajorityIgnored)
 }
 
@@ -168,8 +168,8 @@ func sameCluster(a, b Status) bool {
 	return a.Cluster == b.Cluster && (a.Origin == b.Origin || a.Origin == 0 || b.Origin == 0)
 }
 
-// lineage splits Cluster into its parts.
-func (s *Status) lineage() (id string, timeline int) {
+// splitCluster splits Cluster into its parts.
+func (s *Status) splitCluster() (id string, timeline int) {
 	id, text, found := strings.Cut(s.Cluster, "/")
 	if found {
 		timeline, _ = strconv.Atoi(text) // an invalid timeline supersedes nothing

@@ -64,7 +64,7 @@ func (v *View) misplaced(own Status, list List) bool {
 			atMainSite++
 		}
 	}
-	if _, timeline := own.lineage(); timeline > 0 {
+	if _, timeline := own.splitCluster(); timeline > 0 {
 		return atMainSite > 1 // a restore after a disaster may begin on any one node, which the standbys then join
 	}
 	return len(v.Members) > 1

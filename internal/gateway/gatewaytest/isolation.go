@@ -56,10 +56,10 @@ func RunIsolation(t *testing.T, driver Driver, newIntruder func(*User) Intruder)
 // isolation is one run of RunIsolation.
 type isolation struct {
 	*node
-	seed    uint64
-	r       *rand.Rand
-	history []string
-	done    map[string]int // successes, by kind
+	seed  uint64
+	r     *rand.Rand
+	steps []string
+	done  map[string]int // successes, by kind
 
 	owner  owner
 	judge  judge
@@ -69,12 +69,12 @@ type isolation struct {
 }
 
 func (x *isolation) note(format string, args ...any) {
-	x.history = append(x.history, fmt.Sprintf(format, args...))
+	x.steps = append(x.steps, fmt.Sprintf(format, args...))
 }
 
 func (x *isolation) fail(format string, args ...any) {
 	x.t.Fatalf("-isolation.seed=%d -isolation.seeds=1: %s\n%s", x.seed, fmt.Sprintf(format, args...),
-		strings.Join(x.history, "\n"))
+		strings.Join(x.steps, "\n"))
 }
 
 func (x *isolation) count(what string, happened bool) {

@@ -16,49 +16,49 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
-// maxLineage limits the IDs in a lineage, which must fit into a status request.
-const maxLineage = 16
+// maxAncestry limits the IDs in an ancestry, which must fit into a status request.
+const maxAncestry = 16
 
-// lineage has cluster IDs in hex, newest first. Each cluster has replaced those after it by a forced recovery.
-type lineage []string
+// ancestry has cluster IDs in hex, newest first. Each cluster has replaced those after it by a forced recovery.
+type ancestry []string
 
-// loadLineage returns what save has stored, or nil.
-func loadLineage(data string) (lineage, error) {
-	text, err := os.ReadFile(filepath.Join(data, lineageName))
+// loadAncestry returns what save has stored, or nil.
+func loadAncestry(data string) (ancestry, error) {
+	text, err := os.ReadFile(filepath.Join(data, ancestryName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	return strings.Fields(string(text)), err
 }
 
-func (l lineage) save(data string) error {
-	return certs.WriteFile(filepath.Join(data, lineageName), []byte(strings.Join(l, " ")+"\n"))
+func (a ancestry) save(data string) error {
+	return certs.WriteFile(filepath.Join(data, ancestryName), []byte(strings.Join(a, " ")+"\n"))
 }
 
-// before returns the clusters that the given one has replaced, and whether the lineage has that cluster.
-func (l lineage) before(cluster [16]byte) (older lineage, found bool) {
-	i := slices.Index(l, hex.EncodeToString(cluster[:]))
+// before returns the clusters that the given one has replaced, and whether the ancestry has that cluster.
+func (a ancestry) before(cluster [16]byte) (older ancestry, found bool) {
+	i := slices.Index(a, hex.EncodeToString(cluster[:]))
 	if i < 0 {
 		return nil, false
 	}
-	return l[i+1:], true
+	return a[i+1:], true
 }
 
-// extendLineage durably records that cluster replaces old. It is safe to repeat.
-func extendLineage(data string, cluster, old [16]byte) error {
-	l, err := loadLineage(data)
+// extendAncestry durably records that cluster replaces old. It is safe to repeat.
+func extendAncestry(data string, cluster, old [16]byte) error {
+	a, err := loadAncestry(data)
 	if err != nil {
 		return err
 	}
-	older, _ := l.before(old)
-	l = append(lineage{hex.EncodeToString(cluster[:]), hex.EncodeToString(old[:])}, older...)
-	return l[:min(len(l), maxLineage)].save(data)
+	older, _ := a.before(old)
+	a = append(ancestry{hex.EncodeToString(cluster[:]), hex.EncodeToString(old[:])}, older...)
+	return a[:min(len(a), maxAncestry)].save(data)
 }
 
-// replaces returns forming.Status.Replaces for the node with that identity. v0.5.0 and earlier write no lineage, so it
+// replaces returns forming.Status.Replaces for the node with that identity. v0.5.0 and earlier write no ancestry, so it
 // falls back on the traces.
-func (l lineage) replaces(id peer.Identity, t traces) string {
-	older, found := l.before(id.Cluster)
+func (a ancestry) replaces(id peer.Identity, t traces) string {
+	older, found := a.before(id.Cluster)
 	switch {
 	case found || !startedTimeline(id):
 		return cmp.Or(strings.Join(older, ","), forming.ReplacesNothing)

@@ -1,4 +1,4 @@
-package history
+package samples
 
 import (
 	"encoding/binary"

@@ -1,8 +1,8 @@
-// Package history keeps the last hour of a cluster's rates and queue depths in memory, for the console's charts.
+// Package samples keeps the last hour of a cluster's rates and queue depths in memory, for the console's charts.
 //
 // Every node applies every entry, so each records the whole cluster from its own replica. Nothing is stored or
-// replicated, and a restart begins an empty history.
-package history
+// replicated, and a restart begins without samples.
+package samples
 
 import (
 	"math"
@@ -43,7 +43,7 @@ func Take(v *state.View) Sample {
 	return Sample{now, v.WatchAll(now.UnixMilli()), v.Traffic(), v.Counters()}
 }
 
-// address is the history of one queue or topic.
+// address has the samples of one queue or topic.
 type address struct {
 	*series
 	incarnation command.Incarnation
@@ -137,8 +137,8 @@ func (r *Recorder) Rates(name string) (stored, consumed float64) {
 	return 0, 0
 }
 
-// History implements [admin.Monitor].
-func (r *Recorder) History(name string, last time.Duration) admin.History {
+// Samples implements [admin.Monitor].
+func (r *Recorder) Samples(name string, last time.Duration) admin.History {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	names, s := clusterSeries, r.cluster

@@ -1,4 +1,4 @@
-package history
+package samples
 
 import (
 	"slices"
@@ -45,20 +45,20 @@ func TestRatesAndDepthsAreThoseOfEachSample(t *testing.T) {
 		{"", "depth", []float64{58, 58, 1, 6}},
 		{"never used", "depth", []float64{0, 0, 0, 0}},
 	} {
-		if got := r.History(tc.address, time.Hour).Series[tc.series]; !slices.Equal(got, tc.want) {
+		if got := r.Samples(tc.address, time.Hour).Series[tc.series]; !slices.Equal(got, tc.want) {
 			t.Errorf("%s of %q: %v, want %v", tc.series, tc.address, got, tc.want)
 		}
 	}
 }
 
-func TestARecreatedQueueStartsAnEmptyHistory(t *testing.T) {
+func TestARecreatedQueueStartsWithoutSamples(t *testing.T) {
 	r := record(4, func(i int) []state.Watched {
 		if i < 3 {
 			return []state.Watched{queue("a", 1, 900, 900), queue("deleted", 2, 1, 1)}
 		}
 		return []state.Watched{queue("a", 3, 10, 10)}
 	})
-	if got := r.History("a", time.Hour).Series["depth"]; !slices.Equal(got, []float64{0, 0, 10}) {
+	if got := r.Samples("a", time.Hour).Series["depth"]; !slices.Equal(got, []float64{0, 0, 10}) {
 		t.Errorf("depths %v", got)
 	}
 	if stored, _ := r.Rates("a"); stored != 2 || len(r.addresses) != 1 {
@@ -71,11 +71,11 @@ func TestAnHourIsKeptInLittleMemory(t *testing.T) {
 	r := record(3*perHour, func(i int) []state.Watched {
 		return []state.Watched{queue("busy", 1, uint64(i*i), uint64(i)), queue("idle", 2, 3, 3), queue("empty", 3, 0, 0)}
 	})
-	depths := r.History("busy", time.Hour).Series["depth"]
+	depths := r.Samples("busy", time.Hour).Series["depth"]
 	if n := len(depths); n < perHour-60 || n > perHour || depths[0] != float64(3*perHour-n) {
 		t.Errorf("%d samples, the first with depth %v", n, depths[0])
 	}
-	if got := r.History("idle", time.Hour).Series["depth"]; slices.Min(got) != 3 {
+	if got := r.Samples("idle", time.Hour).Series["depth"]; slices.Min(got) != 3 {
 		t.Errorf("the idle queue had depth %v", slices.Min(got))
 	}
 	busy, idle := len(r.addresses["busy"].changes), len(r.addresses["idle"].changes)
