@@ -38,7 +38,10 @@ type Limits struct {
 }
 
 func showLimits(l command.Limits) Limits {
-	return Limits{l.Connections, l.Links, l.MessageBytes, l.Queues, l.StoredBytes, l.SendRate}
+	return Limits{
+		Connections: l.Connections, Links: l.Links, MessageBytes: l.MessageBytes, Queues: l.Queues,
+		StoredBytes: l.StoredBytes, SendRate: l.SendRate,
+	}
 }
 
 func (l Limits) parse() command.Limits {

@@ -83,7 +83,10 @@ func showActivity(node uint64, all gateway.Activity, key string) (x activity) {
 		})
 	case "links":
 		x.Links = showAll(all.Links, func(l *gateway.LinkInfo) Link {
-			return Link{owner(l.Owner), l.Name, l.Role, l.Address, l.Credit, l.Unsettled, l.Blocked}
+			return Link{
+				Owner: owner(l.Owner), Name: l.Name, Role: l.Role, Address: l.Address, Credit: l.Credit,
+				Unsettled: l.Unsettled, Blocked: l.Blocked,
+			}
 		})
 	case "transactions":
 		x.Transactions = showAll(all.Transactions, func(t *gateway.TxInfo) OpenTransaction {

@@ -225,7 +225,9 @@ func (a *api) listBridgeEnds(w http.ResponseWriter, r *http.Request) {
 	var all []BridgeEnd
 	for _, k := range claims {
 		side := map[bool]string{true: "source", false: "target"}[k.Source]
-		all = append(all, BridgeEnd{k.Name, k.Principal, side, k.Connected, k.Moved, k.Held})
+		all = append(all, BridgeEnd{
+			Name: k.Name, User: k.Principal, Side: side, Connected: k.Connected, Moved: k.Moved, Held: k.Held,
+		})
 	}
 	slices.SortFunc(all, func(x, y BridgeEnd) int {
 		return cmp.Or(cmp.Compare(x.Name, y.Name), cmp.Compare(x.User, y.User), cmp.Compare(x.Side, y.Side))

@@ -77,7 +77,10 @@ func (a *api) listConnections(w http.ResponseWriter, r *http.Request) {
 	}
 	writePage(w, r, "connections", "", showAll(found, func(c *state.ConnInfo) Connection {
 		id := showID(c.Conn)
-		return Connection{id, uint64(c.Node), c.Principal, c.ContainerID, c.Links, c.Protocol.String(), sockets[id]}
+		return Connection{
+			ID: id, Node: uint64(c.Node), User: c.Principal, Client: c.ContainerID, Consumers: c.Links,
+			Protocol: c.Protocol.String(), Socket: sockets[id],
+		}
 	}))
 }
 

@@ -68,7 +68,9 @@ func op(
 	id, route, summary string, n need, handle func(*api, http.ResponseWriter, *http.Request),
 	in, out any, query string,
 ) operation {
-	return operation{id, route, summary, n, handle, in, out, query, ""}
+	return operation{
+		id: id, route: route, summary: summary, need: n, handle: handle, in: in, out: out, query: query,
+	}
 }
 
 func operations() []operation {

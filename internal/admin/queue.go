@@ -199,8 +199,9 @@ func (a *api) listSubscriptions(w http.ResponseWriter, r *http.Request) {
 
 func showSubscription(s *state.SubscriptionInfo) (shown Subscription, topic string) {
 	return Subscription{
-		showID(s.ID), s.Topic, s.Name, s.Principal, s.ContainerID, s.Durable, s.Shared, s.Depth, s.InFlight, s.Links,
-		s.Paused, selectorText(s.Selector), Ages(s.Ages),
+		ID: showID(s.ID), Topic: s.Topic, Name: s.Name, User: s.Principal, Client: s.ContainerID,
+		Durable: s.Durable, Shared: s.Shared, Depth: s.Depth, InFlight: s.InFlight, Consumers: s.Links,
+		Paused: s.Paused, SelectorText: selectorText(s.Selector), Ages: Ages(s.Ages),
 	}, s.Topic
 }
 

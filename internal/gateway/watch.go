@@ -159,7 +159,10 @@ func (e *Endpoint) Activity(now time.Time) (a Activity) {
 	addresses := map[command.Incarnation]string{}
 	link := func(s *Session, port LinkPort, name, role, address string, blocked bool) {
 		links[s]++
-		a.Links = append(a.Links, LinkInfo{s.owner(), name, role, address, int(port.Credit()), port.Unsettled(), blocked})
+		a.Links = append(a.Links, LinkInfo{
+			Owner: s.owner(), Name: name, Role: role, Address: address, Credit: int(port.Credit()),
+			Unsettled: port.Unsettled(), Blocked: blocked,
+		})
 	}
 	for _, p := range inOrder(c.in.producers) {
 		addresses[p.inc] = p.address
