@@ -236,7 +236,8 @@ func (x *watch) explain(ctx, handling context.Context, err error) error {
 		return withCause(err, cause) // the handler was too slow
 	}
 	timedOut := errors.Is(err, context.DeadlineExceeded)
-	if ctx.Err() != nil && errors.Is(err, ctx.Err()) || timedOut && x.w.c.Addr() == "" {
+	interrupted := ctx.Err() != nil && errors.Is(err, ctx.Err())
+	if interrupted || (timedOut && x.w.c.Addr() == "") {
 		return RetryLater(err)
 	}
 	return x.w.session.judge(err, x.j.d.replyTo)

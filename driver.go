@@ -100,8 +100,9 @@ func (d *driver) dispatch() {
 		poke(d.sock.kick)
 	}
 	serial, _ := d.machine.Socket()
-	if at := d.machine.Deadline(); serial != d.serial || d.machine.IsClosed() ||
-		!at.IsZero() && (d.armed.IsZero() || at.Before(d.armed)) {
+	at := d.machine.Deadline()
+	dueSooner := !at.IsZero() && (d.armed.IsZero() || at.Before(d.armed))
+	if serial != d.serial || d.machine.IsClosed() || dueSooner {
 		poke(d.wake)
 	}
 }
@@ -289,7 +290,7 @@ func (d *driver) read(s *socket) {
 	buf := make([]byte, readStart)
 	have, filled := 0, false
 	for {
-		if have == len(buf) || filled && len(buf) < readBusy {
+		if have == len(buf) || (filled && len(buf) < readBusy) {
 			buf = append(buf, make([]byte, len(buf))...)
 		}
 		n, err := s.conn.Read(buf[have:])

@@ -99,7 +99,7 @@ func (e *TxError) Unwrap() error { return e.Err }
 
 // Is reports whether target is the sentinel error for e.Outcome: ErrRolledBack or ErrOutcomeUnknown.
 func (e *TxError) Is(target error) bool {
-	return target == ErrRolledBack && e.Outcome == RolledBack || target == ErrOutcomeUnknown && e.Outcome == Unknown
+	return (target == ErrRolledBack && e.Outcome == RolledBack) || (target == ErrOutcomeUnknown && e.Outcome == Unknown)
 }
 
 // SendError reports a non-transactional send whose outcome is unknown. With errors.Is it matches ErrOutcomeUnknown and

@@ -46,7 +46,8 @@ func onThisMachine(addrs []string) bool {
 // binding or nil. local is set if all addresses are on this machine.
 func (c *Config) mechanisms(secure, local bool) (func(binding []byte) []engine.SASLMechanism, error) {
 	creds := c.Credentials
-	certified := secure && (c.CertFile != "" || c.TLS != nil && (len(c.TLS.Certificates) > 0 || c.TLS.GetClientCertificate != nil))
+	tlsHasCert := c.TLS != nil && (len(c.TLS.Certificates) > 0 || c.TLS.GetClientCertificate != nil)
+	certified := secure && (c.CertFile != "" || tlsHasCert)
 	always := func(m func() engine.SASLMechanism) func([]byte) []engine.SASLMechanism {
 		return func([]byte) []engine.SASLMechanism { return []engine.SASLMechanism{m()} }
 	}

@@ -54,7 +54,7 @@ func (s *Session) replySender(ctx context.Context, address string) (*Sender, err
 // sendTo is send for a message whose To field is address.
 func (tx *Tx) sendTo(ctx context.Context, to *Sender, address string, payload []byte) (err error) {
 	// On the anonymous relay, only the commit would find that the address is refused, and would do so at every attempt.
-	if to.s == tx.s && to.Address() == "" && (isTemporary(address) || tx.job != nil && tx.job.repliesTo(address)) {
+	if to.s == tx.s && to.Address() == "" && (isTemporary(address) || (tx.job != nil && tx.job.repliesTo(address))) {
 		if to, err = tx.s.replySender(ctx, address); err != nil {
 			return err
 		}

@@ -37,7 +37,7 @@ func (x *row) message() (*oncemq.Message, error) {
 	annotations := forward.EntriesOf(s.MessageAnnotations)
 	delay := annotations.Get(forward.DeliveryDelay).Integer()
 	ttl := int64(header.TTL.V)
-	if x.ageMillis <= 0 || ttl == 0 && delay <= 0 {
+	if x.ageMillis <= 0 || (ttl == 0 && delay <= 0) {
 		return oncemq.ParseMessage(x.encoded)
 	}
 	if delay > 0 {

@@ -101,7 +101,7 @@ func parseBranch(xid string, d dialect) (Branch, bool) {
 // resolve gives a branch the outcome of the broker's transaction. If that transaction is open and overdue, the
 // query rolls it back, so that no late commit can apply (C3).
 func (x *XA) resolve(ctx context.Context, s *oncemq.Session, b Branch, overdue bool) error {
-	if st, err := x.Client.Peek(ctx, b.ID); err != nil || st.State == oncemq.TxOpen && !overdue {
+	if st, err := x.Client.Peek(ctx, b.ID); err != nil || (st.State == oncemq.TxOpen && !overdue) {
 		return err
 	}
 	outcome, err := x.Client.Outcome(ctx, b.ID)

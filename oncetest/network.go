@@ -77,7 +77,7 @@ func (w *network) updateRoutes() {
 			r.StopListening()
 		}
 		// Refuse comes first, so that the stalled bytes of a killed node are never delivered.
-		r.Refuse(!w.running[r.to] || r.from != nil && !w.running[r.from])
+		r.Refuse(!w.running[r.to] || (r.from != nil && !w.running[r.from]))
 		r.SetBoth(faultproxy.Conditions{Stall: w.paused[r.from] || w.paused[r.to], StallClose: true})
 	}
 }

@@ -203,7 +203,7 @@ func (a *api) askMembers(
 func (a *api) listClusterActivity(w http.ResponseWriter, r *http.Request) {
 	key := path.Base(r.Pattern)
 	parts, missing, err := a.askMembers(r.Context(), key, func(m *state.MemberInfo) bool {
-		return !m.StandsBy() || key == EventsList && m.Up // a standby has no clients
+		return !m.StandsBy() || (key == EventsList && m.Up) // a standby has no clients
 	})
 	if err != nil {
 		writeError(w, http.StatusServiceUnavailable, err)

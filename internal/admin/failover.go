@@ -103,7 +103,7 @@ func changesOneNode(method, path string) bool {
 // conditional PUT would report failure for a change that succeeded, and a repeated POST would act twice.
 func (c Client) repeatable(method string) bool {
 	conditional := c.Header.Get("If-Match") != "" || c.Header.Get("If-None-Match") != ""
-	return method == http.MethodGet || method == http.MethodHead || method == http.MethodPut && !conditional
+	return method == http.MethodGet || method == http.MethodHead || (method == http.MethodPut && !conditional)
 }
 
 // onAnyNode calls try with a client of one node, and again with others for as long as that is safe and useful.
@@ -127,11 +127,12 @@ func (c Client) onAnyNode(ctx context.Context, method, path string, try func(Cli
 		last = try(c.at(&f.Nodes[i]))
 		_, broken := errors.AsType[*url.Error](last)
 		unavailable := StatusOf(last) == http.StatusServiceUnavailable
-		if !broken && !unavailable || ctx.Err() != nil {
+		answered := !broken && !unavailable
+		if answered || ctx.Err() != nil {
 			return last
 		}
 		f.setCurrent(nil)
-		if errors.Is(last, ErrMayHaveApplied) || unavailable && !c.repeatable(method) {
+		if errors.Is(last, ErrMayHaveApplied) || (unavailable && !c.repeatable(method)) {
 			return last
 		}
 		failed[i] = last
@@ -173,7 +174,7 @@ func (f *Failover) pick(ctx context.Context, c Client, failed []error, onlyReady
 	if ctx.Err() != nil {
 		return 0, ctx.Err()
 	}
-	if best < 0 || onlyReady && reasons[best] != nil {
+	if best < 0 || (onlyReady && reasons[best] != nil) {
 		return 0, UnreachableError(reasons)
 	}
 	f.setCurrent(&f.Nodes[best])

@@ -49,7 +49,7 @@ func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	to, name, qualified := strings.Cut(body.To, "::")
-	if !a.mayOpen(w, r) || body.To != "" && !a.require(w, r, command.PermSend, to) {
+	if !a.mayOpen(w, r) || (body.To != "" && !a.require(w, r, command.PermSend, to)) {
 		return
 	}
 	c := command.Move{

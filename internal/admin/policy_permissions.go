@@ -192,7 +192,7 @@ func (c *policyChange) outflow(source, origin string, failures bool) (to []strin
 		}
 	}
 	overflows := slices.Contains(values, command.PolicyValue{Setting: command.WhenFull, Number: command.FullDeadLetter})
-	if failures || overflows && c.changes(command.MaxMessages, command.MaxBytes, command.WhenFull) {
+	if failures || (overflows && c.changes(command.MaxMessages, command.MaxBytes, command.WhenFull)) {
 		to = append(append(to, command.DeadLetterPrefix+origin), destinations(values, command.DeadLetterAddress)...)
 	}
 	return to

@@ -134,7 +134,7 @@ func (x *exchange) await(step func() error) error {
 		defer time.AfterFunc(c.Timeout, func() { x.cancel(silenceError(c.Timeout)) }).Stop()
 	}
 	err := step()
-	if err == nil || x.body != nil && err == io.EOF { //nolint:errorlint // a reader returns io.EOF itself
+	if err == nil || (x.body != nil && err == io.EOF) { //nolint:errorlint // a reader returns io.EOF itself
 		return err
 	}
 	if ctx := x.req.Context(); ctx.Err() != nil {

@@ -86,7 +86,8 @@ func checkPreconditions(w http.ResponseWriter, r *http.Request, now any, exists 
 	names := func(header string) bool {
 		return exists && (r.Header.Get(header) == "*" || strings.Contains(r.Header.Get(header), tagOf(encode(now))))
 	}
-	if r.Header.Get("If-Match") != "" && !names("If-Match") || names("If-None-Match") {
+	changed := r.Header.Get("If-Match") != "" && !names("If-Match")
+	if changed || names("If-None-Match") {
 		writeError(w, http.StatusPreconditionFailed, errors.New(
 			"the resource has changed since you read it, and nothing was done: read it again"))
 		return false

@@ -66,7 +66,9 @@ func usersPage(v *state.View, p state.Page, now int64) (users []User, total int)
 	infos, total := v.UsersPage(p, now)
 	for _, info := range infos {
 		x, _ := v.Access(command.Subject{Name: info.Name})
-		u := User{Name: info.Name, Password: !info.Keys.None(), Changed: apivalue.Time(info.Changed), Access: ShowAccess(&x.Access)}
+		u := User{
+			Name: info.Name, Password: !info.Keys.None(), Changed: apivalue.Time(info.Changed), Access: ShowAccess(&x.Access),
+		}
 		u.Digest, u.Source = info.Keys.HasDigest(), sourceOf(info)
 		u.Usage = showUsage(v.Usage(info.Name, now), x.Limits.Quotas)
 		for _, t := range x.Tokens {

@@ -112,7 +112,7 @@ unsettled are redelivered. Do not let the old and the new cluster serve the same
 // oneFile accepts one FILE argument, or also none if optional is set.
 func oneFile(optional bool) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
-		if len(args) == 1 && args[0] != "" || len(args) == 0 && optional {
+		if (len(args) == 1 && args[0] != "") || (len(args) == 0 && optional) {
 			return nil
 		}
 		return fmt.Errorf("%w: %s takes one FILE, or - for standard input or output", config.ErrUsage, c.CommandPath())

@@ -189,7 +189,7 @@ func (f *benchFlags) selectCluster(c *call) error {
 			return err
 		}
 		q, err := c.queue(f.Queue)
-		if err == nil && q.Depth == 0 || admin.StatusOf(err) == http.StatusNotFound {
+		if (err == nil && q.Depth == 0) || admin.StatusOf(err) == http.StatusNotFound {
 			return nil
 		} else if err == nil {
 			what = counted(q.Depth, "message")
@@ -295,7 +295,7 @@ func (f *benchFlags) runAll(c *cobra.Command) (err error) {
 	switch {
 	case err != nil:
 		return err
-	case cmp.Errors() > 0 || cmp.Missed() > 0 && !f.short:
+	case cmp.Errors() > 0 || (cmp.Missed() > 0 && !f.short):
 		fmt.Fprintf(c.ErrOrStderr(), "%d targets missed, %d operations failed\n", cmp.Missed(), cmp.Errors())
 		return errCheck
 	}

@@ -63,7 +63,7 @@ topic of another broker as topic://NAME in place of ADDRESS. At least one end mu
 cluster. A target here may be one durable subscription, TOPIC::NAME.
 The command needs feature level 4.`, func(c *call) error {
 		noPassword := c.text("secret") == "" && c.text("password-file") == ""
-		if c.text("from") == "" || c.text("to") == "" || c.text("user") != "" && noPassword {
+		if c.text("from") == "" || c.text("to") == "" || (c.text("user") != "" && noPassword) {
 			return fmt.Errorf("%w: want --from and --to, and --secret or --password-file with --user", config.ErrUsage)
 		}
 		if strings.Contains(c.text("from"), "://") && !c.Flags().Changed("skip-routes") {

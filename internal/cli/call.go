@@ -66,7 +66,9 @@ func local(use, about string, run func(*call) error) *cobra.Command {
 		Use: use, Aliases: map[string][]string{"info": {"stat"}}[words[0]],
 		Args: func(c *cobra.Command, args []string) error {
 			most := len(words) - 1
-			if len(args) < most-strings.Count(use, "[") || len(args) > most && !strings.Contains(use, "...") || slices.Contains(args, "") {
+			tooFew := len(args) < most-strings.Count(use, "[")
+			tooMany := len(args) > most && !strings.Contains(use, "...")
+			if tooFew || tooMany || slices.Contains(args, "") {
 				// The error does not quote the arguments, because one may be a password.
 				return fmt.Errorf("%w: want %s %s; quote arguments that contain *, # or $",
 					config.ErrUsage, c.Parent().CommandPath(), use)

@@ -154,7 +154,7 @@ func executePromptly(ctx context.Context, root *cobra.Command, args []string, fl
 func runsNodes(c *cobra.Command, args []string) bool {
 	// The flags are not parsed yet.
 	temporary := slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "--cluster") })
-	return startsNodes.of(c) || startsNodesOnRequest.of(c) && temporary
+	return startsNodes.of(c) || (startsNodesOnRequest.of(c) && temporary)
 }
 
 // errorText returns an error's message for people. Errors of many packages begin with "oncemq: ", so a chain of them

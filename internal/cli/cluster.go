@@ -385,7 +385,7 @@ func awaitDrained(c *cobra.Command, over, timeout time.Duration) (s admin.NodeSe
 	err = callAPI(c, http.MethodPost, "/api/v1/node/drain", map[string]string{"over": over.String()}, &s)
 	late := time.After(over + timeout)
 	defer waiting(c.ErrOrStderr(), func() string { return "clients and leadership to move to other nodes" })()
-	for err == nil && timeout > 0 && (s.Connections > 0 || s.Leads && !onlyCandidate(c)) {
+	for err == nil && timeout > 0 && (s.Connections > 0 || (s.Leads && !onlyCandidate(c))) {
 		select {
 		case <-time.After(pollEvery):
 		case <-late:

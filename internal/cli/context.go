@@ -60,7 +60,7 @@ func (all *contexts) resolved(t target) target {
 		beside := filepath.Join(filepath.Dir(all.file), path)
 		switch {
 		case err != nil: // opening the file reports it
-		case filepath.IsAbs(path) || exists(path) && !exists(beside):
+		case filepath.IsAbs(path) || (exists(path) && !exists(beside)):
 			clean[f[0]] = path
 		default:
 			clean[f[0]] = beside

@@ -58,7 +58,7 @@ func retry(c *call) error {
 		d := diagnose.LastDeath(diagnose.Deaths(m))
 		reasons[d.Reason], sources[d.Queue] = true, true
 		if d.Reason != cmp.Or(c.text("reason"), d.Reason) || d.Queue != cmp.Or(c.text("from"), d.Queue) ||
-			c.Flags().Changed("description") && !diagnose.HasCause(d.Description, c.text("description")) {
+			(c.Flags().Changed("description") && !diagnose.HasCause(d.Description, c.text("description"))) {
 			return destination{}
 		}
 		matched = true

@@ -85,7 +85,8 @@ func (c *call) move(queue string, to func(*admin.Message) destination) error {
 			d = to(m)
 		}
 		_, closed := x.closed[d]
-		if taken = !m.Held && (to == nil || d.address != "" && !closed); taken {
+		hasDestination := d.address != "" && !closed
+		if taken = !m.Held && (to == nil || hasDestination); taken {
 			x.batch[d] = append(x.batch[d], m.Position)
 		}
 		return taken, nil

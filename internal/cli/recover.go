@@ -88,7 +88,8 @@ start them again. A node that does not skip the entry crashes on it again.
 
 A skip does not help against a bug in a timer or a job: use "oncemq msg export --all" then.`,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if o.Dir == "" || o.Index == 0 && (o.Force || o.Term != 0 || c.Flags().Changed("index")) {
+			lacksIndex := o.Index == 0 && (o.Force || o.Term != 0 || c.Flags().Changed("index"))
+			if o.Dir == "" || lacksIndex {
 				return fmt.Errorf("%w: --data is required, and --term and --force need an --index above 0", config.ErrUsage)
 			}
 			if o.Force {

@@ -69,7 +69,8 @@ func serve(c *cobra.Command, _ []string) error {
 	}
 	relaxTimers()
 	tuneMemory(node.PlanMemory(cfg.Sizes))
-	logger := slog.New(events.Handler(c.ErrOrStderr(), cfg.LogFormat == "json" || cfg.LogFormat == "auto" && !isTerminal(c.ErrOrStderr())))
+	asJSON := cfg.LogFormat == "json" || (cfg.LogFormat == "auto" && !isTerminal(c.ErrOrStderr()))
+	logger := slog.New(events.Handler(c.ErrOrStderr(), asJSON))
 	for _, text := range values.Warnings() {
 		logger.Warn("a setting should be rewritten", "event", "config.outdated", "detail", text)
 	}

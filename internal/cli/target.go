@@ -142,8 +142,9 @@ func adminAddresses(list string) (addrs []adminAddress, err error) {
 		}
 		_, port, _ := net.SplitHostPort(a.hostPort)
 		_, badPort := strconv.ParseUint(port, 10, 16)
+		usesDefaultPort := a.secure && port == ""
 		switch {
-		case a.hostPort == "" || badPort != nil && (!a.secure || port != ""):
+		case a.hostPort == "" || (badPort != nil && !usesDefaultPort):
 			return nil, config.Fault("admin", list, strconv.Quote(a.hostPort)+" is not HOST:PORT", allowed)
 		case !a.secure && config.Loopback("admin", a.hostPort) != nil:
 			return nil, config.Fault("admin", a.hostPort, "the API token would cross the network unencrypted", allowed)

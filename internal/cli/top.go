@@ -141,7 +141,7 @@ func eventsCommand() *cobra.Command {
 		func(c *call) error {
 			var seen events.Event
 			failing := false
-			for first := true; first || c.is("watch") && sleep(c.Context(), time.Second); first = false {
+			for first := true; first || (c.is("watch") && sleep(c.Context(), time.Second)); first = false {
 				all, _, err := admin.List[events.Event](c.Context(), c.api, admin.Path("node", "events"), "events",
 					url.Values{"where": {"event~" + append(c.args, "")[0]}})
 				if err != nil && first {

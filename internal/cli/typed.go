@@ -77,7 +77,7 @@ func normalizerOf(f *pflag.Flag) func(string) (string, error) {
 		return input.Path
 	case kind == "string" && strings.HasPrefix(placeholder, "ADDR"):
 		return func(text string) (string, error) { return input.Clean(text), nil }
-	case kind == "string" || kind == "stringArray" && f.Name == "property":
+	case kind == "string" || (kind == "stringArray" && f.Name == "property"):
 		return func(text string) (string, error) { return text, input.CheckUTF8(text) }
 	}
 	return nil

@@ -130,7 +130,7 @@ func (tx *Tx) decide(outcome TxOutcome, reason error) {
 	tx.removeFromSession()
 	switch {
 	case tx.reported:
-	case outcome == TxUnknown || tx.waiters == 0 && tx.everDeclared:
+	case outcome == TxUnknown || (tx.waiters == 0 && tx.everDeclared):
 		// No caller has received a definite outcome, so withhold the acknowledgement. Otherwise the broker
 		// would forget the outcome, and answer a later query with "expired" [2.3].
 		if tx.inCurrentSession() && !errors.Is(reason, ErrExpired) {

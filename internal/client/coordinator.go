@@ -84,7 +84,7 @@ func (k *coordinator) onDetach(ev *engine.Event) {
 		tx.discharge = nil
 		tx.declared = false
 		tx.interrupted = true
-		if tx.state == txOpen || tx.state == txCommitting && !tx.commitSent {
+		if tx.state == txOpen || (tx.state == txCommitting && !tx.commitSent) {
 			tx.startRollback(err)
 		}
 		tx.skipReplay()

@@ -139,7 +139,8 @@ func isPermanent(condition message.Symbol) bool {
 // malformed reply, it tries another node.
 func (c *Client) saslFailed(err error, now time.Time) {
 	var refusal *engine.SASLError
-	if errors.As(err, &refusal) && refusal.Code != amqp.SASLCodeSysTemp || errors.Is(err, engine.ErrMechanism) {
+	definite := errors.As(err, &refusal) && refusal.Code != amqp.SASLCodeSysTemp
+	if definite || errors.Is(err, engine.ErrMechanism) {
 		c.fail(err)
 		return
 	}

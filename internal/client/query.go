@@ -83,7 +83,7 @@ func (c *Client) queueFor(q *Query) *queryQueue {
 // needsRequester reports whether the requester is missing or has failed.
 func (a *queryQueue) needsRequester() bool {
 	r := a.requester
-	return r == nil || r.err != nil || r.session.err != nil || r.out != nil && r.out.err != nil
+	return r == nil || r.err != nil || r.session.err != nil || (r.out != nil && r.out.err != nil)
 }
 
 // start opens a new requester, and then sends all pending queries.

@@ -211,7 +211,7 @@ func (r *Receiver) canResume() bool {
 // delivery only while a caller is waiting for one, so that no message waits here while other consumers are
 // free.
 func (r *Receiver) wantedCredit() int {
-	if r.lookupOnly || r.prefetch == 1 && !r.callerWaiting {
+	if r.lookupOnly || (r.prefetch == 1 && !r.callerWaiting) {
 		return 0
 	}
 	return max(0, min(r.prefetch-(len(r.buffer)-r.head), r.windowLeft()))
@@ -235,7 +235,7 @@ func (r *Receiver) topUp() {
 // delivery is still ours, and a transfer will resume it. A missing entry means that it is lost (see [3.3] in
 // docs/internals/rules.md).
 func (r *Receiver) onAttach(ev *engine.Event) {
-	if ev.Refused || r.lookupOnly && ev.Attach.Source == nil {
+	if ev.Refused || (r.lookupOnly && ev.Attach.Source == nil) {
 		return // a Detach with the reason follows
 	}
 	if ignored := r.ignoredOption(ev.Attach.Source); ignored != "" && !r.closing {
@@ -410,8 +410,8 @@ func (r *Receiver) pump() {
 // awaitsReply reports whether the receiver is waiting for the broker's Attach or Detach, for resuming
 // transfers, or for the end of a drain.
 func (r *Receiver) awaitsReply() bool {
-	return r.resumesPending > 0 || r.drain.granted > 0 || r.drainingToDetach || r.shedding ||
-		r.link != nil && !r.link.Attached() && !r.link.Detached()
+	attaching := r.link != nil && !r.link.Attached() && !r.link.Detached()
+	return r.resumesPending > 0 || r.drain.granted > 0 || r.drainingToDetach || r.shedding || attaching
 }
 
 // errUnanswered is why a settlement's outcome is unknown if the connection is lost and the receiver cannot

@@ -230,7 +230,7 @@ func (x *Request) finish(err error) {
 // unknownIfSent returns the error for a request that is given up without a reply. It withdraws the request if
 // it can, and wraps err in ErrUnknown if the request may have been stored.
 func (x *Request) unknownIfSent(err error) error {
-	if errors.Is(err, ErrUnknown) || x.send.Withdraw(err) || x.send.done && x.send.err != nil {
+	if errors.Is(err, ErrUnknown) || x.send.Withdraw(err) || (x.send.done && x.send.err != nil) {
 		return err
 	}
 	return fmt.Errorf("%w: %w", ErrUnknown, err)

@@ -21,7 +21,7 @@ func (tx *Tx) Rollback() {
 	tx.waiters++
 	tx.rollbackRequested = true
 	tx.retryQuery()
-	if tx.state == txOpen || tx.state == txCommitting && tx.withdrawDischarge() {
+	if tx.state == txOpen || (tx.state == txCommitting && tx.withdrawDischarge()) {
 		tx.startRollback(nil)
 	}
 }

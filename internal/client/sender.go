@@ -162,7 +162,7 @@ func (snd *Sender) onDetach(ev *engine.Event) {
 		err = &ev.Err.AMQP
 	}
 	for x := snd.first; x != nil; x = x.next {
-		x.written = x.written || x.transfer != nil && x.transfer.Written()
+		x.written = x.written || (x.transfer != nil && x.transfer.Written())
 	}
 	snd.expire(err)
 	snd.fail(fmt.Errorf("sender to %s: %w", snd.address, err))
@@ -222,7 +222,7 @@ func (snd *Sender) pump() {
 	}
 	for snd.nextToSend != nil && snd.link != nil && snd.link.Attached() {
 		x := snd.nextToSend
-		if x.tx != nil && !x.tx.canSendOperations() || x.request != nil && !x.request.requester.ready() {
+		if (x.tx != nil && !x.tx.canSendOperations()) || (x.request != nil && !x.request.requester.ready()) {
 			return
 		}
 		if snd.link.Credit() == 0 || !snd.transmit(x) {

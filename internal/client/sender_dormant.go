@@ -34,7 +34,7 @@ func (snd *Sender) suspend(why *amqp.Error) {
 	err := fmt.Errorf("sender to %s: %w", snd.address, refusalError(why))
 	var ending []*Send
 	for x := snd.first; x != nil; x = x.next {
-		if !deleted || x.tx != nil && x.transfer != nil {
+		if !deleted || (x.tx != nil && x.transfer != nil) {
 			ending = append(ending, x)
 		} else if x.tx == nil {
 			if x.transfer != nil {

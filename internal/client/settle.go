@@ -148,7 +148,8 @@ func isDeliveryLost(state amqp.DeliveryState) bool {
 func (d *Delivery) onApplied(state amqp.DeliveryState) {
 	x := d.settling
 	_, released := state.(*amqp.Released)
-	if x == nil || !sameOutcome(state, x.state) && (!released || sameOutcome(x.state, &amqp.Accepted{})) {
+	asSent := x != nil && (sameOutcome(state, x.state) || (released && !sameOutcome(x.state, &amqp.Accepted{})))
+	if !asSent {
 		d.markLost()
 		return
 	}

@@ -185,7 +185,7 @@ func (tx *Tx) canSendOperations() bool {
 	if tx.state != txOpen && tx.state != txCommitting {
 		return false
 	}
-	return tx.declared || tx.declare != nil && !tx.interrupted && tx.declare.Sent()
+	return tx.declared || (tx.declare != nil && !tx.interrupted && tx.declare.Sent())
 }
 
 // pumpDeclare sends the declare if it is due, and then the transaction's settlements.

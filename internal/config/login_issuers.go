@@ -23,7 +23,7 @@ type Issuer struct {
 // Contactable reports whether keys can safely be fetched from the issuer.
 func (x *Issuer) Contactable() bool {
 	u := parseURL(x.URL)
-	return u.Scheme == "https" || u.Scheme == "http" && Loopback("", net.JoinHostPort(u.Hostname(), "80")) == nil
+	return u.Scheme == "https" || (u.Scheme == "http" && Loopback("", net.JoinHostPort(u.Hostname(), "80")) == nil)
 }
 
 // These expressions are read only.
@@ -49,7 +49,7 @@ func (l *Logins) parseIssuers() (faults []error) {
 		switch {
 		case runOnURLs.MatchString(x.URL):
 			faults = append(faults, Fault("oidc-issuer", "…", "not one URL", "commas between the issuers"))
-		case x.URL == "" || l.OIDCKeys == "" && !x.Contactable():
+		case x.URL == "" || (l.OIDCKeys == "" && !x.Contactable()):
 			faults = append(faults, Fault("oidc-issuer", "…", "not a provider's URL",
 				"https://HOST/PATH, or http:// on loopback"))
 		case x.Name == DefaultIssuer || slices.ContainsFunc(l.Issuers, clashes):

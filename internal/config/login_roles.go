@@ -41,7 +41,8 @@ func parseRoles(flag, list string) (roles map[string][]string, faults []error) {
 		at := strings.LastIndex(pair, "=")
 		group := input.Trim(pair[:max(at, 0)])
 		role := input.Trim(pair[at+1:])
-		if group == "" || role == "" || !isDN && strings.Contains(group, "=") || runOnDNs.MatchString(group) {
+		severalPairs := (!isDN && strings.Contains(group, "=")) || runOnDNs.MatchString(group)
+		if group == "" || role == "" || severalPairs {
 			faults = append(faults, Fault(flag, pair, "not GROUP=ROLE", allowed))
 		}
 		if roles == nil {

@@ -110,7 +110,7 @@ func (s *Serve) parseLogins(f *LoginFlags) (faults []error) {
 	// An invalid URL is not quoted, because it may hold a password.
 	for _, item := range input.List(f.LDAPURL) {
 		u := parseURL(item)
-		if u.Scheme != "ldap" && u.Scheme != "ldaps" || strings.Trim(u.Path, "/") != "" {
+		if (u.Scheme != "ldap" && u.Scheme != "ldaps") || strings.Trim(u.Path, "/") != "" {
 			fault("ldap-url", "…", "not a server's URL", "ldaps://HOST[:PORT] or ldap://HOST[:PORT], with commas")
 		}
 		l.LDAPURLs = append(l.LDAPURLs, u)

@@ -76,10 +76,12 @@ func parseMembers(list string) (all []Member, err error) {
 		if m.Site = strings.TrimSpace(site); m.Site == "main" {
 			m.Site, sited = "", false
 		}
-		if strings.ContainsAny(item, ";|") || !ok && len(strings.Fields(node)) > 1 {
+		separatedBySpaces := !ok && len(strings.Fields(node)) > 1
+		if strings.ContainsAny(item, ";|") || separatedBySpaces {
 			return nil, Fault("members", list, fmt.Sprintf("%q isn't one item; separate items with commas", item), allowed)
 		}
-		if !ok || sited && (m.Site == "" || strings.Contains(m.Site, "@") || NodeName("members", m.Site) != nil) {
+		badSite := sited && (m.Site == "" || strings.Contains(m.Site, "@") || NodeName("members", m.Site) != nil)
+		if !ok || badSite {
 			return nil, Fault("members", list, fmt.Sprintf("%q isn't NAME=HOST:PORT or a DNS name", item), allowed)
 		}
 		if slices.ContainsFunc(all, func(x Member) bool { return x.Name == m.Name || strings.EqualFold(x.Peer, m.Peer) }) {

@@ -101,7 +101,7 @@ func (p places) preferLiteral(literalData bool) bool {
 		return 0
 	}
 	literal, meant := exists(p.literal), exists(p.meant)
-	return literal > meant || literal == meant && literal > 0 && literalData
+	return literal > meant || (literal == meant && literal > 0 && literalData)
 }
 
 func (v *Value) keepLiteral(p places, both bool) {

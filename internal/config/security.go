@@ -85,7 +85,7 @@ func parseNetwork(setting, text string) (netip.Prefix, error) {
 		network = netip.PrefixFrom(addr, addr.BitLen())
 	}
 	switch {
-	case !network.IsValid() || network.Addr().Is4In6() || network.IsSingleIP() && network.Addr().IsUnspecified():
+	case !network.IsValid() || network.Addr().Is4In6() || (network.IsSingleIP() && network.Addr().IsUnspecified()):
 		return network, Fault(setting, text, "not a network",
 			"IP addresses or networks, such as 127.0.0.6,10.1.0.0/16,fd00::/8")
 	case network != network.Masked():

@@ -198,8 +198,9 @@ func (s *Serve) checkAddresses(listenOff bool) (faults []error) {
 			continue
 		}
 		check := Loopback
-		if a.flag == "listen" && s.Insecure || a.flag == "admin" && s.InsecureDev ||
-			a.flag == "peer-listen" && len(s.Peers) == 0 && !s.Dev {
+		insecure := (a.flag == "listen" && s.Insecure) || (a.flag == "admin" && s.InsecureDev)
+		peersUseTLS := len(s.Peers) == 0 && !s.Dev
+		if insecure || (a.flag == "peer-listen" && peersUseTLS) {
 			check = address
 		}
 		if err := check(a.flag, a.value); err != nil {

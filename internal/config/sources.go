@@ -214,7 +214,7 @@ func textOf(e yamldoc.Entry) (string, bool) {
 		}
 		// In YAML, ~ alone means null. The data directory needs a value, so for that setting it means the home
 		// directory.
-		if !item.IsEmpty() || e.Key == "data" && text == "~" {
+		if !item.IsEmpty() || (e.Key == "data" && text == "~") {
 			texts = append(texts, text)
 		}
 	}

@@ -31,7 +31,7 @@ func Subjects() (all []Subject) {
 		group := Subject{Title: subject.title}
 		for name := range strings.FieldsSeq(subject.names) {
 			for _, s := range settings {
-				if s.Name == name || strings.HasSuffix(name, "-") && strings.HasPrefix(s.Name, name) {
+				if s.Name == name || (strings.HasSuffix(name, "-") && strings.HasPrefix(s.Name, name)) {
 					group.Settings = append(group.Settings, s)
 				}
 			}

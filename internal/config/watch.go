@@ -50,7 +50,7 @@ func (w *Watch) parse(f WatchFlags) (faults []error) {
 			component, name = "", component
 		}
 		var level slog.Level
-		if level.UnmarshalText([]byte(name)) != nil || named && !slices.Contains(Components, component) {
+		if level.UnmarshalText([]byte(name)) != nil || (named && !slices.Contains(Components, component)) {
 			faults = append(faults, Fault("log-level", item, "not a level",
 				"debug, info, warn or error, or COMPONENT=LEVEL with one of the components "+
 					strings.Join(Components, ", ")))

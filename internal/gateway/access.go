@@ -48,7 +48,7 @@ func (a *access) has(right command.Permission, address string) bool {
 }
 
 func gives(permit *command.Permit, right command.Permission, address string) bool {
-	if IsReserved(address) || right == command.PermCreate && command.IsTemporary(address) {
+	if IsReserved(address) || (right == command.PermCreate && command.IsTemporary(address)) {
 		return permit.Has(command.PermSend | command.PermConsume | command.PermManage)
 	}
 	return permit.Allows(right, address)
@@ -125,7 +125,7 @@ func (a *access) checkClaim(address string) *Refusal {
 // the messages could count them anyway.
 func (a *access) mayCount(address string) bool {
 	return a.has(command.PermView, address) ||
-		!command.IsTemporary(address) && (a.has(command.PermConsume, address) || a.has(command.PermBrowse, address))
+		(!command.IsTemporary(address) && (a.has(command.PermConsume, address) || a.has(command.PermBrowse, address)))
 }
 
 // confirm releases the denial that waited for a barrier, if there is one.

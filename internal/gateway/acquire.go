@@ -79,7 +79,7 @@ func (t *Tx) closeAcquired(committed bool) {
 	t.acquired = nil
 	for _, d := range list {
 		d.acquired = nil
-		if committed || d.k.Done() || d.proposed || d.tx == t && t.settles[d.place].Settled {
+		if committed || d.k.Done() || d.proposed || (d.tx == t && t.settles[d.place].Settled) {
 			continue
 		}
 		if d.transfer.Sent() {

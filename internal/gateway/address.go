@@ -37,7 +37,7 @@ func checkAddress(address string) *Refusal {
 		return refuse(command.CondNotFound, "addresses that begin with $ are reserved, and this one doesn't exist")
 	}
 	for _, r := range address {
-		if r < 0x20 || r >= 0x7f && r < 0xa0 {
+		if r < 0x20 || (r >= 0x7f && r < 0xa0) {
 			return refuse(command.CondInvalid, "an address must not contain control characters")
 		}
 	}

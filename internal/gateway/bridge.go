@@ -28,7 +28,7 @@ func (p *Producer) ClaimTarget(claim command.BridgeClaim, done func(Claimed)) {
 // bridgesAnySize reports whether a bridge on this connection may exceed the node's limit on messages to an address.
 // That can take the node beyond its memory, and any sender can claim to be a bridge, so an operator must have meant it.
 func (c *Conn) bridgesAnySize(address string) bool {
-	return c.opts.Principal == command.BridgePrincipal || address != "" && c.access.has(command.PermManage, address)
+	return c.opts.Principal == command.BridgePrincipal || (address != "" && c.access.has(command.PermManage, address))
 }
 
 // bridgeSource is what the gateway knows of a consumer that is the source of a bridge.

@@ -35,7 +35,8 @@ func (cat Catalog) onTemporaries(e *command.Effect) {
 	changes, _ := e.Detail.([]command.TemporaryChange)
 	for _, t := range changes {
 		advisory := TemporaryAdvisory(command.TemporaryRouting(t.Address))
-		if t.Owner == c.opts.Principal || command.IsNamedTemporary(t.Address) && c.access.has(command.PermConsume, advisory) {
+		own := t.Owner == c.opts.Principal
+		if own || (command.IsNamedTemporary(t.Address) && c.access.has(command.PermConsume, advisory)) {
 			c.temporaryChanged(t.Address, t.Gone)
 		}
 	}

@@ -75,7 +75,7 @@ func (c *Conn) force(reason string, moved bool) {
 
 // stop implements Endpoint.Stop.
 func (c *Conn) stop(reason string) {
-	if c.stopping != "" || c.txs.deciding == 0 && !c.closeWait.active() {
+	if c.stopping != "" || (c.txs.deciding == 0 && !c.closeWait.active()) {
 		c.leave(reason)
 		return
 	}

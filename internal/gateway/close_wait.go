@@ -43,7 +43,7 @@ func (e *Endpoint) Closing() bool { return e.c.closeWait.active() }
 func (w *closeWait) active() bool { return w.answer != nil }
 
 func (w *closeWait) onEffect(e *command.Effect) {
-	if e.Kind == command.EffectConnEnded || e.Kind == command.EffectSettled && e.Request == w.request {
+	if e.Kind == command.EffectConnEnded || (e.Kind == command.EffectSettled && e.Request == w.request) {
 		w.end()
 	}
 }

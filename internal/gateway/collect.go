@@ -249,7 +249,7 @@ func (t *Tx) enlist(d *Delivery, outcome command.Disposition, settled bool) {
 	case d.tx == t:
 		// The decision already has the earlier outcome.
 		d.releaseAfterDecision()
-	case d.tx != nil || d.acquired != nil && d.acquired != t: // T14
+	case d.tx != nil || (d.acquired != nil && d.acquired != t): // T14
 		for _, owner := range [...]*Tx{d.tx, d.acquired, t} {
 			if owner != nil {
 				owner.conflict(twoTransactions)

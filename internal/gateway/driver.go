@@ -83,7 +83,8 @@ func (d *Driver) release(n int) {
 
 func (d *Driver) canFeed(now time.Time) bool {
 	memory := &d.at(now).memory
-	if !d.holding && !memory.expanding() || d.Held() || d.Busy() {
+	hasInput := d.holding || memory.expanding()
+	if !hasInput || d.Held() || d.Busy() {
 		memory.stopReading()
 		return false
 	}

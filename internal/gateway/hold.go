@@ -59,7 +59,7 @@ type HoldPort interface {
 
 func (p *Producer) announceHold() {
 	port, ok := p.port.(HoldPort)
-	mayReply := command.IsTemporary(p.address) || !p.anonymous() && len(p.s.consumers) > 0
+	mayReply := command.IsTemporary(p.address) || (!p.anonymous() && len(p.s.consumers) > 0)
 	if held := mayReply && p.HeldByPolicy(); ok && held != p.pacing.announced {
 		p.pacing.announced = held
 		port.SetHeld(held)

@@ -32,7 +32,7 @@ type lookup struct {
 // answerAfterLookup answers a send, at once if its address is known.
 func (in *inflow) answerAfterLookup(s pendingSend, to target) {
 	x := in.lookups[to]
-	if x == nil || x.only != nil && x.only != s.t {
+	if x == nil || (x.only != nil && x.only != s.t) {
 		x = in.lookUp(s.t, to)
 	}
 	if x.pending {

@@ -156,7 +156,8 @@ func (m *connMemory) mayRead() bool {
 		return false
 	}
 	// An overdraft is for one message or transaction, so the next one waits until that is applied.
-	m.paused = m.input.Overdrawn() && m.awaitsLog() || !m.input.Await(bytes)
+	repaying := m.input.Overdrawn() && m.awaitsLog()
+	m.paused = repaying || !m.input.Await(bytes)
 	if m.paused || m.input.Overdrawn() {
 		c.wakeBy(c.now.Add(shortTick))
 	}

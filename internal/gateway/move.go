@@ -45,7 +45,7 @@ func (m *mobility) workedOutsideTx(awaited bool) {
 }
 
 func (m *mobility) canMove() bool {
-	return m.failover == ResumesAllWork || m.failover == ResolvesTransactions && m.usesTxs
+	return m.failover == ResumesAllWork || (m.failover == ResolvesTransactions && m.usesTxs)
 }
 
 // moveCounts counts how often this node has sent each client away. It is safe for concurrent use.

@@ -77,7 +77,7 @@ func (p *Producer) heldBack() bool {
 		return true // that message may fill the address, and the next would be refused
 	case room == command.CapacityOK:
 		return false
-	case full && (!c.has(command.WorkersPassLimits) || w.untransacted && len(c.txs.byID) == 0):
+	case full && (!c.has(command.WorkersPassLimits) || (w.untransacted && len(c.txs.byID) == 0)):
 		return true // the state would refuse it
 	default:
 		return c.now.Before(w.pausedUntil) || !p.s.consuming()
@@ -87,7 +87,7 @@ func (p *Producer) heldBack() bool {
 // creditWhileShort is the most credit that the producer may have during a shortage.
 func (p *Producer) creditWhileShort() uint32 {
 	risky := p.room() != command.CapacityOK || p.c.log.Room() == command.CapacityFull
-	if p.pacing.lastSize == 0 || risky && !p.s.worker.transacted {
+	if p.pacing.lastSize == 0 || (risky && !p.s.worker.transacted) {
 		return 1
 	}
 	return shortCredit
@@ -143,7 +143,7 @@ func (p *Producer) sendWhileShort(m *Message, t *Tx) bool {
 		t.exempt.by = p.s
 	}
 	p.stopIfHeldBack()
-	mayPass := room != command.CapacityFull || c.has(command.WorkersPassLimits) && p.s.consuming()
+	mayPass := room != command.CapacityFull || (c.has(command.WorkersPassLimits) && p.s.consuming())
 	return mayPass && !c.diskExhausted(t.bytes+size)
 }
 

@@ -20,7 +20,7 @@ func (c *Conn) excuseSilence() {
 	if c.timers.audible && c.phase == phaseOpen {
 		return
 	}
-	if c.Paused() || c.closeWait.active() || c.codec.Held() && !c.codec.OutputFull() {
+	if c.Paused() || c.closeWait.active() || (c.codec.Held() && !c.codec.OutputFull()) {
 		c.timers.heard = c.now
 	}
 }

@@ -57,7 +57,7 @@ func (all *txTable) expire() (next time.Time) {
 // idles reports whether local transactions have an idle time-out. The brokers of the other protocols have none, so
 // their programs pause for as long as they like.
 func (all *txTable) idles() bool {
-	return all.c.node.txIdleSet || all.c.opts.Protocol == command.ProtocolAMQP && !all.long
+	return all.c.node.txIdleSet || (all.c.opts.Protocol == command.ProtocolAMQP && !all.long)
 }
 
 func idleTooLong(limit time.Duration) *Refusal {

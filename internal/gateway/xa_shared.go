@@ -355,8 +355,8 @@ func (bt *branchTable) expire(s *sharedBranch, now time.Time) (next time.Time) {
 		s.used = now
 	}
 	// A client may never decide a branch that has ended, for example because it knows of the failure.
-	if s.phase == branchOpen && !s.active() && limit(s.used, cfg.TxTotal) ||
-		s.phase == branchAborted && !s.active() && limit(s.used, cfg.TxIdle) {
+	if (s.phase == branchOpen && !s.active() && limit(s.used, cfg.TxTotal)) ||
+		(s.phase == branchAborted && !s.active() && limit(s.used, cfg.TxIdle)) {
 		bt.remove(s)
 	}
 	return next

@@ -52,7 +52,7 @@ type wideReader struct {
 }
 
 func (w *wideReader) Read(p []byte) (int, error) {
-	for w.out.Len() == 0 || w.out.Len() < len(p) && w.in.Buffered() >= utf8.UTFMax {
+	for w.out.Len() == 0 || (w.out.Len() < len(p) && w.in.Buffered() >= utf8.UTFMax) {
 		r, err := w.unit()
 		if err != nil {
 			return 0, err

@@ -45,7 +45,7 @@ func ZonedMoment(text string, now time.Time) (time.Time, error) {
 // the clocks skips or repeats is an error.
 func Moment(text string, now time.Time) (time.Time, error) {
 	m := momentForm.FindStringSubmatch(Clean(text))
-	if m == nil || m[1] == "" && m[2] == "" {
+	if m == nil || (m[1] == "" && m[2] == "") {
 		return time.Time{}, errMoment
 	}
 	zone, err := zoneOf(m[4], now.Location())

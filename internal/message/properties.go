@@ -112,7 +112,8 @@ func (r *Reader) checkProperties() {
 			continue
 		}
 		got := typeOfCode[c] // 0 for a described value or an undefined constructor
-		if want == 0 && !isMessageID(got) || want != 0 && got != want {
+		mistyped := (want == 0 && !isMessageID(got)) || (want != 0 && got != want)
+		if mistyped {
 			r.Mistyped(&l, propertiesNames[i])
 			break
 		}

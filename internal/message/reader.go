@@ -224,7 +224,7 @@ func (r *Reader) NeedDescriptor(names Descriptors, reason string) uint64 {
 // descriptor. It then reads nothing, and returns a code that no type has.
 func (r *Reader) OptionalDescriptor(names Descriptors) uint64 {
 	b := r.Rest()
-	if len(b) < 2 || b[0] != 0x00 || typeOfCode[b[1]] != TypeUlong && typeOfCode[b[1]] != TypeSymbol {
+	if len(b) < 2 || b[0] != 0x00 || (typeOfCode[b[1]] != TypeUlong && typeOfCode[b[1]] != TypeSymbol) {
 		return unknownDescriptor
 	}
 	r.off++

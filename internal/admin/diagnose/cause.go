@@ -22,7 +22,7 @@ func Cause(description string) string {
 
 // HasCause reports whether a dead letter's description is wanted, or has wanted as its [Cause].
 func HasCause(description, wanted string) bool {
-	return description == wanted || strings.Contains(wanted, "*") && Cause(description) == wanted
+	return description == wanted || (strings.Contains(wanted, "*") && Cause(description) == wanted)
 }
 
 // maxGroups limits the distinct causes in a result, because Cause does not recognize every ID.

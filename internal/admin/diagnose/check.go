@@ -202,9 +202,10 @@ func checkStandby(ctx context.Context, from admin.Source, _ admin.Check) (admin.
 func checkQueue(ctx context.Context, from admin.Source, check admin.Check) (admin.Finding, error) {
 	q, err := get[admin.Queue](ctx, from, admin.Path("queues", check.Queue))
 	age := time.Duration(q.Waiting) * time.Second
-	critical := check.MaxDepth != nil && q.Depth > *check.MaxDepth ||
-		check.MaxAge > 0 && age > check.MaxAge ||
-		uint64(q.Consumers) < check.MinConsumers
+	tooDeep := check.MaxDepth != nil && q.Depth > *check.MaxDepth
+	tooOld := check.MaxAge > 0 && age > check.MaxAge
+	tooFewConsumers := uint64(q.Consumers) < check.MinConsumers
+	critical := tooDeep || tooOld || tooFewConsumers
 	measured := values{"depth": float64(q.Depth), "consumers": float64(q.Consumers), "oldest_seconds": age.Seconds()}
 	return finding(critical, measured, "%s has %d messages and %d consumers; the oldest has waited for %v",
 		q.Name, q.Depth, q.Consumers, age), err

@@ -31,14 +31,16 @@ func (s *search) examine(x *state.Searchable, position uint64, head, note []byte
 	sender, consumer := s.transactions[sentBy], s.transactions[commit]
 	match := s.ID.match(head)
 	at := location{x.Incarnation, position}
-	if match == "" && sender == nil && consumer == nil || s.taken[at] {
+	unrelated := match == "" && sender == nil && consumer == nil
+	if unrelated || s.taken[at] {
 		return
 	}
 	record := forward.DecodeRecord(note)
 	if x.IsHistory && !x.Records.Allows(&record) {
 		return
 	}
-	if len(s.taken) == s.MaxSteps || s.headBytes >= maxHeadBytes || match == "" && !s.takeShare(sender, consumer) {
+	full := len(s.taken) == s.MaxSteps || s.headBytes >= maxHeadBytes
+	if full || (match == "" && !s.takeShare(sender, consumer)) {
 		s.result.Truncated = true
 		s.result.MoreMatches = s.result.MoreMatches || match != ""
 		return
@@ -72,11 +74,13 @@ func (s *search) follow() {
 		changed = false
 		for _, x := range s.result.Steps {
 			sender, consumer := s.transactions[x.Record.SentBy], s.transactions[x.Record.Commit]
-			if !x.Earlier && (x.Match != "" || consumer != nil && consumer.earlier) {
+			ledToMatch := consumer != nil && consumer.earlier
+			if !x.Earlier && (x.Match != "" || ledToMatch) {
 				x.Earlier, changed = true, true
 				s.transaction(x.Record.SentBy).earlier = true
 			}
-			if !x.Later && (x.Match != "" || sender != nil && sender.later) {
+			cameOfMatch := sender != nil && sender.later
+			if !x.Later && (x.Match != "" || cameOfMatch) {
 				x.Later, changed = true, true
 				if x.Record.Sent > 0 { // otherwise the rest of its batch is no part of the story
 					s.transaction(x.Record.Commit).later = true

@@ -109,7 +109,7 @@ func (id *ID) is(value message.Encoded) bool {
 func (id *ID) isJMS(messageID []byte) bool {
 	var buf [40]byte
 	return slices.ContainsFunc(id.meant, func(meant string) bool { return meant == string(messageID) }) ||
-		id.artemis != "" && id.artemis == string(core.AppendShownID(buf[:0], messageID))
+		(id.artemis != "" && id.artemis == string(core.AppendShownID(buf[:0], messageID)))
 }
 
 // A replay as new work adds the first of these marks to the IDs of its copies. A client may add the second when it

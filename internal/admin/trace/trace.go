@@ -207,7 +207,7 @@ func (s *search) searchables(ctx context.Context) (all []state.Searchable, err e
 	for next, more := 0, true; more; more = next != 0 {
 		var page []state.Searchable
 		if err := s.replica.ReadStale(ctx, func(v *state.View) {
-			s.mayMiss = s.mayMiss || next != 0 && s.forwards != v.Forwards() // from a later page to an earlier one
+			s.mayMiss = s.mayMiss || (next != 0 && s.forwards != v.Forwards()) // from a later page to an earlier one
 			s.forwards = v.Forwards()
 			page, next = v.Searchables(&s.Reader, next)
 		}); err != nil {

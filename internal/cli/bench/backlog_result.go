@@ -89,7 +89,12 @@ type target struct {
 	least bool // the bound is a minimum, not a maximum
 }
 
-func (t target) ok() bool { return t.least && t.got >= t.bound || !t.least && t.got <= t.bound }
+func (t target) ok() bool {
+	if t.least {
+		return t.got >= t.bound
+	}
+	return t.got <= t.bound
+}
 
 // targets returns each figure of the run with its bound.
 func (r Backlog) targets() (all []target) {

@@ -181,7 +181,7 @@ func (d *Demo) conclude(workErr error, faults io.Writer) (Result, error) {
 		fmt.Fprintln(faults, "STUCK", workErr)
 		return res, fmt.Errorf("%w: the workload did not finish", ErrCheck)
 	}
-	if !verdict.OK() || res.Unknown > 0 && !d.cfg.SafetyOff {
+	if !verdict.OK() || (res.Unknown > 0 && !d.cfg.SafetyOff) {
 		if res.Unknown > 0 {
 			fmt.Fprintf(faults, "UNKNOWN %d calls ended with an unknown outcome\n", res.Unknown)
 		}

@@ -75,7 +75,8 @@ func (s *stopwatch) committed(worker int, sent, acked time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.running = slices.DeleteFunc(s.running, func(w watch) bool {
-		if sent.Before(w.since) || w.worker != anyWorker && w.worker != worker {
+		otherWorker := w.worker != anyWorker && w.worker != worker
+		if sent.Before(w.since) || otherWorker {
 			return false
 		}
 		s.took[w.kind] = append(s.took[w.kind], acked.Sub(w.since))

@@ -34,7 +34,8 @@ func untilAvailable(ctx context.Context, request func() error) error {
 	for {
 		err := request()
 		status := admin.StatusOf(err)
-		if err == nil || status != 0 && status != http.StatusServiceUnavailable || wait(ctx, 200*time.Millisecond) != nil {
+		refused := status != 0 && status != http.StatusServiceUnavailable
+		if err == nil || refused || wait(ctx, 200*time.Millisecond) != nil {
 			return err
 		}
 	}

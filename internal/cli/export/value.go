@@ -193,7 +193,8 @@ func untypedInteger(v any, bits int, signed bool) (i int64, u uint64, err error)
 	if signed {
 		most, least = most>>1, most>>1+1
 	}
-	if err == nil && (negative && u > least || !negative && u > most) {
+	outOfRange := (negative && u > least) || (!negative && u > most)
+	if err == nil && outOfRange {
 		err = fmt.Errorf("it must be from %d to %d", -int64(least), most)
 	}
 	i = int64(u)
@@ -207,7 +208,7 @@ func untypedInteger(v any, bits int, signed bool) (i int64, u uint64, err error)
 func ofText(name, text string) (any, error) {
 	fixed := func(into []byte) error {
 		b, err := hex.DecodeString(text)
-		if err == nil && copy(into, b) != len(b) || len(b) != len(into) {
+		if (err == nil && copy(into, b) != len(b)) || len(b) != len(into) {
 			err = errValue
 		}
 		return invalidValue(name, text, err)

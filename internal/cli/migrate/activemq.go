@@ -100,7 +100,7 @@ func loadBrokerElement(ctx context.Context, source Source, r *report, file strin
 	if err != nil {
 		return nil, err
 	}
-	if checkRoot(root) == nil || root.name == "broker" && root.peek("server") != nil {
+	if checkRoot(root) == nil || (root.name == "broker" && root.peek("server") != nil) {
 		return nil, fmt.Errorf("%s: it looks like a file of Artemis or HornetQ; use oncemq migrate artemis", file)
 	}
 	r.track(root)

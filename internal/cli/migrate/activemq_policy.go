@@ -75,7 +75,7 @@ func (c *classic) readPolicies(broker *element) {
 func isNeverChosen(d destination) bool {
 	words := strings.Split(d.name, ".")
 	at := slices.Index(words, descendants)
-	return d.isAdvisory() || at >= 0 && slices.ContainsFunc(words[at:], func(w string) bool { return w != descendants })
+	return d.isAdvisory() || (at >= 0 && slices.ContainsFunc(words[at:], func(w string) bool { return w != descendants }))
 }
 
 func (c *classic) readPolicyEntry(e *element) *policyEntry {
@@ -133,7 +133,7 @@ func (x *policyEntry) matchesText(text string) bool {
 		other = other[:min(len(other), len(own))]
 	}
 	return !strings.Contains(x.text, ",") && slices.EqualFunc(own, other, func(a, b string) bool {
-		return a == b || a == pattern.One || open && b == pattern.One
+		return a == b || a == pattern.One || (open && b == pattern.One)
 	})
 }
 

@@ -153,8 +153,10 @@ func findOpaqueCheck(r *report, broker *element, plugins []*element) *element {
 // findOpaqueEntry looks for a bean, a reference, or names that are not those of groups.
 func findOpaqueEntry(r *report, e *element) *element {
 	isReference := e.isAttribute && strings.HasPrefix(e.text, "#")
-	if isReference || !e.isAttribute && isIndirect(e) || e.name == "groupClass" &&
-		!strings.HasSuffix(r.text(e), ".GroupPrincipal") && !strings.HasSuffix(r.text(e), ".RolePrincipal") {
+	namesGroups := func() bool {
+		return strings.HasSuffix(r.text(e), ".GroupPrincipal") || strings.HasSuffix(r.text(e), ".RolePrincipal")
+	}
+	if isReference || (!e.isAttribute && isIndirect(e)) || (e.name == "groupClass" && !namesGroups()) {
 		return e
 	}
 	for _, child := range e.children {

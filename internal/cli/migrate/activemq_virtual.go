@@ -129,7 +129,7 @@ func (c *classic) writeRoutes(all []forwarding) map[string]admin.RouteSpec {
 		old := c.declared.byName[name][0]
 		own := slices.DeleteFunc(slices.Clone(all), func(f forwarding) bool { return f.from.test(old) != always })
 		copies := slices.ContainsFunc(own, func(f forwarding) bool { return f.copies }) ||
-			old.kind == admin.KindTopic && pattern.Match(virtualTopics, name)
+			(old.kind == admin.KindTopic && pattern.Match(virtualTopics, name))
 		for _, f := range own {
 			if copies && !f.copies {
 				c.r.note(Changed, f.e, "its route copies, because other destinations need the messages of %q too", name)

@@ -134,9 +134,12 @@ func readNames(r *report, config *element) *artemisNames {
 	n.operationPrefix = cmp.Or(r.text(config.peek("management-rbac-prefix")), "mops") + "."
 	hasJMS := config.peek("queue") != nil || config.peek("topic") != nil
 	n.wildFly = slices.ContainsFunc(config.children, func(e *element) bool { return e.space == wildFlySpace })
-	n.prefixed = n.syntax.hornetQ || n.wildFly || hasJMS && config.peek("addresses") == nil &&
-		slices.ContainsFunc(slices.Concat(config.all(settingsPath...), config.all(securityPath...)),
-			func(e *element) bool { return strings.HasPrefix(e.label(), "jms.") })
+	onlyJMS := hasJMS && config.peek("addresses") == nil
+	settingsHavePrefix := func() bool {
+		settings := slices.Concat(config.all(settingsPath...), config.all(securityPath...))
+		return slices.ContainsFunc(settings, func(e *element) bool { return strings.HasPrefix(e.label(), "jms.") })
+	}
+	n.prefixed = n.syntax.hornetQ || n.wildFly || (onlyJMS && settingsHavePrefix())
 	n.readAddresses(r, config)
 	return n
 }
@@ -160,8 +163,8 @@ func (n *artemisNames) isManagement(name string) bool {
 			return true
 		}
 	}
-	return name != "" && (name == n.managementAddress || name == n.notificationAddress) ||
-		strings.HasPrefix(name, "$") || strings.HasPrefix(name, n.operationPrefix)
+	configured := name != "" && (name == n.managementAddress || name == n.notificationAddress)
+	return configured || strings.HasPrefix(name, "$") || strings.HasPrefix(name, n.operationPrefix)
 }
 
 // oldAddresses returns the addresses whose clients reach a name. An undeclared name represents itself, and also
@@ -180,8 +183,8 @@ func (n *artemisNames) oldAddresses(name string, rules []*rule) (all []*oldAddre
 	}
 	for _, prefix := range prefixes {
 		isJMS := strings.HasPrefix(prefix, "jms.")
-		if isJMS && n.prefixed ||
-			named(prefix+name, func(x *rule) bool { return isJMS && hasPrefix(x) || strings.HasPrefix(x.text, prefix) }) {
+		usesPrefix := func(x *rule) bool { return (isJMS && hasPrefix(x)) || strings.HasPrefix(x.text, prefix) }
+		if (isJMS && n.prefixed) || named(prefix+name, usesPrefix) {
 			all = append(all, &oldAddress{name: prefix + name, queues: []*element{nil}})
 		}
 	}

@@ -114,7 +114,7 @@ func (a addressReader) readCoreQueue(e *element) {
 	anycast := strings.EqualFold(a.r.text(e.take("routing-type")), "ANYCAST")
 	kind := admin.KindTopic
 	if name, routing := command.CutPrefix(oldName); anycast ||
-		routing != command.Multicast && a.names.declared.kind(name) == admin.KindQueue {
+		(routing != command.Multicast && a.names.declared.kind(name) == admin.KindQueue) {
 		kind = admin.KindQueue
 	}
 	old, name := a.declare(e, oldName, kind)

@@ -92,8 +92,8 @@ func readBridge(r *report, config *element, names *artemisNames, e *element) (sp
 	routing := strings.ToUpper(cmp.Or(r.text(e.take("routing-type")), "PASS"))
 	address = cmp.Or(r.text(e.take("forwarding-address")), address)
 	_, prefix := command.CutPrefix(address)
-	if routing == "MULTICAST" ||
-		routing == "PASS" && names.declared.kind(own) == admin.KindTopic && prefix != command.Anycast {
+	staysMulticast := routing == "PASS" && names.declared.kind(own) == admin.KindTopic && prefix != command.Anycast
+	if routing == "MULTICAST" || staysMulticast {
 		address = "topic://" + address
 	}
 	scheme := "amqp://"

@@ -240,7 +240,7 @@ func (rt *router) withoutTurns(address string, queues []*boundQueue, hasOwn bool
 func (rt *router) storesNothing(address string, hasBoundQueues bool) bool {
 	old := rt.names.declared.byName[address][0]
 	return old.kind == admin.KindQueue && !rt.hasOwnQueue(address) &&
-		(hasBoundQueues || !old.guessed && !rt.settings.createsQueues(old.name))
+		(hasBoundQueues || (!old.guessed && !rt.settings.createsQueues(old.name)))
 }
 
 // write adds the routes for all diverts and bound queues.

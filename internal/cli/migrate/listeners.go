@@ -63,7 +63,7 @@ func explainListenerOption(e *element) (Kind, string) {
 	if kind == Changed {
 		harmless = "true"
 	}
-	if hasHint(listenerHints, e) && strings.EqualFold(e.text, harmless) || isKnownPrefix(e) {
+	if (hasHint(listenerHints, e) && strings.EqualFold(e.text, harmless)) || isKnownPrefix(e) {
 		return Unneeded, asksForNothing
 	}
 	return kind, text

@@ -119,8 +119,9 @@ func (l *loader) expand(ctx context.Context, e *element) error {
 }
 
 func (l *loader) include(ctx context.Context, e *element) ([]*element, error) {
-	if parse := e.peek("parse"); e.peek("href") == nil || e.peek("xpointer") != nil || parse != nil &&
-		parse.text != "xml" {
+	parse := e.peek("parse")
+	isXML := parse == nil || parse.text == "xml"
+	if e.peek("href") == nil || e.peek("xpointer") != nil || !isXML {
 		return nil, e.errorf("only an include of a whole XML file is supported; paste the content in its place")
 	}
 	l.report.track(e)

@@ -57,8 +57,8 @@ func (m *match) test(name string) certainty {
 // patternOf joins words. It returns the empty string unless they form a pattern short enough to append ".#".
 func patternOf(words []string) string {
 	for i, word := range words {
-		wildcard := word == pattern.One || word == pattern.Many && i == len(words)-1
-		if word == "" || !wildcard && strings.ContainsAny(word, pattern.One+pattern.Many) {
+		wildcard := word == pattern.One || (word == pattern.Many && i == len(words)-1)
+		if word == "" || (!wildcard && strings.ContainsAny(word, pattern.One+pattern.Many)) {
 			return ""
 		}
 	}

@@ -168,7 +168,7 @@ func (a *accessControl) names(principal, name string) bool {
 // as a group. A name that is both allowed and denied does not count.
 func (a *accessControl) decide(resource string, who account) decision {
 	for _, x := range [][2]string{{"user", who.name}, {"group", who.group}, {"user", "*"}, {"group", "*"}} {
-		if x[1] == "" || x[0] == "group" && who.group == "" {
+		if x[1] == "" || (x[0] == "group" && who.group == "") {
 			continue
 		}
 		allowed := a.lineHas(resource+".allow."+x[0], x[1])
@@ -224,7 +224,7 @@ func (a *accessControl) allows(who account, old *oldAddress, operation string) b
 			if d == deny {
 				return false
 			}
-			allowed = allowed || d == allow && c == always
+			allowed = allowed || (d == allow && c == always)
 		}
 	}
 	return allowed

@@ -60,7 +60,7 @@ func difference(wanted, inherited policy) policy {
 	for _, info := range command.Settings {
 		s, v := info.Setting, wanted.get(info.Setting)
 		_, isSet := inherited[s]
-		stated := !isSet && (v.from != nil && v.number > 0 || s == command.WhenFull)
+		stated := !isSet && ((v.from != nil && v.number > 0) || s == command.WhenFull)
 		if wanted.matters(s) && (stated || !v.equals(inherited.get(s))) {
 			own[s] = v
 		}

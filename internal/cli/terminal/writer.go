@@ -82,9 +82,9 @@ func escape(text []byte, bidi, crlf bool) []byte {
 			out = append(out, "\r\n"...)
 		case r == '\n' || r == '\t':
 			out = append(out, text[0])
-		case r < ' ' || r == utf8.RuneError && size == 1:
+		case r < ' ' || (r == utf8.RuneError && size == 1):
 			out = fmt.Appendf(out, `\x%02x`, text[0])
-		case unicode.IsControl(r) || bidi && unicode.Is(unicode.Bidi_Control, r):
+		case unicode.IsControl(r) || (bidi && unicode.Is(unicode.Bidi_Control, r)):
 			// encoding/json leaves these in strings, where this form represents the same character.
 			out = fmt.Appendf(out, `\u%04x`, r)
 		default:

@@ -42,7 +42,7 @@ func WithoutSuffixes(id string) string {
 // MayBeBack reports whether a message with that ID may have been in this queue before, with another identity.
 func (p Place) MayBeBack(id string) bool {
 	_, wasHere := p.Notes.cut(suffixPrefix(id, p.Here))
-	return p.Expired || wasHere && strings.Contains(id, onwardMark)
+	return p.Expired || (wasHere && strings.Contains(id, onwardMark))
 }
 
 // HashName returns the short form of an address or a queue.

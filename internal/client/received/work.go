@@ -72,7 +72,7 @@ var lineageForm = regexp.MustCompile(`^(\w*):(\w+):(own|new):(\d{1,18}):((?:\w{1
 func (w *Work) readLineage(notes Notes) (l Lineage) {
 	note, _ := notes.cut(lineageStart(w.id))
 	f := lineageForm.FindStringSubmatch(note + ",")
-	if f == nil || f[1] != w.inbox && f[2] != w.queue {
+	if f == nil || (f[1] != w.inbox && f[2] != w.queue) {
 		return l
 	}
 	l.Steps = shiftMarks(strings.Split(strings.TrimSuffix(f[5], ","), ","), markOf(w.id))

@@ -51,7 +51,7 @@ func (t *turns[Flow]) Swap(i, j int) { (*t)[i], (*t)[j] = (*t)[j], (*t)[i] }
 
 func (t *turns[Flow]) Less(i, j int) bool {
 	a, b := &(*t)[i], &(*t)[j]
-	return a.finish < b.finish || a.finish == b.finish && a.order < b.order
+	return a.finish < b.finish || (a.finish == b.finish && a.order < b.order)
 }
 
 func (t *turns[Flow]) Push(x any) {

@@ -25,7 +25,7 @@ func (m *Machine) Admit(v View, joiner Status, peer string) (replace command.Nod
 	}
 	var old state.MemberInfo
 	for _, x := range v.Members {
-		if !x.Leaving && (x.Name == joiner.Name || old.ID == 0 && x.Addresses.Peer == peer) {
+		if !x.Leaving && (x.Name == joiner.Name || (old.ID == 0 && x.Addresses.Peer == peer)) {
 			old = x
 		}
 	}

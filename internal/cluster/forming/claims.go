@@ -103,7 +103,7 @@ func (m *Machine) compareClaims(own Status, verified map[string]Status) (faults 
 	holdsSite := func(id string) bool { return m.holdsSite(func(i int) bool { return clusters[i] == id }) }
 	for i, x := range m.list {
 		winner, halted := m.winners[x.Peer]
-		if verified[x.Peer].Name != "" || halted && !winner.Unverified {
+		if verified[x.Peer].Name != "" || (halted && !winner.Unverified) {
 			continue
 		}
 		id := clusters[i]

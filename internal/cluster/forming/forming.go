@@ -273,7 +273,7 @@ func (m *Machine) Settled() bool { return m.Serves() || m.Halted() }
 func (m *Machine) sponsors() []int {
 	var all, serving []int
 	for i, a := range m.last {
-		if a.Cluster == "" || !m.listOf(a.Status).admits(m.self.Name, m.list) && !mutant.On(mutant.ListsNotCompared) {
+		if a.Cluster == "" || (!m.listOf(a.Status).admits(m.self.Name, m.list) && !mutant.On(mutant.ListsNotCompared)) {
 			continue
 		}
 		all = append(all, i)
@@ -307,7 +307,7 @@ func (m *Machine) stepEmpty(own Status) Decision {
 		return Decision{Action: Join, Via: via}
 	}
 	missing := m.unless(own, func(a Answer) bool {
-		return a.State == Empty && a.List == own.List || a.Problem != "" && mutant.On(mutant.SilentIsEmpty)
+		return (a.State == Empty && a.List == own.List) || (a.Problem != "" && mutant.On(mutant.SilentIsEmpty))
 	})
 	outsiders := m.awaitOutsiders()
 	switch {
@@ -315,7 +315,7 @@ func (m *Machine) stepEmpty(own Status) Decision {
 		return Decision{Reason: "no member offers a cluster to join, and not all are known to be empty: " + missing}
 	case outsiders != "":
 		return Decision{Reason: outsiders}
-	case m.self != m.list[0] || m.rounds < createRounds && !mutant.On(mutant.OneRoundOfAnswers):
+	case m.self != m.list[0] || (m.rounds < createRounds && !mutant.On(mutant.OneRoundOfAnswers)):
 		return Decision{Reason: "all members are empty, and " + m.list[0].Name + " is about to create the cluster"}
 	}
 	return Decision{Action: Create}
@@ -329,9 +329,9 @@ func (m *Machine) stepWithData(own Status, votes bool) Decision {
 		return Decision{Action: Promote}
 	}
 	missing := m.unless(own, func(a Answer) bool {
-		return a.State == Voter && a.Cluster == own.Cluster || m.list.named(a.Name).Site != ""
+		return (a.State == Voter && a.Cluster == own.Cluster) || m.list.named(a.Name).Site != ""
 	})
-	if missing == "" || own.State == Voter && mutant.On(mutant.OpenBeforeAllVote) {
+	if missing == "" || (own.State == Voter && mutant.On(mutant.OpenBeforeAllVote)) {
 		return Decision{Action: Open}
 	}
 	// The creator is a Voter from the start. Without any Voter, it has lost its data while it had the only vote.

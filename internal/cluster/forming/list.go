@@ -54,7 +54,7 @@ func (l List) partOf(other List) bool {
 // admits reports whether a member with this list may admit the node with the given name and list. It must list that
 // node, unless the node's list extends its own: a cluster grows before its members restart with the longer list.
 func (l List) admits(name string, other List) bool {
-	return l.has(other.named(name)) || l.partOf(other) && l.mayGrow()
+	return l.has(other.named(name)) || (l.partOf(other) && l.mayGrow())
 }
 
 // mayGrow is false for a list of one. Its node would create a second cluster if it lost its volume while the others

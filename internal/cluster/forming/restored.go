@@ -39,7 +39,8 @@ func (m *Machine) possibleMajority(own Status, site string) (names []string) {
 		}
 		all++
 		rival := a.State == Member && !sameCluster(a.Status, own) && m.listOf(a.Status).has(m.self)
-		if a.Problem != "" || rival && !a.Live && !a.Halted && !a.Standby {
+		leaderlessRival := rival && !a.Live && !a.Halted && !a.Standby
+		if a.Problem != "" || leaderlessRival {
 			names = append(names, a.Name)
 		}
 	}

@@ -54,7 +54,8 @@ func (m *Machine) stepMember(own Status, others map[string]Status) Decision {
 		faults = append(faults, doubt)
 		undecided = true
 	}
-	m.compared = (m.compared || own.Live && (allyServes || !undecided)) && !m.Halted()
+	settled := own.Live && (allyServes || !undecided)
+	m.compared = (m.compared || settled) && !m.Halted()
 	if m.Halted() {
 		return Decision{Reason: m.HaltReason()}
 	}
@@ -107,7 +108,7 @@ func (m *Machine) holdsSite(ok func(position int) bool) bool {
 // most of its site, and a list that only lags behind the node's own.
 func (m *Machine) related(rival Status, surrounded bool) bool {
 	list := m.listOf(rival)
-	return list.has(m.self) || list.partOf(m.list) && (surrounded || mutant.On(mutant.UnrelatedRivalCounts))
+	return list.has(m.self) || (list.partOf(m.list) && (surrounded || mutant.On(mutant.UnrelatedRivalCounts)))
 }
 
 // supersedes reports whether an operator has put a's cluster in the place of b's. A promotion always does that. A
@@ -118,8 +119,8 @@ func (m *Machine) supersedes(a, b Status) bool {
 	idB, timelineB := b.splitCluster()
 	// A sole voter is about to serve, so old nodes that start together with it must not race it.
 	starting := !a.Halted && (a.Live || a.Voters == 1)
-	inTime := a.Serving && !b.Serving || starting && b.Waiting
-	return timelineA > timelineB && (idA == idB || inTime && m.replaces(a, idB))
+	inTime := (a.Serving && !b.Serving) || (starting && b.Waiting)
+	return timelineA > timelineB && (idA == idB || (inTime && m.replaces(a, idB)))
 }
 
 // replaces reports whether a forced recovery has made s's cluster out of the one with that ID. Only the survivor knows
@@ -129,7 +130,7 @@ func (m *Machine) replaces(s Status, id string) bool {
 		return true
 	}
 	says := func(x Status) bool {
-		return x.Replaces == "" || strings.Contains(x.Replaces, id) && !mutant.On(mutant.RecoveryReplacesNothing)
+		return x.Replaces == "" || (strings.Contains(x.Replaces, id) && !mutant.On(mutant.RecoveryReplacesNothing))
 	}
 	allySays := func(a Answer) bool { return sameCluster(a.Status, s) && says(a.Status) }
 	return says(s) || slices.ContainsFunc(m.last, allySays)

@@ -42,7 +42,7 @@ func (v *View) swapped() bool { return v.Swapped && !mutant.On(mutant.DirectoryR
 // votes reports whether this node is a voter, and the change that made it one is complete.
 func (v *View) votes() bool {
 	c := &v.status.Configuration
-	return slices.Contains(c.Outgoing, v.status.Node) || !c.Joint() && slices.Contains(c.Voters, v.status.Node)
+	return slices.Contains(c.Outgoing, v.status.Node) || (!c.Joint() && slices.Contains(c.Voters, v.status.Node))
 }
 
 // misplaced reports whether the node's list describes another cluster than its own, as in a drill with a copy of the

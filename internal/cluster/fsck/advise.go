@@ -87,7 +87,8 @@ func (c *checker) advise() {
 	if c.has(storage.PartVoters) {
 		addf("Copy VOTERS from any other node of the cluster: it is the same on all of them.")
 	}
-	if c.has(storage.PartIdentity) || !c.has(storage.PartLog) && !c.has(storage.PartState) && !c.has(storage.PartBounds) {
+	dataIsCorrupt := c.has(storage.PartLog) || c.has(storage.PartState) || c.has(storage.PartBounds)
+	if c.has(storage.PartIdentity) || !dataIsCorrupt {
 		return
 	}
 	c.adviseRecovery(addf)

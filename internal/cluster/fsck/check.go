@@ -204,7 +204,8 @@ func (c *checker) checkIdentity() {
 	}
 	cluster, timeline, ok := c.machine.Cluster()
 	identity := c.in.Identity
-	if !ok || timeline == identity.Timeline && cluster == identity.Cluster || timeline < identity.Timeline {
+	match := timeline == identity.Timeline && cluster == identity.Cluster
+	if !ok || match || timeline < identity.Timeline {
 		return // they match, the cluster is not bootstrapped, or its new timeline has not started
 	}
 	c.add(storage.Corruption{Part: storage.PartBounds, Path: c.in.Base, What: fmt.Sprintf(

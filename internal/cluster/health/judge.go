@@ -106,7 +106,7 @@ func (j *Judge) Decide(now time.Duration, own Report, others []uint64, majority 
 		if p.Sync > 0 && p.verdict != SlowDisk {
 			syncs = append(syncs, p.Sync)
 		}
-		relieved = relieved || p.verdict == SlowCPU && p.Pause < pauseMargin
+		relieved = relieved || (p.verdict == SlowCPU && p.Pause < pauseMargin)
 	}
 	faster := max(1, min(majority, len(pauses)))
 	switch {

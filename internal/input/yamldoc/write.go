@@ -41,7 +41,7 @@ func restyle(n *yaml.Node, depth int) {
 	if n.Kind == yaml.ScalarNode && invisible.MatchString(n.Value) {
 		return // it keeps JSON's double quotes, in which escapes are valid
 	}
-	if n.Kind != yaml.SequenceNode || depth < 3 || len(n.Content) > 0 && n.Content[0].Kind != yaml.ScalarNode {
+	if n.Kind != yaml.SequenceNode || depth < 3 || (len(n.Content) > 0 && n.Content[0].Kind != yaml.ScalarNode) {
 		n.Style = 0
 	}
 	for _, below := range n.Content {

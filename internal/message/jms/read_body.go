@@ -63,7 +63,7 @@ func (r *reader) typeOfData(data []byte) BodyType {
 		return BodyObject
 	case r.declared == message.Some(BodyNone):
 		return BodyNone
-	case (r.declared.V == BodyText || !r.declared.Set && isTextual(r.contentType)) && utf8.Valid(data):
+	case (r.declared.V == BodyText || (!r.declared.Set && isTextual(r.contentType))) && utf8.Valid(data):
 		return BodyText
 	}
 	return BodyBytes
@@ -75,8 +75,9 @@ func isTextual(contentType []byte) bool {
 		return false
 	}
 	media, parameters, err := mime.ParseMediaType(string(contentType))
-	if charset := strings.ToLower(parameters["charset"]); err != nil ||
-		charset != "" && charset != "utf-8" && charset != "us-ascii" {
+	charset := strings.ToLower(parameters["charset"])
+	isUTF8 := charset == "" || charset == "utf-8" || charset == "us-ascii"
+	if err != nil || !isUTF8 {
 		return false
 	}
 	switch kind, subtype, _ := strings.Cut(media, "/"); subtype {
@@ -84,7 +85,7 @@ func isTextual(contentType []byte) bool {
 		return kind == "application" || kind == "text"
 	default:
 		return kind == "text" ||
-			kind == "application" && (strings.HasSuffix(subtype, "+json") || strings.HasSuffix(subtype, "+xml"))
+			(kind == "application" && (strings.HasSuffix(subtype, "+json") || strings.HasSuffix(subtype, "+xml")))
 	}
 }
 

@@ -55,7 +55,7 @@ func scan(text string, i int) (token, *SyntaxError) {
 				`expected a name between the quotation marks, found ""; strings use single quotes`)
 		}
 		return t, err
-	case isDigit(c) || c == '.' && i+1 < len(text) && isDigit(text[i+1]):
+	case isDigit(c) || (c == '.' && i+1 < len(text) && isDigit(text[i+1])):
 		return scanNumber(text, i)
 	case isNameStart(c):
 		t := scanName(text, i)
@@ -112,7 +112,7 @@ func scanQuoted(text string, i int, kind tokenKind, what string) (token, *Syntax
 // header.priority. The caller refuses those characters that only look like syntax.
 func scanName(text string, i int) token {
 	j := i + 1
-	for j < len(text) && (isNamePart(text[j]) || text[j] == '.' && j+1 < len(text) && isNamePart(text[j+1])) {
+	for j < len(text) && (isNamePart(text[j]) || (text[j] == '.' && j+1 < len(text) && isNamePart(text[j+1]))) {
 		j++
 	}
 	t := token{kind: tokenName, at: i, end: j, text: text[i:j]}
@@ -161,7 +161,7 @@ func scanNumber(text string, i int) (token, *SyntaxError) {
 	if k := exponent(text, j, "eE"); k > j {
 		j, float = k, true
 	}
-	if float || j < len(text) && strings.IndexByte("dDfF", text[j]) >= 0 {
+	if float || (j < len(text) && strings.IndexByte("dDfF", text[j]) >= 0) {
 		return approximate(text, i, j)
 	}
 	return integer(text, i, j)
@@ -239,7 +239,7 @@ func exponent(text string, i int, letters string) int {
 }
 
 func isSpace(c byte) bool {
-	return c == ' ' || '\t' <= c && c <= '\r' && c != '\v'
+	return c == ' ' || ('\t' <= c && c <= '\r' && c != '\v')
 }
 
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }
@@ -247,11 +247,11 @@ func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 func isBinary(c byte) bool { return c == '0' || c == '1' }
 
 func isHex(c byte) bool {
-	return isDigit(c) || 'a' <= c && c <= 'f' || 'A' <= c && c <= 'F'
+	return isDigit(c) || ('a' <= c && c <= 'f') || ('A' <= c && c <= 'F')
 }
 
 func isNameStart(c byte) bool {
-	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || c == '_' || c == '$' || c >= utf8.RuneSelf
+	return ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') || c == '_' || c == '$' || c >= utf8.RuneSelf
 }
 
 func isNamePart(c byte) bool { return isNameStart(c) || isDigit(c) }

@@ -45,8 +45,8 @@ const (
 
 // valid reports whether this version knows the field.
 func (f field) valid() bool {
-	return f >= fieldDurable && f <= fieldDeliveryCount || f >= fieldMessageID && f <= fieldReplyToGroupID ||
-		f >= fieldJMSDeliveryMode && f <= fieldJMSCorrelationID || f.keyed()
+	return (f >= fieldDurable && f <= fieldDeliveryCount) || (f >= fieldMessageID && f <= fieldReplyToGroupID) ||
+		(f >= fieldJMSDeliveryMode && f <= fieldJMSCorrelationID) || f.keyed()
 }
 
 // keyed reports whether a name of this field has a key.

@@ -138,7 +138,7 @@ func (r *run) prefix(text []byte) int {
 	n := 0
 	for _, want := range r.chars {
 		c, size := utf8.DecodeRune(text[n:])
-		if size == 0 || want != anyRune && want != c {
+		if size == 0 || (want != anyRune && want != c) {
 			return -1
 		}
 		n += size
@@ -157,7 +157,7 @@ func (r *run) suffix(text []byte) int {
 	n := len(text)
 	for i := len(r.chars) - 1; i >= 0; i-- {
 		c, size := utf8.DecodeLastRune(text[:n])
-		if want := r.chars[i]; size == 0 || want != anyRune && want != c {
+		if want := r.chars[i]; size == 0 || (want != anyRune && want != c) {
 			return -1
 		}
 		n -= size

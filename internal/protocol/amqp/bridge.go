@@ -40,7 +40,7 @@ func ParseBridgeClaim(v any) (c BridgeClaim, ok bool) {
 	list, _ := v.(message.List)
 	ok = item(list, 0, &c.Name) && item(list, 1, &c.Generation) && item(list, 2, &c.Run) && item(list, 3, &c.Last) &&
 		item(list, 4, &c.Numbered) && item(list, 5, &c.Final) &&
-		(len(list) == 6 || item(list, 6, &c.Key) && item(list, 7, &c.Cluster))
+		(len(list) == 6 || (item(list, 6, &c.Key) && item(list, 7, &c.Cluster)))
 	return c, ok
 }
 

@@ -92,7 +92,7 @@ func translateToken(v Version, list tokens, i int) error {
 	if v.HornetQ() {
 		name = artemisFilterName(name)
 	}
-	if name == "AMQSize" || name == propertyRouting || list[i].is("XPATH", "XQUERY") && list.at(i+1).isString() {
+	if name == "AMQSize" || name == propertyRouting || (list[i].is("XPATH", "XQUERY") && list.at(i+1).isString()) {
 		return refuse(CodeBadFilter, "%s is not supported in filters", written)
 	}
 	if translated, ok := filterNames[name]; ok {

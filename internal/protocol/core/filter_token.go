@@ -65,7 +65,7 @@ func tokenLength(s string) int {
 
 func isWordByte(b byte) bool {
 	lower := b | 0x20
-	return lower >= 'a' && lower <= 'z' || b >= '0' && b <= '9' || b == '_' || b == '$' || b == '.' || b >= 0x80
+	return (lower >= 'a' && lower <= 'z') || (b >= '0' && b <= '9') || b == '_' || b == '$' || b == '.' || b >= 0x80
 }
 
 // at returns the token at an index, or an empty one beyond either end.

@@ -27,7 +27,7 @@ const bodyEmbedded BodyKind = 7
 // FromTunnel returns the stored form of a tunnelled message, as if its sender had sent it to OncemQ. data is the
 // content of its data sections. It fails for any other format, and if the body inflates to more than limit bytes.
 func FromTunnel(format uint32, data [][]byte, limit int) ([]byte, error) {
-	if format != FormatTunnelled && format != FormatTunnelledLarge || len(data) == 0 {
+	if (format != FormatTunnelled && format != FormatTunnelledLarge) || len(data) == 0 {
 		return nil, fmt.Errorf("cannot read a message in the message-format %#x", format)
 	}
 	var m Message
@@ -70,7 +70,7 @@ func CheckConverted(s *message.Sections) error {
 	isCut := m.Type == jms.BodyBytes && compressed.Bits != 0 && int64(len(m.Body)) < size.Bits
 	declared := message.SectionValue(s.MessageAnnotations).Lookup("x-opt-jms-msg-type")
 	isPlain := declared != nil && declared.Integer() == int64(jms.BodyNone)
-	if isCut || isPlain && bytes.HasPrefix(m.Body, []byte(failure)) {
+	if isCut || (isPlain && bytes.HasPrefix(m.Body, []byte(failure))) {
 		return ErrConverted
 	}
 	return nil

@@ -35,7 +35,7 @@ const (
 
 // Supported reports whether this package knows the version's layouts.
 func (v Version) Supported() bool {
-	return v == VersionHornetQ23 || v == VersionHornetQ || v >= VersionArtemis && v <= Newest
+	return v == VersionHornetQ23 || v == VersionHornetQ || (v >= VersionArtemis && v <= Newest)
 }
 
 // HornetQ reports whether the version has HornetQ's message layout, address prefixes and property names.

@@ -106,7 +106,7 @@ func deliverDestinations(m *Message, in *jms.Message, from Destination) {
 // result is null if clients cannot read the name.
 func destinationOf(stored jms.Destination) Destination {
 	name, routing := command.CutPrefix(string(stored.Name))
-	if own, ok := command.TemporaryName(name); !isReadable(name) || ok && !isReadable(own) {
+	if own, ok := command.TemporaryName(name); !isReadable(name) || (ok && !isReadable(own)) {
 		return Destination{}
 	}
 	d := Destination{Kind: jms.Queue, Name: name}
@@ -115,7 +115,7 @@ func destinationOf(stored jms.Destination) Destination {
 		d.Kind = jms.TemporaryTopic
 	case temporary:
 		d.Kind = jms.TemporaryQueue
-	case routing == command.Multicast || routing == command.AnyRouting && stored.Kind.IsTopic():
+	case routing == command.Multicast || (routing == command.AnyRouting && stored.Kind.IsTopic()):
 		d.Kind = jms.Topic
 	}
 	return d

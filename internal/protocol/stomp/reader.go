@@ -66,7 +66,7 @@ func (r *Reader) readHead(b []byte) (size int, err error) {
 		line, _, whole := bytes.Cut(b[size:], []byte("\n"))
 		size += len(line) + 1
 		// Older versions have no CR LF, but a client that ends its command so does the same with its headers.
-		crlf = crlf || lines == 0 && bytes.HasSuffix(line, []byte("\r"))
+		crlf = crlf || (lines == 0 && bytes.HasSuffix(line, []byte("\r")))
 		switch {
 		case bytes.IndexByte(line, 0) >= 0:
 			return 0, errors.New("the frame ends before the empty line that must follow its headers")
@@ -146,7 +146,7 @@ func unescape(text string, v Version) (plain string, ok bool) {
 				return "", false
 			}
 			at := strings.IndexByte(`nc\r`, text[i])
-			if at < 0 || text[i] == 'r' && v < V12 {
+			if at < 0 || (text[i] == 'r' && v < V12) {
 				return "", false
 			}
 			c = "\n:\\\r"[at]

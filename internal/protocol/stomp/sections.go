@@ -35,7 +35,7 @@ func CheckSections(body []byte) error {
 // stored.
 func Sections(stored, overlay []byte) ([]byte, error) {
 	s, err := message.ParseSections(stored, message.Limits{})
-	if err != nil || len(overlay) == 0 && s.DeliveryAnnotations == nil {
+	if err != nil || (len(overlay) == 0 && s.DeliveryAnnotations == nil) {
 		return stored, err
 	}
 	s.DeliveryAnnotations = nil

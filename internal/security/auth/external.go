@@ -8,7 +8,7 @@ func CertificateUser(asked string, names []string, find Find) (User, error) {
 	seen := make(map[string]bool)
 	for _, raw := range names {
 		name, err := Name(raw)
-		if err != nil || name != raw || seen[name] || asked != "" && asked != name {
+		if err != nil || name != raw || seen[name] || (asked != "" && asked != name) {
 			continue
 		}
 		seen[name] = true

@@ -13,7 +13,8 @@ func (d Directory) Renew(id Identity, now time.Time) (renewed bool, expires time
 	if err != nil {
 		return false, time.Time{}, err
 	}
-	if signer == nil || !now.Before(leaf.NotBefore) && leaf.NotAfter.Sub(now) > nodeValidity/2 {
+	fresh := !now.Before(leaf.NotBefore) && leaf.NotAfter.Sub(now) > nodeValidity/2
+	if signer == nil || fresh {
 		return false, leaf.NotAfter, nil
 	}
 	if signed := leaf.NotAfter.Add(-nodeValidity); now.Before(signed) {
@@ -42,7 +43,7 @@ func (d Directory) ownCertificate() (leaf *x509.Certificate, signer *CA, err err
 		return nil, nil, err
 	}
 	signer, err = d.CA()
-	if errors.Is(err, ErrNoCAKey) || err == nil && leaf.CheckSignatureFrom(signer.cert) != nil {
+	if errors.Is(err, ErrNoCAKey) || (err == nil && leaf.CheckSignatureFrom(signer.cert) != nil) {
 		return leaf, nil, nil
 	}
 	return leaf, signer, err

@@ -100,7 +100,8 @@ func disabled(e *ldap.Entry, now time.Time) bool {
 	)
 	flags, _ := strconv.ParseInt(e.GetEqualFoldAttributeValue("userAccountControl"), 10, 64) // 0 if it is missing
 	expires, _ := strconv.ParseInt(e.GetEqualFoldAttributeValue("accountExpires"), 10, 64)
-	return flags&accountDisable != 0 || expires > 0 && expires/stepsPerSecond-secondsBefore1970 < now.Unix() ||
+	expired := expires > 0 && expires/stepsPerSecond-secondsBefore1970 < now.Unix()
+	return flags&accountDisable != 0 || expired ||
 		strings.EqualFold(e.GetEqualFoldAttributeValue("nsAccountLock"), "true") ||
 		e.GetEqualFoldAttributeValue("pwdAccountLockedTime") == "000001010000Z"
 }

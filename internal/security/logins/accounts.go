@@ -47,7 +47,8 @@ func (r *result) answers(set *Settings, asked time.Time) bool {
 		return false
 	}
 	succeeded := r.err == nil && r.id.checkRoles() == nil
-	return r.id.asOf.After(asked) || succeeded && asked.Sub(r.id.asOf) < min(maxCacheAge, set.Recheck)
+	recent := asked.Sub(r.id.asOf) < min(maxCacheAge, set.Recheck)
+	return r.id.asOf.After(asked) || (succeeded && recent)
 }
 
 // logIn checks an attempt whose name is folded.

@@ -63,7 +63,7 @@ func (p *Provider) fetch(ctx context.Context) error {
 func (p *Provider) learn(m *metadata) {
 	for {
 		old := p.known.Load()
-		if old != nil && old.asOf.After(m.asOf) || p.known.CompareAndSwap(old, m) {
+		if (old != nil && old.asOf.After(m.asOf)) || p.known.CompareAndSwap(old, m) {
 			return
 		}
 	}

@@ -102,7 +102,7 @@ func Open(opts Options) (*Dir, error) {
 func lockError(path string, err error) error {
 	errno, isErrno := errors.AsType[syscall.Errno](err)
 	_, opening := errors.AsType[*fs.PathError](err)
-	switch held := errno == syscall.EAGAIN || errno == syscall.EACCES && !opening; { // fcntl may return either
+	switch held := errno == syscall.EAGAIN || (errno == syscall.EACCES && !opening); { // fcntl may return either
 	case !isErrno || held:
 	case errno == syscall.ENOLCK || errors.Is(errno, errors.ErrUnsupported):
 		return fmt.Errorf("locking %s/%s: %w; the file system must support POSIX locks", path, lockName, err)

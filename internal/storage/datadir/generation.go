@@ -74,8 +74,9 @@ func (d *Dir) removeUnused() error {
 			return fmt.Errorf("%w: the identity file (STAMP) in %s is older than the data in %s; "+
 				"put the current one back, or let the node rejoin from its peers", storage.ErrCorrupt, d.path, name)
 		}
-		old := ok && n != now || now != 0 && (name == wal.DirName || name == kv.DirName) || name == checkpointName ||
-			name == RepairDir
+		otherGeneration := ok && n != now
+		replacedFirst := now != 0 && (name == wal.DirName || name == kv.DirName)
+		old := otherGeneration || replacedFirst || name == checkpointName || name == RepairDir
 		if !old {
 			continue
 		}

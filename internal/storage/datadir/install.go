@@ -106,7 +106,8 @@ func (d *Dir) successorLog(m *Manifest, opts wal.LogOptions) (state wal.HardStat
 	}
 	state = l.HardState()
 	term, termErr := l.Term(m.Index)
-	if l.FirstIndex() > m.Index+1 || state.Commit >= m.Index || termErr == nil && term == m.Term {
+	hasEntry := termErr == nil && term == m.Term
+	if l.FirstIndex() > m.Index+1 || state.Commit >= m.Index || hasEntry {
 		return wal.HardState{}, 0, l.Close()
 	}
 	if m.Term > state.Term {

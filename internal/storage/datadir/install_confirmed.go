@@ -58,7 +58,7 @@ func (d *Dir) removeCorruptionFiles() error {
 // restoreVoters rewrites a missing or corrupt VOTERS file from the manifest.
 func (d *Dir) restoreVoters(m *Manifest) error {
 	voters, err := d.Voters()
-	if voters != nil || err != nil && !errors.Is(err, storage.ErrCorrupt) {
+	if voters != nil || (err != nil && !errors.Is(err, storage.ErrCorrupt)) {
 		return err
 	}
 	return d.SetVoters(m.Voters)

@@ -112,7 +112,8 @@ func DecodeManifest(b []byte) (m Manifest, err error) {
 			Name: string(r.Take(int(r.UintUpTo(maxNameBytes)))), Bytes: int64(r.UintUpTo(maxFileBytes)),
 			Sum: r.LittleEndian64(),
 		}
-		if !validFileName(f.Name) || len(m.Files) > 0 && f.Name <= m.Files[len(m.Files)-1].Name {
+		outOfOrder := len(m.Files) > 0 && f.Name <= m.Files[len(m.Files)-1].Name
+		if !validFileName(f.Name) || outOfOrder {
 			return bad(fmt.Sprintf("the invalid file name %q", f.Name))
 		}
 		m.Files = append(m.Files, f)

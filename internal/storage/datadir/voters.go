@@ -76,7 +76,8 @@ func decodeVoters(b []byte) (voters []uint64, ok bool) {
 	lines, ok := checkedLines(b)
 	for _, line := range lines {
 		v, err := strconv.ParseUint(line, 10, 64)
-		if err != nil || len(voters) > 0 && v <= voters[len(voters)-1] {
+		outOfOrder := len(voters) > 0 && v <= voters[len(voters)-1]
+		if err != nil || outOfOrder {
 			return nil, false
 		}
 		voters = append(voters, v)

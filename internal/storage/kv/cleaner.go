@@ -158,7 +158,8 @@ func (c *cleaner) flush(changed uint64, lowSpace bool) error {
 	if changed <= durable || durable != c.durable {
 		c.flushedAt = c.step
 	}
-	if changed > durable && (lowSpace || c.step-c.flushedAt >= flushSteps) || c.mover.unflushed {
+	flushDue := changed > durable && (lowSpace || c.step-c.flushedAt >= flushSteps)
+	if flushDue || c.mover.unflushed {
 		switch err := c.state.Flush(); {
 		case err == nil:
 			c.flushedAt, c.mover.unflushed = c.step, false
@@ -180,8 +181,8 @@ func (c *cleaner) scanDue(changed, released uint64, lowSpace bool) bool {
 		earned = fillingCredit
 	}
 	c.credit = min(c.cost, c.credit+max(earned, c.cost/steps))
-	news := min(changed, c.durable) > c.scanned || c.rescan && !c.mover.unflushed
-	return c.uses == nil || news && c.credit >= c.cost
+	news := min(changed, c.durable) > c.scanned || (c.rescan && !c.mover.unflushed)
+	return c.uses == nil || (news && c.credit >= c.cost)
 }
 
 // scanReferences measures how much of each file the flushed state refers to. c.durable was read earlier, so the

@@ -45,7 +45,9 @@ func (c *compactor) open(db *pebble.DB, tableBytes int64) {
 
 // run starts a sweep if one is due. It returns the error of the previous one.
 func (c *compactor) run(s *State, lowSpace bool) error {
-	if c.step++; c.step < lowSpaceSweepSteps || !lowSpace && c.step < sweepSteps || c.running() {
+	c.step++
+	tooSoon := c.step < lowSpaceSweepSteps || (!lowSpace && c.step < sweepSteps)
+	if tooSoon || c.running() {
 		return nil
 	}
 	if c.err != nil {

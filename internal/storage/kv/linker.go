@@ -112,8 +112,8 @@ func (l *linker) begin(before, applied uint64) {
 
 // note records that an operation of the batch may change references.
 func (l *linker) note(op *operation, key []byte) {
-	noted := l.released == l.applied || l.changed == l.applied && op.kind == opInsert
-	if noted || op.kind != opDeleteRange && !hasAnyPrefix(key, l.layout.Bulk) {
+	noted := l.released == l.applied || (l.changed == l.applied && op.kind == opInsert)
+	if noted || (op.kind != opDeleteRange && !hasAnyPrefix(key, l.layout.Bulk)) {
 		return
 	}
 	l.changed = l.applied

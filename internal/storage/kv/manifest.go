@@ -77,7 +77,7 @@ func hasRecordFrom(b []byte, from int64) bool {
 	for p := from; p+chunkHeaderBytes <= int64(len(b)); p++ {
 		end := p + chunkHeaderBytes + int64(binary.LittleEndian.Uint16(b[p+4:]))
 		blockEnd := (p/manifestBlockBytes + 1) * manifestBlockBytes
-		if end > min(blockEnd, int64(len(b))) || b[p+6] != onlyChunk && b[p+6] != firstChunk {
+		if end > min(blockEnd, int64(len(b))) || (b[p+6] != onlyChunk && b[p+6] != firstChunk) {
 			continue
 		}
 		sum := crc32.Checksum(b[p+6:end], castagnoli)

@@ -122,7 +122,8 @@ func (m *mover) begin(c *cleaner, ids []uint64, lowSpace bool) {
 	slices.SortStableFunc(ids, func(a, b uint64) int { return cmp.Compare(c.uses[a].live, c.uses[b].live) })
 	for _, id := range ids {
 		use := c.uses[id]
-		if use.live > budget || !lowSpace && !crowded && c.step-use.since < stableSteps {
+		canWait := !lowSpace && !crowded && c.step-use.since < stableSteps
+		if use.live > budget || canWait {
 			continue
 		}
 		if m.sparse == nil {
@@ -155,7 +156,7 @@ func sparseFiles(c *cleaner, ids []uint64, lowSpace bool) (sparse []uint64, crow
 	var wasted, largest int64
 	for _, id := range ids {
 		use, size := c.uses[id], c.sizes[id]
-		if use != nil && (2*use.live < size || lowSpace && 8*use.live < 7*size) {
+		if use != nil && (2*use.live < size || (lowSpace && 8*use.live < 7*size)) {
 			sparse = append(sparse, id)
 			wasted = wasted + size - use.live
 			largest = max(largest, size)

@@ -138,7 +138,7 @@ func (w *spiller) writeRun(c *blockChanges) (was, is uint64) {
 	}
 	r := &w.run
 	r.keys = 0
-	if (c.present&^c.stored)|gone != allKeys || c.split && gone != allKeys {
+	if (c.present&^c.stored)|gone != allKeys || (c.split && gone != allKeys) {
 		if err := r.load(w.db, &c.id); err != nil {
 			w.note(fmt.Errorf("%w: %w", errReadingRun, err))
 			return 0, 0

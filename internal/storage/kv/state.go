@@ -244,7 +244,8 @@ func (s *State) spill() {
 	if s.abandoned && s.err == nil {
 		s.err = fmt.Errorf("%w: the state in %s; unflushed changes will be replayed from the log", storage.ErrFull, s.path)
 	}
-	if s.written == s.applied.Load() && !s.moved || s.err != nil {
+	unchanged := s.written == s.applied.Load() && !s.moved
+	if unchanged || s.err != nil {
 		return
 	}
 	s.moved = false

@@ -34,7 +34,7 @@ func (s *Salvage) Repair(opts wal.LogOptions) (*Result, error) {
 		return nil, err
 	}
 	m, err := d.CompleteFetch()
-	if err != nil || m == nil && !s.Complete() {
+	if err != nil || (m == nil && !s.Complete()) {
 		return nil, err
 	}
 	plan, err := s.plan(m)
@@ -127,7 +127,8 @@ func (s *Salvage) OfferIndex() uint64 {
 func (s *Salvage) committedTerm(index uint64) uint64 {
 	for _, p := range s.found.Log.Pieces {
 		term, err := p.Term(index)
-		if err == nil && (index <= p.Commit() || s.leaderReason == nil && p == s.found.Log.Newest()) {
+		endsIntactLog := s.leaderReason == nil && p == s.found.Log.Newest()
+		if err == nil && (index <= p.Commit() || endsIntactLog) {
 			return term
 		}
 	}

@@ -115,7 +115,8 @@ func (s *Salvage) recordLoss() error {
 	if s.leaderReason != nil {
 		more |= storage.LostPromise
 	}
-	if !s.found.State.Opened || len(s.found.State.Corruption) > 0 && s.found.State.Lost.Empty() {
+	extentUnknown := len(s.found.State.Corruption) > 0 && s.found.State.Lost.Empty()
+	if !s.found.State.Opened || extentUnknown {
 		more |= storage.LostState
 	}
 	if len(s.found.Log.Corruption) > 0 || !s.found.State.Lost.Empty() {
@@ -286,7 +287,7 @@ func (s *Salvage) MinCheckpointIndex() uint64 { return max(s.anchor.Index, 1) }
 // all entries after its Floor, or else all entries from index 1.
 func (s *Salvage) Complete() bool {
 	floor, ok := s.Floor()
-	return s.leaderReason == nil && (s.anchor.Index == 0 || ok && s.anchor.Index <= floor)
+	return s.leaderReason == nil && (s.anchor.Index == 0 || (ok && s.anchor.Index <= floor))
 }
 
 // repairPlan describes the repaired generation. Its log holds the entries after base up to last, and the hard

@@ -120,8 +120,12 @@ func cutUserinfo(s string) (userinfo, hosts string, err error) {
 // parseHost returns host:port.
 func parseHost(host, defaultPort string) (addr string, ok bool) {
 	u, err := url.Parse("x://" + host)
-	if err != nil || u.Hostname() == "" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "" ||
-		strings.Contains(u.Hostname(), ":") && !strings.HasPrefix(host, "[") {
+	if err != nil || u.Hostname() == "" {
+		return "", false
+	}
+	hasMore := strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != ""
+	lacksBrackets := strings.Contains(u.Hostname(), ":") && !strings.HasPrefix(host, "[")
+	if hasMore || lacksBrackets {
 		return "", false
 	}
 	port := u.Port()

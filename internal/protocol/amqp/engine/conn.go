@@ -126,7 +126,7 @@ func (c *Conn) InputPaused() bool {
 	if !c.cfg.Server || c.err != nil {
 		return false
 	}
-	return c.openIn != nil && !c.openOut || c.OutputFull()
+	return (c.openIn != nil && !c.openOut) || c.OutputFull()
 }
 
 // OutputFull reports whether Config.MaxBacklog bytes of output are waiting.
@@ -255,7 +255,7 @@ func (c *Conn) closeStarted() bool { return c.closeOut || c.closeIn }
 
 // Done reports whether both ends have sent Close or the connection has failed. The caller should then write the
 // remaining output and close the socket.
-func (c *Conn) Done() bool { return c.err != nil || c.closeIn && c.closeOut }
+func (c *Conn) Done() bool { return c.err != nil || (c.closeIn && c.closeOut) }
 
 // Remote returns the peer's Open, or nil if it has not arrived.
 func (c *Conn) Remote() *amqp.Open { return c.openIn }

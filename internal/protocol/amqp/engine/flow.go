@@ -57,7 +57,8 @@ func (l *Link) Drained(properties ...message.Pair) {
 
 // finishDrain answers a completed drain, unless queued deliveries still have credit to be sent.
 func (l *Link) finishDrain() {
-	if !l.drainDone || l.sending != nil || l.waiting > 0 && l.credit > 0 {
+	canSendMore := l.waiting > 0 && l.credit > 0
+	if !l.drainDone || l.sending != nil || canSendMore {
 		return
 	}
 	l.deliveryCount += l.credit

@@ -77,7 +77,7 @@ func (l *Link) Attached() bool {
 }
 
 // Detached reports whether both ends have sent Detach, or the session has ended.
-func (l *Link) Detached() bool { return l.detachIn && l.detachOut || l.session.endStarted() }
+func (l *Link) Detached() bool { return (l.detachIn && l.detachOut) || l.session.endStarted() }
 
 // Remote returns the peer's Attach, or nil if it has not arrived.
 func (l *Link) Remote() *amqp.Attach { return l.attachIn }

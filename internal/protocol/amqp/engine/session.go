@@ -67,7 +67,7 @@ func (s *Session) Active() bool {
 }
 
 // Ended reports whether both ends have sent End, or the connection is closing.
-func (s *Session) Ended() bool { return s.endIn && s.endOut || s.conn.closeStarted() }
+func (s *Session) Ended() bool { return (s.endIn && s.endOut) || s.conn.closeStarted() }
 
 // Remote returns the peer's Begin, or nil if it has not arrived.
 func (s *Session) Remote() *amqp.Begin { return s.beginIn }

@@ -49,11 +49,11 @@ func normalizeDelay(section []byte) ([]byte, *amqp.Error) {
 	changed := false
 	for i := range annotations {
 		key, _ := stringOf(annotations[i].Key)
-		if key != forward.DeliveryTime && key != forward.DeliveryDelay || annotations[i].Value == nil {
+		if (key != forward.DeliveryTime && key != forward.DeliveryDelay) || annotations[i].Value == nil {
 			continue
 		}
 		ms, ok := integerOf(annotations[i].Value)
-		if !ok || key == forward.DeliveryDelay && ms > maxDeliveryDelay {
+		if !ok || (key == forward.DeliveryDelay && ms > maxDeliveryDelay) {
 			return nil, refuse(amqp.ErrCondInvalidField, "the annotation "+key+" must be a number of milliseconds")
 		}
 		switch annotations[i].Value.(type) {

@@ -107,7 +107,7 @@ func (k *receiver) settleInTx(deliveries []*gateway.Delivery, x *amqp.Transactio
 		}
 		return nil
 	}
-	if t == nil || t.Deciding() && !settled {
+	if t == nil || (t.Deciding() && !settled) {
 		return amqpError(gateway.UnknownTx())
 	}
 	chosen := x.Outcome

@@ -19,7 +19,7 @@ func (k *receiver) grantedSource(routing command.Routing, sub command.Subscripti
 	source.DynamicNodeProperties = nil
 	source.Timeout = 0
 	source.Capabilities = slices.DeleteFunc(supportedCapabilities(source.Capabilities), func(s message.Symbol) bool {
-		return s == amqp.CapShared && !sub.Shared || s == amqp.CapGlobal && !sub.Global
+		return (s == amqp.CapShared && !sub.Shared) || (s == amqp.CapGlobal && !sub.Global)
 	})
 	if sub.Durable {
 		source.Durable, source.ExpiryPolicy = max(source.Durable, amqp.DurabilityConfiguration), amqp.ExpiryNever

@@ -34,7 +34,7 @@ func (set *consumerSet) ack(p *core.Ack) {
 	}
 	request := s.beginIf(true)
 	set.flushAcks()
-	if e != nil || !s.mode.autoAcks && !s.mode.xa {
+	if e != nil || (!s.mode.autoAcks && !s.mode.xa) {
 		request.finish(e)
 		return
 	}
@@ -129,7 +129,9 @@ func (k *consumer) acknowledge(id int64, individual bool) bool {
 }
 
 // repeats reports whether an unknown ID is harmless: that of a browser's copy, or of an acknowledged delivery.
-func (k *consumer) repeats(id int64) bool { return k.browses || id > k.returned && id <= k.s.c.lastID }
+func (k *consumer) repeats(id int64) bool {
+	return k.browses || (id > k.returned && id <= k.s.c.lastID)
+}
 
 // expire returns a delivery that has expired by the client's clock. It counts as failed, because the broker's clock may
 // disagree, and the message would then go round for ever.

@@ -142,7 +142,7 @@ func (c *conn) notice(what string, e *core.Exception) {
 }
 
 func (c *conn) Held() bool {
-	return c.opener.first != nil || c.backlogs.refused > 0 && !c.awaitsMemory || c.OutputFull()
+	return c.opener.first != nil || (c.backlogs.refused > 0 && !c.awaitsMemory) || c.OutputFull()
 }
 
 func (c *conn) OutputFull() bool { return c.out.Len() > maxUnread }

@@ -24,7 +24,7 @@ func (cat *catalog) createAddress(p *core.CreateAddress, done func(*core.Excepti
 		done(d.problem)
 	case anycast && multicast:
 		done(unsupported("an address that is both anycast and multicast (%q)", p.Address))
-	case p.AutoCreated && (anycast || d.forReplies() && cat.known[p.Address].Temporary), command.IsWildcard(d.stored):
+	case p.AutoCreated && (anycast || (d.forReplies() && cat.known[p.Address].Temporary)), command.IsWildcard(d.stored):
 		// The client creates the queue next, which may be a temporary one. A wildcard is only a way to subscribe.
 		done(nil)
 	case anycast && cat.known[p.Address].Temporary:
@@ -158,7 +158,8 @@ func (cat *catalog) createSubscription(
 ) {
 	c := cat.c
 	// A plain queue that is not durable would last until the broker restarts, which a cluster never does.
-	durable := p.Durable && !p.Temporary || !p.Temporary && !p.Shared && p.WantsReply
+	plain := !p.Shared && p.WantsReply
+	durable := !p.Temporary && (p.Durable || plain)
 	o := gateway.SubscriptionOptions{
 		SubscriptionName: parseSubscription(p.Queue, durable), Topic: topic, FilterText: p.Filter,
 		Temporary: p.Temporary && !strings.HasPrefix(p.Queue, sharedPrefix),
@@ -216,7 +217,7 @@ func (cat *catalog) deleteQueue(s *session, spelled string, done func(*core.Exce
 	leaving := s.visited == spelled
 	cat.findQueue(s, spelled, func(q *queue, e *core.Exception) {
 		switch {
-		case e != nil || !q.info.Exists && !q.hidden:
+		case e != nil || (!q.info.Exists && !q.hidden):
 			done(cmp.Or(e, exception(core.CodeNoQueue, "queue %q does not exist", spelled)))
 		case q.subscription != nil:
 			if leaving && q.subscription.Durable {

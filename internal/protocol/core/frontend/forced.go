@@ -29,7 +29,8 @@ func (k *consumer) force(sequence int64) {
 
 // continueForced starts a postponed forced delivery, unless it must wait longer.
 func (k *consumer) continueForced() {
-	if k.postponedAt.IsZero() || k.balance < 0 && !k.unlimited && k.s.c.gw.Now().Sub(k.postponedAt) < creditWait {
+	lacksCredit := k.balance < 0 && !k.unlimited
+	if k.postponedAt.IsZero() || (lacksCredit && k.s.c.gw.Now().Sub(k.postponedAt) < creditWait) {
 		return
 	}
 	k.postponedAt = time.Time{}

@@ -26,7 +26,7 @@ func (p *sender) mayInflate(packet core.Packet) bool {
 	if p.inflated == 0 {
 		p.inflated = p.inflatedSize(packet)
 	}
-	if p.inflated <= smallInflated || !c.awaitsMemory && c.gw.MayExpand(p.inflated) {
+	if p.inflated <= smallInflated || (!c.awaitsMemory && c.gw.MayExpand(p.inflated)) {
 		p.inflated = 0
 		return true
 	}

@@ -103,7 +103,7 @@ func (o *opener) open(p *core.CreateSession) {
 
 // restoring reports whether a client waits for a session that it is restoring.
 func (o *opener) restoring() bool {
-	return o.first != nil && o.c.restores(o.first) ||
+	return (o.first != nil && o.c.restores(o.first)) ||
 		slices.ContainsFunc(o.opening, func(s *session) bool { return s.confirmations.restoring })
 }
 

@@ -91,7 +91,7 @@ func (cat *catalog) resolve(spelled string, done func(destination, *command.Addr
 		if old := cat.known[spelled]; old.Temporary && !info.Exists {
 			d = old
 		}
-		info.Creatable = info.Creatable || d.Temporary && d.forReplies() // see createQueue
+		info.Creatable = info.Creatable || (d.Temporary && d.forReplies()) // see createQueue
 		d.learn(&info)
 		cat.remember(d)
 		done(d, &info, r)
@@ -155,7 +155,7 @@ func (cat *catalog) queryAddress(s *session, spelled string, done func(core.Pack
 			AutoCreateQueues: info.Exists || creatable(info), AutoCreateAddresses: info.Exists || creatable(info),
 		}
 		a.Anycast, a.Multicast = a.Exists && d.Routing == core.Anycast, a.Exists && d.Routing == core.Multicast
-		if a.Anycast || a.Exists && (d.Temporary || strings.Contains(spelled, "::")) {
+		if a.Anycast || (a.Exists && (d.Temporary || strings.Contains(spelled, "::"))) {
 			a.Queues = append(a.Queues, spelled)
 		}
 		// A client that asks for address::queue looks for its own spelling of the queue in the list.

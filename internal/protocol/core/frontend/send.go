@@ -114,7 +114,8 @@ func (p *sender) ready(packet core.Packet) bool {
 func (p *sender) repliesSent(packet core.Packet) bool {
 	s, c := p.s, p.s.c
 	_, commit := packet.(*core.Commit)
-	if !p.asynchronous || p.awaited == 0 || !blocks(packet, c.codec.Version) || commit && s.tx.open != nil {
+	commitsWork := commit && s.tx.open != nil
+	if !p.asynchronous || p.awaited == 0 || !blocks(packet, c.codec.Version) || commitsWork {
 		return true // the reply to a commit follows those to its sends anyway
 	}
 	p.asynchronous = false

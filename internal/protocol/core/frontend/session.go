@@ -162,7 +162,7 @@ func (s *session) onMetadata(p *core.Metadata) {
 	switch {
 	case p.Key != clientIDKey && p.Unique:
 		request.finish(unsupported("unique session metadata other than %s", clientIDKey))
-	case p.Key != clientIDKey || p.Value == "" || !p.Unique && c.clientID != "":
+	case p.Key != clientIDKey || p.Value == "" || (!p.Unique && c.clientID != ""):
 		request.finish(nil)
 	default:
 		// A client repeats its unique ID as plain metadata after a failover, and then wants no reply. With a reply, plain

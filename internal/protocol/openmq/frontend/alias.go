@@ -16,18 +16,18 @@ const aliasMark = "$$"
 // isNameStart and isNamePart report whether the client accepts a character at the start of a name, and after it.
 func isNameStart(r rune) bool {
 	return r == '*' || r == '>' ||
-		r <= 0xffff && (unicode.IsLetter(r) || unicode.In(r, unicode.Sc, unicode.Pc, unicode.Nl))
+		(r <= 0xffff && (unicode.IsLetter(r) || unicode.In(r, unicode.Sc, unicode.Pc, unicode.Nl)))
 }
 
 func isNamePart(r rune) bool {
-	return r == '.' || r <= 0xffff && unicode.IsDigit(r) || isNameStart(r) ||
-		r <= 0xffff && unicode.In(r, unicode.Mn, unicode.Mc)
+	return r == '.' || (r <= 0xffff && unicode.IsDigit(r)) || isNameStart(r) ||
+		(r <= 0xffff && unicode.In(r, unicode.Mn, unicode.Mc))
 }
 
 // needsAlias reports whether the client would reject an address, or the broker would take it for an alias.
 func needsAlias(address []byte) bool {
 	for i, r := range string(address) {
-		if i == 0 && !isNameStart(r) || !isNamePart(r) {
+		if (i == 0 && !isNameStart(r)) || !isNamePart(r) {
 			return true
 		}
 	}

@@ -137,7 +137,7 @@ func (c *conn) consumerOptions(p *openmq.Packet) (o gateway.ConsumerOptions, no 
 	sub := &o.Subscription
 	sub.NoLocal = p.Properties.Bool("JMQNoLocal")
 	// JMQShare asks connections with a shared client ID to share their subscriptions, as clustered beans do.
-	sub.Shared = p.Properties.Bool("JMQJMSShare") || p.Properties.Bool("JMQShare") && c.sharesID
+	sub.Shared = p.Properties.Bool("JMQJMSShare") || (p.Properties.Bool("JMQShare") && c.sharesID)
 	if sub.Name, sub.Durable = p.Properties.String("JMQDurableName"); !sub.Durable && sub.Shared {
 		name, _ := p.Properties.String("JMQSharedSubscriptionName")
 		sub.Name = cmp.Or(name, from.address+" "+o.FilterText)

@@ -123,5 +123,5 @@ func brokerList(topology protocol.Topology, secure bool) string {
 func (h *hello) supportsBasic() bool {
 	var major, minor int
 	_, _ = fmt.Sscanf(h.version, "%d.%d", &major, &minor) // what cannot be read counts as old
-	return major < 6 || major == 6 && minor < 3
+	return major < 6 || (major == 6 && minor < 3)
 }

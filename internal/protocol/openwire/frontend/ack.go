@@ -57,7 +57,7 @@ func (t *consumerTable) onAck(r *request, p *openwire.MessageAck) {
 	clear(t.deliveries)
 	t.named, t.deliveries = t.named[:0], t.deliveries[:0]
 	if k != nil {
-		k.acknowledges = k.acknowledges || consumes && t.c.outgoing.issued(p.Last.BrokerSequence)
+		k.acknowledges = k.acknowledges || (consumes && t.c.outgoing.issued(p.Last.BrokerSequence))
 		k.flow()
 	}
 	if no == nil && r.ResponseRequired {
@@ -90,10 +90,11 @@ func (k *consumer) forgetCopies(last int64) {
 // nothing, unless both ends of the range are held.
 func (k *consumer) collect(p *openwire.MessageAck) bool {
 	first, last := p.First.BrokerSequence, p.Last.BrokerSequence
-	if p.Kind == openwire.AckIndividual || first == 0 && p.Count == 1 {
+	if p.Kind == openwire.AckIndividual || (first == 0 && p.Count == 1) {
 		first = last
 	}
-	if first > last || !k.held.has(last) || first != 0 && !k.held.has(first) {
+	holdsBothEnds := k.held.has(last) && (first == 0 || k.held.has(first))
+	if first > last || !holdsBothEnds {
 		return false
 	}
 	t := &k.c.consumers

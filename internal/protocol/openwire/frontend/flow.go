@@ -78,7 +78,7 @@ func (k *consumer) Credit() uint32 {
 		return 0
 	}
 	credit := max(0, k.prefetch-k.held.buffered)
-	if k.pull.wanted || k.browser && k.held.buffered == 0 {
+	if k.pull.wanted || (k.browser && k.held.buffered == 0) {
 		credit = max(credit, 1)
 	}
 	return uint32(credit + k.held.expected)

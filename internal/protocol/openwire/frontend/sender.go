@@ -57,7 +57,7 @@ func (s *sender) submit(m messageCopy) {
 		s.drop(m.of, no)
 		return
 	}
-	if len(s.queue) == 0 && (s.hasCredit(&m) || all.next.credited && all.opening != s) {
+	if len(s.queue) == 0 && (s.hasCredit(&m) || (all.next.credited && all.opening != s)) {
 		s.pass(m)
 		return
 	}

@@ -89,7 +89,7 @@ func (t *temporaries) watched() bool { return t.watcher != openwire.ConsumerID{}
 
 // announce lets the client send to a temporary destination, which has the broker's name.
 func (t *temporaries) announce(d openwire.Destination, replyTo bool) {
-	if _, met := t.announced[d.Name]; met || t.own[d.Name] || !t.watched() && !t.c.replay.possible {
+	if _, met := t.announced[d.Name]; met || t.own[d.Name] || (!t.watched() && !t.c.replay.possible) {
 		return
 	}
 	t.advise(d, false)

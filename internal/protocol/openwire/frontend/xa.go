@@ -44,7 +44,7 @@ func (t *txTable) handleXA(r *request, p *openwire.TransactionInfo) {
 	if p.Op != openwire.TxBegin {
 		x.checkComplete(p.CommandID)
 	}
-	if p.Op == openwire.TxPrepare || p.Op == openwire.TxCommitOnePhase && x.session != nil {
+	if p.Op == openwire.TxPrepare || (p.Op == openwire.TxCommitOnePhase && x.session != nil) {
 		x.fail(t.checkAcknowledged(x))
 	}
 	switch p.Op {
@@ -90,7 +90,7 @@ func (t *txTable) start(p *openwire.TransactionInfo) *gateway.Refusal {
 	if x.branch.gw == nil {
 		b, err = manager.Start(xid, 0)
 	}
-	if x.branch.gw != nil || err != nil && err.Code == gateway.XADuplicate {
+	if x.branch.gw != nil || (err != nil && err.Code == gateway.XADuplicate) {
 		b, err = manager.Join(xid)
 	}
 	if err != nil {
@@ -254,7 +254,8 @@ func (t *txTable) tick(now time.Time) {
 			b.overAt = now
 		}
 		cause, early := x.gw.RolledBack()
-		if len(x.acked) == 0 || early && cause.Reason != command.ReasonClient || now.Sub(b.overAt) >= branchMemory {
+		rolledBackByBroker := early && cause.Reason != command.ReasonClient
+		if len(x.acked) == 0 || rolledBackByBroker || now.Sub(b.overAt) >= branchMemory {
 			over = append(over, x)
 		}
 	}

@@ -283,7 +283,7 @@ func (c *conn) Tick(now time.Time) (next time.Time) {
 		return next
 	}
 	// While the socket is not read, only a write can show that the client has gone.
-	if c.beats.due(now) || c.sender.starved() && now.Sub(c.beats.wrote) >= probeInterval {
+	if c.beats.due(now) || (c.sender.starved() && now.Sub(c.beats.wrote) >= probeInterval) {
 		c.beats.wrote = now
 		c.Heartbeat()
 	}

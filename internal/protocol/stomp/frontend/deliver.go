@@ -169,7 +169,7 @@ func (k *subscription) frameOf(e *gateway.Envelope, stored []byte) (*stomp.Frame
 
 func (k *subscription) beginDelivery(destination string, e *gateway.Envelope) *stomp.Frame {
 	f := k.begin(destination)
-	f.Add("redelivered", strconv.FormatBool(e.Count > 0 || !e.First && !k.browses))
+	f.Add("redelivered", strconv.FormatBool(e.Count > 0 || (!e.First && !k.browses)))
 	f.Add("JMSXDeliveryCount", strconv.FormatUint(uint64(e.Count)+1, 10))
 	return f
 }

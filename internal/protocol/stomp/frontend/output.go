@@ -77,7 +77,7 @@ func (o *output) answer(r *request) {
 	f.Add("receipt-id", r.receipt)
 	f.Headers = append(f.Headers, r.headers...)
 	switch {
-	case r.refusal != nil && (r.counted || o.byCause && blameless(r.refusal)):
+	case r.refusal != nil && (r.counted || (o.byCause && blameless(r.refusal))):
 		o.end(f, command.EndFailed, r.refusal.Description)
 	case r.refusal != nil:
 		// This counts as a lost connection. Otherwise a message that makes its worker send a bad frame would come back

@@ -176,7 +176,7 @@ func prefetchOf(f *stomp.Frame) (int, *gateway.Refusal) {
 		h := stomp.Header{Name: name, Value: f.Get(name)}
 		if h.Value == "" {
 			continue
-		} else if h.Value == "-1" || h.Value == "0" && name == "prefetch-count" {
+		} else if h.Value == "-1" || (h.Value == "0" && name == "prefetch-count") {
 			return gateway.MaxUnsettled, nil
 		}
 		n, err := h.Number(math.MaxInt32)
