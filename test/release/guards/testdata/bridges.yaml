@@ -51,7 +51,7 @@
     - 'internal/config: TestBridgeSecretsMayNotIncludeTheNodesOwnFiles'
   edits:
     - in: admin BridgeSpec.Parse
-      find: bridgeName.MatchString(s.Secret)
+      find: apivalue.IsName(s.Secret)
       use: true
       fails: [TestBridgeMovesFromAStoredPasswordToASecret]
     - in: config sharesBridgeSecrets
