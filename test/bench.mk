@@ -17,16 +17,27 @@ bench-catchup: ## Benchmarks: how fast a node that has fallen behind catches up
 bench-bridges: setup-long ## Benchmarks: the rates of bridges
 	$(LONG_TEST) ./operations/bridge -v -run '^$$' -bench . -benchtime 1x
 
+bench-syncs: ## Benchmarks: syncs, disk writes and latency of three nodes whose syncs take 1 ms and 5 ms longer; needs root
+	$(MAKE) compare PEERS= COMPARE="-syncs 0,1ms,5ms -duration 10s $(COMPARE)"
+
 compare-part = $(MAKE) compare COMPARE="-out $(CACHE)/benchmarks -parts $(1)"
 
 long-bench-%: ## Benchmarks: one part of "make compare", into .cache/benchmarks.md
 	$(call compare-part,$*)
 
-long-bench-peers:
+long-bench-peers long-bench-clients long-bench-shapes long-bench-tls:
 	$(call compare-part,peers)
 
-long-bench-distance:
+long-bench-distance long-bench-distance-jms:
 	$(call compare-part,distance)
+
+bench-backlog: build ## Benchmarks: what a million waiting messages cost
+	bin/oncemq bench backlog --messages 1000000 || test $$? = 2 # a missed target is a result, not a failure
+
+long-bench-storage long-bench-backlog long-bench-cliffs: bench-backlog
+
+long-bench-overload long-bench-curves: build
+	bin/oncemq bench all || test $$? = 2
 
 long-bench-round-trips: bench-round-trips
 

@@ -38,7 +38,7 @@ func startArtemis(nodes int) (a artemis) {
 		file, policy := n.dir+"/etc/broker.xml", fmt.Sprintf(haPolicy, role, locks, strings.Repeat("<allow-failback>false</allow-failback>", i))
 		text := regexp.MustCompile(`(?s)<ha-policy>.*</ha-policy>`).ReplaceAllLiteralString(read(file), policy)
 		if nodes == 2 {
-			text = secured.artemisSettings(n.withPeerPort(text))
+			text = n.withPeerPort(text)
 		}
 		write(file, strings.Replace(text, "<max-disk-usage>90", "<max-disk-usage>100", 1))
 		n.start(i == 1)
@@ -84,7 +84,7 @@ func (a artemis) create(string) (urls []string) {
 
 func (a artemis) remove(queue string) {
 	for _, name := range []string{queue, queue + ".to"} {
-		java(qpidJars, nil, "destroy", secured.qpidURL(a.create("")[0]), name, 0, 0, 0)
+		java(qpidJars, nil, "destroy", a.create("")[0], name, 0, 0, 0)
 	}
 }
 

@@ -2,70 +2,73 @@ package main
 
 import (
 	"fmt"
-	"path/filepath"
 	"strings"
 )
 
 const chartFile = "summary.svg"
 
-// charted are the headlines that run over TLS.
-var charted = headlines[:4]
+// panels are the parts of the chart. Each shows the first figure of a workload, for all of its rows.
+var panels = []struct{ title, work string }{
+	{"Pipelined sends per second", flood},
+	{"Receive-send-commit per second", transfers},
+	{"Single send, median in ms", singleSend},
+	{"Messages drained per second", drain},
+}
 
 // The chart's measures, in pixels.
 const (
-	panelWidth  = 400
-	panelHeight = 200
-	labelWidth  = 125
-	longestBar  = 210
-	barPitch    = 23
+	panelWidth    = 430
+	panelHeight   = 215
+	captionHeight = 15
+	labelWidth    = 190
+	longestBar    = 175
+	barPitch      = 23
 )
 
-// Chart returns the page's first picture, unless its workloads were not measured.
-func (p page) Chart() string {
-	if p.median(charted[0], ours) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("\n![Rates and a quiet client's latency over TLS, for each broker](%s/%s)\n",
-		filepath.Base(*out), chartFile)
-}
-
-// chart draws a panel of bars for each charted headline, as SVG.
+// chart draws the panels as SVG. It has its own caption, because the README shows it too.
 func (r *results) chart() string {
 	text := fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" width="%[1]d" height="%[2]d" viewBox="0 0 %[1]d %[2]d"
 font-family="sans-serif" font-size="13">
 <rect width="100%%" height="100%%" fill="white"/>
-`, 2*panelWidth, 2*panelHeight)
-	for i, h := range charted {
-		text += fmt.Sprintf("<g transform=\"translate(%d %d)\">\n%s</g>\n", i%2*panelWidth, i/2*panelHeight, r.panel(h))
+`, 2*panelWidth, 2*panelHeight+captionHeight)
+	for i, p := range panels {
+		bars := r.panel(p.title, workloadByID(p.work))
+		text += fmt.Sprintf("<g transform=\"translate(%d %d)\">\n%s</g>\n", i%2*panelWidth, i/2*panelHeight, bars)
 	}
-	return text + "</svg>\n"
+	caption := fmt.Sprintf("Medians of %d rounds on one machine, with durable messages of 1 KiB. "+
+		"Rows that name no client use a Go client.", r.Rounds)
+	if r.Took == 0 {
+		caption = "The run has not finished."
+	}
+	return text + fmt.Sprintf("<text x=\"10\" y=\"%d\" fill=\"#666\">%s</text>\n</svg>\n", 2*panelHeight, caption)
 }
 
-// panel draws a bar for each contender, on a linear scale from zero.
-func (r *results) panel(h headline) string {
+// panel draws a bar for each row, on a linear scale from zero.
+func (r *results) panel(title string, w workload) string {
+	f := w.figures[0]
 	better := "shorter"
-	if h.figure == "rate" {
+	if f.moreIsBetter {
 		better = "longer"
 	}
 	text := fmt.Sprintf(`<text x="10" y="22" font-weight="bold">%s</text>
 <text x="10" y="39" fill="#666">%s is better</text>
-`, h.label, better)
+`, title, better)
 	var highest float64
-	for _, c := range contenders {
-		highest = max(highest, r.median(h, c.name))
+	for _, name := range w.on {
+		highest = max(highest, f.over(r.Runs[w.id][name]).median)
 	}
-	for i, c := range contenders {
+	for i, name := range w.on {
 		value, length := "not measured", 0.0
-		if v := r.median(h, c.name); v > 0 {
-			value, length = grouped(v), longestBar*v/highest
+		if v := f.over(r.Runs[w.id][name]).median; v > 0 {
+			value, length = short(v), longestBar*v/highest
 		}
 		colour := "#aab0b8"
-		if strings.HasPrefix(c.name, ours) {
+		if strings.HasPrefix(name, ours) {
 			colour = "#3f51b5"
 		}
 		text += fmt.Sprintf(`<g transform="translate(%d %d)"><text x="-6" y="13" text-anchor="end">%s</text>
 <rect width="%.0f" height="17" fill="%s"/><text x="%.0f" y="13">%s</text></g>
-`, labelWidth, 50+i*barPitch, c.label, length, colour, length+5, value)
+`, labelWidth, 50+i*barPitch, name, length, colour, length+5, value)
 	}
 	return text
 }

@@ -2,81 +2,107 @@ package main
 
 import (
 	"fmt"
-	"math"
 	"slices"
-	"strings"
+	"strconv"
+	"time"
 
 	"github.com/oncemq/oncemq/test/bench/interleave"
 )
 
-// figures maps the name of each figure to the function that reads it from a run. Times are in ms.
-var figures = map[string]func(run) float64{
-	"rate":      func(x run) float64 { return x.PerS },
-	"p50":       func(x run) float64 { return float64(x.P50) / 1000 },
-	"p99":       func(x run) float64 { return float64(x.P99) / 1000 },
-	"gap":       func(x run) float64 { return float64(x.Max) / 1000 },
-	"max":       func(x run) float64 { return float64(x.Max) / 1000 },
-	"MiB":       func(x run) float64 { return x.MiB },
-	"worst gap": func(x run) float64 { return float64(x.Max) / 1000 },
-	"CPU":       func(x run) float64 { return x.CPU },
-	"busiest":   func(x run) float64 { return x.Busiest },
-	"client":    func(x run) float64 { return x.Client },
-	"idle":      func(x run) float64 { return x.Idle },
-
-	"round trip":         func(x run) float64 { return x.RoundTrip / 1000 },
-	"longest round trip": func(x run) float64 { return x.LongestRoundTrip / 1000 },
-	"delay CPU":          func(x run) float64 { return x.DelayCPU },
+// results holds the measurements of one run. It is stored as results.json.
+type results struct {
+	// About names the date, the machine and the brokers' versions.
+	About  string
+	Rounds int
+	// Duration is the measured time of a trial. Took is the time of the whole run, or 0 until that has ended.
+	Duration, Took time.Duration
+	// RoundTrip is the median between two nodes in the part "distance".
+	RoundTrip time.Duration
+	// Failed names the trials and parts that have failed.
+	Failed []string
+	// Runs has the successful trials, by workload ID and row.
+	Runs map[string]map[string][]run
 }
 
-func values(runs []run, figure string) (all []float64) {
-	for _, x := range runs {
-		all = append(all, figures[figure](x))
+// run is the result of one trial.
+type run struct {
+	PerS          float64
+	P50, P99, Max int64 `json:",omitempty"` // in µs
+	usage
+}
+
+// figure is a number that the page shows for each row of a workload.
+type figure struct {
+	label        string
+	of           func(run) float64
+	moreIsBetter bool
+}
+
+var (
+	rate          = figure{label: "per second", of: func(x run) float64 { return x.PerS }, moreIsBetter: true}
+	cpuTime       = figure{label: "ms of CPU per message", of: func(x run) float64 { return x.CPU / 1000 }}
+	medianLatency = figure{label: "median latency in ms", of: func(x run) float64 { return float64(x.P50) / 1000 }}
+	quietMedian   = figure{label: "quiet client's median in ms", of: medianLatency.of}
+	quietTail     = figure{label: "quiet client's p99 in ms", of: func(x run) float64 { return float64(x.P99) / 1000 }}
+	gap           = figure{label: "gap in ms", of: func(x run) float64 { return float64(x.Max) / 1000 }}
+)
+
+// summary describes a figure over the rounds. It is rounded as the page shows it, so a reader can check each verdict.
+type summary struct{ median, least, most float64 }
+
+// over summarizes the figure. The summary of no runs is zero.
+func (f figure) over(runs []run) summary {
+	if len(runs) == 0 {
+		return summary{}
 	}
-	return all
+	var all []float64
+	for _, x := range runs {
+		all = append(all, f.of(x))
+	}
+	return summary{rounded(interleave.Median(all)), rounded(slices.Min(all)), rounded(slices.Max(all))}
 }
 
+func (s summary) String() string {
+	return fmt.Sprintf("%s (%s–%s)", short(s.median), short(s.least), short(s.most))
+}
+
+// behind reports whether both rows have a median, and ours is the worse one.
+func (f figure) behind(we, they summary) bool {
+	if we.median == 0 || they.median == 0 {
+		return false
+	}
+	if f.moreIsBetter {
+		return we.median < they.median
+	}
+	return we.median > they.median
+}
+
+// verdict returns the ratio of the medians with its meaning, or "" if one of them is missing.
+func (f figure) verdict(we, they summary) string {
+	if we.median == 0 || they.median == 0 {
+		return ""
+	}
+	if we.median == they.median {
+		return "1, level"
+	}
+	word := "ahead"
+	if f.behind(we, they) {
+		word = "**behind**"
+	}
+	if we.least <= they.most && they.least <= we.most {
+		word += " (ranges overlap)"
+	}
+	return short(we.median/they.median) + ", " + word
+}
+
+// rounded keeps three significant digits.
+func rounded(v float64) float64 { return number(strconv.FormatFloat(v, 'g', 3, 64)) }
+
+// short formats a rounded number, with commas between the thousands.
 func short(v float64) string {
-	switch {
-	case v == 0:
-		return "–"
-	case v < 10:
-		return fmt.Sprintf("%.2f", v)
+	text := strconv.FormatFloat(rounded(v), 'f', -1, 64)
+	for at := len(text) - 3; at > 0 && rounded(v) >= 1000; at -= 3 {
+		text = text[:at] + "," + text[at:]
 	}
-	return fmt.Sprintf("%.0f", v)
-}
-
-// spread formats the median, followed by the range if there are several values.
-func spread(all []float64) string {
-	if len(all) == 1 || slices.Max(all) == 0 {
-		return short(all[0])
-	}
-	least := strings.Replace(short(slices.Min(all)), "–", "0", 1)
-	return fmt.Sprintf("%s (%s–%s)", short(interleave.Median(all)), least, short(slices.Max(all)))
-}
-
-func row(cells ...string) string { return "| " + strings.Join(cells, " | ") + " |\n" }
-func heading(cells ...string) string {
-	return "\n" + row(cells...) + strings.Repeat("|---", len(cells)) + "|\n"
-}
-
-func failed(runs []run) (n int) {
-	for _, x := range runs {
-		n += x.Errors
-	}
-	return n
-}
-
-// ratios divides OncemQ's figure by the other broker's, round by round. It leaves out the rounds in which the other
-// broker has no figure, unless it has none at all.
-func ratios(we, they []run, figure string) (kept []float64) {
-	all, theirs := values(we, figure), values(they, figure)
-	if figure == "worst gap" {
-		all, theirs = []float64{slices.Max(all)}, []float64{slices.Max(theirs)}
-	}
-	for i := range all {
-		if theirs[i] > 0 || slices.Max(theirs) == 0 {
-			kept = append(kept, all[i]/math.Max(theirs[i], 1e-9))
-		}
-	}
-	return kept
+	return text
 }

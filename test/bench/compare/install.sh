@@ -1,18 +1,15 @@
 #!/bin/sh
 # install.sh DIR: fetches the other brokers from Maven Central, the Go proxy and conda-forge.
 set -eu
-artemis=2.44.0 openmq=6.5.0 kafka=4.1.0 rabbit=4.2.5 nats=2.15.3
+artemis=2.44.0 kafka=4.1.0 rabbit=4.2.5 nats=2.15.3
 command -v micromamba >/dev/null || { echo "RabbitMQ comes from conda-forge: install micromamba first" >&2; exit 1; }
-mkdir -p "$1/artemis" "$1/openmq" "$1/kafka"
+mkdir -p "$1/artemis" "$1/kafka"
 dpkg -s libaio1 >/dev/null 2>&1 || test/harness/apt/apt.sh install libaio1
 cd "$1"
 fetch() { mvn -q -B dependency:copy -Dartifact="$1" -DoutputDirectory=.; }
 
 fetch "org.apache.activemq:apache-artemis:$artemis:tar.gz:bin"
 tar -xzf "apache-artemis-$artemis-bin.tar.gz" -C artemis --strip-components 1
-
-fetch "org.glassfish.mq:mq-distribution:$openmq:zip"
-(cd openmq && jar xf "../mq-distribution-$openmq.zip" && chmod +x mq/bin/*)
 
 cat >kafka/pom.xml <<END
 <project>
@@ -30,4 +27,4 @@ mvn -q -B -f kafka/pom.xml dependency:copy-dependencies -DoutputDirectory=lib -D
 rm -rf rabbit
 micromamba create -q -y -p "$PWD/rabbit" -c conda-forge "rabbitmq-server=$rabbit"
 GOBIN=$PWD go install "github.com/nats-io/nats-server/v2@v$nats"
-echo "ActiveMQ Artemis $artemis, RabbitMQ $rabbit, NATS $nats, Kafka $kafka, Open MQ $openmq" >versions
+echo "ActiveMQ Artemis $artemis, RabbitMQ $rabbit, NATS $nats and Kafka $kafka" >versions

@@ -39,12 +39,12 @@ func startKafka() *kafkaNodes {
 	k := &kafkaNodes{}
 	for id := 1; id <= 3; id++ {
 		dir, jars := fmt.Sprint(scratch, "/kafka", id), *peers+"/kafka/lib/*"
-		write(dir+"/settings", secured.kafkaSettings(fmt.Sprintf(kafkaSettings, id, dir)))
+		write(dir+"/settings", fmt.Sprintf(kafkaSettings, id, dir))
 		output("java", "-cp", jars, "kafka.tools.StorageTool", "format", "-t", "b25jZW1xLWNvbXBhcmUtMQ",
 			"-c", dir+"/settings")
 		k.nodes = append(k.nodes, spawn(dir, "java", "-Xms1g", "-Xmx1g", "-cp", jars, "kafka.Kafka", "settings"))
 	}
-	k.admin = kadm.NewClient(must(kgo.NewClient(kgo.SeedBrokers(kafkaURLs...), kgo.DialTLSConfig(secured.client()))))
+	k.admin = kadm.NewClient(must(kgo.NewClient(kgo.SeedBrokers(kafkaURLs...))))
 	until(func() error {
 		if brokers, err := k.admin.ListBrokers(ctx); len(brokers) < 3 {
 			return errors.Join(errors.New("not all Kafka nodes are up"), err)
@@ -98,7 +98,7 @@ func (k *kafka) remove(string) {
 
 func kafkaOptions(topic string, more ...kgo.Opt) []kgo.Opt {
 	return append(more, kgo.SeedBrokers(kafkaURLs...), kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(0),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.DialTLSConfig(secured.client()),
+		kgo.ProducerBatchCompression(kgo.NoCompression()),
 		// By default, a transaction that begins before the previous one is cleaned up waits 250 ms.
 		kgo.RetryBackoffFn(func(int) time.Duration { return 5 * time.Millisecond }),
 		kgo.ConcurrentTransactionsBackoff(5*time.Millisecond),

@@ -27,8 +27,8 @@ func startNATS() *natsCluster {
 		dir := fmt.Sprint(scratch, "/nats", port)
 		write(dir+"/conf", fmt.Sprintf(`server_name: "%d", port: %[1]d, jetstream {store_dir: %q, sync_interval: always}
 			cluster {name: c, listen: "127.0.0.1:%d",
-			routes: ["nats://127.0.0.1:6310", "nats://127.0.0.1:6311", "nats://127.0.0.1:6312"]%s}%[4]s`,
-			port, dir, port+10, secured.natsBlock()))
+			routes: ["nats://127.0.0.1:6310", "nats://127.0.0.1:6311", "nats://127.0.0.1:6312"]}`,
+			port, dir, port+10))
 		c.nodes = append(c.nodes, spawn(dir, *peers+"/nats-server", "-c", "conf"))
 		awaitPort(port)
 	}
@@ -37,11 +37,7 @@ func startNATS() *natsCluster {
 }
 
 func connectNATS(address string) jetstream.JetStream {
-	var options []nats.Option
-	if secured != nil {
-		options = append(options, nats.Secure(secured.client()))
-	}
-	return must(jetstream.New(must(nats.Connect(address, options...))))
+	return must(jetstream.New(must(nats.Connect(address))))
 }
 
 func (c *natsCluster) create(queue string) (urls []string) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"net"
 	"os"
 	"strings"
@@ -18,7 +17,7 @@ import (
 )
 
 const (
-	// roundTrip is the time that the distance parts add to a round trip between two nodes.
+	// roundTrip is the time that the part "distance" adds to a round trip between two nodes.
 	roundTrip = 2 * time.Millisecond
 
 	probePort  = 6400
@@ -35,34 +34,14 @@ type network struct {
 	pid    int // of the process that holds the packets
 	cancel func()
 	done   sync.WaitGroup
-
-	mu     sync.Mutex
-	probes []probe
+	trips  []float64 // in µs; keepProbing owns them until done
 }
-
-// probe is one measurement of the network.
-type probe struct {
-	at        time.Time
-	roundTrip float64 // in µs
-	cpu       float64 // the µs of CPU that delaying has used so far
-}
-
-// link describes the network during a run.
-type link struct {
-	// RoundTrip and LongestRoundTrip are the median and the maximum between two nodes, in µs.
-	RoundTrip, LongestRoundTrip float64 `json:",omitempty"`
-	// DelayCPU is the percentage of one core that delaying the packets used, including their delivery.
-	DelayCPU float64 `json:",omitempty"`
-}
-
-// delayed is the network of a distance part while that runs, and otherwise nil.
-var delayed *network
 
 // delayPeers delays all packets from and to the brokers' peer ports, until stop is called.
-func delayPeers(brokers map[string]broker) *network {
+func delayPeers(brokers []broker) *network {
 	for _, device := range must(net.Interfaces()) {
 		if device.Flags&net.FlagUp != 0 && device.Flags&net.FlagLoopback == 0 {
-			check(errors.New("a distance part changes the firewall, so it needs a network namespace of its own"))
+			check(errors.New("the part distance changes the firewall, so it needs a network namespace of its own"))
 		}
 	}
 	dir := must(os.MkdirTemp(scratch, "delay"))
@@ -90,19 +69,18 @@ func delayPeers(brokers map[string]broker) *network {
 	return n
 }
 
-func (n *network) stop() {
+// stop ends the delay, and returns the median round trip.
+func (n *network) stop() time.Duration {
 	n.cancel()
 	n.done.Wait()
 	output("iptables", "-F", "INPUT")
 	check(syscall.Kill(n.pid, syscall.SIGKILL))
+	return time.Duration(rounded(interleave.Median(n.trips))) * time.Microsecond
 }
 
 func (n *network) keepProbing(running context.Context, listener net.Listener) {
 	for tick := time.Tick(probeEvery); running.Err() == nil; <-tick {
-		p := probe{time.Now(), handshake(listener), cpu([]int{n.pid})}
-		n.mu.Lock()
-		n.probes = append(n.probes, p)
-		n.mu.Unlock()
+		n.trips = append(n.trips, handshake(listener))
 	}
 	check(listener.Close())
 }
@@ -116,28 +94,4 @@ func handshake(listener net.Listener) (micros float64) {
 	}))
 	check(errors.Join(must(listener.Accept()).Close(), c.Close()))
 	return micros
-}
-
-// during describes the network between two times. It is zero if n is nil, or the time was too short for two probes.
-func (n *network) during(from, to time.Time) (l link) {
-	if n == nil {
-		return l
-	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	var within []probe
-	var trips []float64
-	for _, p := range n.probes {
-		if p.at.After(from) && p.at.Before(to) {
-			within, trips = append(within, p), append(trips, p.roundTrip)
-			l.LongestRoundTrip = max(l.LongestRoundTrip, p.roundTrip)
-		}
-	}
-	if len(within) < 2 {
-		return link{}
-	}
-	first, last := within[0], within[len(within)-1]
-	l.RoundTrip = interleave.Median(trips)
-	l.DelayCPU = math.Round(100 * (last.cpu - first.cpu) / float64(last.at.Sub(first.at).Microseconds()))
-	return l
 }

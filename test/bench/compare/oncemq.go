@@ -22,15 +22,16 @@ type cluster struct {
 	dir string
 }
 
-func startOurs(nodes int) *cluster { return startBinary("bin/oncemq", nodes) }
+func startBinary(binary string, flags ...string) *cluster {
+	return startCluster(localcluster.Config{Binary: binary, Flags: flags})
+}
 
-func startBinary(binary string, nodes int, flags ...string) *cluster {
-	dir := must(os.MkdirTemp(scratch, "oncemq"))
-	cfg := localcluster.Config{Binary: must(filepath.Abs(binary)), Dir: dir, Nodes: nodes, Flags: flags}
-	if secured != nil {
-		cfg.Network = secured.oncemqFlags
-	}
-	c := &cluster{must(localcluster.Start(cfg)), dir}
+// startCluster starts three nodes in a new directory, and waits until they serve.
+func startCluster(cfg localcluster.Config) *cluster {
+	cfg.Binary = must(filepath.Abs(cfg.Binary))
+	cfg.Dir = must(os.MkdirTemp(scratch, "oncemq"))
+	cfg.Nodes = 3
+	c := &cluster{must(localcluster.Start(cfg)), cfg.Dir}
 	check(within(time.Minute, c.WaitReady))
 	return c
 }
@@ -84,12 +85,12 @@ type ourClient struct {
 	session *oncemq.Session
 	sender  *oncemq.Sender
 	next    func(context.Context) ([]byte, error)
-	stops   []func() error
+	stop    func() error
 	from    *oncemq.Receiver
 }
 
 func (*cluster) dial(urls []string, queue string) client {
-	c := must(oncemq.Dial(ctx, secured.urls(strings.Join(urls, ",")), &oncemq.Config{TLS: secured.client()}))
+	c := must(oncemq.Dial(ctx, strings.Join(urls, ","), nil))
 	s := must(c.OpenSession(ctx, nil))
 	return &ourClient{Client: c, queue: queue, session: s, sender: must(s.NewSender(ctx, queue, nil))}
 }
@@ -110,17 +111,11 @@ func (c *ourClient) commit(ctx context.Context, body []byte) error {
 
 func (c *ourClient) receive(bound context.Context) ([]byte, error) {
 	if c.next == nil {
-		c.next = c.consume(c.queue, nil)
+		var err error
+		c.next, c.stop, err = bench.Consume(ctx, c.Client, c.queue, nil)
+		check(err)
 	}
 	return c.next(bound)
-}
-
-// consume opens a consumer in a new session, and returns its receive function.
-func (c *ourClient) consume(address string, options *oncemq.ReceiverOptions) func(context.Context) ([]byte, error) {
-	next, stop, err := bench.Consume(ctx, c.Client, address, options)
-	check(err)
-	c.stops = append(c.stops, stop)
-	return next
 }
 
 func (c *ourClient) move(ctx context.Context) error {
@@ -137,8 +132,8 @@ func (c *ourClient) move(ctx context.Context) error {
 }
 
 func (c *ourClient) close() {
-	for _, stop := range c.stops {
-		check(stop())
+	if c.stop != nil {
+		check(c.stop())
 	}
 	check(c.Close(ctx))
 }

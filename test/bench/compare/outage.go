@@ -118,7 +118,7 @@ func measureHeaps() {
 }
 
 func startOursForOutage(policy string) *cluster {
-	c := startBinary("bin/oncemq", 3, "--memory", fmt.Sprint(*outageMemory, "MiB"))
+	c := startBinary(*measured, "--memory", fmt.Sprint(*outageMemory, "MiB"))
 	if policy != "" {
 		c.setOrdersPolicy(policy)
 	}
@@ -126,7 +126,7 @@ func startOursForOutage(policy string) *cluster {
 }
 
 func (c *cluster) setOrdersPolicy(setting string) {
-	output("bin/oncemq", "policy", "set", "orders", setting, "--admin", c.leader().Admin)
+	output(*measured, "policy", "set", "orders", setting, "--admin", c.leader().Admin)
 }
 
 // liveHeap returns the largest heap of a node in MiB, after two collections, which also empty the pools.

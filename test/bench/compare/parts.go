@@ -6,26 +6,20 @@ import (
 	"strings"
 )
 
-// part is a group of measurements that can be repeated without the others.
+// part is a group of workloads whose rounds are interleaved.
 type part struct {
-	name    string
-	measure func(*results)
-	filters bool // -only selects among its runs; the other parts are left out with -only
+	name      string
+	workloads []workload
+	delayed   bool // the packets between the nodes are delayed
 }
 
+// allParts starts with the light load, whose CPU time must not include cleaning up after a heavy one. Failover comes
+// last, because a restarted JVM is cold.
 var allParts = []part{
-	{"peers", (*results).compare, true},
-	{"failover", (*results).compareFailovers, true},
-	{"clients", (*results).compareClients, true},
-	{"shapes", (*results).compareShapes, true},
-	{"tls", (*results).compareDeployed, true},
-	{"distance", (*results).compareAtADistance, true},
-	{"distance-jms", (*results).compareJMSAtADistance, true},
-	{"storage", (*results).measureStorage, false},
-	{"overload", (*results).overload, false},
-	{"curves", (*results).curves, false},
-	{"backlog", (*results).backlog, false},
-	{"cliffs", (*results).measureCliffs, true},
+	{name: "light", workloads: lightWorkloads},
+	{name: "peers", workloads: busyWorkloads},
+	{name: "distance", workloads: distantWorkloads, delayed: true},
+	{name: "failover", workloads: failoverWorkloads},
 }
 
 // partNames returns the names of all parts, with commas.

@@ -6,17 +6,17 @@ import (
 )
 
 func TestMistypedPartIsRefusedBeforeAnyIsMeasured(t *testing.T) {
-	chosen, err := parseParts("peers,clifs")
+	chosen, err := parseParts("peers,ligt")
 	if chosen != nil || err == nil {
 		t.Fatalf("got %d parts and the error %v", len(chosen), err)
 	}
-	if !strings.Contains(err.Error(), `"clifs"`) || !strings.Contains(err.Error(), "cliffs") {
+	if !strings.Contains(err.Error(), `"ligt"`) || !strings.Contains(err.Error(), "light") {
 		t.Errorf("%q does not name both the typo and the part that exists", err)
 	}
 }
 
 func TestPartsAreMeasuredInTheOrderGiven(t *testing.T) {
-	for list, want := range map[string]string{"none": "", "cliffs,peers": "cliffs,peers", partNames(): partNames()} {
+	for list, want := range map[string]string{"none": "", "peers,light": "peers,light", partNames(): partNames()} {
 		chosen, err := parseParts(list)
 		var names []string
 		for _, p := range chosen {

@@ -10,7 +10,6 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -86,12 +85,9 @@ func cpu(pids []int) (sum float64) {
 }
 
 // resident returns the highest peak resident memory among the processes, in MiB.
-func resident(pids []int) float64 { return memory(pids, "VmHWM:") }
-
-// memory returns the highest value of a field of /proc/PID/status among the processes, in MiB.
-func memory(pids []int, field string) (most float64) {
+func resident(pids []int) (most float64) {
 	for _, pid := range pids {
-		_, rest, _ := strings.Cut(read(fmt.Sprintf("/proc/%d/status", pid)), field)
+		_, rest, _ := strings.Cut(read(fmt.Sprintf("/proc/%d/status", pid)), "VmHWM:")
 		most = max(most, number(strings.Fields(rest)[0])/1024)
 	}
 	return most
@@ -101,6 +97,9 @@ func memory(pids []int, field string) (most float64) {
 // longer than -idle-wait.
 func awaitIdle() {
 	const look = 300 * time.Millisecond
+	if *idleWait == 0 {
+		return
+	}
 	unix.Sync()
 	idle := func() float64 { return number(strings.Fields(read("/proc/stat"))[4]) / 100 } // excludes iowait
 	for range *idleWait / look {
@@ -113,11 +112,19 @@ func awaitIdle() {
 	fmt.Fprintln(os.Stderr, "the machine isn't idle")
 }
 
+// about describes the date, the machine and the brokers of this run.
 func about() string {
 	model := regexp.MustCompile(`model name\s*: (.*)|$`).FindStringSubmatch(read("/proc/cpuinfo"))[1]
-	return fmt.Sprintf("%s, commit %s, %d cores (%s), %s; runs of %v.",
-		time.Now().Format(time.DateOnly), measuredCommit(), runtime.NumCPU(), model, runtime.Version(), *duration)
+	build, _, _ := strings.Cut(output(*measured, "version"), "\n")
+	text := fmt.Sprintf("It was made on %s, on %d cores (%s), with `%s`.",
+		time.Now().Format(time.DateOnly), runtime.NumCPU(), model, build)
+	if *peers != "" {
+		text += "\nThe other brokers were " + strings.TrimSpace(read(*peers+"/versions")) + "."
+	}
+	return text
 }
 
-// measuredCommit is read once, because the binary stays the same if HEAD moves during a run.
-var measuredCommit = sync.OnceValue(func() string { return output("git", "rev-parse", "--short", "HEAD") })
+// progress prints one line about a finished trial.
+func progress(format string, args ...any) {
+	fmt.Fprintln(os.Stderr, time.Now().Format(time.TimeOnly), fmt.Sprintf(format, args...))
+}

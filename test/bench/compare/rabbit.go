@@ -25,7 +25,6 @@ func rabbitLine(i int, program string, args ...string) []string {
 	return append([]string{
 		"env", "HOME=" + scratch, "LANG=C.UTF-8", fmt.Sprintf("RABBITMQ_NODENAME=r%d@localhost", i),
 		fmt.Sprint("RABBITMQ_DIST_PORT=", 6210+i),
-		"RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS=" + secured.erlangFlags(), "RABBITMQ_CTL_ERL_ARGS=" + secured.erlangFlags(),
 		"RABBITMQ_MNESIA_BASE=" + dir, "RABBITMQ_LOG_BASE=" + dir, "RABBITMQ_PID_FILE=" + dir + "/pid", "RABBITMQ_CONFIG_FILE=" + dir + "/rabbitmq.conf",
 		"RABBITMQ_ENABLED_PLUGINS_FILE=" + dir + "/plugins", "PATH=" + *peers + "/rabbit/bin:" + os.Getenv("PATH"),
 		*peers + "/rabbit/lib/rabbitmq/sbin/" + program,
@@ -35,12 +34,13 @@ func rabbitLine(i int, program string, args ...string) []string {
 func startRabbit() rabbits {
 	r := make(rabbits, 3)
 	for i := range r {
-		settings := secured.rabbitListener(6200+i) + "cluster_formation.peer_discovery_backend = classic_config\n"
+		settings := fmt.Sprintf("listeners.tcp.default = %d\n", 6200+i)
+		settings += "cluster_formation.peer_discovery_backend = classic_config\n"
 		for peer := range i + 1 {
 			settings += fmt.Sprintf("cluster_formation.classic_config.nodes.%d = r%d@localhost\n", peer+1, peer)
 		}
 		write(rabbitDir(i)+"/rabbitmq.conf", settings)
-		write(rabbitDir(i)+"/plugins", "[rabbitmq_consistent_hash_exchange].\n")
+		write(rabbitDir(i)+"/plugins", "[].\n")
 		r.start(i)
 	}
 	output(rabbitLine(0, "rabbitmqctl", "await_online_nodes", "3", "--timeout", "30")...)
@@ -85,24 +85,19 @@ type rabbitClient struct {
 	*amqp.Channel
 	conn       *amqp.Connection
 	queue      string
-	prefetch   int
 	mode       sync.Once
 	deliveries <-chan amqp.Delivery
 }
 
 func (rabbits) dial(urls []string, queue string) client {
-	conn := must(amqp.DialTLS(secured.urls(urls[0]), secured.client()))
-	return &rabbitClient{Channel: must(conn.Channel()), conn: conn, queue: queue, prefetch: 500}
+	conn := must(amqp.Dial(urls[0]))
+	return &rabbitClient{Channel: must(conn.Channel()), conn: conn, queue: queue}
 }
 
 func (c *rabbitClient) send(_ context.Context, body []byte) (bench.Op, error) {
-	return c.publish("", c.queue, body)
-}
-
-func (c *rabbitClient) publish(exchange, key string, body []byte) (bench.Op, error) {
 	c.mode.Do(func() { check(c.Confirm(false)) })
 	message := amqp.Publishing{DeliveryMode: amqp.Persistent, Body: body}
-	confirm, err := c.PublishWithDeferredConfirm(exchange, key, false, false, message)
+	confirm, err := c.PublishWithDeferredConfirm("", c.queue, false, false, message)
 	return func(ctx context.Context) error {
 		if ok, err := confirm.WaitContext(ctx); !ok {
 			return errors.Join(errors.New("not confirmed"), err)
@@ -146,7 +141,8 @@ func (c *rabbitClient) subscribeInTransactions() {
 }
 
 func (c *rabbitClient) subscribe() {
-	check(c.Qos(c.prefetch, 0, false))
+	const prefetch = 500
+	check(c.Qos(prefetch, 0, false))
 	c.deliveries = must(c.Consume(c.queue, "", false, false, false, false, nil))
 }
 

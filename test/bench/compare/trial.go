@@ -2,9 +2,10 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
-	"os"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -18,6 +19,11 @@ const (
 	size   = 1024
 	window = 64
 	batch  = 10
+
+	lightRate = 100 // messages a second
+
+	// patience is how long a trial may take beyond its measured time.
+	patience = 2 * time.Minute
 )
 
 // broker is a running cluster.
@@ -56,124 +62,135 @@ type client interface {
 	close()
 }
 
-// trial is one run on a new queue.
+// trial is one measurement on a new queue.
 type trial struct {
 	bench.Config
-	ctx     context.Context
+	*task
 	broker  broker
-	dialer  dialer // the broker's own, unless the row has another client
 	urls    []string
 	spread  bool // each client connects to the next of urls, instead of the first
 	clients []client
 	span    *span
-	shares  func() map[string]float64 // waits for the profile; nil if the run is not profiled
 }
 
-var trials int
+// trials counts the trials that have begun.
+var trials atomic.Int64
 
-// runTrial measures do on a new queue of b, once the machine is idle, and deletes the queue afterwards.
-func runTrial(b broker, name string, do func(*trial) bench.Result) run {
-	trials++
-	bound, cancel := context.WithTimeout(ctx, 10*time.Minute)
+// runTrial measures a row of a workload on a new queue of b. A failed operation fails the trial.
+func runTrial(b broker, w workload, row string) (run, error) {
+	bound, cancel := context.WithTimeout(ctx, *duration+patience)
 	defer cancel()
-	t := &trial{ctx: bound, broker: b, Config: bench.Config{Queue: fmt.Sprint("q", trials), Size: size, Duration: *duration, Connections: 16, Sessions: 16, Outstanding: 16 * window}}
-	t.urls = b.create(t.Queue)
-	t.URLs = strings.Join(t.urls, ",")
-	awaitIdle()
-	t.span = &span{broker: b}
-	t.span.begin() // covers the whole run, unless the workload narrows it
-	var over []*time.Timer
+	config := bench.Config{Queue: fmt.Sprint("q", trials.Add(1)), Size: size, Duration: *duration, Sessions: w.sessions}
+	if w.kind() == singleSend {
+		config.Duration /= 2
+	}
+	var x run
+	err := attempt(bound, func(work *task) {
+		t := &trial{Config: config, task: work, broker: b, span: &span{broker: b}}
+		t.urls = b.create(t.Queue)
+		defer b.remove(t.Queue)
+		defer t.closeClients()
+		x = t.run(w, row)
+	})
+	if err != nil {
+		return run{}, err
+	}
+	if w.id == singleSend+apart && x.P50 < roundTrip.Microseconds() {
+		return run{}, errors.New("sends took less than a round trip, so the nodes use a port that is not delayed")
+	}
+	return x, nil
+}
+
+// run does the workload, and adds the CPU usage to its result.
+func (t *trial) run(w workload, row string) run {
+	if _, isArtemis := t.broker.(artemis); strings.HasSuffix(w.id, apart) && !isArtemis { // its backup takes no clients
+		t.urls = rotated(t.urls, 1)
+		t.spread = true
+	}
+	t.span.begin() // covers the whole trial, unless the workload narrows it
 	t.Watch = func(m *bench.Meter) {
-		from := time.Until(m.Begin())
-		over = append(over, time.AfterFunc(from, t.span.begin), time.AfterFunc(from+t.Duration, t.span.end))
+		time.AfterFunc(time.Until(m.Begin()), t.guard(t.span.begin))
+		time.AfterFunc(time.Until(m.Begin())+t.Duration, t.guard(t.span.end))
 	}
-	x := run{Result: do(t)}
-	for _, timer := range over {
-		timer.Stop() // a run may end early
-	}
+	r := t.do(w.kind(), row)
 	t.span.end()
-	x.usage = between(t.span.from, t.span.to, x.PerS)
-	if t.shares != nil {
-		x.Shares = t.shares()
+	if r.Errors > 0 {
+		check(fmt.Errorf("%d operations failed", r.Errors))
 	}
-	x.link = delayed.during(t.span.from.at, t.span.to.at)
-	t.closeClients()
-	x.Name, x.MiB, x.PerS, x.Rates, x.Tail = name, math.Round(resident(b.pids())), math.Round(x.PerS), nil, nil
-	b.remove(t.Queue)
-	fmt.Fprintf(os.Stderr, "%s %s: %.0f/s, p50 %d, p99 %d, max %d, CPU %.0f us, client %.0f us, idle %.0f %%, %d errors\n",
-		time.Now().Format(time.TimeOnly), name, x.PerS, x.P50, x.P99, x.Max, x.CPU, x.Client, x.Idle, x.Errors)
-	return x
+	used := between(t.span.from, t.span.to, r.PerS)
+	return run{PerS: math.Round(r.PerS), P50: r.P50, P99: r.P99, Max: r.Max, usage: used}
+}
+
+func rotated(urls []string, by int) []string {
+	return slices.Concat(urls[by%len(urls):], urls[:by%len(urls)])
 }
 
 func (t *trial) dial() client {
-	if t.dialer == nil {
-		t.dialer = t.broker.(dialer)
-	}
 	urls := t.urls
 	if t.spread {
 		urls = rotated(urls, len(t.clients))
 	}
-	t.clients = append(t.clients, t.dialer.dial(urls, t.Queue))
+	t.clients = append(t.clients, t.broker.(dialer).dial(urls, t.Queue))
 	return t.clients[len(t.clients)-1]
 }
 
 func (t *trial) closeClients() {
 	var wg sync.WaitGroup
 	for _, c := range t.clients {
-		wg.Go(c.close)
+		wg.Go(t.guard(c.close))
 	}
 	wg.Wait()
 	t.clients = nil
 }
 
-func (t *trial) do(w workload, name string) bench.Result {
-	t.Sessions, t.Connections = w.sessions, w.sessions
-	if strings.HasSuffix(w.id, spreadSuffix) {
-		t.spreadClients()
+func (t *trial) do(kind, row string) bench.Result {
+	if library := javaClient(row); library != "" {
+		return t.jms(library, kind)
 	}
-	if isShape(w.id) {
-		return t.shape(w.id, name)
-	}
-	if library := javaClient(name); library != "" {
-		return t.jms(library, w.kind())
-	}
-	if strings.HasSuffix(name, ", STOMP") {
-		t.dialer = overSTOMP{}
-	}
-	if name == ownLog {
-		t.Admin = []string{t.broker.(*cluster).leader().Admin}
-		if w.kind() == "W5" {
-			t.Outstanding = w.sessions
-		}
-		return must(bench.Raw(t.ctx, t.Config))
-	}
-	switch w.kind() {
-	case "W4":
-		return t.drain()
-	case "W5", "S5":
-		if _, isOurs := t.broker.(*cluster); isOurs && w.kind() == "W5" {
-			return must(bench.Transfer(t.ctx, t.Config))
-		}
-		return t.circulate()
-	case "S3":
-		defer t.keepDrained()()
-		w.id = "W" + w.id[1:]
-	case "Q2":
+	switch kind {
+	case lightLoad:
+		return t.trickle()
+	case flood:
 		return t.floodBesideQuiet()
-	case "W6":
-		sender := t.dial()
-		return must(t.Across(t.ctx, func(ctx context.Context, b []byte) error { _, err := sender.send(ctx, b); return err }, t.dial().receive))
-	case "W8", "W8tx":
-		return t.gap(t.op(w.kind()))
+	case transfers:
+		return t.circulate()
+	case drain:
+		return t.drain()
+	case sendFailover, commitFailover:
+		return t.gap(t.op(kind))
+	case transactions:
+		defer t.keepDrained()()
 	}
-	return must(t.Measure(t.ctx, "", w.sessions, func(int) (bench.Op, error) { return t.op(w.kind()), nil }))
+	return t.measure(func(int) bench.Op { return t.op(kind) })
+}
+
+// measure repeats the operation that open returns for each session, as fast as it can.
+func (t *trial) measure(open func(session int) bench.Op) bench.Result {
+	return must(t.Measure(t.ctx, "", t.Sessions, func(session int) (bench.Op, error) {
+		op := open(session)
+		return func(ctx context.Context) (err error) {
+			t.guard(func() { err = op(ctx) })()
+			return err
+		}, nil
+	}))
+}
+
+// trickle measures messages that are sent at lightRate, and consumed at once.
+func (t *trial) trickle() bench.Result {
+	t.Rate = lightRate
+	sender := t.dial()
+	send := func(ctx context.Context, body []byte) (err error) {
+		t.guard(func() { _, err = sender.send(ctx, body) })()
+		return err
+	}
+	return must(t.Across(t.ctx, send, t.dial().receive))
 }
 
 // op returns the operation of a kind of workload, on a new connection. For pipelined sends, each call waits for
 // one confirmation once the window is full.
 func (t *trial) op(kind string) bench.Op {
 	c, body := t.dial(), bench.Body(size)
-	if kind == "W3" || kind == "W8tx" {
+	if kind == transactions || kind == commitFailover {
 		return func(ctx context.Context) error { return c.commit(ctx, body) }
 	}
 	inFlight := make(chan bench.Op, window)
@@ -183,7 +200,7 @@ func (t *trial) op(kind string) bench.Op {
 			return err
 		}
 		inFlight <- wait
-		if kind == "W2" && len(inFlight) < window {
+		if kind == flood && len(inFlight) < window {
 			return nil
 		}
 		return (<-inFlight)(ctx)
@@ -192,7 +209,7 @@ func (t *trial) op(kind string) bench.Op {
 
 // drained returns the number of messages that the draining workload consumes. The queue is filled with more, to
 // cover the consumers' prefetch.
-func (t *trial) drained() int { return int(20_000 * t.Duration.Seconds()) }
+func (t *trial) drained() int { return int(15_000 * t.Duration.Seconds()) }
 
 func (t *trial) drain() bench.Result {
 	repeat := func(count int, open func() bench.Op, begin, end func()) (seconds float64) {
@@ -207,16 +224,16 @@ func (t *trial) drain() bench.Result {
 		defer end()
 		began := time.Now()
 		for _, op := range ops {
-			wg.Go(func() {
+			wg.Go(t.guard(func() {
 				for done.Add(1) <= int64(count) {
 					check(op(t.ctx))
 				}
-			})
+			}))
 		}
 		wg.Wait()
 		return time.Since(began).Seconds()
 	}
-	repeat(t.drained()+1000*t.Sessions, func() bench.Op { return t.op("W2") }, func() {}, func() {})
+	repeat(t.drained()+1000*t.Sessions, func() bench.Op { return t.op(flood) }, func() {}, func() {})
 	return bench.Result{PerS: float64(t.drained()) / repeat(t.drained(), func() bench.Op {
 		c := t.dial()
 		return func(ctx context.Context) error { _, err := c.receive(ctx); return err }
@@ -228,11 +245,11 @@ func (t *trial) circulate() bench.Result {
 	if k, ok := t.broker.(*kafka); ok {
 		return k.circulate(t)
 	}
-	fill := t.op("W2")
+	fill := t.op(flood)
 	for range (t.Sessions+1)*1000 + window {
 		check(fill(t.ctx))
 	}
-	return must(t.Measure(t.ctx, "", t.Sessions, func(int) (bench.Op, error) { return t.dial().(mover).move, nil }))
+	return t.measure(func(int) bench.Op { return t.dial().(mover).move })
 }
 
 // keepDrained starts four consumers, and returns a function that stops them.
@@ -241,13 +258,13 @@ func (t *trial) keepDrained() (stop func()) {
 	var wg sync.WaitGroup
 	for range 4 {
 		c := t.dial()
-		wg.Go(func() {
+		wg.Go(t.guard(func() {
 			for running.Err() == nil {
 				if _, err := c.receive(running); running.Err() == nil {
 					check(err)
 				}
 			}
-		})
+		}))
 	}
 	return func() { cancel(); wg.Wait() }
 }
@@ -268,7 +285,7 @@ func (t *trial) gap(op bench.Op) (r bench.Result) {
 			check(op(t.ctx))
 		} else if within(time.Second, op) != nil {
 			check(t.ctx.Err())
-			op = t.op("W8")
+			op = t.op(sendFailover)
 			continue
 		}
 		r.Max = max(r.Max, time.Since(last).Microseconds())

@@ -50,7 +50,6 @@ func readCores(nodes []int) reading {
 // It is safe for concurrent use.
 type span struct {
 	broker broker
-	begun  func() // called whenever the span begins; may be nil
 
 	mu       sync.Mutex
 	from, to reading
@@ -61,9 +60,6 @@ func (s *span) begin() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.from, s.to = readCores(s.broker.pids()), reading{}
-	if s.begun != nil {
-		s.begun()
-	}
 }
 
 // end ends the span, unless it has already ended.

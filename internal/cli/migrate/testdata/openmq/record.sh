@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Has a real Open MQ write the files of this directory: record.sh MQ_HOME PORT.
-# test/bench/compare/install.sh installs one. The broker listens on 127.0.0.1, at PORT and the two ports after it.
+# test/operations/bridge/install.sh installs one. It listens on 127.0.0.1, at PORT and the two ports after it.
 # The comments of the distribution's templates are left out.
 set -euo pipefail
 [ $# = 2 ] || { sed -n 2,3p "$0" >&2; exit 2; }

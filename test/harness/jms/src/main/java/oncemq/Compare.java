@@ -17,14 +17,14 @@ public final class Compare {
     static final byte[] BODY = new byte[1024];
     static { new Random().nextBytes(BODY); }
     static final int WINDOW = 64;
-    private static final int PREFETCH = 1000, OPEN_MQ_PREFETCH = 100, FILL_BATCH = 100, DRAINERS = 4;
+    private static final int PREFETCH = 1000, FILL_BATCH = 100, DRAINERS = 4;
     private static final long WARM_UP_NANOS = 500_000_000;
     private static final long QUIET_PAUSE_MILLIS = 10;
 
     interface Op { void run() throws Exception; }
     private interface Opener { Op open(Session s) throws Exception; }
 
-    private final String[] words, urls;
+    private final String[] urls;
     private final String queue;
     private final int sessions;
     private final long nanos, number;
@@ -32,7 +32,6 @@ public final class Compare {
     private volatile boolean warmedUp;
 
     private Compare(String[] words) {
-        this.words = words;
         urls = words[1].split("\\|");
         queue = words[2];
         sessions = Integer.parseInt(words[3]);
@@ -56,15 +55,12 @@ public final class Compare {
 
     private String run(String work) throws Exception {
         return switch (work) {
-            case "W1" -> measure(false, Long.MAX_VALUE, s -> sends(s, queue, 1));
-            case "W2" -> measure(false, Long.MAX_VALUE, this::pipelined);
-            case "W3" -> measure(true, Long.MAX_VALUE, s -> sends(s, queue, 10));
-            case "W4", "W5" -> consume(work.equals("W5"));
-            case "Q2" -> drained(this::floodBesideQuiet);
-            case "S3" -> drained(() -> run("W3"));
-            case "S5" -> circulate();
-            case "W8tx" -> gap();
-            case "workers", "connect", "topic", "groups", "selectors", "queues" -> new Shapes(this, words).run();
+            case "single" -> measure(false, Long.MAX_VALUE, s -> sends(s, queue, 1));
+            case "flood" -> drained(this::floodBesideQuiet);
+            case "transactions" -> drained(() -> measure(true, Long.MAX_VALUE, s -> sends(s, queue, 10)));
+            case "transfers" -> circulate();
+            case "drain" -> drain();
+            case "commit-failover" -> gap();
             case "destroy" -> destroy();
             default -> throw new IllegalArgumentException(work);
         };
@@ -73,13 +69,6 @@ public final class Compare {
     /** Chooses the client by the URL. It uses reflection, because each process has only one client. */
     static ConnectionFactory factory(String url) throws JMSException {
         try {
-            if (url.startsWith("mq:")) {
-                Object f = Class.forName("com.sun.messaging.ConnectionFactory").getConstructor().newInstance();
-                var set = f.getClass().getMethod("setProperty", String.class, String.class);
-                set.invoke(f, "imqAddressList", url);
-                set.invoke(f, "imqConsumerFlowLimit", String.valueOf(OPEN_MQ_PREFETCH));
-                return (ConnectionFactory) f;
-            }
             String name = url.startsWith("tcp:") ? "org.apache.activemq.artemis.jms.client.ActiveMQConnectionFactory"
                 : "org.apache.qpid.jms.JmsConnectionFactory";
             return (ConnectionFactory) Class.forName(name).getConstructor(String.class).newInstance(url);
@@ -126,15 +115,15 @@ public final class Compare {
     }
 
     /** Receives up to NUMBER messages. The queue holds enough extra ones to fill the consumers' prefetch. */
-    private String consume(boolean transacted) throws Exception {
+    private String drain() throws Exception {
         fill(number + (sessions + 1) * PREFETCH);
-        return receive(transacted, number, queue + ".to");
+        return receive(false, number);
     }
 
     /** Each transaction sends its message back to the same queue, so the work never runs out. */
     private String circulate() throws Exception {
-        fill((sessions + 1) * (urls[0].startsWith("mq:") ? OPEN_MQ_PREFETCH : PREFETCH));
-        return receive(true, Long.MAX_VALUE, queue);
+        fill((sessions + 1) * PREFETCH);
+        return receive(true, Long.MAX_VALUE);
     }
 
     /** Runs a sending workload while consumers keep its queue short. They end with their connections. */
@@ -149,7 +138,7 @@ public final class Compare {
     /** Returns the rate of pipelined sends, with the latencies of a quiet client of another queue. */
     private String floodBesideQuiet() throws Exception {
         Op send = sends(session(false), queue + ".to", 1);
-        FutureTask<String> flood = new FutureTask<>(() -> run("W2"));
+        FutureTask<String> flood = new FutureTask<>(() -> measure(false, Long.MAX_VALUE, this::pipelined));
         new Thread(flood).start();
         List<Long> took = new ArrayList<>();
         while (!flood.isDone()) {
@@ -165,20 +154,13 @@ public final class Compare {
     }
 
     private void fill(long count) throws Exception {
-        if (queue.startsWith("/queues/")) { // RabbitMQ has no transactions in AMQP 1.0
-            Session s = session(false);
-            Op send = pipelined(s);
-            for (long i = 0; i < count; i++) send.run();
-            sends(s, queue, 1).run(); // confirmed after the others
-            return;
-        }
         Op commit = sends(session(true), queue, FILL_BATCH);
         for (long i = 0; i < count; i += FILL_BATCH) commit.run();
     }
 
-    private String receive(boolean transacted, long most, String to) throws Exception {
+    private String receive(boolean transacted, long most) throws Exception {
         return measure(transacted, most, s -> {
-            Op then = transacted ? sends(s, to, 1) : () -> { };
+            Op then = transacted ? sends(s, queue, 1) : () -> { };
             MessageConsumer[] c = new MessageConsumer[1];
             return () -> {
                 if (c[0] == null) c[0] = s.createConsumer(s.createQueue(queue)); // nothing is prefetched before the clock runs
