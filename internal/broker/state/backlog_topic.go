@@ -171,8 +171,9 @@ func (bl *backlog) advanceCursors(s *subscription, budget int) (used int) {
 			}
 			used += bl.advanceOne(s, pr)
 		}
-		if pr.cursor >= pr.purgeTo {
+		if pr.purgeTo != 0 && pr.cursor >= pr.purgeTo {
 			pr.purgeTo = 0
+			bl.addresses.markPosition(s)
 		}
 	}
 	return used

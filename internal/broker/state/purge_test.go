@@ -7,7 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// These tests keep a real node's step budget, so their purges need many messages to span several entries.
+// With a real node's step budget, a purge needs many messages to span several entries.
 
 func TestPurgeEndsWhenItsLastReturnedMessageExpires(t *testing.T) {
 	t.Parallel()
@@ -54,4 +54,18 @@ func TestSubscriptionCountsNewMessagesDuringItsPurge(t *testing.T) {
 			t.Errorf("%d messages wait, want 2; the purge is still running: %t", s.waiting(), s.discarding())
 		}
 	}
+}
+
+func TestPurgeThatEndsInOnePriorityIsStoredEvenIfNoCursorMoves(t *testing.T) {
+	b := newBroker(t)
+	p := b.connect(1, "p")
+	p.attach(&command.LinkOpen{Link: 1, Address: "t", Routing: command.Multicast, Create: true}, 0)
+	p.send("t", string(withPriority([]byte("the higher priority is empty"), 1)))
+	b.m.entry.maxSteps, b.m.entry.minSteps = 0, 0 // a real node always has steps for one message
+	b.do(1, &command.QueuePurge{Name: "t"})
+
+	b.do(1, &command.Settle{ // it dispatches at once
+		Conn: p.id, Link: 1, Request: 1, Disposition: command.Disposition{Outcome: command.Accepted},
+	})
+	b.do(1) // the twin is loaded and compared
 }
