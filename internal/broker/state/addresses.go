@@ -1,21 +1,19 @@
 package state
 
 import (
-	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
-	"github.com/oncemq/oncemq/internal/broker/state/timers"
 )
 
 // A slot is an object's index in a table in memory, and may differ between nodes. A job is work that continues over
 // several log entries. The mark methods queue an object to be written to disk at the end of the log entry.
 
-// addressTable holds the addresses and their subscriptions, and lists those that need attention at the end of a
-// log entry. The messages themselves are in messageStore. Deleting and purging are done by the jobs component.
+// addressTable holds the addresses, and lists those that need attention at the end of a log entry. The messages
+// themselves are in messageStore. Deleting and purging are done by the jobs component.
 type addressTable struct {
 	writer   *writer
 	entry    *entry
@@ -33,33 +31,19 @@ type addressTable struct {
 	order       addressOrder
 	wildcards   wildcards
 	histories   historyIndex
-	absent      absentOwners
-	temporaries temporaryIndex
-	disposals   timers.Heap[*disposal] // those with a scheduled deletion
 
-	subscriptions    []*subscription // of topics; indexed by slot, like bySlot
-	freeSubscription []uint32
-	subscriptionByID map[uint64]*subscription
-	named            map[subscriptionKey]*subscription // durable and shared subscriptions
-
-	throttled   []*address      // full addresses, whose senders get no credit
-	relieved    []*address      // those of throttled that the current entry may have made room in
-	throttleGen uint64          // incremented whenever throttled changes
-	cleanups    []*subscription // subscriptions with a deletion or purge in progress, sorted by ID
-	toDispatch  []*subscription // subscriptions that may have something to deliver
-	candidates  []*address      // temporary and wildcard addresses that may now be unused
+	throttled   []*address // full addresses, whose senders get no credit
+	relieved    []*address // those of throttled that the current entry may have made room in
+	throttleGen uint64     // incremented whenever throttled changes
+	candidates  []*address // temporary and wildcard addresses that may now be unused
 
 	dirty dirtyAddresses
 }
 
 // dirtyAddresses lists what the current entry has changed in addressTable, for flush to write.
 type dirtyAddresses struct {
-	pauses           []*pause
-	disposals        []*disposal
-	addresses        []*address
-	addressPositions []*address
-	subscriptions    []*subscription
-	positions        []*subscription
+	addresses []*address
+	positions []*address
 }
 
 // An address is a queue or a topic: a sequence of messages. Each message is stored once, under its sequence
@@ -218,7 +202,7 @@ func (a *address) startDeletion() {
 	a.liveSubs = 0
 }
 
-// forgetAddress removes a deleted address once its messages are gone.
+// forgetAddress removes a deleted address once its messages and subscriptions are gone.
 func (ad *addressTable) forgetAddress(a *address) {
 	if a.depth != 0 {
 		panic("state: a deleted queue still has messages")
@@ -230,9 +214,6 @@ func (ad *addressTable) forgetAddress(a *address) {
 	}
 	ad.bySlot[a.slot] = nil
 	ad.freeAddress = append(ad.freeAddress, a.slot)
-	for _, s := range slices.Clone(a.subs) {
-		ad.forgetSubscription(s)
-	}
 	ad.markAddress(a)
 	ad.markAddressPosition(a)
 }
@@ -240,21 +221,7 @@ func (ad *addressTable) forgetAddress(a *address) {
 func (ad *addressTable) markAddress(a *address) { markDirty(&ad.dirty.addresses, a, &a.persistence) }
 
 func (ad *addressTable) markAddressPosition(a *address) {
-	markDirty(&ad.dirty.addressPositions, a, &a.position)
-}
-
-func (ad *addressTable) markSubscription(s *subscription) {
-	markDirty(&ad.dirty.subscriptions, s, &s.persistence)
-}
-
-// markPosition notes that a subscription's cursors have changed. Those of a queue are stored in its address's
-// position record.
-func (ad *addressTable) markPosition(s *subscription) {
-	if s.isQueue() {
-		ad.markAddressPosition(s.address)
-	} else {
-		markDirty(&ad.dirty.positions, s, &s.position)
-	}
+	markDirty(&ad.dirty.positions, a, &a.position)
 }
 
 func (ad *addressTable) flushAddresses() {
@@ -262,19 +229,11 @@ func (ad *addressTable) flushAddresses() {
 	for _, a := range d.addresses {
 		ad.writer.write(&a.persistence, ad.writer.idKey(keys.Address, uint64(a.inc)), a.encode)
 	}
-	for _, a := range d.addressPositions {
+	for _, a := range d.positions {
 		a.position.gone = a.gone
 		ad.writer.write(&a.position, ad.writer.idKey(keys.AddressPosition, uint64(a.inc)), a.encodePosition)
 	}
-	for _, s := range d.subscriptions {
-		ad.writer.write(&s.persistence, ad.writer.idKey(keys.Subscription, s.id), s.encode)
-	}
-	for _, s := range d.positions {
-		s.position.gone = s.gone
-		ad.writer.write(&s.position, ad.writer.idKey(keys.Position, s.id), s.encodePosition)
-	}
-	d.addresses, d.addressPositions = resetList(d.addresses), resetList(d.addressPositions)
-	d.subscriptions, d.positions = resetList(d.subscriptions), resetList(d.positions)
+	d.addresses, d.positions = resetList(d.addresses), resetList(d.positions)
 }
 
 // The next three methods count a message in the traffic of a, and in that of all addresses.

@@ -1,9 +1,6 @@
 package state
 
 import (
-	"slices"
-	"strings"
-
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
@@ -49,38 +46,6 @@ func (ad *addressTable) readQueues(a *address) (all []*address) {
 	return all
 }
 
-// subscriberQueue returns the bound queue that takes the place of a durable subscription of topic, or nil. A
-// subscription that exists comes first. wanted is the subscriber's selector.
-func (ad *addressTable) subscriberQueue(
-	topic *address, key subscriptionKey, wanted *filter, noLocal bool, c *conn,
-) (*address, *command.Refusal) {
-	if topic == nil || !key.durable || ad.named[key] != nil {
-		return nil, nil
-	}
-	for r := range ad.routes.from.Of(topic.name).From(0) {
-		q := ad.byName[r.To]
-		if !slices.Contains(key.queueNames(), q.name) || !ad.isQueueOf(q, topic) {
-			continue
-		}
-		if noLocal || wanted != nil && !wanted.same(r.filter) {
-			return nil, refusal(command.CondNotAllowed, "the queue %+q holds this subscription's messages, so the "+
-				"subscriber can have only the selector of route %s, and cannot be no-local", q.name, r.Name)
-		}
-		return q, ad.checkBoundReader(q, topic, c, command.PermConsume)
-	}
-	return nil, nil
-}
-
-var dotEscaper = strings.NewReplacer(`\`, `\\`, `.`, `\.`)
-
-// queueNames returns the names that Artemis gives to a durable subscription's queue, which depend on the protocol.
-func (k subscriptionKey) queueNames() []string {
-	if k.container == "" {
-		return []string{k.name, dotEscaper.Replace(k.name), k.name + ":global"}
-	}
-	return []string{k.container + "." + k.name, dotEscaper.Replace(k.container) + "." + dotEscaper.Replace(k.name)}
-}
-
 // checkBoundReader checks the permission on q. The gateway has checked only the one on a.
 func (ad *addressTable) checkBoundReader(q, a *address, c *conn, right command.Permission) *command.Refusal {
 	if c != nil && (c.client.key.principal == command.Anonymous || ad.access.permitOf(c).Allows(right, q.name)) {
@@ -90,43 +55,10 @@ func (ad *addressTable) checkBoundReader(q, a *address, c *conn, right command.P
 		"permission on it", q.name, a.name, right)
 }
 
-// followBinding makes p.address the bound queue that a new consumer reads, if there is one. A bridge and a qualified
-// name always read what they name.
-func (ad *addressTable) followBinding(c *command.LinkOpen, p *plan) (refused *command.Refusal) {
-	if p.address == nil || c.Bridge != nil || c.Subscription.Existing {
-		return nil
-	}
-	if !p.address.topic {
-		p.address, refused = ad.boundQueue(p.address, p.conn, command.PermConsume)
-		return refused
-	}
-	q, refused := ad.subscriberQueue(p.address, keyOf(p.conn, &c.Subscription), p.filter, c.Subscription.NoLocal, p.conn)
-	if q != nil {
-		p.address, p.filter = q, nil // the route has applied the selector
-	}
-	return refused
-}
-
 // boundTo returns the address to which q is bound, or nil.
 func (ad *addressTable) boundTo(q *address) *address {
 	if a := ad.byName[ad.policies.rulesOf(q).queueOf]; a != nil && ad.isQueueOf(q, a) {
 		return a
-	}
-	return nil
-}
-
-// checkNotBound refuses to unsubscribe if a bound queue that c may read takes the place of the subscription. Programs
-// take "not found" for success, although the queue would go on collecting messages.
-func (ad *addressTable) checkNotBound(key subscriptionKey, c *conn) *command.Refusal {
-	for _, name := range key.queueNames() {
-		q := ad.byName[name]
-		if q == nil {
-			continue
-		}
-		topic := ad.boundTo(q)
-		if read, refused := ad.subscriberQueue(topic, key, nil, false, c); read == q && refused == nil && topic.topic {
-			return command.RefuseUnsubscribe(name)
-		}
 	}
 	return nil
 }

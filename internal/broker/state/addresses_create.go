@@ -1,9 +1,6 @@
 package state
 
 import (
-	"cmp"
-	"slices"
-
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
@@ -22,7 +19,7 @@ func (ad *addressTable) autoIncarnation() command.Incarnation {
 	}
 	for place := command.MaxPosition - ad.entry.autoIDs; place >= lowest; place-- {
 		inc := command.Incarnation(command.IndexPosition(ad.entry.index, place))
-		if ad.byInc[inc] == nil && ad.subscriptionByID[uint64(inc)] == nil {
+		if ad.byInc[inc] == nil && !ad.entry.subscriptionIDs[uint64(inc)] {
 			if ad.cluster.has(command.UniqueIncarnations) {
 				ad.entry.autoIDs = command.MaxPosition - place + 1
 			}
@@ -56,83 +53,12 @@ func (ad *addressTable) extraIncarnation() command.Incarnation {
 	}
 }
 
-// checkQueueCreate checks the creation of a queue or topic. It succeeds, with p.address set, if one of that
-// kind already has the name.
-func (ad *addressTable) checkQueueCreate(c *command.QueueCreate, p *plan) checkResult {
-	if refused := ad.refuseWildcard(c.Name); refused != nil {
-		return p.refuse(refused)
-	}
-	if p.address = ad.byName[c.Name]; p.address != nil {
-		if actual := p.address.routing(); c.Routing != command.AnyRouting && c.Routing != actual {
-			return p.refuse(refusal(command.CondNotAllowed, "%q is a %s, not a %s", c.Name, actual, c.Routing))
-		}
-		return proceed
-	}
-	if c.Routing == command.Multicast && isDeadLetterName(c.Name) {
-		return p.refuse(refusal(command.CondNotAllowed,
-			"%.300q can't be the name of a topic: it is reserved for a dead-letter queue", c.Name))
-	}
-	if !validName(c.Name) {
-		return p.refuse(refusal(command.CondNotAllowed,
-			"%.300q can't be the name of a queue: use 1 to 255 bytes of UTF-8 without control characters or ::, "+
-				"not beginning with $, temp-queue: or temp-topic:", c.Name))
-	}
-	if p.conn != nil && !ad.policies.rulesFor(c.Name).autoCreate {
-		return p.refuse(refusal(command.CondNotFound, "there is no queue %q, and its policy disables auto-create", c.Name))
-	}
-	if ad.entry.position > maxIDPosition {
-		return p.refuse(refusal(command.CondLimit, "too many commands in one entry; try again"))
-	}
-	if refused := ad.addressOverQuota(ad.access.creatorOf(c, p), c.Name, c.Routing); refused != nil {
-		return p.refuse(refused)
-	}
-	return proceed
-}
-
-func (ad *addressTable) changeQueueCreate(c *command.QueueCreate, p *plan) {
-	existed := p.address != nil
-	a := p.address
-	var dropped uint64
-	if !existed {
-		inc := command.Incarnation(command.IndexPosition(ad.entry.index, ad.entry.position))
-		// A client needs the address for a send that names its own destination, or for a browser. The address may
-		// auto-delete, but not before it has been used.
-		if p.conn != nil {
-			a = ad.autoCreate(inc, c.Name, c.Routing, neverUsed, p.conn.account)
-			ad.addDisposal(a.queue, c.Disposal)
-		} else {
-			a = ad.addAddress(inc, c.Name, c.Routing)
-			ad.access.noteCreator(a, ad.access.creatorOf(c, p))
-		}
-	} else if p.conn == nil {
-		dropped = ad.dropDisposal(a.queue) // an operator relies on the queue from now on
-	}
-	e := ad.entry.emitReply(p.conn, command.EffectQueue)
-	e.Number = dropped
-	e.Request = c.Request
-	e.Existed = existed
-	e.Incarnation = a.inc
-}
-
 // checkQueue looks up the address that a command deletes, purges or pauses.
 func (ad *addressTable) checkQueue(name string, p *plan) checkResult {
 	if p.address = ad.byName[name]; p.address == nil {
 		return p.refuse(refusal(command.CondNotFound, "there is no queue %.300q", name))
 	}
 	return proceed
-}
-
-// startCleanup queues a job that deletes or purges s.
-func (ad *addressTable) startCleanup(s *subscription) {
-	if at, found := ad.cleanupIndex(s); !found {
-		ad.cleanups = slices.Insert(ad.cleanups, at, s)
-	}
-}
-
-// cleanupIndex returns the index of s in ad.cleanups, or where it would be inserted, and whether it is there.
-func (ad *addressTable) cleanupIndex(s *subscription) (at int, found bool) {
-	return slices.BinarySearchFunc(ad.cleanups, s.id,
-		func(x *subscription, id uint64) int { return cmp.Compare(x.id, id) })
 }
 
 // queuesOf counts the addresses and subscriptions that a user has created, and the addresses that its prepared

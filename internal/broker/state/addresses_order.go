@@ -11,7 +11,6 @@ import (
 // more than its length.
 type addressOrder struct {
 	all, queues, topics compact.Sorted[*address]
-	subscriptions       compact.Sorted[listedSubscription] // those of topics that are not being deleted
 }
 
 // Compare orders addresses by name.
@@ -49,8 +48,5 @@ func (ad *addressTable) unlist(a *address) {
 	ad.noteRelief(a)
 	ad.order.all.Remove(a)
 	ad.order.of(a.routing()).Remove(a)
-	for _, s := range a.subs {
-		ad.order.subscriptions.Remove(listedSubscription{s})
-	}
 	ad.markAddress(a)
 }

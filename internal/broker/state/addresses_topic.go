@@ -1,12 +1,13 @@
 package state
 
 import (
-	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/compact"
+	"github.com/oncemq/oncemq/internal/broker/state/match"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 )
 
-// This file has the parts of an address and of a subscription that only topics use. backlog_topic.go explains how a
-// topic keeps its messages, and what a skip marker is.
+// This file has the parts of an address that only topics use. backlog_topic.go explains how a topic keeps its
+// messages, and what a skip marker is.
 
 // topicAddress holds the fields of an address that only a topic uses.
 type topicAddress struct {
@@ -26,56 +27,32 @@ type topicAddress struct {
 	schedule *address
 }
 
-// topicSubscription holds the fields of a subscription that only a topic's subscription uses.
-type topicSubscription struct {
-	slot    uint32 // index in addressTable.subscriptions; 0 means that this is a queue
-	awakeAt int    // index in parking.awake, unless it is parked
-	options command.Subscription
-	key     subscriptionKey
-	// filter is the subscription's selector, or nil. It is applied as messages arrive, without waiting for a
-	// consumer.
-	filter *filter
-	// pinnedBy is the connection that keeps the subscription alive while it has no consumers, or nil.
-	pinnedBy *conn
-	refs     int // number of links, including ended ones that still hold deliveries
-	// ending is true once the subscription's name has been freed. The subscription is then deleted with its
-	// last link.
-	ending bool
-	// pinUntilClose keeps the pin until the connection ends. Otherwise the first consumer removes it.
-	pinUntilClose bool
-	// deleting is true while a job releases the subscription's messages. remaining counts the messages and skip
-	// markers that the job has yet to visit.
-	deleting   bool
-	remaining  uint64
-	deliveries uint64 // number of its deliveries, including skip markers
-	// releasedBytes is the part of the topic's publishedBytes that this subscription never had or no longer
-	// has. Either may wrap around, which leaves their difference correct. While the subscription is parked,
-	// publishedBytes counts as 0.
-	releasedBytes uint64
+// parking divides the subscriptions of a topic (subscriptions_park.go). A parked one that is being deleted is in
+// neither part.
+type parking struct {
+	parked match.Table[*subscription]
+	awake  []*subscription // in no particular order
+	// alert holds those of awake that have a selector or a link. A new message costs the others nothing. It is nil
+	// until there is a subscription.
+	alert *compact.Sorted[*subscription]
 }
 
-// bytes returns the size of a subscription's messages in all states, purged ones included until they are dropped.
-func (s *subscription) bytes() uint64 {
-	if s.isQueue() {
-		return s.address.bytes
+func (p *parking) addAwake(s *subscription) {
+	s.awakeAt = len(p.awake)
+	p.awake = append(p.awake, s)
+	if p.alert == nil {
+		p.alert = new(compact.Sorted[*subscription])
 	}
-	if s.parked() {
-		return -s.releasedBytes
+	if s.filter != nil {
+		p.alert.Add(s)
 	}
-	return s.address.publishedBytes - s.releasedBytes
 }
 
-// subscriptionKey identifies a named subscription.
-type subscriptionKey struct {
-	principal, container, name string
-	durable                    bool
-}
-
-// fullName returns the name shown to users: topic::subscription, or just the address if the subscription has no
-// name.
-func (s *subscription) fullName() string {
-	if s.options.Name == "" {
-		return s.address.name
-	}
-	return s.address.name + "::" + s.options.Name
+func (p *parking) removeAwake(s *subscription) {
+	last := len(p.awake) - 1
+	p.awake[last].awakeAt = s.awakeAt
+	p.awake[s.awakeAt] = p.awake[last]
+	p.awake[last] = nil
+	p.awake = p.awake[:last]
+	p.alert.Remove(s)
 }

@@ -20,18 +20,21 @@ import (
 // admission checks limits and quotas, and adds messages to addresses. That includes dead letters, and expired
 // or evicted messages that are forwarded. It stores no data of its own.
 type admission struct {
-	entry      *entry
-	cluster    *clusterState
-	totals     *totals
-	policies   *policyTable
-	access     *accessControl
-	clients    *clientTable
-	routes     *routeTable
-	addresses  *addressTable
-	store      *messageStore
-	history    *historian
-	backlog    *backlog
-	duplicates *duplicateTable
+	entry         *entry
+	cluster       *clusterState
+	totals        *totals
+	policies      *policyTable
+	access        *accessControl
+	clients       *clientTable
+	routes        *routeTable
+	addresses     *addressTable
+	subscriptions *subscriptionTable
+	store         *messageStore
+	deliveries    *deliveryTable
+	pager         *pager
+	history       *historian
+	backlog       *backlog
+	duplicates    *duplicateTable
 
 	forwards uint64 // see View.Forwards
 }
@@ -124,7 +127,7 @@ func (am *admission) admit(a *address, in *incoming) (stays bool) {
 	mi := am.appendMessage(a, in)
 	if !a.topic {
 		am.backlog.wakeLinks(a.queue, mi)
-		am.addresses.requestDispatch(a.queue)
+		am.subscriptions.requestDispatch(a.queue)
 	}
 	// Below feature level 3, no rules apply to a message from another address.
 	if in.overlay != nil && !am.cluster.has(command.ForwardsAreAdmitted) {
@@ -159,7 +162,7 @@ func (am *admission) appendMessage(a *address, in *incoming) uint32 {
 	}
 	if in.overlay != nil {
 		am.store.messages.At(mi).size |= flagOverlay
-		am.store.keepOverlay(am.store.overlays, mi, in.overlay)
+		am.store.overlays.keep(am.totals, mi, in.overlay)
 	}
 	var note []byte
 	if in.sentBy != 0 {
@@ -181,6 +184,6 @@ func (am *admission) appendMessage(a *address, in *incoming) uint32 {
 // movable either, because the operator cannot have seen it.
 func (am *admission) movable(s *subscription, mi uint32) bool {
 	msg := am.store.messages.At(mi)
-	return msg.created() == 0 && !am.store.isHeld(mi) && !am.store.purged(s, msg.seq, mi) &&
+	return msg.created() == 0 && !am.deliveries.isHeld(mi) && !am.deliveries.purged(s, msg.seq, mi) &&
 		(msg.size&flagDelayed == 0 || am.cluster.has(command.DelayedAreMovable))
 }

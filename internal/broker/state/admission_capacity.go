@@ -50,7 +50,7 @@ func (am *admission) addDemand(d *demand, in *incoming) {
 		return
 	}
 	replaced, again := d.values[hash]
-	if old := am.backlog.newestWith(d.address, hash); !again && old != 0 && !am.store.isHeld(old) {
+	if old := am.backlog.newestWith(d.address, hash); !again && old != 0 && !am.deliveries.isHeld(old) {
 		replaced, again = am.store.messages.At(old).size&sizeMask, true
 	}
 	if again {
@@ -196,7 +196,8 @@ func (am *admission) checkCommitLimits(c *command.Commit, p *plan) *command.Refu
 		l := am.clients.linkOf(p.conn, s)
 		if d := ds.of[l.sub.address]; d != nil && !d.address.topic && s.Outcome == command.Accepted {
 			d.messages--
-			d.bytes -= int64(am.store.messages.At(am.store.deliveries.At(am.store.held(l, s.Ref)).message).size & sizeMask)
+			mi := am.deliveries.records.At(am.deliveries.held(l, s.Ref)).message
+			d.bytes -= int64(am.store.messages.At(mi).size & sizeMask)
 		}
 	}
 	return am.checkDemands(p, &ds, true)

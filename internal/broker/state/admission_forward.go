@@ -39,10 +39,10 @@ func (am *admission) deadLetter(s *subscription, di uint32, reason, description 
 	if am.addresses.isOwnDLQ(s.address) {
 		panic("state: dead-lettering from a queue that is its own dead-letter queue")
 	}
-	mi := am.store.deliveries.At(di).message
+	mi := am.deliveries.records.At(di).message
 	am.totals.counters.DeadLettered++
 	am.forward(s, mi, am.addresses.deadLetters(s.address), reason, description)
-	am.store.dropDelivery(s, di)
+	am.deliveries.drop(s, di)
 	am.backlog.unref(s, mi)
 }
 
@@ -119,9 +119,9 @@ func (am *admission) reread(a *address, mi uint32) incoming {
 // departure prepares a message of s for admission to another queue, and adds a death to its overlay.
 func (am *admission) departure(s *subscription, mi uint32, reason, description string) incoming {
 	in := am.reread(s.address, mi)
-	in.overlay = am.store.withDeath(s, mi, &in.head, reason, description)
+	in.overlay = am.deliveries.withDeath(s, mi, &in.head, reason, description)
 	life := am.store.lifetimeOf(mi)
-	if am.store.scheduled(s, mi) && !am.cluster.wall.reached(life.due) {
+	if am.deliveries.scheduled(s, mi) && !am.cluster.wall.reached(life.due) {
 		in.due = life.due
 	}
 	in.pass(forward.StepOf(reason))
@@ -170,7 +170,7 @@ func (am *admission) expire(mi uint32) {
 		return
 	}
 	if !a.topic {
-		if di := msg.delivery; di == 0 || am.store.deliveries.At(di).link == 0 {
+		if di := msg.delivery; di == 0 || am.deliveries.records.At(di).link == 0 {
 			am.expireIn(a.queue, mi)
 		}
 		return
@@ -181,10 +181,10 @@ func (am *admission) expire(mi uint32) {
 	steps := 1 + am.store.weightSteps(mi)
 	turn := max(1, am.store.timerTurn()/steps)
 	for _, s := range am.backlog.audience(a, mi) {
-		di := am.store.deliveryOf(s, mi)
+		di := am.deliveries.of(s, mi)
 		switch {
 		case s.deleting: // its deletion job releases the message
-		case di != 0 && (am.store.deliveries.At(di).link != 0 || am.store.deliveries.At(di).flags&deliverySkipped != 0):
+		case di != 0 && (am.deliveries.records.At(di).link != 0 || am.deliveries.records.At(di).flags&deliverySkipped != 0):
 		case di != 0 || seq >= s.priority(seq).cursor:
 			if turn == 0 {
 				am.store.rearm(mi)

@@ -101,14 +101,14 @@ func (am *admission) checkBranchMemory(b *branch, p *plan) *command.Refusal {
 
 // deadLetterPeak returns the memory that rejecting a delivery takes, or 0 if l does not hold it.
 func (am *admission) deadLetterPeak(l *link, ref command.DeliveryRef, description string) int64 {
-	di := am.store.held(l, ref)
+	di := am.deliveries.held(l, ref)
 	if di == 0 {
 		return 0
 	}
-	mi := am.store.deliveries.At(di).message
+	mi := am.deliveries.records.At(di).message
 	head, _ := am.store.headAndNote(mi)
 	death := deathBytes + min(len(description), maxDescription) + 3*len(l.sub.address.name)
-	return forwardPeak(l.sub.address, len(head), len(am.store.overlayOf(l.sub, mi))+death)
+	return forwardPeak(l.sub.address, len(head), len(am.deliveries.overlayOf(l.sub, mi))+death)
 }
 
 // targetOrPlanned returns the address of a send, or a placeholder if the send will create it.

@@ -81,7 +81,7 @@ func (s *spending) send(am *admission, a *address, m sent) {
 		var in incoming
 		in.read(m.message, &am.cluster.wall)
 		if hash, keyed := am.policies.lastValueOf(to, &in.head); keyed && in.due == 0 {
-			if old := am.backlog.newestWith(to, hash); old != 0 && !am.store.isHeld(old) {
+			if old := am.backlog.newestWith(to, hash); old != 0 && !am.deliveries.isHeld(old) {
 				s.free(am, old)
 			}
 		}
@@ -149,7 +149,7 @@ func (am *admission) commitOverQuota(c *command.Commit, p *plan) *command.Refusa
 	for i := range c.Settles {
 		settle := &c.Settles[i]
 		l := am.clients.linkOf(p.conn, settle)
-		mi := am.store.deliveries.At(am.store.held(l, settle.Ref)).message
+		mi := am.deliveries.records.At(am.deliveries.held(l, settle.Ref)).message
 		// A topic's message is freed only by the last subscription that has it. Its delivery field counts them.
 		if last := l.sub.isQueue() || am.store.messages.At(mi).delivery == 1; last && settle.Outcome == command.Accepted {
 			s.free(am, mi)
@@ -166,7 +166,7 @@ func (am *admission) commitOverQuota(c *command.Commit, p *plan) *command.Refusa
 func (am *admission) copyOverQuota(c *command.Move, a *address) *command.Refusal {
 	var bytes int64
 	for _, seq := range c.Positions {
-		if mi := am.store.find(a, seq); mi != 0 && am.movable(a.queue, mi) {
+		if mi := am.pager.find(a, seq); mi != 0 && am.movable(a.queue, mi) {
 			bytes += int64(am.store.messages.At(mi).size & sizeMask)
 		}
 	}

@@ -111,7 +111,7 @@ func (am *admission) checkCommitRoom(c *command.Commit, p *plan) *command.Refusa
 func (am *admission) consumedBy(c *command.Commit, p *plan) (all command.Volume, own bool) {
 	for i := range c.Settles {
 		if s := &c.Settles[i]; s.Outcome == command.Accepted {
-			mi := am.store.deliveries.At(am.store.held(am.clients.linkOf(p.conn, s), s.Ref)).message
+			mi := am.deliveries.records.At(am.deliveries.held(am.clients.linkOf(p.conn, s), s.Ref)).message
 			all.Add(int(am.store.messages.At(mi).size & sizeMask))
 			own = own || am.access.accounts.payerOf(mi) == p.conn.account
 		}
@@ -142,7 +142,7 @@ func (am *admission) sendMayOverdraw(from *conn, a *address) bool {
 		if l.first == 0 || l.sub.address == a {
 			continue
 		}
-		if am.access.accounts.payerOf(am.store.deliveries.At(l.first).message) == from.account {
+		if am.access.accounts.payerOf(am.deliveries.records.At(l.first).message) == from.account {
 			return true
 		}
 	}

@@ -86,7 +86,7 @@ func (p *plan) refuse(r *command.Refusal) checkResult {
 func (m *Machine) Apply(
 	index uint64, entry []byte, out Changes, effects []command.Effect,
 ) (_ []command.Effect, err error) {
-	if err = m.store.pager.failed; err != nil {
+	if err = m.store.disk.failed; err != nil {
 		return effects, err
 	}
 	defer catchPageFault(&err)
@@ -123,6 +123,7 @@ func (m *Machine) beginEntry(index uint64, out Changes, effects []command.Effect
 	m.writer.out = out
 	m.entry.branchSteps = 0
 	m.entry.autoIDs = 0
+	clear(m.entry.subscriptionIDs)
 	m.entry.jobsPending = m.Jobs() > 0
 	m.entry.memory = unlimitedMemory
 	if m.cluster.has(command.EntriesFitMemory) {
@@ -171,7 +172,7 @@ func (m *Machine) endEntry() []command.Effect {
 	m.operator.countDisplaced()
 	m.jobs.deleteUnused()
 	m.jobs.trimHistories(m.share(jobs, wanted))
-	m.clients.notifyWatchers(m.addresses.takeTemporaryChanges())
+	m.clients.notifyWatchers(m.temporaries.takeChanges())
 	m.flush()
 	m.members.updateCapacity()
 	m.addresses.unthrottle()
@@ -277,7 +278,7 @@ func (m *Machine) runJobs(budget int) int {
 // part. A part that is out of order is discarded together with the earlier ones. That does not happen with a
 // correct node, which sends one large command at a time and its parts in order.
 func (m *Machine) applyPart(c *command.Part) error {
-	body, complete := m.members.joinPart(c, m.store.pager.Source)
+	body, complete := m.members.joinPart(c, m.store.disk.Source)
 	if !complete {
 		return nil
 	}

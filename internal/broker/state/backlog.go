@@ -22,15 +22,18 @@ import (
 // selectors, groups, delays and last values. It finds the next message for a link, and the next message to
 // evict.
 type backlog struct {
-	writer    *writer
-	entry     *entry
-	cluster   *clusterState
-	totals    *totals
-	policies  *policyTable
-	addresses *addressTable
-	links     *linkTable
-	store     *messageStore
-	history   *historian
+	writer        *writer
+	entry         *entry
+	cluster       *clusterState
+	totals        *totals
+	policies      *policyTable
+	addresses     *addressTable
+	subscriptions *subscriptionTable
+	links         *linkTable
+	store         *messageStore
+	deliveries    *deliveryTable
+	pager         *pager
+	history       *historian
 
 	maxGroups int        // limit on the groups that one subscription remembers
 	published []*address // topics that got messages in this entry
@@ -49,10 +52,10 @@ type dirtyBacklog struct {
 func (bl *backlog) has(s *subscription, mi uint32) bool {
 	seq := bl.store.messages.At(mi).seq
 	if s.isQueue() {
-		return !bl.store.purged(s, seq, mi)
+		return !bl.deliveries.purged(s, seq, mi)
 	}
-	if di := bl.store.deliveryOf(s, mi); di != 0 {
-		d := bl.store.deliveries.At(di)
+	if di := bl.deliveries.of(s, mi); di != 0 {
+		d := bl.deliveries.records.At(di)
 		return d.flags&deliverySkipped == 0 && (d.link != 0 || d.gen == s.purgeGen)
 	}
 	pr := s.priority(seq)
@@ -62,12 +65,12 @@ func (bl *backlog) has(s *subscription, mi uint32) bool {
 // isRestricted reports whether a delivery excludes any live link. As a side effect, it drops the delivery's
 // exclusions of links that have ended.
 func (bl *backlog) isRestricted(s *subscription, di uint32) bool {
-	e, ok := bl.store.excluded[di]
+	e, ok := bl.deliveries.excluded[di]
 	if !ok {
 		return false
 	}
 	if pruneExclusions(s, &e) {
-		bl.store.keepExclusions(di, e)
+		bl.deliveries.keepExclusions(di, e)
 	}
 	return e.n > 0
 }
@@ -75,15 +78,15 @@ func (bl *backlog) isRestricted(s *subscription, di uint32) bool {
 // reinsert makes a returned message wait again at its original position: in s.restricted if it excludes links,
 // and otherwise in s.returned.
 func (bl *backlog) reinsert(s *subscription, di uint32) {
-	d := bl.store.deliveries.At(di)
+	d := bl.deliveries.records.At(di)
 	d.gen = s.purgeGen
 	seq := bl.store.messages.At(d.message).seq
-	excluded, ok := bl.store.excluded[di]
+	excluded, ok := bl.deliveries.excluded[di]
 	// If the list is full, dispatcher.requeue normally dead-letters the message before it gets here. A queue that
 	// is its own dead-letter queue cannot do that. It keeps the message and drops the exclusions, so at worst a
 	// link gets a message again that it has refused.
 	if ok && len(s.restricted) >= maxRestricted {
-		bl.store.dropExclusions(di)
+		bl.deliveries.dropExclusions(di)
 		ok = false
 	}
 	if ok {
@@ -94,7 +97,7 @@ func (bl *backlog) reinsert(s *subscription, di uint32) {
 	}
 	bl.store.rearm(d.message)
 	bl.offer(s, seq, d.message)
-	bl.addresses.requestDispatch(s)
+	bl.subscriptions.requestDispatch(s)
 }
 
 // exclude records that l, which holds the delivery, must not get it again. If maxExcluded other live links are
@@ -102,7 +105,7 @@ func (bl *backlog) reinsert(s *subscription, di uint32) {
 // dead-letter queue has nowhere to move the message, so there exclude drops the oldest exclusion and returns
 // true.
 func (bl *backlog) exclude(l *link, di uint32) bool {
-	e := bl.store.excluded[di]
+	e := bl.deliveries.excluded[di]
 	if l.ended || e.has(l.id) {
 		return true
 	}
@@ -116,7 +119,7 @@ func (bl *backlog) exclude(l *link, di uint32) bool {
 	}
 	e.link[e.n] = l.id
 	e.n++
-	bl.store.keepExclusions(di, e)
+	bl.deliveries.keepExclusions(di, e)
 	return true
 }
 
@@ -126,7 +129,7 @@ func (bl *backlog) forgetExclusions(s *subscription) {
 	keep := s.restricted[:0]
 	for _, p := range s.restricted {
 		if pruneExclusions(s, &p.excluded) {
-			bl.store.keepExclusions(bl.store.deliveryOf(s, bl.store.find(s.address, p.seq)), p.excluded)
+			bl.deliveries.keepExclusions(bl.deliveries.of(s, bl.pager.find(s.address, p.seq)), p.excluded)
 		}
 		if p.excluded.n > 0 {
 			keep = append(keep, p)
@@ -136,27 +139,27 @@ func (bl *backlog) forgetExclusions(s *subscription) {
 	}
 	bl.entry.steps += len(s.restricted) / passedPerStep // scanning the list costs a fraction of a step per element
 	s.restricted = keep
-	bl.addresses.requestDispatch(s)
+	bl.subscriptions.requestDispatch(s)
 }
 
 // detachWaiting takes a message that no link holds out of the backlog of s, and drops its delivery if it has
 // one. The message stays stored until the caller calls unref.
 func (bl *backlog) detachWaiting(s *subscription, mi uint32) {
-	di, seq := bl.store.deliveryOf(s, mi), bl.store.messages.At(mi).seq
+	di, seq := bl.deliveries.of(s, mi), bl.store.messages.At(mi).seq
 	if di == 0 {
 		if seq >= s.priority(seq).cursor {
 			bl.take(s, seq, mi)
-			bl.addresses.markPosition(s)
+			bl.subscriptions.markPosition(s)
 		}
 		return
 	}
 	// A purged or delayed message is in neither s.returned nor s.restricted.
-	d := bl.store.deliveries.At(di)
+	d := bl.deliveries.records.At(di)
 	purged := d.gen != s.purgeGen
 	if !purged && d.flags&deliveryDelayed == 0 {
 		bl.take(s, seq, mi)
 	}
-	bl.store.dropDelivery(s, di)
+	bl.deliveries.drop(s, di)
 	if purged && len(s.purgedReturns) > 0 && bl.cluster.has(command.EmptiedPurgesEnd) {
 		bl.endEmptiedPurges(s)
 	}
@@ -171,8 +174,8 @@ func (bl *backlog) endEmptiedPurges(s *subscription) {
 		}
 	}
 	if !s.needsCleanup() {
-		bl.addresses.endCleanup(s)
-		bl.addresses.requestDispatch(s) // eviction by size has waited for the purge
+		bl.subscriptions.endCleanup(s)
+		bl.subscriptions.requestDispatch(s) // eviction by size has waited for the purge
 	}
 }
 
@@ -185,11 +188,26 @@ func (bl *backlog) nextPurged(s *subscription, purged *purgedSet) (di uint32, ok
 		if !ok {
 			return 0, false
 		}
-		if di = bl.store.returnedDelivery(s, seq, purged.gen); di != 0 {
+		if di = bl.returnedDelivery(s, seq, purged.gen); di != 0 {
 			return di, true
 		}
 		purged.numbers.Remove(seq)
 	}
+}
+
+// returnedDelivery returns the delivery of a message that was returned in purge generation gen and has not been
+// dispatched since, and otherwise 0.
+func (bl *backlog) returnedDelivery(s *subscription, seq uint64, gen uint32) uint32 {
+	if !bl.deliveries.exists(s, seq) || s.delayed.Has(seq) {
+		return 0
+	}
+	di := bl.deliveries.of(s, bl.pager.find(s.address, seq))
+	d := bl.deliveries.records.At(di)
+	if d.link != 0 || d.gen != gen || d.flags&deliveryDelayed != 0 ||
+		d.flags&deliverySkipped != 0 && bl.cluster.has(command.SkippedAreNotReturned) {
+		return 0
+	}
+	return di
 }
 
 // skipIfAhead makes the cursor of s pass over a topic's message that s no longer needs but other subscriptions
@@ -197,8 +215,8 @@ func (bl *backlog) nextPurged(s *subscription, purged *purgedSet) (di uint32, ok
 // deliverySkipped. Without the marker, s would deliver the message later.
 func (bl *backlog) skipIfAhead(s *subscription, mi uint32) {
 	if seq := bl.store.messages.At(mi).seq; !s.deleting && seq >= s.priority(seq).cursor &&
-		bl.store.deliveryOf(s, mi) == 0 {
-		bl.store.addSkipMarker(s, mi)
+		bl.deliveries.of(s, mi) == 0 {
+		bl.deliveries.addSkipMarker(s, mi)
 	}
 }
 
@@ -225,7 +243,7 @@ func (bl *backlog) take(s *subscription, seq uint64, mi uint32) {
 	if s.groups != nil {
 		s.groups.unowned.Remove(seq)
 	}
-	if bl.store.deliveryOf(s, mi) == 0 {
+	if bl.deliveries.of(s, mi) == 0 {
 		switch pr := s.priority(seq); {
 		case seq == pr.cursor:
 			pr.cursor++

@@ -56,12 +56,12 @@ func (bl *backlog) delayFor(s *subscription, mi uint32) {
 	if seq >= s.priority(seq).cursor {
 		bl.take(s, seq, mi)
 	}
-	di := bl.store.newDelivery(s, mi)
-	d := bl.store.deliveries.At(di)
+	di := bl.deliveries.create(s, mi)
+	d := bl.deliveries.records.At(di)
 	d.flags |= deliveryDelayed
 	d.gen = s.purgeGen
 	s.delayed.Add(seq)
-	bl.store.markDelivery(di)
-	bl.addresses.markPosition(s)
+	bl.deliveries.mark(di)
+	bl.subscriptions.markPosition(s)
 	bl.entry.steps++
 }

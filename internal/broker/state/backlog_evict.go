@@ -8,7 +8,7 @@ import (
 )
 
 // An address with when-full=ring or when-full=dead-letter accepts messages beyond its limit, and evicts old
-// ones at the end of each log entry, after dispatch. A subscription stays in addressTable.toDispatch for as
+// ones at the end of each log entry, after dispatch. A subscription stays in subscriptionTable.toDispatch for as
 // long as it is over its limit.
 //
 // Two kinds of message can be evicted. An unread message was never delivered: it is at or after the cursor that
@@ -51,7 +51,7 @@ func (bl *backlog) victim(s *subscription, budget int) (mi uint32, steps int) {
 	case !ok || unread != 0 && seqnum.Compare(seqnum.EvictionKey(unread), seqnum.EvictionKey(seq)) < 0:
 		seq = unread
 	}
-	return bl.store.find(s.address, seq), steps
+	return bl.pager.find(s.address, seq), steps
 }
 
 // unreadVictim returns the sequence number of the oldest unread message of the lowest priority, or 0 if there

@@ -81,12 +81,12 @@ func (bl *backlog) openTo(s *subscription, l *link, mi uint32) (count uint32, ou
 	if s.ofTopic() && !bl.has(s, mi) {
 		return 0, false, false
 	}
-	di := bl.store.deliveryOf(s, mi)
+	di := bl.deliveries.of(s, mi)
 	if di == 0 {
 		return 0, false, true
 	}
-	e := bl.store.excluded[di]
-	return bl.store.deliveries.At(di).count, e.n > 0, !e.has(l.id)
+	e := bl.deliveries.excluded[di]
+	return bl.deliveries.records.At(di).count, e.n > 0, !e.has(l.id)
 }
 
 // pushReturned adds a message to s.returned, and to the index of its group.
@@ -121,12 +121,12 @@ func (bl *backlog) skipTakenIn(s *subscription, at, limit int) (skipped int, don
 		if skipped >= limit {
 			return skipped, false
 		}
-		delivered := bl.store.hasDelivery(s, pr.cursor)
+		delivered := bl.deliveries.exists(s, pr.cursor)
 		if !delivered && bl.store.exists(a, pr.cursor) {
 			break
 		}
 		if delivered && s.ofTopic() && !s.returned.Has(pr.cursor) && !s.delayed.Has(pr.cursor) {
-			bl.dropSkipMarker(s, bl.store.find(a, pr.cursor))
+			bl.dropSkipMarker(s, bl.pager.find(a, pr.cursor))
 			skipped += bl.cluster.readSteps() * passedPerStep
 		}
 		next := pr.cursor + 1
@@ -135,7 +135,7 @@ func (bl *backlog) skipTakenIn(s *subscription, at, limit int) (skipped int, don
 		}
 		pr.taken -= next - pr.cursor
 		pr.cursor = next
-		bl.addresses.markPosition(s)
+		bl.subscriptions.markPosition(s)
 	}
 	return skipped, true
 }

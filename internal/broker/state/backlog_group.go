@@ -120,7 +120,7 @@ func (bl *backlog) initGroups(s *subscription) *groups {
 		gs.scan = append(gs.scan, s.priorities[i].cursor)
 	}
 	s.groups = gs
-	bl.addresses.markPosition(s)
+	bl.subscriptions.markPosition(s)
 	return gs
 }
 
@@ -131,11 +131,11 @@ func (bl *backlog) countHeldGroups(s *subscription) {
 		return
 	}
 	for _, l := range s.address.allLinks {
-		for di := l.first; di != 0 && l.sub == s; di = bl.store.deliveries.At(di).next {
+		for di := l.first; di != 0 && l.sub == s; di = bl.deliveries.records.At(di).next {
 			bl.entry.steps++
-			if code := bl.store.groupCode(bl.store.deliveries.At(di).message); code != 0 && bl.store.excluded[di].n == 0 {
+			if code := bl.store.groupCode(bl.deliveries.records.At(di).message); code != 0 && bl.deliveries.excluded[di].n == 0 {
 				bl.joinGroup(s, l, di, code)
-				bl.store.markDelivery(di)
+				bl.deliveries.mark(di)
 			}
 		}
 	}
@@ -173,7 +173,7 @@ func (bl *backlog) joinGroup(s *subscription, l *link, di, code uint32) {
 	if g.owner != l.id {
 		bl.assignGroup(s, g, l)
 	}
-	bl.store.deliveries.At(di).flags |= deliveryGrouped
+	bl.deliveries.records.At(di).flags |= deliveryGrouped
 	if closes := code&1 != 0; closes != g.closed {
 		g.closed = closes
 		bl.markGroup(s, g)
@@ -190,7 +190,7 @@ func (bl *backlog) assignGroup(s *subscription, g *group, l *link) {
 		old.groupsOwned--
 	}
 	l.groupsOwned++
-	bl.addresses.markPosition(s)
+	bl.subscriptions.markPosition(s)
 	gs.lastAssignment++
 	g.owner, g.assignment = l.id, gs.lastAssignment
 	gs.byAge.Update(g, false)
@@ -214,7 +214,7 @@ func (bl *backlog) assignGroup(s *subscription, g *group, l *link) {
 // leaveGroup records that a link no longer holds a delivery. If that was its group's last one in flight, and
 // the group is closed or its owner has ended, other links may now take the group.
 func (bl *backlog) leaveGroup(s *subscription, di uint32) {
-	d := bl.store.deliveries.At(di)
+	d := bl.deliveries.records.At(di)
 	if d.flags&deliveryGrouped == 0 {
 		return
 	}
@@ -280,8 +280,8 @@ func (bl *backlog) releaseGroups(l *link) {
 // Those groups may name another link as their owner: when a link is closed, its deliveries in open transactions
 // move to a link with a new ID.
 func (bl *backlog) resumeGroups(l *link) {
-	for di := l.first; di != 0 && l.sub.groups != nil; di = bl.store.deliveries.At(di).next {
-		if d := bl.store.deliveries.At(di); d.flags&deliveryGrouped != 0 {
+	for di := l.first; di != 0 && l.sub.groups != nil; di = bl.deliveries.records.At(di).next {
+		if d := bl.deliveries.records.At(di); d.flags&deliveryGrouped != 0 {
 			bl.entry.steps++
 			if g := l.sub.groups.byID[bl.store.groupCode(d.message)>>1]; g.owner != l.id {
 				bl.assignGroup(l.sub, g, l)

@@ -44,7 +44,7 @@ func (bl *backlog) waits(s *subscription, seq uint64) bool {
 
 // isUnread is like waits, but false for a returned message.
 func (bl *backlog) isUnread(s *subscription, seq uint64) bool {
-	return seq >= s.priority(seq).cursor && bl.store.exists(s.address, seq) && !bl.store.hasDelivery(s, seq)
+	return seq >= s.priority(seq).cursor && bl.store.exists(s.address, seq) && !bl.deliveries.exists(s, seq)
 }
 
 // indexReturned adds a returned message to the group index. If s has no index, it creates one for a grouped
@@ -191,7 +191,7 @@ func (bl *backlog) firstUnindexed(s *subscription, seq uint64) int {
 // if that has no messages.
 func (bl *backlog) indexNext(s *subscription, at int) {
 	a, scan := s.address, &s.groups.scan[at]
-	bl.addresses.markPosition(s)
+	bl.subscriptions.markPosition(s)
 	seq := *scan
 	if chunkNo := seq >> chunkBits; !bl.store.hasChunk(a, chunkNo) {
 		*scan = min((chunkNo+1)<<chunkBits, a.nextSeq[at])
@@ -202,7 +202,7 @@ func (bl *backlog) indexNext(s *subscription, at int) {
 	}
 	*scan++
 	if bl.isUnread(s, seq) { // returned messages are already indexed
-		bl.indexMessage(s, seq, bl.store.groupCode(bl.store.find(a, seq)))
+		bl.indexMessage(s, seq, bl.store.groupCode(bl.pager.find(a, seq)))
 	}
 }
 

@@ -33,9 +33,9 @@ type valueRef struct {
 
 // newestWith returns the newest message of a with that last value, or 0 if there is none or it was purged.
 func (bl *backlog) newestWith(a *address, hash valueHash) uint32 {
-	mi := bl.store.findNewest(a, hash)
+	mi := bl.pager.findNewest(a, hash)
 	if mi != 0 && bl.cluster.has(command.PurgeForgetsLastValues) &&
-		bl.store.purged(a.queue, bl.store.messages.At(mi).seq, mi) {
+		bl.deliveries.purged(a.queue, bl.store.messages.At(mi).seq, mi) {
 		return 0
 	}
 	return mi
@@ -55,7 +55,7 @@ func (bl *backlog) reviewValue(a *address, mi uint32) {
 	msg := bl.store.messages.At(mi)
 	switch hash, ok := bl.store.storedValue(a, mi); {
 	// A message that its sender has delayed competes only once it is due.
-	case bl.store.scheduled(a.queue, mi):
+	case bl.deliveries.scheduled(a.queue, mi):
 	case !ok:
 		bl.store.forgetValue(mi)
 		if msg.size&flagOutdated != 0 {
@@ -107,7 +107,7 @@ func (bl *backlog) compareFirstQueues(mi, other uint32) int {
 
 // takeValue registers mi as the newest message with its last value, and outdates the previous one.
 func (bl *backlog) takeValue(a *address, mi uint32, hash valueHash) {
-	old := bl.store.findNewest(a, hash)
+	old := bl.pager.findNewest(a, hash)
 	if old == mi {
 		return
 	}
@@ -125,7 +125,7 @@ func (bl *backlog) takeValue(a *address, mi uint32, hash valueHash) {
 // is returned.
 func (bl *backlog) outdate(a *address, mi uint32) {
 	bl.store.forgetValue(mi)
-	if bl.store.isHeld(mi) {
+	if bl.deliveries.isHeld(mi) {
 		bl.store.messages.At(mi).size |= flagOutdated
 		bl.store.markMessage(a, mi)
 		return

@@ -51,7 +51,7 @@ func (bl *backlog) ensurePriority(a *address, priority uint8) int {
 		bl.addPriority(a.queue, at, first)
 		for _, s := range a.subs {
 			bl.addPriority(s, at, first)
-			bl.addresses.markPosition(s)
+			bl.subscriptions.markPosition(s)
 		}
 	}
 	return at

@@ -51,7 +51,7 @@ func (bl *backlog) backoffDelay(s *subscription, d *delivery) int64 {
 
 // startBackoff delays a returned message for ms milliseconds. After that it waits at its original position.
 func (bl *backlog) startBackoff(s *subscription, di uint32, ms int64) {
-	d := bl.store.deliveries.At(di)
+	d := bl.deliveries.records.At(di)
 	d.flags |= deliveryDelayed
 	d.gen = s.purgeGen
 	s.delayed.Add(bl.store.messages.At(d.message).seq)
@@ -60,17 +60,17 @@ func (bl *backlog) startBackoff(s *subscription, di uint32, ms int64) {
 		bl.backOffLevel2(s, d.message, at)
 		return
 	}
-	bl.store.backOffUntil(s, di, at)
+	bl.deliveries.backOffUntil(s, di, at)
 	// a message that no link holds counts against the limit again, and may cause an eviction
-	bl.addresses.requestDispatch(s)
+	bl.subscriptions.requestDispatch(s)
 }
 
 // shortenBackoff applies a changed policy to a running back-off. It recomputes the back-off from since, the time of
 // the change, and uses the result if that ends earlier. since is a negated steady time (see wallClock.after).
 func (bl *backlog) shortenBackoff(s *subscription, di uint32, since int64) {
-	d := bl.store.deliveries.At(di)
+	d := bl.deliveries.records.At(di)
 	until := bl.store.lifetimeOf(d.message).due
-	if t := bl.store.backoffs[di]; t != 0 {
+	if t := bl.deliveries.backoffs[di]; t != 0 {
 		until = bl.store.timers.At(t).at
 	}
 	delay := bl.backoffDelay(s, d)
@@ -81,7 +81,7 @@ func (bl *backlog) shortenBackoff(s *subscription, di uint32, since int64) {
 	}
 	if at := since - delay; bl.cluster.wall.sooner(at, until) {
 		// since is negated, so subtracting the delay has made it later.
-		bl.store.backOffUntil(s, di, at)
+		bl.deliveries.backOffUntil(s, di, at)
 	}
 }
 

@@ -2,7 +2,7 @@ package state
 
 import "slices"
 
-// This file hands a topic's messages to its parked subscriptions (addresses_park.go). mi is the slab index of a
+// This file hands a topic's messages to its parked subscriptions (subscriptions_park.go). mi is the slab index of a
 // message. A step is the unit in which the work of a log entry is limited.
 
 // alwaysRouted is the number of parked subscriptions to which a message is handed even if the entry has no steps left.
@@ -32,7 +32,7 @@ func (bl *backlog) route(a *address, mi uint32, in *incoming) {
 	candidates := bl.appendParked(buf[:0], a, mi)
 	if len(candidates) > max(alwaysRouted, bl.entry.maxSteps-bl.entry.steps) || bl.entry.memory.isExhausted() {
 		for _, s := range candidates {
-			bl.addresses.wake(s, msg.seq)
+			bl.subscriptions.wake(s, msg.seq)
 		}
 		bl.entry.steps += len(candidates)
 		candidates = nil
@@ -56,7 +56,7 @@ func (bl *backlog) route(a *address, mi uint32, in *incoming) {
 		} else {
 			bl.keepMatch(s, msg.seq, mi)
 		}
-		bl.addresses.requestDispatch(s)
+		bl.subscriptions.requestDispatch(s)
 	}
 	msg.delivery--
 	if msg.delivery == 0 {

@@ -72,7 +72,7 @@ func (bl *backlog) search(l *link, from, to uint64, steps *int, budget int) (seq
 	for seq = a.nextStored(from, to); seq < to && *steps < budget; {
 		if index != nil && !index.covers(seq) {
 			if bl.totals.memoryStatus() == command.CapacityOK {
-				*steps += bl.store.extendIndex(a, index)
+				*steps += bl.extendIndex(a, index)
 				continue
 			}
 			index = nil // the messages were accepted without room for an index, so read each one instead
@@ -83,7 +83,7 @@ func (bl *backlog) search(l *link, from, to uint64, steps *int, budget int) (seq
 			return to, false
 		}
 		bl.entry.headBuf = bl.entry.headBuf[:0]
-		if mi := bl.store.find(a, next); mi != 0 && bl.store.isWaiting(s, next, mi) && bl.examine(l, mi) {
+		if mi := bl.pager.find(a, next); mi != 0 && bl.deliveries.isWaiting(s, next, mi) && bl.examine(l, mi) {
 			return next, true
 		}
 		*steps += 1 + len(bl.entry.headBuf)/headPerStep
@@ -165,7 +165,7 @@ func (bl *backlog) wakeLinks(s *subscription, mi uint32) {
 // offerGroups is called when groups have become free. It makes the links with selectors return to the messages that
 // they had to leave to those groups' owners, and requests dispatch.
 func (bl *backlog) offerGroups(s *subscription, freed ...*group) {
-	bl.addresses.requestDispatch(s)
+	bl.subscriptions.requestDispatch(s)
 	if !bl.cluster.has(command.IndexedSelectors) {
 		bl.rescanLevel4(s)
 		return
@@ -207,4 +207,21 @@ func (gs *groups) passedOf(l *link) (owned []*group) {
 		}
 	}
 	return owned
+}
+
+// extendIndex adds the next chunk that has messages to an incomplete index, and returns the steps taken.
+func (bl *backlog) extendIndex(a *address, x *keyIndex) (steps int) {
+	bl.store.markIndexes(a)
+	before := x.Cost()
+	first := a.firstStoredFrom(x.end)
+	end := (first>>chunkBits + 1) << chunkBits
+	for seq := first; seq < end; seq++ {
+		if mi := bl.pager.find(a, seq); mi != 0 {
+			x.Add(seq, bl.store.keyFields(mi))
+			steps += 1 + len(bl.store.keyHead)/headPerStep
+		}
+	}
+	x.end = a.firstStoredFrom(end)
+	bl.totals.indexBytes += x.Cost() - before
+	return steps
 }

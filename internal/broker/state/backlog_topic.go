@@ -18,9 +18,6 @@ import (
 // subscription. A step is the unit in which the work of a log entry is limited, roughly the cost of touching
 // one message.
 
-// deliveryKey identifies a delivery by its subscription's slot and its message's slab index.
-type deliveryKey struct{ subscription, message uint32 }
-
 // publish makes a new message pending for the subscriptions that are awake. It visits only those that must skip the
 // message. It returns false if all subscriptions ignore the sending client; the message has then been dropped.
 func (bl *backlog) publish(a *address, mi uint32, in *incoming) bool {
@@ -73,13 +70,13 @@ func (bl *backlog) dispatchPublished() {
 		a.published = false
 		if bl.policies.evicts(a) {
 			for _, s := range a.awake {
-				bl.addresses.requestDispatch(s)
+				bl.subscriptions.requestDispatch(s)
 			}
 			continue
 		}
 		for s := range a.alert.From(0) {
 			if s.filter != nil || len(s.ready) > 0 {
-				bl.addresses.requestDispatch(s)
+				bl.subscriptions.requestDispatch(s)
 			}
 		}
 	}
@@ -91,11 +88,11 @@ func (bl *backlog) dispatchPublished() {
 func (bl *backlog) skip(s *subscription, mi uint32) {
 	seq := bl.store.messages.At(mi).seq
 	bl.entry.steps++
-	bl.addresses.markPosition(s)
+	bl.subscriptions.markPosition(s)
 	if pr := s.priority(seq); pr.cursor == seq {
 		pr.cursor++
 	} else {
-		bl.store.addSkipMarker(s, mi)
+		bl.deliveries.addSkipMarker(s, mi)
 		pr.taken++
 	}
 	bl.unref(s, mi)
@@ -107,8 +104,8 @@ func (bl *backlog) dropSkipMarker(s *subscription, mi uint32) {
 	if s.isQueue() || mi == 0 {
 		return
 	}
-	if di := bl.store.deliveryOf(s, mi); di != 0 && bl.store.deliveries.At(di).flags&deliverySkipped != 0 {
-		bl.store.dropDelivery(s, di)
+	if di := bl.deliveries.of(s, mi); di != 0 && bl.deliveries.records.At(di).flags&deliverySkipped != 0 {
+		bl.deliveries.drop(s, di)
 	}
 }
 
@@ -137,11 +134,11 @@ func (bl *backlog) dropUnwanted(a *address, mi uint32) {
 	}
 	for at := 0; a.skipMarkers > 0 && at < len(subs); at++ {
 		other := subs[at]
-		if di := bl.store.deliveryOf(other, mi); di != 0 { // only skip markers are left
-			bl.store.dropDelivery(other, di)
+		if di := bl.deliveries.of(other, mi); di != 0 { // only skip markers are left
+			bl.deliveries.drop(other, di)
 			if other.deleting {
 				other.remaining--
-				bl.addresses.markPosition(other)
+				bl.subscriptions.markPosition(other)
 			}
 		}
 	}
@@ -173,7 +170,7 @@ func (bl *backlog) advanceCursors(s *subscription, budget int) (used int) {
 		}
 		if pr.purgeTo != 0 && pr.cursor >= pr.purgeTo {
 			pr.purgeTo = 0
-			bl.addresses.markPosition(s)
+			bl.subscriptions.markPosition(s)
 		}
 	}
 	return used
@@ -183,14 +180,14 @@ func (bl *backlog) advanceCursors(s *subscription, budget int) (used int) {
 func (bl *backlog) advanceOne(s *subscription, pr *priorityState) (used int) {
 	seq := pr.cursor
 	pr.cursor++
-	bl.addresses.markPosition(s)
+	bl.subscriptions.markPosition(s)
 	bl.entry.headBuf = bl.entry.headBuf[:0]
-	mi := bl.store.find(s.address, seq)
+	mi := bl.pager.find(s.address, seq)
 	if seq < pr.purgeTo {
 		used = bl.store.weightSteps(mi)
 	}
 	switch {
-	case mi == 0 || bl.store.deliveryOf(s, mi) != 0:
+	case mi == 0 || bl.deliveries.of(s, mi) != 0:
 		bl.dropSkipMarker(s, mi)
 		pr.taken--
 		pr.purgedGaps -= min(pr.purgedGaps, 1)
@@ -199,7 +196,7 @@ func (bl *backlog) advanceOne(s *subscription, pr *priorityState) (used int) {
 		bl.unref(s, mi)
 	case !bl.store.matches(s.filter.selector, mi, 0):
 		bl.unref(s, mi)
-	case bl.store.unreadDelayed(s, mi):
+	case bl.deliveries.unreadDelayed(s, mi):
 		bl.delayFor(s, mi)
 	default:
 		bl.keepMatch(s, seq, mi)
@@ -209,9 +206,9 @@ func (bl *backlog) advanceOne(s *subscription, pr *priorityState) (used int) {
 
 // keepMatch makes a message that lies before the cursor of s, and that its selector matches, wait in s.
 func (bl *backlog) keepMatch(s *subscription, seq uint64, mi uint32) {
-	di := bl.store.newDelivery(s, mi)
-	bl.store.deliveries.At(di).gen = s.purgeGen
-	bl.store.markDelivery(di)
+	di := bl.deliveries.create(s, mi)
+	bl.deliveries.records.At(di).gen = s.purgeGen
+	bl.deliveries.mark(di)
 	bl.pushReturned(s, seq)
 }
 
@@ -220,10 +217,10 @@ func (bl *backlog) releaseForDeleted(s *subscription, pr *priorityState, mi uint
 	bl.entry.steps += 1 + bl.store.weightSteps(mi)
 	seq := bl.store.messages.At(mi).seq
 	bl.history.recordDeleted(s, mi)
-	switch di := bl.store.deliveryOf(s, mi); {
+	switch di := bl.deliveries.of(s, mi); {
 	case di != 0:
-		skipMarker := bl.store.deliveries.At(di).flags&deliverySkipped != 0
-		bl.store.dropDelivery(s, di)
+		skipMarker := bl.deliveries.records.At(di).flags&deliverySkipped != 0
+		bl.deliveries.drop(s, di)
 		s.remaining--
 		if !skipMarker {
 			bl.unref(s, mi)
@@ -238,8 +235,8 @@ func (bl *backlog) releaseForDeleted(s *subscription, pr *priorityState, mi uint
 func (bl *backlog) dropDeliveries(a *address, mi uint32) {
 	for _, s := range a.subs {
 		bl.history.recordDeleted(s, mi)
-		if di := bl.store.deliveryOf(s, mi); di != 0 {
-			bl.store.dropDelivery(s, di)
+		if di := bl.deliveries.of(s, mi); di != 0 {
+			bl.deliveries.drop(s, di)
 		}
 		bl.entry.steps++
 	}

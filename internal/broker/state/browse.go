@@ -51,7 +51,7 @@ func (v *View) Slice(b *Browser) (s command.BrowseSlice, steps int) {
 	s = command.BrowseSlice{Link: b.Link, Sequence: b.Sequence, Next: b.After}
 	a := v.addresses.byName[b.Queue]
 	if a != nil && b.Reads.Existing {
-		if q := v.addresses.queueUnder(a, &b.Reads, v.clients.conns[b.Conn], command.PermBrowse); q != nil {
+		if q := v.subscriptions.queueUnder(a, &b.Reads, v.clients.conns[b.Conn], command.PermBrowse); q != nil {
 			a = q
 		}
 	} else if a != nil && !a.topic {
@@ -68,7 +68,7 @@ func (v *View) Slice(b *Browser) (s command.BrowseSlice, steps int) {
 	}
 	scan := browseScan{a: a, s: a.queue, limit: min(b.Limit, command.MaxBrowsed), match: b.match}
 	if b.Reads.Existing {
-		if scan.s, s.Refusal = v.addresses.findExisting(a, &b.Reads, b.SubscriptionID,
+		if scan.s, s.Refusal = v.subscriptions.findExisting(a, &b.Reads, b.SubscriptionID,
 			v.clients.conns[b.Conn]); s.Refusal != nil ||
 			b.SubscriptionID != 0 && scan.s.id != b.SubscriptionID {
 			return s, 1
@@ -137,7 +137,7 @@ func (v *View) List(dst []command.Browsed, q BrowseQuery) (r BrowseResult, ok bo
 	scan := browseScan{a: a, s: a.queue, list: dst, limit: q.Limit, delayed: true, match: q.Match, period: q.Period}
 	switch {
 	case q.Subscription != 0:
-		s := v.addresses.subscriptionByID[q.Subscription]
+		s := v.subscriptions.byID[q.Subscription]
 		if s == nil || s.unreachable() || s.address != a {
 			return r, false
 		}
@@ -180,7 +180,7 @@ func (v *View) Select(
 	scan.records = v.RecordAccess(nil, "")
 	switch {
 	case of.Subscription != 0:
-		next, more = v.scanAfter(&scan, v.addresses.subscriptionByID[of.Subscription], a.resumeIndex(after), after)
+		next, more = v.scanAfter(&scan, v.subscriptions.byID[of.Subscription], a.resumeIndex(after), after)
 	case !of.OnlySchedule:
 		next, more = v.scanAddress(&scan, a, after)
 	case a.schedule != nil:
@@ -250,10 +250,10 @@ type browseScan struct {
 // Trim reports the error.
 func (v *View) scanRange(scan *browseScan, seq, to uint64) (next uint64) {
 	next = seq
-	if v.store.pager.failed != nil {
+	if v.store.disk.failed != nil {
 		return next
 	}
-	defer catchPageFault(&v.store.pager.failed)
+	defer catchPageFault(&v.store.disk.failed)
 	var key match.Key
 	if scan.match != nil && scan.a.indexed() {
 		key = match.KeyOf(scan.match)
@@ -264,7 +264,7 @@ func (v *View) scanRange(scan *browseScan, seq, to uint64) (next uint64) {
 			scan.steps += steps
 			continue
 		}
-		if mi := v.store.find(scan.a, seq); mi != 0 {
+		if mi := v.pager.find(scan.a, seq); mi != 0 {
 			if scan.s.filter != nil {
 				scan.steps += matchSteps
 			}
@@ -309,7 +309,7 @@ func (v *View) collect(scan *browseScan, seq uint64, mi uint32) {
 		if scan.public {
 			s = scan.a.queue
 		}
-		x.Overlay = v.withImportedDeaths(v.store.overlayOf(s, mi), mi)
+		x.Overlay = v.withImportedDeaths(v.deliveries.overlayOf(s, mi), mi)
 		x.Overlay = v.duplicates.withItinerary(x.Overlay, s, mi)
 		x.Arrived = v.cluster.arrived(v.store.messages.At(mi).arrival)
 	}
@@ -350,16 +350,16 @@ func (a *address) resumeIndex(position uint64) int {
 // browsed describes one message of s.
 func (v *View) browsed(s *subscription, seq uint64, mi uint32) command.Browsed {
 	b := command.Browsed{
-		Position: seq, Overlay: v.store.overlayOf(s, mi), Expires: v.cluster.wall.toWall(v.store.expiresAt(mi)),
+		Position: seq, Overlay: v.deliveries.overlayOf(s, mi), Expires: v.cluster.wall.toWall(v.store.expiresAt(mi)),
 		Size: v.store.messages.At(mi).size & sizeMask,
 	}
-	if di := v.store.deliveryOf(s, mi); di != 0 {
-		d := v.store.deliveries.At(di)
+	if di := v.deliveries.of(s, mi); di != 0 {
+		d := v.deliveries.records.At(di)
 		b.Count = d.count
 		b.Held = d.link != 0
 		b.Delayed = d.flags&deliveryDelayed != 0
 	}
-	if v.store.scheduled(s, mi) {
+	if v.deliveries.scheduled(s, mi) {
 		b.Delayed = true
 		b.Due = v.cluster.wall.toWall(v.store.lifetimeOf(mi).due)
 	}

@@ -20,10 +20,10 @@ func (v *View) scanHistory(scan *browseScan, after uint64) (next uint64, more bo
 		return v.scanAddress(scan, scan.a, after)
 	}
 	next, more = after, true
-	if v.store.pager.failed != nil {
+	if v.store.disk.failed != nil {
 		return next, more
 	}
-	defer catchPageFault(&v.store.pager.failed)
+	defer catchPageFault(&v.store.disk.failed)
 	span := v.spanOf(scan.a, scan.period)
 	if !scan.period.NewestFirst {
 		unread := v.scanRange(scan, max(span.From, after+1), span.To)
@@ -34,7 +34,7 @@ func (v *View) scanHistory(scan *browseScan, after uint64) (next uint64, more bo
 	}
 	for ; span.To > span.From && scan.limit > 0 && scan.steps < browseSteps; scan.steps++ {
 		span.To--
-		if mi := v.store.find(scan.a, span.To); mi != 0 && v.backlog.has(scan.s, mi) {
+		if mi := v.pager.find(scan.a, span.To); mi != 0 && v.backlog.has(scan.s, mi) {
 			v.collect(scan, span.To, mi)
 		}
 	}

@@ -63,12 +63,12 @@ type ReplayCandidate struct {
 func (v *View) ReplayCandidates(
 	s *ReplaySelection, others []ReplaySelection, from, to uint64,
 ) (found []ReplayCandidate, next uint64, err error) {
-	defer func() { err = cmp.Or(v.store.pager.failed, err) }()
+	defer func() { err = cmp.Or(v.store.disk.failed, err) }()
 	h := v.operator.historyOfReplay(&s.Replay)
-	if h == nil || v.store.pager.failed != nil {
+	if h == nil || v.store.disk.failed != nil {
 		return nil, to, nil
 	}
-	defer catchPageFault(&v.store.pager.failed)
+	defer catchPageFault(&v.store.disk.failed)
 	steps, access := 0, v.RecordAccess(s.Reader, s.Source)
 	matches := func(s *ReplaySelection, mi uint32) bool {
 		if s.match == nil {
@@ -96,7 +96,7 @@ func (v *View) ReplayCandidates(
 			continue
 		}
 		steps += matchSteps
-		mi := v.store.find(h, next)
+		mi := v.pager.find(h, next)
 		if !matches(s, mi) {
 			continue
 		}
@@ -135,5 +135,5 @@ func (c *ReplayCandidate) WasFor(subscription uint64) bool {
 func (v *View) IsEmptying(name string) bool {
 	a := v.addresses.byName[name]
 	return a != nil && slices.ContainsFunc(a.subs, (*subscription).discarding) ||
-		slices.ContainsFunc(v.addresses.cleanups, func(s *subscription) bool { return s.address.name == name })
+		slices.ContainsFunc(v.subscriptions.cleanups, func(s *subscription) bool { return s.address.name == name })
 }

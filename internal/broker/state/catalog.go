@@ -13,12 +13,15 @@ import (
 // catalog handles a client's requests to claim a client ID, and to create, delete or describe addresses and
 // subscriptions. It has no data of its own.
 type catalog struct {
-	entry     *entry
-	access    *accessControl
-	clients   *clientTable
-	routes    *routeTable
-	addresses *addressTable
-	jobs      *jobs
+	entry         *entry
+	policies      *policyTable
+	access        *accessControl
+	clients       *clientTable
+	routes        *routeTable
+	addresses     *addressTable
+	temporaries   *temporaryTable
+	subscriptions *subscriptionTable
+	jobs          *jobs
 }
 
 func (cg *catalog) changeClaim(c *command.ClientIDClaim, p *plan) command.Effect {
@@ -28,7 +31,7 @@ func (cg *catalog) changeClaim(c *command.ClientIDClaim, p *plan) command.Effect
 
 func (cg *catalog) changeTemporaryCreate(c *command.TemporaryCreate, p *plan) command.Effect {
 	if p.address == nil {
-		cg.addresses.addNamedTemporary(cg.incarnation(), c.Address, p.conn)
+		cg.temporaries.createNamed(cg.incarnation(), c.Address, p.conn)
 	}
 	return command.Effect{Existed: p.address != nil}
 }
@@ -36,7 +39,7 @@ func (cg *catalog) changeTemporaryCreate(c *command.TemporaryCreate, p *plan) co
 func (cg *catalog) changeTemporaryWatch(_ *command.TemporaryWatch, p *plan) command.Effect {
 	cg.clients.addWatcher(p.conn)
 	cg.clients.markConn(p.conn)
-	return command.Effect{Detail: cg.addresses.temporariesFor(p.conn.client.key.principal)}
+	return command.Effect{Detail: cg.temporaries.visibleTo(p.conn.client.key.principal)}
 }
 
 func (cg *catalog) changeAddressDelete(_ *command.AddressDelete, p *plan) command.Effect {
@@ -51,7 +54,7 @@ func (cg *catalog) changeDeclare(c *command.SubscriptionDeclare, p *plan) comman
 }
 
 func (cg *catalog) changeDrop(_ *command.SubscriptionDrop, p *plan) command.Effect {
-	cg.addresses.endSubscription(p.subscription)
+	cg.subscriptions.end(p.subscription)
 	return command.Effect{}
 }
 
@@ -84,7 +87,7 @@ func (cg *catalog) checkTemporaryCreate(c *command.TemporaryCreate, p *plan) *co
 	if p.address = cg.addresses.byName[c.Address]; p.address != nil {
 		return checkOwner(p.address, p.conn)
 	}
-	return cmp.Or(cg.checkPosition(), cg.addresses.checkDynamic(command.DynamicQueue, command.UntilClosed, "", p.conn))
+	return cmp.Or(cg.checkPosition(), cg.temporaries.checkDynamic(command.DynamicQueue, command.UntilClosed, "", p.conn))
 }
 
 func (cg *catalog) checkAddressDelete(c *command.AddressDelete, p *plan) *command.Refusal {
@@ -166,4 +169,62 @@ func (cg *catalog) answersToName(a *address) bool {
 	permit := cg.access.permit(owner, roles)
 	name := command.ClaimedName(a.name, permit.Allows)
 	return name == "" || owner == command.Anonymous || permit.Allows(command.PermCreate|command.PermConsume, name)
+}
+
+// checkQueueCreate checks the creation of a queue or topic. It succeeds, with p.address set, if one of that
+// kind already has the name.
+func (cg *catalog) checkQueueCreate(c *command.QueueCreate, p *plan) checkResult {
+	if refused := cg.addresses.refuseWildcard(c.Name); refused != nil {
+		return p.refuse(refused)
+	}
+	if p.address = cg.addresses.byName[c.Name]; p.address != nil {
+		if actual := p.address.routing(); c.Routing != command.AnyRouting && c.Routing != actual {
+			return p.refuse(refusal(command.CondNotAllowed, "%q is a %s, not a %s", c.Name, actual, c.Routing))
+		}
+		return proceed
+	}
+	if c.Routing == command.Multicast && isDeadLetterName(c.Name) {
+		return p.refuse(refusal(command.CondNotAllowed,
+			"%.300q can't be the name of a topic: it is reserved for a dead-letter queue", c.Name))
+	}
+	if !validName(c.Name) {
+		return p.refuse(refusal(command.CondNotAllowed,
+			"%.300q can't be the name of a queue: use 1 to 255 bytes of UTF-8 without control characters or ::, "+
+				"not beginning with $, temp-queue: or temp-topic:", c.Name))
+	}
+	if p.conn != nil && !cg.policies.rulesFor(c.Name).autoCreate {
+		return p.refuse(refusal(command.CondNotFound, "there is no queue %q, and its policy disables auto-create", c.Name))
+	}
+	if cg.entry.position > maxIDPosition {
+		return p.refuse(refusal(command.CondLimit, "too many commands in one entry; try again"))
+	}
+	if refused := cg.addresses.addressOverQuota(cg.access.creatorOf(c, p), c.Name, c.Routing); refused != nil {
+		return p.refuse(refused)
+	}
+	return proceed
+}
+
+func (cg *catalog) changeQueueCreate(c *command.QueueCreate, p *plan) {
+	existed := p.address != nil
+	a := p.address
+	var dropped uint64
+	if !existed {
+		inc := command.Incarnation(command.IndexPosition(cg.entry.index, cg.entry.position))
+		// A client needs the address for a send that names its own destination, or for a browser. The address may
+		// auto-delete, but not before it has been used.
+		if p.conn != nil {
+			a = cg.addresses.autoCreate(inc, c.Name, c.Routing, neverUsed, p.conn.account)
+			cg.subscriptions.addDisposal(a.queue, c.Disposal)
+		} else {
+			a = cg.addresses.addAddress(inc, c.Name, c.Routing)
+			cg.access.noteCreator(a, cg.access.creatorOf(c, p))
+		}
+	} else if p.conn == nil {
+		dropped = cg.subscriptions.dropDisposal(a.queue) // an operator relies on the queue from now on
+	}
+	e := cg.entry.emitReply(p.conn, command.EffectQueue)
+	e.Number = dropped
+	e.Request = c.Request
+	e.Existed = existed
+	e.Incarnation = a.inc
 }

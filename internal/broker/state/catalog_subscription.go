@@ -41,7 +41,7 @@ func (cg *catalog) checkDeclare(c *command.SubscriptionDeclare, p *plan) *comman
 	if refused := cg.checkTopic(c, p); refused != nil {
 		return refused
 	}
-	if s := cg.addresses.named[keyNamed(c.SubscriptionName, p.conn)]; s != nil {
+	if s := cg.subscriptions.named[keyNamed(c.SubscriptionName, p.conn)]; s != nil {
 		if s.address != p.address || s.options != declared(c) || !s.filter.same(p.filter) {
 			return refusal(command.CondPrecondition, "subscription %q exists with another topic, selector, no-local or "+
 				"sharing: use another name, or delete it first", s.fullName())
@@ -49,7 +49,8 @@ func (cg *catalog) checkDeclare(c *command.SubscriptionDeclare, p *plan) *comman
 		p.subscription = s
 		return nil
 	}
-	q, refused := cg.addresses.subscriberQueue(p.address, keyNamed(c.SubscriptionName, p.conn), p.filter, false, p.conn)
+	key := keyNamed(c.SubscriptionName, p.conn)
+	q, refused := cg.subscriptions.subscriberQueue(p.address, key, p.filter, false, p.conn)
 	if q != nil || refused != nil {
 		p.address = q
 		return refused
@@ -96,20 +97,20 @@ func (cg *catalog) declare(c *command.SubscriptionDeclare, p *plan) {
 		return
 	}
 	if s == nil {
-		s = cg.addresses.newSubscription(a, keyNamed(c.SubscriptionName, p.conn), declared(c), p.filter)
+		s = cg.subscriptions.create(a, keyNamed(c.SubscriptionName, p.conn), declared(c), p.filter)
 		if !c.Durable {
 			s.pin(p.conn, c.Temporary)
 		}
 	}
-	cg.addresses.upgradeFilter(s, p.filter)
-	cg.addresses.noteFilterText(s, c.FilterText)
+	cg.subscriptions.upgradeFilter(s, p.filter)
+	cg.subscriptions.noteFilterText(s, c.FilterText)
 }
 
 func (cg *catalog) checkDrop(c *command.SubscriptionDrop, p *plan) *command.Refusal {
-	p.subscription = cg.addresses.named[keyNamed(c.SubscriptionName, p.conn)]
+	p.subscription = cg.subscriptions.named[keyNamed(c.SubscriptionName, p.conn)]
 	switch s := p.subscription; {
 	case s == nil:
-		return cmp.Or(cg.addresses.checkNotBound(keyNamed(c.SubscriptionName, p.conn), p.conn),
+		return cmp.Or(cg.subscriptions.checkNotBound(keyNamed(c.SubscriptionName, p.conn), p.conn),
 			refusal(command.CondNotFound, "there is no subscription %+.300q", c.Name))
 	case s.attached() > 0:
 		return refusal(command.CondLocked, "subscription %q is in use: close its consumers first", s.fullName())
@@ -118,7 +119,7 @@ func (cg *catalog) checkDrop(c *command.SubscriptionDrop, p *plan) *command.Refu
 }
 
 func (cg *catalog) describeSubscription(name command.SubscriptionName, c *conn) *command.SubscriptionInfo {
-	s := cg.addresses.named[keyNamed(name, c)]
+	s := cg.subscriptions.named[keyNamed(name, c)]
 	if s == nil {
 		return &command.SubscriptionInfo{}
 	}

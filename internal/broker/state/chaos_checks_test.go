@@ -41,7 +41,9 @@ func (c *chaos) checkBodies() {
 
 // checkDelivery checks that the gateway node can read the body of a delivery.
 func (c *chaos) checkDelivery(e command.Effect) {
-	holds := func(p *peer) bool { return p.local == e.Local && c.m.store.held(c.conn(p).links[e.Link], e.Ref) != 0 }
+	holds := func(p *peer) bool {
+		return p.local == e.Local && c.m.deliveries.held(c.conn(p).links[e.Link], e.Ref) != 0
+	}
 	if !slices.ContainsFunc(c.conns, holds) {
 		// A link that ended in the same entry may have consumed the message, as a pre-settled link does
 		// when its gateway node is lost (C13). That node would not read the body either.
@@ -190,11 +192,11 @@ func (c *chaos) checkNothingIsLeft() {
 			c.Fatalf("key %x is left", k)
 		}
 	}
-	if c.m.store.messages.Len()+c.m.store.deliveries.Len()+c.m.store.chunks.Len()+
-		len(c.m.store.overlays)+len(c.m.store.subOverlays)+c.m.store.moved.Len()+len(c.m.store.excluded) != 0 {
+	if c.m.store.messages.Len()+c.m.deliveries.records.Len()+c.m.store.chunks.Len()+
+		len(c.m.store.overlays)+len(c.m.deliveries.overlays)+c.m.store.moved.Len()+len(c.m.deliveries.excluded) != 0 {
 		c.Fatal("memory is left")
 	}
-	if n := c.m.store.timers.Len() + len(c.m.store.lifetimes) + len(c.m.store.backoffs) +
+	if n := c.m.store.timers.Len() + len(c.m.store.lifetimes) + len(c.m.deliveries.backoffs) +
 		len(c.m.branches.reserved); n != 0 {
 		c.Fatalf("%d timers or reservations are left", n)
 	}
@@ -210,10 +212,10 @@ type knownFault struct{}
 // stopAtKnownFault recognizes each such fault by its cause, so that it hides no other.
 func (c *chaos) stopAtKnownFault() {
 	m := c.m
-	if !m.cluster.has(command.EmptiedPurgesEnd) && slices.ContainsFunc(m.addresses.cleanups, m.hasEmptiedPurge) ||
+	if !m.cluster.has(command.EmptiedPurgesEnd) && slices.ContainsFunc(m.subscriptions.cleanups, m.hasEmptiedPurge) ||
 		!m.cluster.has(command.SortedGroupWrites) && slices.ContainsFunc(c.disk.log, c.reopensGroup) ||
 		!m.cluster.has(command.NoStaleReturns) && slices.ContainsFunc(m.links.bySlot, mayRescanFromStaleReturn) ||
-		!m.cluster.has(command.PurgedGapsCountOnce) && slices.ContainsFunc(m.addresses.subscriptions, discardsGaps) ||
+		!m.cluster.has(command.PurgedGapsCountOnce) && slices.ContainsFunc(m.subscriptions.bySlot, discardsGaps) ||
 		!m.cluster.has(command.SharingCountsHeldGroups) && slices.ContainsFunc(m.links.bySlot, m.holdsUncountedGroup) {
 		panic(knownFault{})
 	}
@@ -245,8 +247,8 @@ func (m *Machine) holdsUncountedGroup(l *link) bool {
 		!slices.ContainsFunc(l.sub.links, func(other *link) bool { return other.shares }) {
 		return false
 	}
-	for di := l.first; di != 0; di = m.store.deliveries.At(di).next {
-		if d := m.store.deliveries.At(di); d.flags&deliveryGrouped == 0 && m.store.groupCode(d.message) != 0 {
+	for di := l.first; di != 0; di = m.deliveries.records.At(di).next {
+		if d := m.deliveries.records.At(di); d.flags&deliveryGrouped == 0 && m.store.groupCode(d.message) != 0 {
 			return true
 		}
 	}

@@ -129,7 +129,7 @@ func (c *chaos) subscription() (s command.Subscription) {
 
 // deserted returns the IDs of the subscriptions whose consumers have all left with messages in flight.
 func (c *chaos) deserted() []uint64 {
-	all := c.m.addresses.subscriptionByID
+	all := c.m.subscriptions.byID
 	return slices.DeleteFunc(sortedKeys(all), func(id uint64) bool {
 		return all[id].inFlight == 0 || len(all[id].links) > 0 || !all[id].options.Named()
 	})
@@ -137,7 +137,7 @@ func (c *chaos) deserted() []uint64 {
 
 // subscriptionID returns the topic and the ID of a subscription, if possible a deserted one.
 func (c *chaos) subscriptionID() (topic string, id uint64) {
-	all := c.m.addresses.subscriptionByID
+	all := c.m.subscriptions.byID
 	if s := all[cmp.Or(pick(c, c.deserted()...), pick(c, sortedKeys(all)...))]; s != nil {
 		return s.address.name, s.id
 	}
@@ -263,8 +263,8 @@ func (c *chaos) someRefs(p *peer, link uint32) (refs []command.DeliveryRef) {
 
 func (c *chaos) heldBy(l *link) (refs []command.DeliveryRef) {
 	most, all := c.amount(6), c.deep || c.chance(50)
-	for di := l.first; di != 0 && len(refs) < most; di = c.m.store.deliveries.At(di).next {
-		if d := c.m.store.deliveries.At(di); all || c.chance(50) {
+	for di := l.first; di != 0 && len(refs) < most; di = c.m.deliveries.records.At(di).next {
+		if d := c.m.deliveries.records.At(di); all || c.chance(50) {
 			refs = append(refs, command.DeliveryRef{Message: c.m.store.messages.At(d.message).seq, Attempt: d.attempt})
 		}
 	}

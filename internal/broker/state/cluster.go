@@ -47,15 +47,15 @@ func (cl *clusterState) standbyHasGroups(s *subscription, active *link) bool {
 // setIdentity takes the cluster's ID and timeline from c.
 func (cl *clusterState) setIdentity(c *command.ClusterInit) {
 	if cl.bootstrapped && c.Cluster != cl.id && cl.has(command.FormerClusterID) {
-		cl.formerID = cl.lineage()
+		cl.formerID = cl.originalID()
 	}
 	cl.id = c.Cluster
 	cl.timeline = c.Timeline
 	cl.bootstrapped = true
 }
 
-// lineage returns an ID of the cluster that restores and forced recoveries do not change, from feature level 5 on.
-func (cl *clusterState) lineage() [16]byte { return cmp.Or(cl.formerID, cl.id) }
+// originalID returns an ID of the cluster that restores and forced recoveries do not change, from feature level 5 on.
+func (cl *clusterState) originalID() [16]byte { return cmp.Or(cl.formerID, cl.id) }
 
 // second returns the steady time of the current entry in seconds. Ages are measured in it, so they do not jump
 // when the clock is set.

@@ -48,11 +48,11 @@ func (m *Machine) addHandlers() {
 		answered(m.entry, neverRefused, m.catalog.querySubscription),
 
 		// Addresses and their messages.
-		on(m.addresses.checkQueueCreate, m.addresses.changeQueueCreate),
+		on(m.catalog.checkQueueCreate, m.catalog.changeQueueCreate),
 		on(m.operator.checkQueueDelete, m.jobs.changeQueueDelete),
 		on(m.operator.checkQueuePurge, m.jobs.changeQueuePurge),
 		answered(m.entry, m.operator.checkQueuePause, m.operator.changeQueuePause),
-		answered(m.entry, m.addresses.checkSubscriptionCreate, m.operator.changeSubscriptionCreate),
+		answered(m.entry, m.subscriptions.checkCreate, m.operator.changeSubscriptionCreate),
 		answered(m.entry, m.operator.checkSubscriptionChange, m.operator.changeSubscriptionChange),
 		answered(m.entry, m.operator.checkPublish, m.operator.changePublish),
 		on(unlessRefused(m.operator.checkMove), m.operator.changeMove),

@@ -26,35 +26,45 @@ var shared = []string{"writer", "entry", "totals"}
 
 // uses lists, for each component, the others that it uses besides the basics. The names are View's fields.
 var uses = map[string]string{
-	"writer":       "",
-	"entry":        "",
-	"cluster":      "",
-	"totals":       "",
-	"policies":     "",
-	"access":       "",
-	"clients":      "access",
-	"routes":       "access",
-	"branches":     "access routes",
-	"bridges":      "",
-	"replays":      "",
-	"addresses":    "policies access routes branches",
-	"links":        "policies addresses",
-	"store":        "policies access addresses links",
-	"history":      "policies addresses store",
-	"backlog":      "policies addresses links store history",
-	"duplicates":   "policies clients addresses store",
-	"admission":    "policies access clients routes addresses store history backlog duplicates",
-	"dispatcher":   "policies bridges addresses links store history backlog duplicates admission",
-	"senders":      "access clients bridges addresses duplicates admission",
-	"jobs":         "policies access clients addresses links store history backlog duplicates dispatcher senders",
-	"endpoints":    "policies access clients bridges addresses links store backlog dispatcher senders jobs",
-	"catalog":      "access clients routes addresses jobs",
-	"sessions":     "access clients branches addresses dispatcher senders jobs endpoints",
-	"transactions": "access clients branches addresses links store history duplicates admission dispatcher sessions",
-	"members":      "clients sessions",
-	"operator": "policies access clients routes bridges replays addresses links store history backlog duplicates " +
-		"admission jobs endpoints sessions members",
-	"meter": "policies access clients routes bridges addresses links store duplicates senders sessions",
+	"writer":        "",
+	"entry":         "",
+	"cluster":       "",
+	"totals":        "",
+	"policies":      "",
+	"access":        "",
+	"clients":       "access",
+	"routes":        "access",
+	"branches":      "access routes",
+	"bridges":       "",
+	"replays":       "",
+	"addresses":     "policies access routes branches",
+	"temporaries":   "access addresses",
+	"subscriptions": "access routes addresses",
+	"links":         "policies addresses subscriptions",
+	"store":         "policies access addresses subscriptions",
+	"deliveries":    "policies addresses subscriptions links store",
+	"pager":         "addresses subscriptions store deliveries",
+	"history":       "policies addresses store deliveries pager",
+	"backlog":       "policies addresses subscriptions links store deliveries pager history",
+	"duplicates":    "policies clients addresses store deliveries",
+	"admission": "policies access clients routes addresses subscriptions store deliveries pager history backlog " +
+		"duplicates",
+	"dispatcher": "policies bridges addresses subscriptions links store deliveries pager history backlog " +
+		"duplicates admission",
+	"senders": "access clients bridges addresses temporaries duplicates admission",
+	"jobs": "policies access clients addresses temporaries subscriptions links store deliveries pager history " +
+		"backlog duplicates dispatcher senders",
+	"endpoints": "policies access clients bridges addresses temporaries subscriptions links store deliveries " +
+		"backlog dispatcher senders jobs",
+	"catalog":  "policies access clients routes addresses temporaries subscriptions jobs",
+	"sessions": "access clients branches temporaries subscriptions dispatcher senders jobs endpoints",
+	"transactions": "access clients branches addresses links deliveries history duplicates admission dispatcher " +
+		"sessions",
+	"members": "clients sessions",
+	"operator": "policies access clients routes bridges replays addresses subscriptions links store pager " +
+		"history backlog duplicates admission jobs endpoints sessions members",
+	"meter": "policies access clients routes bridges addresses subscriptions links store deliveries pager " +
+		"duplicates senders sessions",
 }
 
 // componentNames maps the name of each component's type to the name of the component.
@@ -102,7 +112,7 @@ func TestComponentsUseOnlyListedLowerOnes(t *testing.T) {
 // wantOnlyData fails the test if a value of type typ could lead to the Machine or to a component.
 func wantOnlyData(t *testing.T, path string, typ reflect.Type, names map[string]string, seen map[reflect.Type]bool) {
 	foreign := typ.PkgPath() != "" && !strings.HasPrefix(typ.PkgPath(), reflect.TypeFor[Machine]().PkgPath())
-	outside := []string{"writer.out", "entry.fatal", "totals.meter", "store.pager.Paging.Source", "store.pager.failed"}
+	outside := []string{"writer.out", "entry.fatal", "totals.meter", "store.disk.Paging.Source", "store.disk.failed"}
 	if foreign || seen[typ] || slices.Contains(outside, path) {
 		return
 	}
@@ -265,40 +275,45 @@ var assigners = map[string]map[string]string{
 	"address": {
 		"policies": "rules rulesGen",
 		"access":   "charged creator",
-		"addresses": "alert awake candidate deleting inc isDLQ liveSubs name nextSeq noLocal parked pause persistence " +
-			"position queue relieved routed slot subs temporary throttled throttledAt topic traffic wildcard " +
-			"deletedIn gapEnd history isSchedule schedule wildcardCache wildcardGen",
-		"links":   "allLinks",
-		"store":   "bytes depth head indexes notDue skipMarkers tail usedChunks",
-		"backlog": "nextSeq published publishedBytes",
-		"jobs":    "sweep",
-		"load": "deleting inc indexes name nextSeq parked pause persistence position queue routed skipMarkers " +
-			"deletedIn gapEnd isSchedule temporary topic",
+		"addresses": "alert awake candidate deletedIn deleting gapEnd history inc isDLQ isSchedule liveSubs name " +
+			"nextSeq persistence position queue relieved routed schedule slot temporary throttled throttledAt topic " +
+			"traffic wildcard wildcardCache wildcardGen",
+		"temporaries":   "temporary",
+		"subscriptions": "liveSubs noLocal parked pause subs temporary",
+		"links":         "allLinks",
+		"store":         "bytes depth head indexes notDue tail usedChunks",
+		"deliveries":    "skipMarkers",
+		"backlog":       "nextSeq published publishedBytes",
+		"jobs":          "sweep",
+		"load": "deletedIn deleting gapEnd inc indexes isSchedule name nextSeq parked pause persistence position " +
+			"queue routed skipMarkers temporary topic",
 	},
 	"subscription": {
-		"addresses": "address awakeAt delayed deleting disposal ending filter groups id key lastLink needsDispatch " +
+		"addresses": "address awakeAt id priorities",
+		"subscriptions": "address delayed deleting disposal ending filter groups id key lastLink needsDispatch " +
 			"options pause persistence pinUntilClose pinnedBy position priorities purgedReturns releasedBytes " +
 			"remaining restricted returned slot",
 		"links":      "filtered links parkedLinks ready refs returning",
-		"store":      "delayed deliveries",
-		"backlog":    "delayed groups priorities purgedReturns releasedBytes remaining restricted returned staleReturns",
+		"deliveries": "delayed deliveries",
+		"backlog": "delayed groups priorities purgedReturns releasedBytes remaining restricted returned " +
+			"staleReturns",
 		"dispatcher": "delayed heldBytes inFlight lastLink needsDispatch ready",
 		"jobs":       "delayed filtered inFlight priorities purgeGen purgedReturns restricted returned staleReturns",
 		"load": "address delayed deleting deliveries disposal ending filter groups heldBytes id inFlight key " +
-			"lastLink options pause persistence position priorities purgeGen purgedReturns ready " +
-			"releasedBytes remaining restricted returned",
+			"lastLink options pause persistence position priorities purgeGen purgedReturns ready releasedBytes " +
+			"remaining restricted returned",
 	},
 	"link": {
-		"links": "byteCredit conn credit creditRecord ended id lastConsumer persistence settleBy slot sub timer " +
-			"bypass bypassRecord filter",
-		"store":      "first held last oldestSince",
+		"links": "bypass bypassRecord byteCredit conn credit creditRecord ended filter id lastConsumer persistence " +
+			"settleBy slot sub timer",
+		"deliveries": "first held last oldestSince",
 		"backlog":    "groups groupsOwned",
 		"dispatcher": "announced dispatched failureCounted oldestSince",
 		"endpoints": "announced bridge conn dispatched ended filter graceRule id name number presettled returnRule " +
 			"session shares sub",
-		"load": "announced bridge byteCredit conn credit creditRecord dispatched ended failureCounted filter " +
-			"first graceRule groupsOwned held id last name number persistence presettled returnRule session " +
-			"bypassRecord lastConsumer settleBy shares sub",
+		"load": "announced bridge bypassRecord byteCredit conn credit creditRecord dispatched ended failureCounted " +
+			"filter first graceRule groupsOwned held id last lastConsumer name number persistence presettled " +
+			"returnRule session settleBy shares sub",
 	},
 }
 

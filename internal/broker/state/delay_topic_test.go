@@ -62,7 +62,7 @@ func TestDelayedMessagesReachConsumersOverSeveralEntries(t *testing.T) {
 	p.subscribeMany(subscriptions, 100)
 	b.all = nil
 	p.send("t", append(delayedFor(1000, messages), "at once")...)
-	if n := b.m.store.deliveries.Len(); n > steps {
+	if n := b.m.deliveries.records.Len(); n > steps {
 		t.Errorf("an entry of %d steps has made %d deliveries", steps, n)
 	}
 	b.wantDelayed("t", subscriptions*messages)

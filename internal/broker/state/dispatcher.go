@@ -17,19 +17,22 @@ import (
 
 // dispatcher delivers messages to links, settles them and takes them back.
 type dispatcher struct {
-	writer     *writer
-	entry      *entry
-	cluster    *clusterState
-	totals     *totals
-	policies   *policyTable
-	bridges    *bridgeTable
-	addresses  *addressTable
-	links      *linkTable
-	store      *messageStore
-	history    *historian
-	backlog    *backlog
-	duplicates *duplicateTable
-	admission  *admission
+	writer        *writer
+	entry         *entry
+	cluster       *clusterState
+	totals        *totals
+	policies      *policyTable
+	bridges       *bridgeTable
+	addresses     *addressTable
+	subscriptions *subscriptionTable
+	links         *linkTable
+	store         *messageStore
+	deliveries    *deliveryTable
+	pager         *pager
+	history       *historian
+	backlog       *backlog
+	duplicates    *duplicateTable
+	admission     *admission
 
 	// resumeAt is the ID of the address from which dispatch continues because the last log entry ran out of steps,
 	// or 0. Continuing there keeps any address from starving. Below feature level 5 it is a subscription's ID.
@@ -71,49 +74,49 @@ var (
 // assign makes l the holder of a message, and returns the slab index of the delivery, which it creates if
 // necessary.
 func (dp *dispatcher) assign(l *link, mi uint32) uint32 {
-	di := dp.store.deliveryOf(l.sub, mi)
+	di := dp.deliveries.of(l.sub, mi)
 	if di == 0 {
-		di = dp.store.newDelivery(l.sub, mi)
+		di = dp.deliveries.create(l.sub, mi)
 		// A client may have seen a dead letter in its original queue.
 		if l.sub.address.isDLQ && dp.store.messages.At(mi).size&flagMoved != 0 {
-			dp.store.deliveries.At(di).flags |= deliverySeen
+			dp.deliveries.records.At(di).flags |= deliverySeen
 		}
 	}
-	d := dp.store.deliveries.At(di)
+	d := dp.deliveries.records.At(di)
 	d.attempt++
 	l.dispatched++
 	d.order = l.dispatched
-	dp.store.chain(l, di)
-	dp.store.pin(di)
+	dp.deliveries.chain(l, di)
+	dp.deliveries.pin(di)
 	if l.first == di {
 		l.oldestSince = dp.cluster.second()
 		dp.links.resetSettleTimer(l)
 	}
 	l.sub.inFlight++
 	l.sub.heldBytes += uint64(dp.store.messages.At(mi).size & sizeMask)
-	dp.store.markDelivery(di)
+	dp.deliveries.mark(di)
 	return di
 }
 
 // unassign takes a delivery away from the link that holds it.
 func (dp *dispatcher) unassign(l *link, di uint32) {
-	dp.store.unchain(l, di)
-	dp.store.unpin(di)
+	dp.deliveries.unchain(l, di)
+	dp.deliveries.unpin(di)
 	l.sub.inFlight--
-	l.sub.heldBytes -= uint64(dp.store.messages.At(dp.store.deliveries.At(di).message).size & sizeMask)
+	l.sub.heldBytes -= uint64(dp.store.messages.At(dp.deliveries.records.At(di).message).size & sizeMask)
 	dp.backlog.leaveGroup(l.sub, di)
 	if dp.policies.exclusive(l.sub) {
 		// the next link of an exclusive subscription gets nothing while another link holds a delivery
-		dp.addresses.requestDispatch(l.sub)
+		dp.subscriptions.requestDispatch(l.sub)
 	}
 }
 
 // consume removes a held message from its subscription permanently.
 func (dp *dispatcher) consume(l *link, di uint32) {
-	mi := dp.store.deliveries.At(di).message
+	mi := dp.deliveries.records.At(di).message
 	dp.history.record(l.sub, mi, forward.Consumed, "")
 	dp.unassign(l, di)
-	dp.store.dropDelivery(l.sub, di)
+	dp.deliveries.drop(l.sub, di)
 	dp.backlog.unref(l.sub, mi)
 	dp.addresses.countConsumed(l.sub.address)
 	dp.links.dropIfDrained(l)
@@ -127,12 +130,12 @@ func (dp *dispatcher) returnDelivery(l *link, di uint32, mode returnMode) {
 	s := l.sub
 	dp.unassign(l, di)
 	dp.entry.steps++
-	d := dp.store.deliveries.At(di)
+	d := dp.deliveries.records.At(di)
 	if mutant.On(mutant.ReturnIsRecorded) {
 		dp.history.record(s, d.message, forward.Consumed, "")
 	}
 	dp.countAttempt(d, mode)
-	dp.store.markDelivery(di)
+	dp.deliveries.mark(di)
 	dp.links.dropIfDrained(l)
 	// The subscription has been deleted, and its deletion job drops the message.
 	if s.unreachable() {
@@ -146,14 +149,14 @@ func (dp *dispatcher) returnDelivery(l *link, di uint32, mode returnMode) {
 		dp.totals.counters.Displaced++
 		mi := d.message
 		dp.history.record(s, mi, forward.Replaced, "")
-		dp.store.dropDelivery(s, di)
+		dp.deliveries.drop(s, di)
 		dp.backlog.unref(s, mi)
 	case mayCopy && limit != 0 && uint64(d.failures) >= limit && !dp.addresses.isOwnDLQ(s.address):
 		dp.admission.deadLetter(s, di, reasonLimit, dp.lastError(s, d.message, mode))
 	case mayCopy && dp.store.expired(d.message):
 		dp.admission.expireFor(s, d.message)
 		mi := d.message
-		dp.store.dropDelivery(s, di)
+		dp.deliveries.drop(s, di)
 		dp.backlog.unref(s, mi)
 	default:
 		if ms := dp.backlog.backoffDelay(s, d); mode.failure && ms > 0 {
@@ -223,7 +226,7 @@ func (e *exclusions) has(id uint64) bool { return slices.Contains(e.link[:e.n], 
 // have seen them, so their delivery-count and first-acquirer flag stay unchanged (C8).
 func (dp *dispatcher) returnUnwritten(l *link, refs []command.DeliveryRef) {
 	for _, ref := range refs {
-		if di := dp.store.held(l, ref); di != 0 {
+		if di := dp.deliveries.held(l, ref); di != 0 {
 			dp.returnDelivery(l, di, returnUnchanged)
 		}
 	}
@@ -234,7 +237,7 @@ func (dp *dispatcher) returnUnwritten(l *link, refs []command.DeliveryRef) {
 // point. It discards the later ones, so the client never sees them (C8).
 func (dp *dispatcher) returnUnreceived(l *link, received uint64) {
 	for di := l.last; di != 0; {
-		d := dp.store.deliveries.At(di)
+		d := dp.deliveries.records.At(di)
 		before := d.prev
 		switch {
 		case d.announced > received:
@@ -284,11 +287,11 @@ func (dp *dispatcher) returnAll(l *link, limit int) {
 
 // transfer moves a delivery to another link of the same subscription, which keeps it for a transaction.
 func (dp *dispatcher) transfer(from, to *link, di uint32) {
-	dp.store.unchain(from, di)
-	dp.store.chain(to, di)
+	dp.deliveries.unchain(from, di)
+	dp.deliveries.chain(to, di)
 	to.dispatched++
-	dp.store.deliveries.At(di).order = to.dispatched
-	dp.store.markDelivery(di)
+	dp.deliveries.records.At(di).order = to.dispatched
+	dp.deliveries.mark(di)
 	dp.links.markCredit(to)
 	dp.entry.steps++
 }
@@ -299,5 +302,5 @@ func (dp *dispatcher) lastError(s *subscription, mi uint32, mode returnMode) str
 	if mode.why != "" || !dp.cluster.has(command.DeathHasLastError) {
 		return mode.why
 	}
-	return string(msgcodec.Encoded(dp.store.overlayOf(s, mi)).Lookup(annotationLastError).Name())
+	return string(msgcodec.Encoded(dp.deliveries.overlayOf(s, mi)).Lookup(annotationLastError).Name())
 }

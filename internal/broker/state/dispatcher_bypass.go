@@ -41,6 +41,6 @@ func (dp *dispatcher) endBypasses(limit int) {
 			l.filter.resetScan(l.sub.address)
 			l.filter.again = nil
 		}
-		dp.addresses.requestDispatch(l.sub)
+		dp.subscriptions.requestDispatch(l.sub)
 	}
 }

@@ -102,7 +102,7 @@ func (dp *dispatcher) dispatch(s *subscription, budget int) (used int) {
 			return used
 		}
 	}
-	dp.addresses.park(s)
+	dp.subscriptions.park(s)
 	if s.returning == 0 && !s.paused() && len(s.ready)+s.parkedLinks.Len() > 0 {
 		used += dp.dispatchToLinks(s, budget-used)
 	}
@@ -141,7 +141,7 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 			if steps > 0 && l.filter != nil && l.hasUnscanned() && dp.cluster.has(command.LongScanIsATurn) {
 				// A long scan counts as a turn, so that it does not hold up the other links.
 				s.lastLink = l.id
-				dp.addresses.markPosition(s)
+				dp.subscriptions.markPosition(s)
 			}
 			at++
 			tried++
@@ -158,7 +158,7 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 			at = s.readyFrom(l.id) // a new group has pushed out an old one, which has woken the links that waited for it
 		}
 		s.lastLink = l.id
-		dp.addresses.markPosition(s)
+		dp.subscriptions.markPosition(s)
 		if l.credit == 0 || l.byteCredit == 0 {
 			s.ready = slices.Delete(s.ready, at, at+1)
 		} else {
@@ -171,8 +171,8 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 // setAside takes a chosen message out of the way if it has expired or is not due yet, and reports whether it did.
 // steps is the further cost of a large one.
 func (dp *dispatcher) setAside(s *subscription, seq uint64) (steps int, done bool) {
-	mi := dp.store.find(s.address, seq)
-	if mi == 0 || !dp.store.expired(mi) && !dp.store.unreadDelayed(s, mi) {
+	mi := dp.pager.find(s.address, seq)
+	if mi == 0 || !dp.store.expired(mi) && !dp.deliveries.unreadDelayed(s, mi) {
 		return 0, false
 	}
 	steps = dp.store.weightSteps(mi)
@@ -227,12 +227,12 @@ func (dp *dispatcher) choose(s *subscription, l *link, carry *int, budget int) (
 
 // dispatchTo delivers the message seq to l, and uses up its credit.
 func (dp *dispatcher) dispatchTo(s *subscription, l *link, seq uint64) {
-	mi := dp.store.find(s.address, seq)
+	mi := dp.pager.find(s.address, seq)
 	if mi == 0 {
 		panic("state: the message chosen for dispatch does not exist")
 	}
 	code := dp.store.groupCode(mi)
-	if code != 0 && (!s.grouping() && !l.shares || dp.store.excluded[dp.store.deliveryOf(s, mi)].n > 0) {
+	if code != 0 && (!s.grouping() && !l.shares || dp.deliveries.excluded[dp.deliveries.of(s, mi)].n > 0) {
 		code = 0 // s has no use for groups, or the message has left its group by being undeliverable-here
 	}
 	dp.backlog.take(s, seq, mi)
@@ -246,7 +246,7 @@ func (dp *dispatcher) dispatchTo(s *subscription, l *link, seq uint64) {
 
 // announce emits the effect that makes the node of l's connection send a delivery to the client.
 func (dp *dispatcher) announce(l *link, di uint32) {
-	d := dp.store.deliveries.At(di)
+	d := dp.deliveries.records.At(di)
 	l.announced++
 	d.announced = l.announced
 	msg := dp.store.messages.At(d.message)
@@ -262,8 +262,8 @@ func (dp *dispatcher) announce(l *link, di uint32) {
 	e.Incarnation = l.sub.address.inc
 	e.Size = msg.size & sizeMask
 	e.Number = dp.store.remainingTTL(d.message)
-	if msg.size&flagOverlay != 0 || len(dp.store.subOverlays) > 0 {
-		e.Overlay = dp.store.overlayOf(l.sub, d.message)
+	if msg.size&flagOverlay != 0 || len(dp.deliveries.overlays) > 0 {
+		e.Overlay = dp.deliveries.overlayOf(l.sub, d.message)
 	}
 	e.Overlay = dp.duplicates.withItinerary(e.Overlay, l.sub, d.message)
 	// A message that came with this entry travels in the effect. The node reads any other message from its disk.

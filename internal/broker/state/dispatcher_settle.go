@@ -44,7 +44,7 @@ func (dp *dispatcher) changeSettle(c *command.Settle, p *plan) {
 	dp.history.beginSettlement(consumerOf(p.conn, l))
 	for _, ref := range c.Refs {
 		dp.entry.steps++
-		switch di := dp.store.held(l, ref); {
+		switch di := dp.deliveries.held(l, ref); {
 		case di != 0:
 			if c.Keep {
 				dp.keepResult(l, ref, c.Outcome)
@@ -97,7 +97,7 @@ func (dp *dispatcher) settle(l *link, di uint32, d *command.Disposition) {
 	switch d.Outcome {
 	case command.Accepted:
 		if l.bridge != nil {
-			dp.bridges.advance(l.bridge, dp.store.deliveries.At(di).order, false)
+			dp.bridges.advance(l.bridge, dp.deliveries.records.At(di).order, false)
 		}
 		dp.consume(l, di)
 	case command.Released:
@@ -122,7 +122,7 @@ func (dp *dispatcher) reject(l *link, di uint32, description string) {
 		return
 	}
 	dp.unassign(l, di)
-	dp.countAttempt(dp.store.deliveries.At(di), returnFailed)
+	dp.countAttempt(dp.deliveries.records.At(di), returnFailed)
 	dp.admission.deadLetter(s, di, reasonRejected, description)
 	dp.links.dropIfDrained(l) // last, because the subscription may be deleted with the link
 }
@@ -135,13 +135,13 @@ func (dp *dispatcher) modify(l *link, di uint32, d *command.Disposition) {
 		mode = returnFailed
 	}
 	if dp.asksForBypass(d) {
-		dp.bypassCaller(l, dp.store.deliveries.At(di).message)
+		dp.bypassCaller(l, dp.deliveries.records.At(di).message)
 	} else if len(d.Annotations) > 0 && len(d.Annotations) <= msgcodec.MaxOverlay {
-		dp.store.annotate(l.sub, di, d.Annotations)
+		dp.deliveries.annotate(l.sub, di, d.Annotations)
 	}
 	if d.UndeliverableHere && !dp.backlog.exclude(l, di) { // too many other links have already refused it
 		dp.unassign(l, di)
-		dp.countAttempt(dp.store.deliveries.At(di), mode)
+		dp.countAttempt(dp.deliveries.records.At(di), mode)
 		dp.admission.deadLetter(l.sub, di, reasonUndeliverable, "")
 		dp.links.dropIfDrained(l) // last, because the subscription may be deleted with the link
 		return

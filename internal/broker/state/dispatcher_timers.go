@@ -31,11 +31,12 @@ func (dp *dispatcher) endDelay(mi uint32) {
 	dp.entry.steps += dp.cluster.readSteps() + dp.store.weightSteps(mi)
 	// In a topic, msg.delivery counts the subscriptions that have the message. The message is freed if all of them
 	// drop it, so the loop must stop there. A subscription with a back-off timer of its own is left to that timer.
-	subs := dp.store.withDelivery(mi)
+	subs := dp.deliveries.subscriptionsWith(mi)
 	for left, at := msg.delivery, 0; left > 0 && at < len(subs); at++ {
 		s := subs[at]
-		di := dp.store.deliveryOf(s, mi)
-		if di == 0 || s.deleting || dp.store.deliveries.At(di).flags&deliveryDelayed == 0 || dp.store.backoffs[di] != 0 {
+		di := dp.deliveries.of(s, mi)
+		delayed := di != 0 && dp.deliveries.records.At(di).flags&deliveryDelayed != 0
+		if !delayed || s.deleting || dp.deliveries.backoffs[di] != 0 {
 			continue
 		}
 		if !dp.makeAvailable(s, mi) {
@@ -52,8 +53,8 @@ func (dp *dispatcher) endDelayInPart(mi uint32) bool {
 		return false
 	}
 	var delayed []*subscription
-	for _, s := range dp.store.withDelivery(mi) {
-		if s.deleting || !s.delayed.Has(msg.seq) || dp.store.backoffs[dp.store.deliveryOf(s, mi)] != 0 {
+	for _, s := range dp.deliveries.subscriptionsWith(mi) {
+		if s.deleting || !s.delayed.Has(msg.seq) || dp.deliveries.backoffs[dp.deliveries.of(s, mi)] != 0 {
 			continue
 		}
 		if len(delayed) < turn {
@@ -72,19 +73,19 @@ func (dp *dispatcher) endDelayInPart(mi uint32) bool {
 // makeAvailable ends the delay or back-off of a message in s. It returns false if the message left s instead,
 // for example because it was purged in the meantime or does not match the selector.
 func (dp *dispatcher) makeAvailable(s *subscription, mi uint32) bool {
-	di := dp.store.deliveryOf(s, mi)
-	d := dp.store.deliveries.At(di)
+	di := dp.deliveries.of(s, mi)
+	d := dp.deliveries.records.At(di)
 	dp.entry.steps += 1 + dp.store.weightSteps(mi)
 	if d.gen != s.purgeGen || !dp.store.selects(s, mi) {
 		dp.history.recordIfSelected(s, mi, forward.Purged)
-		dp.store.dropDelivery(s, di)
+		dp.deliveries.drop(s, di)
 		dp.backlog.unref(s, mi)
 		return false
 	}
 	s.delayed.Remove(dp.store.messages.At(mi).seq)
 	d.flags &^= deliveryDelayed
-	dp.store.forgetBackoff(di)
-	dp.store.markDelivery(di)
+	dp.deliveries.forgetBackoff(di)
+	dp.deliveries.mark(di)
 	dp.requeue(s, di)
 	if d.flags&deliveryGone != 0 {
 		return false
@@ -128,10 +129,10 @@ func (dp *dispatcher) runExpiries(limit int) {
 		switch {
 		// The timer stands for messages that are paged out of memory.
 		case t.alarm != 0:
-			dp.store.wake(*t)
+			dp.pager.wake(*t)
 		// The timer ends the back-off of one subscription of a topic.
-		case t.delivery != 0:
-			if s := dp.store.subscriptionOf(dp.store.deliveries.At(t.delivery)); !s.unreachable() {
+		case t.subscription != 0:
+			if s := dp.subscriptions.bySlot[t.subscription]; !s.unreachable() {
 				dp.makeAvailable(s, t.message)
 			}
 		case dp.store.messages.At(t.message).size&flagDelayed != 0:

@@ -18,7 +18,7 @@ const minTurn = 64
 func (dp *dispatcher) dispatchAll(budget int) {
 	dp.backlog.dispatchPublished()
 	// Eviction and expiry may add dead-letter queues to the new list meanwhile.
-	left := dp.addresses.swapToDispatch(nil)
+	left := dp.subscriptions.swapToDispatch(nil)
 	if dp.cluster.has(command.TurnsByAddress) {
 		left, dp.resumeAt = dp.serveAddresses(left, &budget)
 		if budget > 0 && len(left) > 0 {
@@ -28,7 +28,7 @@ func (dp *dispatcher) dispatchAll(budget int) {
 	} else {
 		left, dp.resumeAt = dp.serve(left, dp.resumeAt, &budget)
 	}
-	dp.addresses.swapToDispatch(append(left, slices.DeleteFunc(dp.addresses.toDispatch, dp.finished)...))
+	dp.subscriptions.swapToDispatch(append(left, slices.DeleteFunc(dp.subscriptions.toDispatch, dp.finished)...))
 }
 
 // finished reports whether s has no work left, and if so withdraws its request for dispatch.

@@ -46,7 +46,7 @@
 //
 // Messages, deliveries and timers can number in the millions, so they live in slabs without pointers and are
 // addressed by index. The variables mi and di are the slab indexes of a message and a delivery, and 0 means none.
-// Waiting messages are paged out between entries (store_pager.go), so an index is valid for only one entry unless a
+// Waiting messages are paged out between entries (pager.go), so an index is valid for only one entry unless a
 // link holds that message or delivery.
 //
 // # Packages below this one
@@ -64,37 +64,42 @@
 // in x.go and x_*.go. Only the behaviour of old feature levels is kept apart, in legacy*.go, which a first reading can
 // skip. From the bottom up, the components are:
 //
-//	writer        the changes for the disk, and their digest
-//	entry         scratch state of the current entry: position, steps, effects
-//	cluster       identity, feature level, clocks, skipped entries
-//	totals        counters, memory costs and free capacity
+//	writer         the changes for the disk, and their digest
+//	entry          scratch state of the current entry: position, steps, effects
+//	cluster        identity, feature level, clocks, skipped entries
+//	totals         counters, memory costs and free capacity
 //
-//	policies      policies, and the resulting rules of each address
-//	access        users, roles, permissions and quota accounts
-//	clients       open connections and their clients
-//	routes        routes, and the addresses in which a sent message arrives
-//	branches      prepared transactions
-//	bridges       bridges, and their claims on addresses
-//	replays       replays from histories, and their progress
-//	addresses     addresses and subscriptions
-//	links         consumer links and their credit
-//	store         the records of messages and deliveries, and their timers
+//	policies       policies, and the resulting rules of each address
+//	access         users, roles, permissions and quota accounts
+//	clients        open connections and their clients
+//	routes         routes, and the addresses in which a sent message arrives
+//	branches       prepared transactions
+//	bridges        bridges, and their claims on addresses
+//	replays        replays from histories, and their progress
 //
-//	history       the records of messages that have left, and which of them must go
-//	backlog       the order of waiting messages: priorities, selectors, groups, delays, last values
-//	duplicates    duplicate IDs
-//	admission     limits, quotas, and adding messages to addresses, including dead letters
-//	dispatcher    delivering, settling and returning messages
-//	senders       sends, numbered streams and resend windows
-//	jobs          deletions, purges, returns and sweeps
+//	addresses      queues and topics, by name and by incarnation
+//	temporaries    the owners of temporary addresses
+//	subscriptions  the subscriptions of topics, pauses, and what waits for dispatch or for a job
+//	links          consumer links and their credit
+//	store          the records of messages, and their timers
+//	deliveries     the records of deliveries, and which link holds each
+//	pager          which of those records are in memory; finding a message that may be on disk
 //
-//	endpoints     opening, resuming and ending links
-//	catalog       a client's requests about client IDs, addresses and subscriptions
-//	sessions      sessions, tokens and outcomes; opening and ending connections
-//	transactions  commit, prepare and rollback
-//	members       members, epochs, join tokens and the Raft configuration
-//	operator      administrative commands that affect several components
-//	meter         the memory in use
+//	history        the records of messages that have left, and which of them must go
+//	backlog        the order of waiting messages: priorities, selectors, groups, delays, last values
+//	duplicates     duplicate IDs
+//	admission      limits, quotas, and adding messages to addresses, including dead letters
+//	dispatcher     delivering, settling and returning messages
+//	senders        sends, numbered streams and resend windows
+//	jobs           deletions, purges, returns and sweeps
+//
+//	endpoints      opening, resuming and ending links
+//	catalog        a client's requests about client IDs, addresses and subscriptions
+//	sessions       sessions, tokens and outcomes; opening and ending connections
+//	transactions   commit, prepare and rollback
+//	members        members, epochs, join tokens and the Raft configuration
+//	operator       administrative commands that affect several components
+//	meter          the memory in use
 //
 // components_test.go enforces these rules:
 //   - A component uses only components that come before it in this list, and has a field for each. It never holds

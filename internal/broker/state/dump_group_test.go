@@ -40,11 +40,11 @@ func (m *Machine) verifyGroups(s *subscription) error {
 		if l == nil || l.sub != s {
 			continue
 		}
-		for di := l.first; di != 0; di = m.store.deliveries.At(di).next {
-			d := m.store.deliveries.At(di)
+		for di := l.first; di != 0; di = m.deliveries.records.At(di).next {
+			d := m.deliveries.records.At(di)
 			id := m.store.groupCode(d.message) >> 1
 			if d.flags&deliveryGrouped == 0 {
-				if id != 0 && m.store.excluded[di].n == 0 {
+				if id != 0 && m.deliveries.excluded[di].n == 0 {
 					return fmt.Errorf("a message of group %x is held and counts in none", id)
 				}
 				continue
@@ -89,9 +89,9 @@ func (m *Machine) verifyGroupIndex(s *subscription) error {
 	gs := s.groups
 	for seq := range numbers(s.address) {
 		at := s.address.priorityIndex(seq)
-		mi := m.store.find(s.address, seq)
+		mi := m.pager.find(s.address, seq)
 		if !m.backlog.waits(s, seq) ||
-			m.store.deliveryOf(s, mi) == 0 && (seq >= gs.scan[at] || seq < s.priorities[at].purgeTo) {
+			m.deliveries.of(s, mi) == 0 && (seq >= gs.scan[at] || seq < s.priorities[at].purgeTo) {
 			continue
 		}
 		if gs.unowned.Has(seq) {

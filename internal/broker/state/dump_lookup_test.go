@@ -62,10 +62,10 @@ func verifyOrder[K comparable, T interface {
 
 func (m *Machine) verifyListedSubscriptions() error {
 	all := map[uint64]listedSubscription{}
-	for id, s := range m.addresses.subscriptionByID {
+	for id, s := range m.subscriptions.byID {
 		all[id] = listedSubscription{s}
 	}
-	return verifyOrder("subscriptions", &m.addresses.order.subscriptions, all,
+	return verifyOrder("subscriptions", &m.subscriptions.order, all,
 		func(x listedSubscription) bool { return !x.s.unreachable() })
 }
 

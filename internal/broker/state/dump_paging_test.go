@@ -17,9 +17,9 @@ func (m *Machine) pageAllIn() {
 		ch := m.store.chunks.At(c)
 		a := m.addresses.bySlot[ch.address]
 		for seq := range ch.each(ch.present) {
-			mi := m.store.find(a, seq)
+			mi := m.pager.find(a, seq)
 			for _, s := range a.subs {
-				m.store.deliveryOf(s, mi)
+				m.deliveries.of(s, mi)
 			}
 		}
 	}
@@ -72,13 +72,17 @@ func (m *Machine) verifyBodyRefs() error {
 func (m *Machine) verifyCache() error {
 	st := m.store
 	var want storeUsage
+	var deliveries deliveryUsage
 	for key, c := range st.chunkAt {
-		if err := m.verifyChunk(st.chunks.At(c), &want); err != nil {
+		if err := m.verifyChunk(st.chunks.At(c), &want, &deliveries); err != nil {
 			return fmt.Errorf("chunk %v: %w", key, err)
 		}
 	}
-	for _, overlay := range st.subOverlays {
-		want.subOverlays += overlayWeight(overlay)
+	for _, overlay := range m.deliveries.overlays {
+		deliveries.overlays += overlayWeight(overlay)
+	}
+	if deliveries != m.deliveries.usage {
+		return fmt.Errorf("the usage of deliveries is %+v, counted %+v", m.deliveries.usage, deliveries)
 	}
 	listed := 0
 	for i := st.cache.oldest; i != 0; i = st.frames.At(i).newer {
@@ -92,8 +96,8 @@ func (m *Machine) verifyCache() error {
 	return nil
 }
 
-// verifyChunk checks a chunk against its records, and adds them to sum.
-func (m *Machine) verifyChunk(ch *chunk, sum *storeUsage) error {
+// verifyChunk checks a chunk against its records, and adds them to the two sums.
+func (m *Machine) verifyChunk(ch *chunk, sum *storeUsage, deliveries *deliveryUsage) error {
 	st, a := m.store, m.addresses.bySlot[ch.address]
 	weight, tracked := uint64(chunkCost), uint32(0)
 	sharing := make(map[*subscription]bool)
@@ -108,8 +112,8 @@ func (m *Machine) verifyChunk(ch *chunk, sum *storeUsage) error {
 			own += valueCost
 		}
 		for _, s := range append([]*subscription{a.queue}, a.subs...) {
-			di := st.deliveryOf(s, mi)
-			if st.hasDelivery(s, seq) != (di != 0) {
+			di := m.deliveries.of(s, mi)
+			if m.deliveries.exists(s, seq) != (di != 0) {
 				return fmt.Errorf("the summary is wrong about the delivery of %x in %x", seq, s.id)
 			}
 			if di == 0 {
@@ -118,12 +122,12 @@ func (m *Machine) verifyChunk(ch *chunk, sum *storeUsage) error {
 			tracked++
 			sharing[s] = true
 			switch {
-			case st.deliveries.At(di).link == 0:
+			case m.deliveries.records.At(di).link == 0:
 				continue
 			case a.topic:
-				sum.held += topicDeliveryWeight(st.subOverlays[di], false)
+				deliveries.held += topicDeliveryWeight(m.deliveries.overlays[di], false)
 			default:
-				sum.held += deliveryCost
+				deliveries.held += deliveryCost
 			}
 			holders++
 		}

@@ -36,25 +36,25 @@ func (m *Machine) verifyStates(s *subscription) error {
 	}
 	var held, bytes uint64
 	for seq := range numbers(s.address) {
-		mi := m.store.find(s.address, seq)
+		mi := m.pager.find(s.address, seq)
 		if mi == 0 {
 			continue
 		}
-		di := m.store.deliveryOf(s, mi)
+		di := m.deliveries.of(s, mi)
 		fresh := di == 0 && (s.isQueue() || seq >= s.priority(seq).cursor)
-		if fresh || di != 0 && m.store.deliveries.At(di).flags&deliverySkipped == 0 {
+		if fresh || di != 0 && m.deliveries.records.At(di).flags&deliverySkipped == 0 {
 			bytes += uint64(m.store.messages.At(mi).size & sizeMask)
 		}
 		if di == 0 {
 			continue
 		}
-		switch d := m.store.deliveries.At(di); {
+		switch d := m.deliveries.records.At(di); {
 		case d.link != 0:
 			held += uint64(m.store.messages.At(mi).size & sizeMask)
 		case d.flags&deliveryDelayed == 0:
 		case d.gen != s.purgeGen:
 			return fmt.Errorf("message %x was purged and is still delayed", seq)
-		case m.store.backoffs[di] == 0 && m.store.due(mi) == 0:
+		case m.deliveries.backoffs[di] == 0 && m.store.due(mi) == 0:
 			return fmt.Errorf("message %x is delayed for ever", seq)
 		}
 	}
@@ -70,19 +70,19 @@ func (m *Machine) verifyStates(s *subscription) error {
 // verifyStored checks that the TTL policy and the last-value key apply to every message of an address.
 func (m *Machine) verifyStored(a *address) error {
 	for seq := range numbers(a) {
-		mi := m.store.find(a, seq)
+		mi := m.pager.find(a, seq)
 		if mi == 0 {
 			continue
 		}
 		if m.store.expiresAt(mi) == 0 && m.policies.ttlApplies(a, m.store.overlays[mi]) {
 			return fmt.Errorf("message %x never expires", seq)
 		}
-		if a.topic || m.store.purged(a.queue, seq, mi) || m.store.scheduled(a.queue, mi) || m.store.expired(mi) {
+		if a.topic || m.deliveries.purged(a.queue, seq, mi) || m.deliveries.scheduled(a.queue, mi) || m.store.expired(mi) {
 			continue
 		}
 		sum, keyed := m.store.storedValue(a, mi)
 		outdated := m.store.messages.At(mi).size&flagOutdated != 0
-		if keyed && !outdated && m.store.newest[valueKey{a.slot, sum}] != mi || outdated && !m.store.isHeld(mi) {
+		if keyed && !outdated && m.store.newest[valueKey{a.slot, sum}] != mi || outdated && !m.deliveries.isHeld(mi) {
 			return fmt.Errorf("message %x is not the last of its value", seq)
 		}
 	}

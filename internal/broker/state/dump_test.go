@@ -20,7 +20,7 @@ func (m *Machine) dump() string {
 	p := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	p("clock %+v %d turn %d %+v digest %x", m.cluster.wall, m.cluster.uptime, m.dispatcher.resumeAt,
 		m.totals.counters, m.writer.digest)
-	p("lineage %x", m.cluster.lineage())
+	p("lineage %x", m.cluster.originalID())
 	p("cluster %x %d %v last node %d", m.cluster.id, m.cluster.timeline, m.cluster.bootstrapped, m.members.lastNode)
 	p("configuration %+v", m.members.configuration)
 	for _, id := range sortedKeys(m.members.byID) {
@@ -40,8 +40,8 @@ func (m *Machine) dump() string {
 	}
 	u := &m.store.usage
 	p("capacity %+v, plain %v, %d shares, %d held weigh %d of %d, %d back-offs, %d values", m.CapacityInfo(), u.plain,
-		u.shares, u.heldMessages, u.held, m.store.residentWeight()+u.paged, len(m.store.backoffs)+u.pagedBackoffs,
-		len(m.store.valueHashes)+u.pagedValues)
+		u.shares, u.heldMessages, m.pager.heldWeight(), m.pager.residentWeight()+m.pager.pagedWeight(),
+		len(m.deliveries.backoffs)+m.deliveries.usage.pagedBackoffs, len(m.store.valueHashes)+u.pagedValues)
 	m.pageAllIn()
 	p("capacity %+v kept %d parts %d", m.CapacityInfo(), m.totals.recordBytes, m.totals.partBytes)
 	p("backup %+v", m.cluster.backup)
@@ -61,8 +61,8 @@ func (m *Machine) dump() string {
 			p("paused %x", inc)
 		}
 	}
-	for _, id := range sortedKeys(m.addresses.subscriptionByID) {
-		if m.addresses.subscriptionByID[id].pause != nil {
+	for _, id := range sortedKeys(m.subscriptions.byID) {
+		if m.subscriptions.byID[id].pause != nil {
 			p("paused subscription %x", id)
 		}
 	}
@@ -113,7 +113,7 @@ func (m *Machine) dump() string {
 	for _, l := range m.links.returning {
 		p("ending %x", l.id)
 	}
-	for _, s := range m.addresses.cleanups {
+	for _, s := range m.subscriptions.cleanups {
 		p("working %x", s.id)
 	}
 	for _, w := range m.jobs.sweeps {
@@ -145,7 +145,7 @@ func (m *Machine) dump() string {
 	for _, claim := range slices.Sorted(slices.Values(claims)) {
 		p("%s", claim)
 	}
-	touched := slices.Clone(m.addresses.toDispatch)
+	touched := slices.Clone(m.subscriptions.toDispatch)
 	slices.SortFunc(touched, func(a, b *subscription) int { return cmp.Compare(a.id, b.id) })
 	for _, s := range touched {
 		p("touched %x", s.id)
@@ -249,7 +249,7 @@ func (m *Machine) dumpQueues(p func(string, ...any)) {
 		q := m.addresses.byInc[inc]
 		for _, s := range append([]*subscription{q.queue}, q.subs...) {
 			if x := s.disposal; x != nil {
-				p("disposal of %x %+v at %d, next %d", s.id, x.Disposal, x.due, m.addresses.disposals.Next())
+				p("disposal of %x %+v at %d, next %d", s.id, x.Disposal, x.due, m.subscriptions.disposals.Next())
 			}
 		}
 		if t := q.temporary; t != nil {
@@ -259,7 +259,7 @@ func (m *Machine) dumpQueues(p func(string, ...any)) {
 			}
 			p("temporary of %x by %d until %d", owner, t.creatorLink, t.lifetime)
 			if x := t.absent; x != nil {
-				p("  waits for %v until %d with %d, next %d", x.key, x.until, len(x.addresses), m.addresses.absent.due.Next())
+				p("  waits for %v until %d with %d, next %d", x.key, x.until, len(x.addresses), m.temporaries.absent.due.Next())
 			}
 			for _, x := range t.senders {
 				p("  from %x %d", x.conn.id, x.number)
@@ -289,7 +289,7 @@ func (m *Machine) dumpQueues(p func(string, ...any)) {
 			continue
 		}
 		for seq := range numbers(q) {
-			if mi := m.store.find(q, seq); mi != 0 {
+			if mi := m.pager.find(q, seq); mi != 0 {
 				m.dumpMessage(p, mi)
 			}
 		}
@@ -314,8 +314,8 @@ func (m *Machine) dumpQueues(p func(string, ...any)) {
 		if f := l.filter; f != nil {
 			p("  selector %x scan %d matched %v again %x parked %v", f.encoded, f.scan, m.validMatched(l), f.again, f.parked)
 		}
-		for di := l.first; di != 0; di = m.store.deliveries.At(di).next {
-			p("  holds %d", m.store.messages.At(m.store.deliveries.At(di).message).seq)
+		for di := l.first; di != 0; di = m.deliveries.records.At(di).next {
+			p("  holds %d", m.store.messages.At(m.deliveries.records.At(di).message).seq)
 		}
 	}
 }
@@ -345,15 +345,15 @@ func (m *Machine) dumpMessage(p func(string, ...any), mi uint32) {
 }
 
 func (m *Machine) dumpDelivery(p func(string, ...any), di uint32) {
-	d := m.store.deliveries.At(di)
+	d := m.deliveries.records.At(di)
 	var link uint64
 	if d.link != 0 {
 		link = m.links.bySlot[d.link].id
 	}
 	p("    delivery link %x order %d told %d attempt %d count %d failures %d gen %d flags %d excluded %v remark %x",
 		link, d.order, d.announced, d.attempt, d.count,
-		d.failures, d.gen, d.flags&storedFlags, m.store.excluded[di], m.store.subOverlays[di])
-	if t := m.store.backoffs[di]; t != 0 {
+		d.failures, d.gen, d.flags&storedFlags, m.deliveries.excluded[di], m.deliveries.overlays[di])
+	if t := m.deliveries.backoffs[di]; t != 0 {
 		p("    back-off until %d", m.store.timers.At(t).at)
 	}
 }
@@ -367,15 +367,15 @@ func sorted(h seqnum.Heap) []uint64 {
 // validReturned returns the entries of s.returned whose deliveries agree, in ascending order.
 func (m *Machine) validReturned(s *subscription) []uint64 {
 	return slices.DeleteFunc(slices.Sorted(s.returned.All()), func(seq uint64) bool {
-		di := m.store.returnedDelivery(s, seq, s.purgeGen)
-		return di == 0 || m.store.excluded[di].n > 0
+		di := m.backlog.returnedDelivery(s, seq, s.purgeGen)
+		return di == 0 || m.deliveries.excluded[di].n > 0
 	})
 }
 
 func (m *Machine) validMatched(l *link) []uint64 {
 	return slices.Compact(slices.DeleteFunc(sorted(l.filter.matched), func(seq uint64) bool {
-		mi := m.store.find(l.sub.address, seq)
-		return mi == 0 || m.store.deliveryOf(l.sub, mi) == 0 || !m.store.isWaiting(l.sub, seq, mi) ||
+		mi := m.pager.find(l.sub.address, seq)
+		return mi == 0 || m.deliveries.of(l.sub, mi) == 0 || !m.deliveries.isWaiting(l.sub, seq, mi) ||
 			!m.backlog.eligible(l.sub, l, mi)
 	}))
 }
@@ -383,11 +383,11 @@ func (m *Machine) validMatched(l *link) []uint64 {
 func (m *Machine) purgedNumbers(s *subscription) (all [][]uint64) {
 	for _, x := range s.purgedReturns {
 		numbers := slices.Compact(slices.DeleteFunc(slices.Sorted(x.numbers.All()), func(seq uint64) bool {
-			mi := m.store.find(s.address, seq)
-			if mi == 0 || m.store.deliveryOf(s, mi) == 0 {
+			mi := m.pager.find(s.address, seq)
+			if mi == 0 || m.deliveries.of(s, mi) == 0 {
 				return true
 			}
-			d := m.store.deliveries.At(m.store.deliveryOf(s, mi))
+			d := m.deliveries.records.At(m.deliveries.of(s, mi))
 			return d.link != 0 || d.gen != x.gen || d.flags&deliveryDelayed != 0
 		}))
 		all = append(all, append([]uint64{uint64(x.gen)}, numbers...))
@@ -500,7 +500,7 @@ func (m *Machine) verifyByteTotals() error {
 		return err
 	}
 	for _, overlay := range slices.Concat(slices.Collect(maps.Values(m.store.overlays)),
-		slices.Collect(maps.Values(m.store.subOverlays))) {
+		slices.Collect(maps.Values(m.deliveries.overlays))) {
 		kept += overlayCost + uint64(len(overlay))
 	}
 	for r := range m.replays.order.From(0) {
@@ -563,7 +563,7 @@ func (m *Machine) verifyQueue(q *address) (total int, err error) {
 	}
 	for _, x := range s.restricted {
 		places[x.seq]++
-		if e := m.store.excluded[m.store.messages.At(m.store.find(q, x.seq)).delivery]; e != x.excluded || e.n == 0 {
+		if e := m.deliveries.excluded[m.store.messages.At(m.pager.find(q, x.seq)).delivery]; e != x.excluded || e.n == 0 {
 			return 0, fmt.Errorf("message %d excludes %v, but its copy in restricted is %v", x.seq, e, x.excluded)
 		}
 	}
@@ -580,7 +580,7 @@ func (m *Machine) verifyQueue(q *address) (total int, err error) {
 	for seq := range numbers(q) {
 		at := q.priorityIndex(seq)
 		pr := &s.priorities[at]
-		mi := m.store.find(q, seq)
+		mi := m.pager.find(q, seq)
 		if mi == 0 {
 			if places[seq] != 0 {
 				return 0, fmt.Errorf("message %d waits and isn't there", seq)
@@ -606,7 +606,7 @@ func (m *Machine) verifyQueue(q *address) (total int, err error) {
 			}
 			continue
 		}
-		d := m.store.deliveries.At(p.delivery)
+		d := m.deliveries.records.At(p.delivery)
 		if d.message != mi || d.flags&(deliveryGone|deliveryDirty|deliveryMarked) != 0 {
 			return 0, fmt.Errorf("message %d: delivery %+v", seq, *d)
 		}
@@ -647,8 +647,8 @@ func (m *Machine) verifyQueue(q *address) (total int, err error) {
 			continue
 		}
 		n := uint32(0)
-		for di, before := l.first, uint32(0); di != 0; di, before = m.store.deliveries.At(di).next, di {
-			d := m.store.deliveries.At(di)
+		for di, before := l.first, uint32(0); di != 0; di, before = m.deliveries.records.At(di).next, di {
+			d := m.deliveries.records.At(di)
 			if d.prev != before || d.link != l.slot {
 				return 0, fmt.Errorf("link %x: its list is broken", l.id)
 			}

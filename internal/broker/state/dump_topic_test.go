@@ -23,7 +23,7 @@ func (m *Machine) dumpTopic(p func(string, ...any), a *address) {
 		}
 		p("    bytes %d, held %d", s.bytes(), s.heldBytes)
 		p("    returned %v restricted %v purged %v named %v", m.validReturned(s), s.restricted, m.purgedNumbers(s),
-			m.addresses.named[s.key] == s)
+			m.subscriptions.named[s.key] == s)
 		for _, l := range s.links {
 			p("    live %x", l.id)
 		}
@@ -33,14 +33,14 @@ func (m *Machine) dumpTopic(p func(string, ...any), a *address) {
 		m.dumpGroups(p, s)
 	}
 	for seq := range numbers(a) {
-		mi := m.store.find(a, seq)
+		mi := m.pager.find(a, seq)
 		if mi == 0 {
 			continue
 		}
 		m.dumpMessage(p, mi)
 		p("   pending %d", m.store.messages.At(mi).delivery)
 		for _, s := range a.subs {
-			if di := m.store.deliveryOf(s, mi); di != 0 && !s.deleting {
+			if di := m.deliveries.of(s, mi); di != 0 && !s.deleting {
 				p("   of %x", s.id)
 				m.dumpDelivery(p, di)
 			}
@@ -53,10 +53,10 @@ func (m *Machine) verifyTopic(a *address) (total int, err error) {
 	pending := make(map[uint64]uint32)
 	living := 0
 	for _, s := range a.subs {
-		if m.addresses.subscriptions[s.slot] != s || m.addresses.subscriptionByID[s.id] != s || s.gone {
+		if m.subscriptions.bySlot[s.slot] != s || m.subscriptions.byID[s.id] != s || s.gone {
 			return 0, fmt.Errorf("subscription %x isn't in its slot", s.id)
 		}
-		if s.needsDispatch != slices.Contains(m.addresses.toDispatch, s) {
+		if s.needsDispatch != slices.Contains(m.subscriptions.toDispatch, s) {
 			return 0, fmt.Errorf("subscription %x: touched is %v", s.id, s.needsDispatch)
 		}
 		if a.deleting {
@@ -71,7 +71,7 @@ func (m *Machine) verifyTopic(a *address) (total int, err error) {
 	}
 	bytes := uint64(0)
 	for seq := range numbers(a) {
-		mi := m.store.find(a, seq)
+		mi := m.pager.find(a, seq)
 		if mi == 0 {
 			if pending[seq] != 0 {
 				return 0, fmt.Errorf("message %x is pending for %d and isn't there", seq, pending[seq])
@@ -106,12 +106,12 @@ func (m *Machine) verifyDelays(a *address) error {
 	}
 	want := a.info().Delayed
 	for seq := range a.notDue.All() {
-		mi := m.store.find(a, seq)
+		mi := m.pager.find(a, seq)
 		if mi == 0 {
 			return fmt.Errorf("message %x is delayed and isn't there", seq)
 		}
 		for _, s := range a.subs {
-			if pr := s.priority(seq); !s.deleting && seq >= max(pr.cursor, pr.purgeTo) && m.store.unreadDelayed(s, mi) {
+			if pr := s.priority(seq); !s.deleting && seq >= max(pr.cursor, pr.purgeTo) && m.deliveries.unreadDelayed(s, mi) {
 				want++
 			}
 		}
@@ -131,11 +131,11 @@ func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32)
 			continue
 		}
 		refs++
-		for di, before := l.first, uint32(0); di != 0; di, before = m.store.deliveries.At(di).next, di {
-			if d := m.store.deliveries.At(di); d.prev != before || d.link != l.slot {
+		for di, before := l.first, uint32(0); di != 0; di, before = m.deliveries.records.At(di).next, di {
+			if d := m.deliveries.records.At(di); d.prev != before || d.link != l.slot {
 				return fmt.Errorf("link %x: its list is broken", l.id)
 			}
-			places[m.store.messages.At(m.store.deliveries.At(di).message).seq]++
+			places[m.store.messages.At(m.deliveries.records.At(di).message).seq]++
 			held++
 		}
 	}
@@ -170,11 +170,11 @@ func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32)
 		pr := &s.priorities[at]
 		unread := seq >= pr.cursor && (!s.deleting || seq < pr.purgeTo)
 		di := uint32(0)
-		mi := m.store.find(s.address, seq)
+		mi := m.pager.find(s.address, seq)
 		if mi != 0 {
-			di = m.store.deliveryOf(s, mi)
+			di = m.deliveries.of(s, mi)
 		}
-		switch mark := di != 0 && m.store.deliveries.At(di).flags&deliverySkipped != 0; {
+		switch mark := di != 0 && m.deliveries.records.At(di).flags&deliverySkipped != 0; {
 		case mi == 0 || mark:
 			if unread {
 				taken[at]++
@@ -186,14 +186,14 @@ func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32)
 				deliveries++
 				left++
 			}
-		case di != 0 && m.store.deliveries.At(di).flags&deliveryDelayed != 0:
+		case di != 0 && m.deliveries.records.At(di).flags&deliveryDelayed != 0:
 			deliveries++
 			left++
 			pending[seq]++
 			if unread {
 				taken[at]++
 			}
-			if !s.deleting && m.store.deliveries.At(di).gen == s.purgeGen {
+			if !s.deleting && m.deliveries.records.At(di).gen == s.purgeGen {
 				delayed++
 			}
 			if places[seq] != 0 {
@@ -245,8 +245,8 @@ func (m *Machine) verifyExpiries() error {
 		for i, t := range h {
 			x := m.store.timers.At(t)
 			owner := m.store.messages.At(x.message).timer
-			if x.delivery != 0 {
-				owner = m.store.backoffs[x.delivery]
+			if x.subscription != 0 {
+				owner = m.deliveries.backoffs[m.deliveries.byKey[deliveryKey{x.subscription, x.message}]]
 			}
 			if int(x.heapIndex) != i+1 || owner != t || i > 0 && h.less(m.store, i, (i-1)/2) || (x.at < 0) != (which == 1) {
 				return fmt.Errorf("timer %d at place %d of heap %d: %+v", t, i, which, *x)
@@ -255,14 +255,14 @@ func (m *Machine) verifyExpiries() error {
 	}
 	for _, a := range m.addresses.byInc {
 		for seq := range numbers(a) {
-			mi := m.store.find(a, seq)
+			mi := m.pager.find(a, seq)
 			if mi == 0 || a.deleting || m.store.messages.At(mi).timer == 0 ||
 				m.store.timers.At(m.store.messages.At(mi).timer).heapIndex != 0 {
 				continue
 			}
 			held := false
 			for _, s := range append([]*subscription{a.queue}, a.subs...) {
-				if di := m.store.deliveryOf(s, mi); di != 0 && (m.store.deliveries.At(di).link != 0 || s.deleting) || s.deleting {
+				if di := m.deliveries.of(s, mi); di != 0 && (m.deliveries.records.At(di).link != 0 || s.deleting) || s.deleting {
 					held = true
 				}
 			}

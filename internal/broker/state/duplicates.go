@@ -22,14 +22,15 @@ import (
 
 // duplicateTable holds the duplicate IDs of all addresses.
 type duplicateTable struct {
-	writer    *writer
-	entry     *entry
-	cluster   *clusterState
-	totals    *totals
-	policies  *policyTable
-	clients   *clientTable
-	addresses *addressTable
-	store     *messageStore
+	writer     *writer
+	entry      *entry
+	cluster    *clusterState
+	totals     *totals
+	policies   *policyTable
+	clients    *clientTable
+	addresses  *addressTable
+	store      *messageStore
+	deliveries *deliveryTable
 
 	ids        slab.Slab[duplicateID]
 	newest     map[idHash]uint32                // index in ids of the newest ID with each hash

@@ -35,7 +35,7 @@ func (v visit) isTopic() bool { return v[0] == topicVisit }
 // visitOf returns the visit of the message with an idKey to an address. It means nothing for another duplicate ID,
 // or for an address of the same name in another cluster. It stays valid after a restore.
 func (dt *duplicateTable) visitOf(key idHash, address string, isTopic bool) visit {
-	cluster := dt.cluster.lineage()
+	cluster := dt.cluster.originalID()
 	input := append(make([]byte, 0, 128), cluster[:]...)
 	input = append(input, key[:]...)
 	sum := sha256.Sum256(append(input, address...))
@@ -108,7 +108,7 @@ func (dt *duplicateTable) itineraryOf(s *subscription, mi uint32) (idHash, itine
 	if !ok {
 		return key, nil
 	}
-	overlay := msgcodec.Encoded(dt.store.overlayOf(s, mi))
+	overlay := msgcodec.Encoded(dt.deliveries.overlayOf(s, mi))
 	annotations := msgcodec.SectionValue(head.MessageAnnotations)
 	left := queuesLeft(overlay)
 	if isRestored(&head) {
@@ -184,11 +184,11 @@ func (dt *duplicateTable) noteSettlement(
 	if all == nil || outcome != command.Accepted {
 		return
 	}
-	di := dt.store.held(l, ref)
+	di := dt.deliveries.held(l, ref)
 	if di == 0 {
 		return
 	}
-	if key, it := dt.itineraryOf(l.sub, dt.store.deliveries.At(di).message); it != nil {
+	if key, it := dt.itineraryOf(l.sub, dt.deliveries.records.At(di).message); it != nil {
 		all[key] = acceptedID{via: all[key].via.followedBy(it), messages: all[key].messages + 1}
 	}
 }

@@ -17,20 +17,23 @@ import (
 
 // endpoints opens, resumes and ends consumer and sender links. It has no data of its own.
 type endpoints struct {
-	entry      *entry
-	cluster    *clusterState
-	totals     *totals
-	policies   *policyTable
-	access     *accessControl
-	clients    *clientTable
-	bridges    *bridgeTable
-	addresses  *addressTable
-	links      *linkTable
-	store      *messageStore
-	backlog    *backlog
-	dispatcher *dispatcher
-	senders    *senderTable
-	jobs       *jobs
+	entry         *entry
+	cluster       *clusterState
+	totals        *totals
+	policies      *policyTable
+	access        *accessControl
+	clients       *clientTable
+	bridges       *bridgeTable
+	addresses     *addressTable
+	temporaries   *temporaryTable
+	subscriptions *subscriptionTable
+	links         *linkTable
+	store         *messageStore
+	deliveries    *deliveryTable
+	backlog       *backlog
+	dispatcher    *dispatcher
+	senders       *senderTable
+	jobs          *jobs
 }
 
 // checkAttach runs the checks that consumer and sender links share. It sets p.address, which stays nil if the
@@ -97,12 +100,12 @@ func (ep *endpoints) resolveUnsettled(l *link, c *command.LinkOpen) []command.Re
 		if mutant.On(mutant.AbsentAccepted) {
 			r.State = command.WasAccepted
 		}
-		if di := ep.store.held(l, u.Ref); di != 0 && u.Incarnation == l.sub.address.inc {
+		if di := ep.deliveries.held(l, u.Ref); di != 0 && u.Incarnation == l.sub.address.inc {
 			r.State = command.StillHeld
-			d := ep.store.deliveries.At(di)
+			d := ep.deliveries.records.At(di)
 			d.flags |= deliverySeen | deliveryMarked
 			d.announced = 0
-			ep.store.markDelivery(di)
+			ep.deliveries.mark(di)
 		} else if l.session != nil {
 			if kept := l.session.results[l.name]; kept != nil {
 				if state, ok := kept.states[resultKey{u.Incarnation, u.Ref.Message, u.Ref.Attempt}]; ok {
@@ -120,13 +123,13 @@ func (ep *endpoints) resolveUnsettled(l *link, c *command.LinkOpen) []command.Re
 // client did not list those deliveries as unsettled, which proves that it never received them
 // (docs/reference/amqp-extensions.md).
 func (ep *endpoints) sendUnseen(l *link) {
-	for di := l.first; di != 0; di = ep.store.deliveries.At(di).next {
-		if d := ep.store.deliveries.At(di); d.flags&deliveryMarked != 0 {
+	for di := l.first; di != 0; di = ep.deliveries.records.At(di).next {
+		if d := ep.deliveries.records.At(di); d.flags&deliveryMarked != 0 {
 			d.flags &^= deliveryMarked
 			continue
 		}
 		ep.dispatcher.announce(l, di)
-		ep.store.markDelivery(di)
+		ep.deliveries.mark(di)
 		ep.entry.steps++
 	}
 }
@@ -146,7 +149,7 @@ func (ep *endpoints) changeLinkEnd(c *command.LinkEnd, p *plan) {
 		return
 	}
 	if ep.cluster.has(command.LastConsumerFreesName) && l.endsSharedSubscription(c.Closed) {
-		ep.addresses.endSubscription(l.sub)
+		ep.subscriptions.end(l.sub)
 	}
 	// A link that is only detached may resume. A pre-settled link cannot, so it ends, which consumes its remaining
 	// deliveries (rule C13 in docs/internals/rules.md).
@@ -164,7 +167,7 @@ func (ep *endpoints) changeLinkEnd(c *command.LinkEnd, p *plan) {
 	if sub := l.sub; c.Terminus && sub.ofTopic() && sub.options.Durable &&
 		!slices.ContainsFunc(sub.links, func(x *link) bool { return x != l }) {
 		// the client has closed the last consumer, which unsubscribes (AMQP 1.0 section 2.6.4)
-		ep.addresses.endSubscription(sub)
+		ep.subscriptions.end(sub)
 	}
 	ep.endLink(l, ruleClosed)
 }
@@ -195,7 +198,7 @@ func (ep *endpoints) leaveSubscription(l *link) {
 	}
 	ep.backlog.releaseGroups(l) // after forgetExclusions, which may have returned messages to their groups
 	if ep.policies.exclusive(l.sub) {
-		ep.addresses.requestDispatch(l.sub) // another link may become the only one that receives
+		ep.subscriptions.requestDispatch(l.sub) // another link may become the only one that receives
 	}
 }
 
@@ -206,7 +209,7 @@ func (ep *endpoints) leaveSubscription(l *link) {
 func (ep *endpoints) splitEnlisted(l *link, refs []command.DeliveryRef) {
 	var stub *link
 	for _, ref := range refs {
-		di := ep.store.held(l, ref)
+		di := ep.deliveries.held(l, ref)
 		if di == 0 || ep.entry.position > maxIDPosition {
 			continue
 		}

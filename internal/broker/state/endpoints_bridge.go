@@ -71,7 +71,7 @@ func (ep *endpoints) inheritedSubscription(k *bridgeClaim, key claimKey) *subscr
 	if k == nil || k.key == key || !key.source {
 		return nil
 	}
-	return ep.addresses.named[k.key.subscription()]
+	return ep.subscriptions.named[k.key.subscription()]
 }
 
 // checkClaimant returns why a run may not have the end that key names, or nil.
@@ -79,7 +79,7 @@ func (ep *endpoints) checkClaimant(c *command.BridgeClaim, key claimKey) *comman
 	k := ep.bridges.findClaim(key, c.Key)
 	own := ep.bridges.claiming(c.Name)
 	if ep.inheritedSubscription(k, key) != nil {
-		if s := ep.addresses.named[key.subscription()]; s != nil {
+		if s := ep.subscriptions.named[key.subscription()]; s != nil {
 			return refusal(command.CondPrecondition, "the bridge's new user has a subscription %q of its own: "+
 				"delete that one (oncemq sub rm)", s.fullName())
 		}
@@ -91,7 +91,7 @@ func (ep *endpoints) checkClaimant(c *command.BridgeClaim, key claimKey) *comman
 	case c.Name == "" || len(c.Name) > maxClaimName:
 		return refusal(command.CondInvalid, "a bridge's name must have 1 to %d bytes", maxClaimName)
 	// A restore changes the cluster's ID, but keeps its claims.
-	case !slices.Contains([][16]byte{{}, ep.cluster.id, ep.cluster.lineage()}, c.Cluster) &&
+	case !slices.Contains([][16]byte{{}, ep.cluster.id, ep.cluster.originalID()}, c.Cluster) &&
 		(k == nil || k.generation != c.Generation):
 		return refusal(command.CondOtherCluster, "the bridge has its end in another cluster")
 	case key.principal == command.BridgePrincipal &&
@@ -152,7 +152,7 @@ func (ep *endpoints) changeBridgeClaim(c *command.BridgeClaim, p *plan) {
 // passClaim gives k and its subscription to the user of key.
 func (ep *endpoints) passClaim(k *bridgeClaim, key claimKey) {
 	if s := ep.inheritedSubscription(k, key); s != nil {
-		ep.addresses.passSubscription(s, key.principal)
+		ep.subscriptions.pass(s, key.principal)
 	}
 	ep.bridges.rekeyClaim(k, key)
 }
@@ -205,9 +205,9 @@ func (ep *endpoints) grantClaim(c *command.BridgeClaim, p *plan) (last uint64) {
 
 // unsubscribeClaim deletes the subscription of a bridge that this end has forgotten.
 func (ep *endpoints) unsubscribeClaim(k *bridgeClaim) {
-	s := ep.addresses.named[k.key.subscription()]
+	s := ep.subscriptions.named[k.key.subscription()]
 	if s != nil && k.key.source && ep.cluster.has(command.ForgottenClaimUnsubscribes) {
-		ep.addresses.endSubscription(s)
+		ep.subscriptions.end(s)
 	}
 }
 
@@ -226,7 +226,7 @@ func (ep *endpoints) releaseClaim(k *bridgeClaim, crossed uint64) {
 	if mutant.On(mutant.BridgeConsumesAll) && crossed != 0 {
 		crossed = l.dispatched
 	}
-	for l.first != 0 && ep.store.deliveries.At(l.first).order <= crossed {
+	for l.first != 0 && ep.deliveries.records.At(l.first).order <= crossed {
 		ep.dispatcher.settle(l, l.first, &command.Disposition{Outcome: command.Accepted})
 		ep.entry.steps++
 	}

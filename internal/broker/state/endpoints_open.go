@@ -18,7 +18,7 @@ func (ep *endpoints) checkLinkOpen(c *command.LinkOpen, p *plan) checkResult {
 		return p.refuse(refusal(command.CondInvalid, "a consumer needs an address"))
 	}
 	if dynamic {
-		if refused := ep.addresses.checkDynamic(c.Dynamic, c.Lifetime, c.Address, p.conn); refused != nil {
+		if refused := ep.temporaries.checkDynamic(c.Dynamic, c.Lifetime, c.Address, p.conn); refused != nil {
 			return p.refuse(refused)
 		}
 		if c.Subscription.Named() {
@@ -43,17 +43,17 @@ func (ep *endpoints) checkLinkOpen(c *command.LinkOpen, p *plan) checkResult {
 	if p.filter.typed() && !ep.cluster.has(command.TypedSelectors) {
 		return p.refuse(refusal(command.CondInvalid, "the selector's form needs feature level 3"))
 	}
-	refused := ep.addresses.followBinding(c, p)
+	refused := ep.subscriptions.followBinding(c, p)
 	switch {
 	case refused != nil:
 	// The address is new, so there is no subscription to look for.
 	case dynamic:
 	case c.Address == "":
-		refused = ep.addresses.checkFind(c, p)
+		refused = ep.subscriptions.checkFind(c, p)
 	case c.Subscription.Existing:
-		refused = ep.addresses.checkQualified(c, p)
+		refused = ep.subscriptions.checkQualified(c, p)
 	case p.address == nil && c.Routing == command.Multicast || p.address != nil && p.address.topic:
-		refused = ep.addresses.checkSubscribe(c, p)
+		refused = ep.subscriptions.checkSubscribe(c, p)
 	}
 	if refused == nil {
 		refused = ep.addresses.checkSendOnly(c, p.address)
@@ -80,10 +80,10 @@ func (ep *endpoints) changeLinkOpen(c *command.LinkOpen, p *plan) {
 	a := p.address
 	switch {
 	case c.Dynamic != command.DynamicNone:
-		a = ep.addresses.addTemporary(command.Incarnation(id), p.conn, c.Link, c.Dynamic, c.Lifetime)
+		a = ep.temporaries.create(command.Incarnation(id), p.conn, c.Link, c.Dynamic, c.Lifetime)
 	case a == nil:
 		a = ep.addresses.autoCreate(command.Incarnation(id), c.Address, c.Routing, 0, p.conn.account)
-		ep.addresses.addDisposal(a.queue, c.Disposal)
+		ep.subscriptions.addDisposal(a.queue, c.Disposal)
 	}
 	l := ep.resumeLink(a, c, p)
 	if l == nil {
@@ -132,20 +132,20 @@ func (ep *endpoints) openLink(id uint64, a *address, c *command.LinkOpen, p *pla
 		filter: p.filter,
 	}
 	if a.topic {
-		l.sub, l.shares = ep.subscribe(a, c, p), ep.addresses.shares(c)
-		l.filter = ep.addresses.ownFilter(c, l.sub, p.filter)
+		l.sub, l.shares = ep.subscribe(a, c, p), ep.subscriptions.shares(c)
+		l.filter = ep.subscriptions.ownFilter(c, l.sub, p.filter)
 	}
 	if l.shares {
 		ep.backlog.countHeldGroups(l.sub)
 	}
 	ep.links.addLink(l)
 	if l.filter == nil {
-		ep.addresses.noteFilterText(l.sub, c.FilterText)
+		ep.subscriptions.noteFilterText(l.sub, c.FilterText)
 	} else {
 		ep.store.makeRoomForIndex(a, l.filter.key)
 	}
 	if !l.sub.pinUntilClose {
-		ep.addresses.unpin(l.sub) // its connection no longer needs to keep it alive, because its consumers do
+		ep.subscriptions.unpin(l.sub) // its connection no longer needs to keep it alive, because its consumers do
 	}
 	if l.session != nil {
 		l.session.links[l.name] = l
@@ -169,7 +169,7 @@ func (ep *endpoints) resumeLink(a *address, c *command.LinkOpen, p *plan) *link 
 		same = old.sub.address == a && !old.sub.unreachable() && old.sub.options == effectiveOptions(c.Subscription) &&
 			old.sub.filter.same(p.filter)
 		if c.Subscription.Existing {
-			same = old.sub == p.subscription && old.filter.same(ep.addresses.ownFilter(c, old.sub, p.filter))
+			same = old.sub == p.subscription && old.filter.same(ep.subscriptions.ownFilter(c, old.sub, p.filter))
 		}
 	}
 	if c.Resume && !c.Presettled && !old.presettled && same {
@@ -210,11 +210,11 @@ func (ep *endpoints) reattach(l *link, c *conn, number uint32) {
 // one. If an existing subscription is unshared, its current consumer is ended.
 func (ep *endpoints) subscribe(a *address, c *command.LinkOpen, p *plan) *subscription {
 	if p.replace != nil {
-		ep.addresses.endSubscription(p.replace)
+		ep.subscriptions.end(p.replace)
 	}
 	if s := p.subscription; s != nil {
-		ep.addresses.upgradeFilter(s, p.filter)
-		if !s.options.Shared && !ep.addresses.shares(c) {
+		ep.subscriptions.upgradeFilter(s, p.filter)
+		if !s.options.Shared && !ep.subscriptions.shares(c) {
 			for _, l := range slices.Clone(s.links) {
 				ep.takeOver(l)
 			}
@@ -229,8 +229,8 @@ func (ep *endpoints) subscribe(a *address, c *command.LinkOpen, p *plan) *subscr
 		// An unnamed subscription records its user only for the quota of queues.
 		key.principal = p.conn.account.name
 	}
-	s := ep.addresses.newSubscription(a, key, options, p.filter)
-	ep.addresses.addDisposal(s, c.Disposal)
+	s := ep.subscriptions.create(a, key, options, p.filter)
+	ep.subscriptions.addDisposal(s, c.Disposal)
 	return s
 }
 

@@ -12,7 +12,7 @@ import "github.com/oncemq/oncemq/internal/broker/command"
 func (ep *endpoints) checkSenderOpen(c *command.SenderOpen, p *plan) checkResult {
 	dynamic := c.Dynamic != command.DynamicNone
 	if dynamic {
-		if refused := ep.addresses.checkDynamic(c.Dynamic, c.Lifetime, c.Address, p.conn); refused != nil {
+		if refused := ep.temporaries.checkDynamic(c.Dynamic, c.Lifetime, c.Address, p.conn); refused != nil {
 			return p.refuse(refused)
 		}
 	}
@@ -54,7 +54,7 @@ func (ep *endpoints) changeSenderOpen(c *command.SenderOpen, p *plan) {
 	a := p.address
 	switch {
 	case c.Dynamic != command.DynamicNone:
-		a = ep.addresses.addTemporary(command.Incarnation(id), p.conn, c.Link, c.Dynamic, c.Lifetime)
+		a = ep.temporaries.create(command.Incarnation(id), p.conn, c.Link, c.Dynamic, c.Lifetime)
 	case a == nil && c.Address != "":
 		a = ep.addresses.autoCreate(command.Incarnation(id), c.Address, c.Routing, 0, p.conn.account)
 	}

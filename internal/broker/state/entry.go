@@ -24,6 +24,9 @@ type entry struct {
 	branchSteps        int // steps spent on prepared transactions, which have a budget of their own
 	scanBudget         int // how many more messages selectors may examine
 	autoIDs            int // how many IDs the entry has used up for auto-created addresses
+	// subscriptionIDs has the IDs of the subscriptions that the entry has created, while they exist. An auto-created
+	// address must not take one of them.
+	subscriptionIDs map[uint64]bool
 
 	memory   entryMemory
 	maxShare int64 // if not 0, it takes the place of memory.share in postponing commands; see Machine.LimitCopies

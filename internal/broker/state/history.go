@@ -16,13 +16,15 @@ import (
 
 // historian writes records, and decides which must go. jobs_history.go drops them.
 type historian struct {
-	writer    *writer
-	entry     *entry
-	cluster   *clusterState
-	totals    *totals
-	policies  *policyTable
-	addresses *addressTable
-	store     *messageStore
+	writer     *writer
+	entry      *entry
+	cluster    *clusterState
+	totals     *totals
+	policies   *policyTable
+	addresses  *addressTable
+	store      *messageStore
+	deliveries *deliveryTable
+	pager      *pager
 
 	byDue, bySize timers.Heap[*history]
 	bytes         uint64 // the sum of history.bytes
@@ -110,7 +112,7 @@ func (hs *historian) record(s *subscription, mi uint32, reason forward.Reason, t
 	}
 	hs.markChanged(h)
 	hs.written++
-	hs.entry.memory.copies += forwardPeak(s.address, len(hs.head)+len(hs.note), len(hs.store.overlayOf(s, mi)))
+	hs.entry.memory.copies += forwardPeak(s.address, len(hs.head)+len(hs.note), len(hs.deliveries.overlayOf(s, mi)))
 	if s.ofTopic() {
 		hs.copied += len(hs.head)
 	}
@@ -132,8 +134,8 @@ func (hs *historian) recordDeleted(s *subscription, mi uint32) {
 	seq := hs.store.messages.At(mi).seq
 	pr := s.priority(seq)
 	pending := seq >= pr.cursor && (!s.deleting || seq < pr.purgeTo)
-	if di := hs.store.deliveryOf(s, mi); di != 0 {
-		pending = hs.store.deliveries.At(di).flags&deliverySkipped == 0
+	if di := hs.deliveries.of(s, mi); di != 0 {
+		pending = hs.deliveries.records.At(di).flags&deliverySkipped == 0
 	}
 	if pending {
 		hs.recordIfSelected(s, mi, forward.Deleted)
@@ -162,8 +164,8 @@ func (hs *historian) describe(s *subscription, mi uint32) forward.Record {
 	if r.Commit == 0 {
 		r.Index = cmp.Or(s.address.deletedIn, hs.entry.index)
 	}
-	if di := hs.store.deliveryOf(s, mi); di != 0 {
-		r.Attempts = hs.store.deliveries.At(di).attempt
+	if di := hs.deliveries.of(s, mi); di != 0 {
+		r.Attempts = hs.deliveries.records.At(di).attempt
 	}
 	if msg.size&flagDelayed != 0 && r.Attempts == 0 {
 		r.Delay = uint64(max(0, hs.cluster.wall.toWall(hs.store.lifetimeOf(mi).due)-r.Time))
@@ -189,16 +191,13 @@ func consumerOf(c *conn, l *link) clientKey {
 func (hs *historian) putRecord(a *address, s *subscription, mi uint32, head, note []byte) {
 	record := hs.store.putMessage(a, a.nextSeq[0], hs.store.messages.At(mi).size&sizeMask)
 	hs.store.setBodyRef(record, hs.store.bodyOf(s.address, mi))
-	if overlay := hs.store.overlayOf(s, mi); overlay != nil {
+	if overlay := hs.deliveries.overlayOf(s, mi); overlay != nil {
 		hs.store.restoreOverlay(record, overlay)
 	}
 	hs.store.keepHead(record, head, note, hs.store.groupCode(mi))
 	hs.store.markCreated(record, nil)
 	hs.store.weigh(record) // at once, or it would count against the sends that follow in this entry
-	// Records are rarely read, so a full chunk of them must not push waiting messages out of the cache.
-	if msg := hs.store.messages.At(record); placeOf(msg.seq) == chunkSize-1 {
-		hs.store.cache.makeCold(&hs.store.frames, hs.store.chunks.At(msg.chunk).frame)
-	}
+	hs.store.retireIfFull(record)
 }
 
 // sentBy returns the commit that sent a message, or 0 if that wrote no record, and its index among the sends.

@@ -82,12 +82,12 @@ func (v *View) MayErase(r *Reader, name string, positions []uint64) bool {
 	if h == nil {
 		return true
 	}
-	if v.store.pager.failed != nil {
+	if v.store.disk.failed != nil {
 		return false
 	}
-	defer catchPageFault(&v.store.pager.failed)
+	defer catchPageFault(&v.store.disk.failed)
 	isProtected := func(position uint64) bool {
-		mi := v.store.find(h.address, position)
+		mi := v.pager.find(h.address, position)
 		if mi == 0 {
 			return false
 		}
@@ -105,7 +105,7 @@ func (v *View) MayErase(r *Reader, name string, positions []uint64) bool {
 
 // recordedDeletions returns the deleted addresses whose messages have yet to be recorded.
 func (v *View) recordedDeletions() (deleted []*address) {
-	for _, s := range v.addresses.cleanups {
+	for _, s := range v.subscriptions.cleanups {
 		if s.address.deletedIn != 0 {
 			deleted = append(deleted, s.address)
 		}

@@ -207,7 +207,7 @@ func (hs *historian) recordFrom(a *address, from uint64) uint64 {
 
 // memory returns the bytes of state that histories take in addition to memoryUsed.
 func (hs *historian) memory() uint64 {
-	u, waiting := hs.store.usage.history, hs.store.waitingWeight()
-	return hs.store.cached(waiting+u.pageable()) - hs.store.cached(waiting) + uint64(u.chunks)*historyChunkCost +
+	u, waiting := hs.store.usage.history, hs.pager.waitingWeight()
+	return hs.pager.cached(waiting+u.pageable()) - hs.pager.cached(waiting) + uint64(u.chunks)*historyChunkCost +
 		uint64(hs.addresses.histories.count)*historyCost + hs.store.bodyRefs.recorded.cost()
 }

@@ -21,7 +21,7 @@ func (b *testBroker) wantStored() {
 			continue
 		}
 		for seq := range numbers(q) {
-			mi := b.m.store.find(q, seq)
+			mi := b.m.pager.find(q, seq)
 			if mi == 0 {
 				continue
 			}
@@ -176,7 +176,7 @@ func TestPurgeDuringAnotherPurge(t *testing.T) {
 	}
 	b.same("the loaded machine", b.m.dump(), loaded.dump())
 	b.tick(0)
-	if len(q.queue.purgedReturns) != 0 || b.m.store.messages.Len() != 0 || b.m.store.deliveries.Len() != 0 {
+	if len(q.queue.purgedReturns) != 0 || b.m.store.messages.Len() != 0 || b.m.deliveries.records.Len() != 0 {
 		t.Fatalf("%d messages are left", b.m.store.messages.Len())
 	}
 	b.wantStored()

@@ -16,20 +16,24 @@ import (
 // jobs starts and continues the work that may take several entries: deleting and purging addresses, returning
 // the deliveries of ended links, and sweeps, which apply a changed policy to the stored messages.
 type jobs struct {
-	writer     *writer
-	entry      *entry
-	cluster    *clusterState
-	policies   *policyTable
-	access     *accessControl
-	clients    *clientTable
-	addresses  *addressTable
-	links      *linkTable
-	store      *messageStore
-	history    *historian
-	backlog    *backlog
-	duplicates *duplicateTable
-	dispatcher *dispatcher
-	senders    *senderTable
+	writer        *writer
+	entry         *entry
+	cluster       *clusterState
+	policies      *policyTable
+	access        *accessControl
+	clients       *clientTable
+	addresses     *addressTable
+	temporaries   *temporaryTable
+	subscriptions *subscriptionTable
+	links         *linkTable
+	store         *messageStore
+	deliveries    *deliveryTable
+	pager         *pager
+	history       *historian
+	backlog       *backlog
+	duplicates    *duplicateTable
+	dispatcher    *dispatcher
+	senders       *senderTable
 
 	sweeps []*sweep // sorted by the ID of their address
 
@@ -50,17 +54,17 @@ func (jb *jobs) runUntil(limit int) {
 			break
 		}
 		jb.links.endFirstReturn()
-		jb.addresses.requestDispatch(l.sub)
+		jb.subscriptions.requestDispatch(l.sub)
 		jb.links.dropLink(l)
 	}
-	for len(jb.addresses.cleanups) > 0 && jb.entry.steps < limit {
-		s := jb.addresses.cleanups[0]
+	for len(jb.subscriptions.cleanups) > 0 && jb.entry.steps < limit {
+		s := jb.subscriptions.cleanups[0]
 		if !jb.clean(s, limit) {
 			break
 		}
-		jb.addresses.endCleanup(s)
+		jb.subscriptions.endCleanup(s)
 		if jb.cluster.has(command.EvictsDelayedNotHeld) && jb.policies.evicts(s.address) {
-			jb.addresses.requestDispatch(s) // eviction by size waits while the byte count includes purged messages
+			jb.subscriptions.requestDispatch(s) // eviction by size waits while the byte count includes purged messages
 		}
 	}
 	if len(jb.sweeps) > 0 {
@@ -84,20 +88,20 @@ func (jb *jobs) clean(s *subscription, limit int) bool {
 		if jb.entry.steps >= limit {
 			return false
 		}
-		mi := jb.store.deliveries.At(di).message
+		mi := jb.deliveries.records.At(di).message
 		s.purgedReturns[0].numbers.Remove(jb.store.messages.At(mi).seq)
 		if s.ofTopic() {
 			jb.entry.steps += jb.cluster.readSteps() + jb.store.weightSteps(mi)
 		}
 		jb.history.record(s, mi, forward.Purged, "")
-		jb.store.dropDelivery(s, di)
+		jb.deliveries.drop(s, di)
 		jb.backlog.unref(s, mi)
 	}
 	if s.ofTopic() && !s.deleting {
 		return true // in a topic, backlog.advanceCursors drops the purged messages that are unread
 	}
 	done := jb.cleanRange(s, limit)
-	jb.addresses.markPosition(s)
+	jb.subscriptions.markPosition(s)
 	if !done {
 		return false
 	}
@@ -106,9 +110,12 @@ func (jb *jobs) clean(s *subscription, limit int) bool {
 	}
 	switch {
 	case a.deleting:
+		for _, sub := range slices.Clone(a.subs) {
+			jb.subscriptions.forget(sub)
+		}
 		jb.addresses.forgetAddress(a)
 	case s.deleting:
-		jb.addresses.forgetSubscription(s)
+		jb.subscriptions.forget(s)
 	}
 	return true
 }
@@ -142,7 +149,7 @@ func (jb *jobs) cleanPriority(s *subscription, pr *priorityState, limit int) boo
 			seq = pr.purgeTo - 1
 		}
 		n := uint64(1)
-		switch mi := jb.store.find(a, seq); {
+		switch mi := jb.pager.find(a, seq); {
 		case mi == 0:
 			n = jb.skipEmpty(s, pr, &r, seq)
 		case s.ofTopic():
@@ -203,16 +210,16 @@ func (jb *jobs) cleanMessage(s *subscription, r *droppedRun, mi uint32) {
 	reason := jb.cleanupReason(a)
 	if a.topic {
 		jb.backlog.dropDeliveries(a, mi)
-	} else if di := jb.store.deliveryOf(s, mi); di != 0 {
+	} else if di := jb.deliveries.of(s, mi); di != 0 {
 		// A purge spares a message that has a delivery, unless it was delayed at the time of the purge. Either
 		// a link holds it, or it was returned after the purge.
-		if d := jb.store.deliveries.At(di); !a.deleting && (d.flags&deliveryDelayed == 0 || d.gen == s.purgeGen) {
+		if d := jb.deliveries.records.At(di); !a.deleting && (d.flags&deliveryDelayed == 0 || d.gen == s.purgeGen) {
 			jb.entry.steps++
 			jb.writer.deleteRun(r)
 			return
 		}
 		jb.history.record(s, mi, reason, "")
-		jb.store.dropDelivery(s, di)
+		jb.deliveries.drop(s, di)
 	} else {
 		jb.history.record(s, mi, reason, "")
 	}

@@ -14,7 +14,7 @@ func (jb *jobs) trimHistories(budget int) {
 		if h == nil {
 			return
 		}
-		mi := jb.store.find(h.address, jb.history.nextToDrop(h))
+		mi := jb.pager.find(h.address, jb.history.nextToDrop(h))
 		jb.history.countDropped(jb.store.messages.At(mi).size&sizeMask, shed)
 		jb.history.noteLoss(h, mi)
 		jb.backlog.removeWaiting(h.address.queue, mi)

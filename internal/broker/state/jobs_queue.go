@@ -43,20 +43,20 @@ func (jb *jobs) removeAddress(a *address, notify func(c *conn, link uint32) bool
 	jb.history.noteVacancy(a)
 	jb.removeSchedule(a)
 	jb.access.accounts.forgetQueues(a)
-	jb.addresses.setPaused(a, false)
+	jb.subscriptions.pauseAddress(a, false)
 	jb.endSweep(a)
 	jb.store.dropIndexes(a)
 	jb.addresses.unlist(a)
 	jb.senders.dropTemporary(a, notify)
-	jb.addresses.cancelCleanups(a)
-	jb.addresses.dropGroups(s)
-	jb.addresses.dropDisposal(s)
+	jb.subscriptions.cancelCleanups(a)
+	jb.subscriptions.dropGroups(s)
+	jb.subscriptions.dropDisposal(s)
 	for _, sub := range a.subs {
-		jb.addresses.dropGroups(sub)
-		jb.addresses.dropDisposal(sub)
-		jb.addresses.pauseSubscription(sub, false)
-		jb.addresses.unname(sub)
-		jb.addresses.unpin(sub)
+		jb.subscriptions.dropGroups(sub)
+		jb.subscriptions.dropDisposal(sub)
+		jb.subscriptions.pauseSubscription(sub, false)
+		jb.subscriptions.unlist(sub)
+		jb.subscriptions.unpin(sub)
 		sub.forgetLinks()
 		sub.inFlight = 0
 		sub.forgetWaiting()
@@ -70,7 +70,7 @@ func (jb *jobs) removeAddress(a *address, notify func(c *conn, link uint32) bool
 			delete(sess.links, l.name)
 		}
 		jb.links.cancelReturn(l)
-		jb.store.abandon(l)
+		jb.deliveries.abandon(l)
 		jb.links.dropLink(l)
 		jb.entry.steps++
 	}
@@ -93,7 +93,7 @@ func (jb *jobs) cleanUpDeleted(a *address) {
 		jb.addresses.forgetAddress(a)
 		return
 	}
-	jb.addresses.startCleanup(s)
+	jb.subscriptions.startCleanup(s)
 }
 
 // removeSchedule deletes a topic's schedule, if it has one.
@@ -141,7 +141,7 @@ func (jb *jobs) purge(s *subscription) uint64 {
 	s.delayed = seqnum.Set{}
 	// Messages that exclude links are purged together with the other returned messages.
 	for _, p := range s.restricted {
-		jb.store.dropExclusions(jb.store.deliveryOf(s, jb.store.find(a, p.seq)))
+		jb.deliveries.dropExclusions(jb.deliveries.of(s, jb.pager.find(a, p.seq)))
 		s.returned.Add(p.seq)
 	}
 	s.restricted = nil
@@ -171,12 +171,12 @@ func (jb *jobs) purge(s *subscription) uint64 {
 		pr.purgeTo = next
 		pr.taken = 0
 	}
-	jb.addresses.markPosition(s)
+	jb.subscriptions.markPosition(s)
 	if s.ofTopic() {
-		jb.addresses.requestDispatch(s)
+		jb.subscriptions.requestDispatch(s)
 	}
 	if s.needsCleanup() {
-		jb.addresses.startCleanup(s)
+		jb.subscriptions.startCleanup(s)
 	}
 	return removed
 }
@@ -208,6 +208,7 @@ func (jb *jobs) deleteUnused() {
 		}
 	}
 	jb.addresses.clearCandidates()
+	jb.subscriptions.cancelDeletedDispatch()
 }
 
 // endTemporaries deletes the temporary addresses of a connection that ends. Those that the client named may
@@ -215,7 +216,7 @@ func (jb *jobs) deleteUnused() {
 // deleted with the address and not reserved for a resume.
 func (jb *jobs) endTemporaries(c *conn, cause endCause) {
 	for _, a := range slices.Clone(c.temporary) {
-		if !jb.addresses.awaitOwner(a, cause) {
+		if !jb.temporaries.awaitOwner(a, cause) {
 			jb.removeAddress(a, func(other *conn, _ uint32) bool { return other != c })
 		}
 	}
@@ -224,7 +225,7 @@ func (jb *jobs) endTemporaries(c *conn, cause endCause) {
 // endAbandoned deletes the temporary addresses whose owner has not reconnected in time. It stops when the
 // entry's work count, entry.steps, reaches limit.
 func (jb *jobs) endAbandoned(limit int) {
-	for due := &jb.addresses.absent.due; due.Next() <= jb.cluster.uptime && jb.entry.steps < limit; {
+	for due := &jb.temporaries.absent.due; due.Next() <= jb.cluster.uptime && jb.entry.steps < limit; {
 		jb.entry.steps++
 		jb.removeAddress(due.Items[0].addresses[0], func(*conn, uint32) bool { return true })
 	}
@@ -232,12 +233,12 @@ func (jb *jobs) endAbandoned(limit int) {
 
 // runDisposals deletes the queues and subscriptions whose disposal is due, until entry.steps reaches limit.
 func (jb *jobs) runDisposals(limit int) {
-	for due := &jb.addresses.disposals; due.Next() <= jb.cluster.uptime && jb.entry.steps < limit; {
+	for due := &jb.subscriptions.disposals; due.Next() <= jb.cluster.uptime && jb.entry.steps < limit; {
 		jb.entry.steps++
 		if s := due.Items[0].sub; s.isQueue() {
 			jb.removeAddress(s.address, func(*conn, uint32) bool { return true })
 		} else {
-			jb.addresses.endSubscription(s)
+			jb.subscriptions.end(s)
 		}
 	}
 }

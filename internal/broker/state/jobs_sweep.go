@@ -86,7 +86,7 @@ func (jb *jobs) endSweep(a *address) {
 	a.sweep, w.gone = nil, true
 	jb.markSweep(w)
 	if jb.policies.evicts(a) {
-		jb.addresses.requestDispatchAll(a) // an address does not evict during a sweep
+		jb.subscriptions.requestDispatchAll(a) // an address does not evict during a sweep
 	}
 }
 
@@ -98,16 +98,16 @@ func (jb *jobs) runSweeps(limit int) {
 		jb.entry.steps++
 		if w.left = min(w.left, w.address.depth); w.left == 0 || len(w.ends) == 0 {
 			jb.endSweep(w.address)
-		} else if mi := w.next(jb.store); mi != 0 {
+		} else if mi := jb.nextToSweep(w); mi != 0 {
 			w.left--
 			jb.review(w.address, mi, w.since)
 		}
 	}
 }
 
-// next advances to the next message and returns its slab index. It returns 0 at the end of a priority, or after
-// skipping as many unused numbers as one step allows. The caller then calls it again.
-func (w *sweep) next(st *messageStore) uint32 {
+// nextToSweep advances w to the next message and returns its slab index. It returns 0 at the end of a priority, or
+// after skipping as many unused numbers as one step allows. The caller then calls it again.
+func (jb *jobs) nextToSweep(w *sweep) uint32 {
 	for range passedPerStep {
 		end := &w.ends[0]
 		first := seqnum.FirstOf(*end)
@@ -116,9 +116,9 @@ func (w *sweep) next(st *messageStore) uint32 {
 			return 0
 		}
 		*end--
-		if chunkNo := *end >> chunkBits; !st.hasChunk(w.address, chunkNo) {
+		if chunkNo := *end >> chunkBits; !jb.store.hasChunk(w.address, chunkNo) {
 			*end = max(chunkNo<<chunkBits, first)
-		} else if mi := st.find(w.address, *end); mi != 0 {
+		} else if mi := jb.pager.find(w.address, *end); mi != 0 {
 			return mi
 		}
 	}
@@ -134,7 +134,7 @@ func (jb *jobs) review(a *address, mi uint32, since int64) {
 	jb.entry.steps += jb.store.weightSteps(mi)
 	jb.store.reviewLifetime(a, mi, since)
 	if !a.topic {
-		if jb.reviewDelivery(a.queue, mi, since) && !jb.store.purged(a.queue, seq, mi) {
+		if jb.reviewDelivery(a.queue, mi, since) && !jb.deliveries.purged(a.queue, seq, mi) {
 			jb.backlog.reviewValue(a, mi)
 		}
 		return
@@ -142,7 +142,7 @@ func (jb *jobs) review(a *address, mi uint32, since int64) {
 	jb.entry.steps += len(a.subs) / subscriptionsPerStep
 	for _, s := range a.subs {
 		// Stop if the last subscription has released the message, which frees it.
-		if !s.deleting && !jb.reviewDelivery(s, mi, since) && jb.store.find(a, seq) == 0 {
+		if !s.deleting && !jb.reviewDelivery(s, mi, since) && jb.pager.find(a, seq) == 0 {
 			return
 		}
 	}
@@ -152,18 +152,18 @@ func (jb *jobs) review(a *address, mi uint32, since int64) {
 // for any other. It removes the message from s if it was purged or the selector rejects it, and then returns
 // false.
 func (jb *jobs) reviewDelivery(s *subscription, mi uint32, since int64) bool {
-	di := jb.store.deliveryOf(s, mi)
-	if di == 0 || jb.store.deliveries.At(di).flags&deliveryDelayed == 0 {
+	di := jb.deliveries.of(s, mi)
+	if di == 0 || jb.deliveries.records.At(di).flags&deliveryDelayed == 0 {
 		return true
 	}
 	jb.entry.steps++
-	if jb.store.deliveries.At(di).gen != s.purgeGen || !jb.store.selects(s, mi) {
+	if jb.deliveries.records.At(di).gen != s.purgeGen || !jb.store.selects(s, mi) {
 		jb.history.recordIfSelected(s, mi, forward.Purged)
-		jb.store.dropDelivery(s, di)
+		jb.deliveries.drop(s, di)
 		jb.backlog.unref(s, mi)
 		return false
 	}
-	if !jb.store.scheduled(s, mi) {
+	if !jb.deliveries.scheduled(s, mi) {
 		jb.backlog.shortenBackoff(s, di, since)
 	}
 	return true

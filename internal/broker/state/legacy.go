@@ -28,7 +28,7 @@ func (cl *clusterState) queueCost() uint64 {
 // It subtracts the replaced message from the count even if the send is delayed, but does not subtract its
 // bytes.
 func (am *admission) subtractReplacedLevel2(d *demand, hash valueHash) {
-	if old := am.store.findNewest(d.address, hash); old != 0 && !am.store.isHeld(old) {
+	if old := am.pager.findNewest(d.address, hash); old != 0 && !am.deliveries.isHeld(old) {
 		d.messages--
 	}
 }
@@ -58,7 +58,7 @@ func (bl *backlog) victimLevel2(s *subscription, budget int) (mi uint32, steps i
 	case !ok || unread != 0 && (unread < seq || seqnum.ComparePriority(unread, seq) != 0):
 		seq = unread
 	}
-	return bl.store.find(s.address, seq), steps
+	return bl.pager.find(s.address, seq), steps
 }
 
 // backOffLevel2 starts a back-off below feature level 3. All subscriptions share the message's timer, so they all wait

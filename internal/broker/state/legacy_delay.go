@@ -9,13 +9,13 @@ func (bl *backlog) delayForAllLevel5(a *address, mi uint32) {
 	for _, s := range bl.audience(a, mi) {
 		switch {
 		// The subscription is gone or parked, or has already skipped the message.
-		case s.deleting || seq < s.priority(seq).cursor || bl.store.deliveryOf(s, mi) != 0:
+		case s.deleting || seq < s.priority(seq).cursor || bl.deliveries.of(s, mi) != 0:
 		case !bl.cluster.has(command.DelayHonoursSelectors) || bl.store.selects(s, mi):
 			bl.delayFor(s, mi)
 		default:
 			// The selector rejects the message. If no other subscription has it, skip frees it.
 			bl.skip(s, mi)
-			if bl.store.find(a, seq) == 0 {
+			if bl.pager.find(a, seq) == 0 {
 				return
 			}
 		}

@@ -34,18 +34,18 @@ func (u *storeUsage) track(ch *chunk, gained bool) {
 }
 
 // pagingSavesLevel4 returns by how many bytes paging lowers the memory in use below feature level 5.
-func (st *messageStore) pagingSavesLevel4() uint64 {
-	plain := st.usage.plain
-	if plain.weight <= minCache || !st.cluster.has(command.PagingSavesMemory) {
+func (pg *pager) pagingSavesLevel4() uint64 {
+	plain := pg.store.usage.plain
+	if plain.weight <= minCache || !pg.cluster.has(command.PagingSavesMemory) {
 		return 0
 	}
-	return plain.weight - min(plain.weight, st.cacheSize()+pageCost*plain.count)
+	return plain.weight - min(plain.weight, pg.cacheSize()+pageCost*plain.count)
 }
 
 // staleOnDiskLevel2 reports whether a chunk's deliveries may differ from their records, and so cannot be paged out.
 // Below feature level 3, the entry that deletes an address does not update them.
-func (st *messageStore) staleOnDiskLevel2(ch *chunk) bool {
-	return !st.cluster.has(command.DeletionUpdatesDeliveries) && ch.tracked > 0 && st.addresses.bySlot[ch.address].deleting
+func (pg *pager) staleOnDiskLevel2(ch *chunk) bool {
+	return !pg.cluster.has(command.DeletionUpdatesDeliveries) && ch.tracked > 0 && pg.addresses.bySlot[ch.address].deleting
 }
 
 // readSteps returns the cost of visiting a message that may have to be read from disk, where lower feature

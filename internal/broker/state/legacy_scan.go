@@ -11,7 +11,7 @@ func (lt *linkTable) restartScans() {
 		if l := lt.byID[id]; l.filter != nil && lt.isLive(id) {
 			l.filter.resetScan(l.sub.address)
 			lt.markCredit(l)
-			lt.addresses.requestDispatch(l.sub)
+			lt.subscriptions.requestDispatch(l.sub)
 		}
 	}
 }
@@ -39,9 +39,9 @@ func (bl *backlog) firstMatched(s *subscription, l *link) (seq uint64, ok bool) 
 		if seq, ok = f.matched.Top(); !ok {
 			return 0, false
 		}
-		if di := bl.store.returnedDelivery(s, seq, s.purgeGen); di != 0 {
-			if e := bl.store.excluded[di]; !e.has(l.id) &&
-				(e.n > 0 || bl.groupAllows(s, l, bl.store.deliveries.At(di).message)) {
+		if di := bl.returnedDelivery(s, seq, s.purgeGen); di != 0 {
+			if e := bl.deliveries.excluded[di]; !e.has(l.id) &&
+				(e.n > 0 || bl.groupAllows(s, l, bl.deliveries.records.At(di).message)) {
 				return seq, true
 			}
 		}
@@ -88,7 +88,7 @@ func (bl *backlog) scanPriority(
 		// Skip a whole chunk of sequence numbers if it has no messages.
 		if chunkNo := *scan >> chunkBits; !bl.store.hasChunk(a, chunkNo) {
 			n = min((chunkNo+1)<<chunkBits, a.nextSeq[at]) - *scan
-		} else if mi := bl.store.find(a, *scan); mi != 0 && bl.store.isWaiting(s, *scan, mi) && bl.eligible(s, l, mi) {
+		} else if mi := bl.pager.find(a, *scan); mi != 0 && bl.deliveries.isWaiting(s, *scan, mi) && bl.eligible(s, l, mi) {
 			*seq, *ok = *scan, true
 			return true, steps
 		} else {

@@ -28,7 +28,7 @@ func (op *operator) upgradeTo(level uint32) {
 		op.addresses.extendGapToNow(nil) // lower levels have deleted addresses without a trace
 	}
 	if command.EmptiedPurgesEnd.NewIn(level) {
-		for _, s := range slices.Clone(op.addresses.cleanups) {
+		for _, s := range slices.Clone(op.subscriptions.cleanups) {
 			op.backlog.endEmptiedPurges(s)
 		}
 	}
@@ -66,10 +66,10 @@ func (f *filter) same(other *filter) bool {
 
 // upgradeFilter switches a subscription to the typed form of its selector when a consumer attaches with that
 // form.
-func (ad *addressTable) upgradeFilter(s *subscription, wanted *filter) {
+func (sb *subscriptionTable) upgradeFilter(s *subscription, wanted *filter) {
 	if wanted.typed() && !s.filter.typed() && s.filter.same(wanted) {
 		s.filter.encoded, s.filter.selector = wanted.encoded, wanted.selector
-		ad.markSubscription(s)
+		sb.mark(s)
 	}
 }
 

@@ -15,11 +15,12 @@ import (
 
 // linkTable lists the consumer links and keeps their credit. endpoints opens and ends them.
 type linkTable struct {
-	writer    *writer
-	cluster   *clusterState
-	totals    *totals
-	policies  *policyTable
-	addresses *addressTable
+	writer        *writer
+	cluster       *clusterState
+	totals        *totals
+	policies      *policyTable
+	addresses     *addressTable
+	subscriptions *subscriptionTable
 
 	bySlot    []*link // slot 0 is unused, and free slots are nil
 	freeLink  []uint32
@@ -114,7 +115,7 @@ func (lt *linkTable) addLink(l *link) {
 	lt.byID[l.id] = l
 	lt.totals.filterBytes += l.filter.cost()
 	l.sub.retain()
-	lt.addresses.reviewDisposal(l.sub)
+	lt.subscriptions.reviewDisposal(l.sub)
 	insertLink(&l.sub.address.allLinks, l)
 	if !l.ended && l.returnRule == 0 {
 		lt.joinSubscription(l)
@@ -143,7 +144,7 @@ func (lt *linkTable) joinSubscription(l *link) {
 
 // startScan lets a live link with a filter examine all waiting messages.
 func (lt *linkTable) startScan(l *link) {
-	lt.addresses.wake(l.sub, 0)
+	lt.subscriptions.wake(l.sub, 0)
 	insertLink(&l.sub.filtered, l)
 	l.filter.resetScan(l.sub.address)
 }
@@ -236,8 +237,8 @@ func (lt *linkTable) dropLink(l *link) {
 	lt.markLink(l)
 	lt.markCredit(l)
 	l.sub.release()
-	lt.addresses.reviewDisposal(l.sub)
-	lt.addresses.deleteIfUnused(l.sub)
+	lt.subscriptions.reviewDisposal(l.sub)
+	lt.subscriptions.deleteIfUnused(l.sub)
 }
 
 // dropIfDrained removes an ended link once it holds no deliveries. If a job is returning the link's deliveries,
@@ -264,7 +265,7 @@ func (lt *linkTable) setCredit(l *link, messages uint32, bytes uint64) {
 		if !l.parked() {
 			insertLink(&l.sub.ready, l)
 		}
-		lt.addresses.requestDispatch(l.sub)
+		lt.subscriptions.requestDispatch(l.sub)
 	} else {
 		removeLink(&l.sub.ready, l)
 	}

@@ -40,7 +40,7 @@ func Load(group uint16, records iter.Seq2[[]byte, []byte]) (*Machine, error) {
 func LoadPaged(group uint16, records iter.Seq2[[]byte, []byte], paging Paging) (_ *Machine, err error) {
 	defer catchPageFault(&err)
 	ld := &loader{Machine: New(group), awaiting: make(map[command.Incarnation][]*sender)}
-	ld.store.pager.Paging = paging
+	ld.store.disk.Paging = paging
 	var k, v varint.Reader
 	for key, value := range records {
 		if len(key) < keys.HeaderSize || uint16(key[0])<<8|uint16(key[1]) != group {
@@ -212,7 +212,7 @@ func (m *loader) part(k, v *varint.Reader) error {
 	p.stored = append(p.stored, p.size())
 	p.data = append(p.data, v.Rest()...)
 	p.flushed = p.size()
-	if m.store.pager.Source != nil {
+	if m.store.disk.Source != nil {
 		p.trim()
 	}
 	m.totals.partBytes += uint64(v.Len())
@@ -441,7 +441,7 @@ func (m *loader) link(kind byte, k, v *varint.Reader) error {
 	}
 	l := &link{persistence: persistence{stored: true}, id: id, sub: a.queue}
 	if id := v.Uint(); id != 0 {
-		if l.sub = m.addresses.subscriptionByID[id]; l.sub == nil {
+		if l.sub = m.subscriptions.byID[id]; l.sub == nil {
 			return missing("the subscription")
 		}
 	}

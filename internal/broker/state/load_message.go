@@ -47,7 +47,7 @@ func (m *loader) message(kind byte, k, v *varint.Reader) error {
 		m.store.weigh(mi)
 		return nil
 	}
-	mi := m.store.find(a, seq)
+	mi := m.pager.find(a, seq)
 	if mi == 0 {
 		return missing("the message")
 	}
@@ -65,7 +65,7 @@ func (m *loader) message(kind byte, k, v *varint.Reader) error {
 func (m *loader) trimBefore(a *address, seq uint64) {
 	if at := (chunkKey{a.slot, seq >> chunkBits}); at != m.chunk {
 		m.chunk = at
-		m.store.trim()
+		m.pager.trim()
 	}
 }
 
@@ -77,7 +77,7 @@ func (m *loader) delivery(k, v *varint.Reader) error {
 	}
 	s := a.queue
 	if id := k.BigEndian64(); id != 0 {
-		if s = m.addresses.subscriptionByID[id]; s == nil {
+		if s = m.subscriptions.byID[id]; s == nil {
 			return missing("the subscription")
 		}
 	}
@@ -89,7 +89,7 @@ func (m *loader) delivery(k, v *varint.Reader) error {
 	r := readDeliveryRecord(s, v)
 	mi := m.store.resident(a, seq)
 	if r.linkID != 0 {
-		mi = m.store.find(a, seq)
+		mi = m.pager.find(a, seq)
 	}
 	c := m.store.chunk(a, seq>>chunkBits)
 	s.deliveries++
@@ -97,13 +97,13 @@ func (m *loader) delivery(k, v *varint.Reader) error {
 	m.countDelivery(s, c, seq, r.flags&deliverySkipped != 0)
 	switch {
 	case r.linkID != 0:
-		return m.restoreHeld(s, m.store.restoreDelivery(s, mi, &r), m.links.byID[r.linkID])
+		return m.restoreHeld(s, m.deliveries.restore(s, mi, &r), m.links.byID[r.linkID])
 	case mi != 0:
-		m.store.restoreDelivery(s, mi, &r)
+		m.deliveries.restore(s, mi, &r)
 	case s.isQueue():
-		m.store.usage.paged += deliveryCost
+		m.deliveries.usage.paged += deliveryCost
 	default:
-		m.store.notePagedDelivery(c, m.store.shareOf(m.store.chunks.At(c), s.slot), seq, r.overlay, r.backoff)
+		m.deliveries.notePaged(c, m.store.shareOf(m.store.chunks.At(c), s.slot), seq, r.overlay, r.backoff)
 	}
 	switch {
 	case r.flags&deliverySkipped != 0:
@@ -122,9 +122,9 @@ func (m *loader) restoreHeld(s *subscription, di uint32, l *link) error {
 	if l == nil {
 		return missing("the link")
 	}
-	d := m.store.deliveries.At(di)
-	m.store.chain(l, di)
-	m.store.pin(di)
+	d := m.deliveries.records.At(di)
+	m.deliveries.chain(l, di)
+	m.deliveries.pin(di)
 	s.inFlight++
 	s.heldBytes += uint64(m.store.messages.At(d.message).size & sizeMask)
 	if d.flags&deliveryGrouped != 0 {
@@ -167,7 +167,7 @@ func (m *loader) groupScan(s *subscription, v *varint.Reader) {
 func (m *loader) groupRecord(k, v *varint.Reader) error {
 	id := k.BigEndian64()
 	// The ID is that of a topic's subscription or of a queue.
-	s := m.addresses.subscriptionByID[id]
+	s := m.subscriptions.byID[id]
 	if a := m.addresses.byInc[command.Incarnation(id)]; s == nil && a != nil {
 		s = a.queue
 	}

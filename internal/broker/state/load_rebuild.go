@@ -43,7 +43,7 @@ func (m *loader) complete() {
 		m.addresses.throttleIfFull(a)
 		m.rebuildSubscription(a.queue)
 		if a.owned() {
-			m.addresses.indexTemporary(a)
+			m.temporaries.list(a)
 		}
 		if a.history != nil {
 			m.history.review(a.history)
@@ -53,12 +53,12 @@ func (m *loader) complete() {
 		}
 	}
 	m.correctPending()
-	for _, s := range m.addresses.subscriptions {
+	for _, s := range m.subscriptions.bySlot {
 		if s != nil {
 			m.rebuildSubscription(s)
 		}
 	}
-	m.addresses.toDispatch = slices.DeleteFunc(m.addresses.toDispatch, m.dispatcher.finished)
+	m.subscriptions.toDispatch = slices.DeleteFunc(m.subscriptions.toDispatch, m.dispatcher.finished)
 	m.clearDirty()
 	m.members.updateCapacity()
 }
@@ -69,29 +69,29 @@ func (m *loader) rebuildSubscription(s *subscription) {
 	if !m.cluster.has(command.IndexedSelectors) {
 		m.rebuildMatches(s)
 	}
-	m.addresses.requestDispatch(s)
+	m.subscriptions.requestDispatch(s)
 	if s.ofTopic() && s.address.deleting {
 		return // the topic's deletion job covers it
 	}
 	if s.needsCleanup() {
-		m.addresses.startCleanup(s)
+		m.subscriptions.startCleanup(s)
 	}
 }
 
 // sortDeliveries restores the order in which a link's deliveries were dispatched.
 func (m *loader) sortDeliveries(l *link) {
 	list := make([]uint32, 0, l.held)
-	for di := l.first; di != 0; di = m.store.deliveries.At(di).next {
+	for di := l.first; di != 0; di = m.deliveries.records.At(di).next {
 		list = append(list, di)
 	}
 	slices.SortFunc(list, func(a, b uint32) int {
-		return cmp.Compare(m.store.deliveries.At(a).order, m.store.deliveries.At(b).order)
+		return cmp.Compare(m.deliveries.records.At(a).order, m.deliveries.records.At(b).order)
 	})
 	l.first = 0
 	l.last = 0
 	l.held = 0
 	for _, di := range list {
-		m.store.chain(l, di)
+		m.deliveries.chain(l, di)
 	}
 }
 
@@ -109,9 +109,11 @@ func (m *loader) clearDirty() {
 	m.clients.dirty = dirtyClients{}
 	m.branches.dirty = dirtyBranches{}
 	m.addresses.dirty = dirtyAddresses{}
-	m.addresses.takeTemporaryChanges()
+	m.temporaries.takeChanges()
+	m.subscriptions.dirty = dirtySubscriptions{}
 	m.links.dirty = dirtyLinks{}
 	m.store.dirty = dirtyStore{}
+	m.deliveries.dirty = dirtyDeliveries{}
 	m.backlog.dirty = dirtyBacklog{}
 	m.duplicates.dirty = dirtyDuplicates{}
 	m.dispatcher.dirty = dirtyDispatcher{}
@@ -145,7 +147,7 @@ func (m *loader) rebuildMatches(s *subscription) {
 	for _, l := range s.filtered {
 		add := func(seq uint64) {
 			m.trimBefore(s.address, seq)
-			if seq < l.filter.scan[s.address.priorityIndex(seq)] && m.backlog.eligible(s, l, m.store.find(s.address, seq)) {
+			if seq < l.filter.scan[s.address.priorityIndex(seq)] && m.backlog.eligible(s, l, m.pager.find(s.address, seq)) {
 				l.filter.matched.Push(seq)
 			}
 		}
@@ -230,17 +232,17 @@ func (m *loader) correctPending() {
 		ch := m.store.chunks.At(uint32(c))
 		for _, x := range *list {
 			for seq := range ch.each(x.added) {
-				msg := m.store.messages.At(m.store.find(x.s.address, seq))
+				msg := m.store.messages.At(m.pager.find(x.s.address, seq))
 				msg.delivery++
 				x.s.releasedBytes -= uint64(msg.size & sizeMask)
 			}
 			for seq := range ch.each(x.removed) {
-				msg := m.store.messages.At(m.store.find(x.s.address, seq))
+				msg := m.store.messages.At(m.pager.find(x.s.address, seq))
 				msg.delivery--
 				x.s.releasedBytes += uint64(msg.size & sizeMask)
 			}
 		}
-		m.store.trim()
+		m.pager.trim()
 	}
 }
 
@@ -259,7 +261,7 @@ func (m *loader) pendingBetween(a *address, from, to uint64, count uint32) (byte
 		m.trimBefore(a, ch.seq(0))
 		for seq := range ch.each(ch.present) {
 			if from <= seq && seq < to {
-				msg := m.store.messages.At(m.store.find(a, seq))
+				msg := m.store.messages.At(m.pager.find(a, seq))
 				msg.delivery += count
 				bytes += uint64(msg.size & sizeMask)
 			}

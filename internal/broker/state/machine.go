@@ -33,16 +33,21 @@ type View struct {
 	cluster *clusterState
 	totals  *totals
 
-	policies  *policyTable
-	access    *accessControl
-	clients   *clientTable
-	routes    *routeTable
-	branches  *branchTable
-	bridges   *bridgeTable
-	replays   *replayTable
-	addresses *addressTable
-	links     *linkTable
-	store     *messageStore
+	policies *policyTable
+	access   *accessControl
+	clients  *clientTable
+	routes   *routeTable
+	branches *branchTable
+	bridges  *bridgeTable
+	replays  *replayTable
+
+	addresses     *addressTable
+	temporaries   *temporaryTable
+	subscriptions *subscriptionTable
+	links         *linkTable
+	store         *messageStore
+	deliveries    *deliveryTable
+	pager         *pager
 
 	history    *historian
 	backlog    *backlog
@@ -66,25 +71,25 @@ type View struct {
 // Next returns when the machine needs its next entry, even if no command arrives.
 func (v *View) Next() Due {
 	return Due{
-		Uptime: min(v.sessions.grace.Next(), v.links.unsettled.Next(), v.addresses.absent.due.Next(),
-			v.addresses.disposals.Next(), v.history.nextCut(), v.links.bypasses.Next()),
+		Uptime: min(v.sessions.grace.Next(), v.links.unsettled.Next(), v.temporaries.absent.due.Next(),
+			v.subscriptions.disposals.Next(), v.history.nextCut(), v.links.bypasses.Next()),
 		Wall: min(v.cluster.wall.fromSteady(min(v.sessions.retain.Next(), v.senders.lost.Next(), v.branches.retained.Next(),
 			v.duplicates.due.Next(), v.history.byDue.Next())), v.store.nextExpiry()),
-		Job: len(v.sessions.retired) > 0 || v.Jobs() > 0 || len(v.addresses.toDispatch) > 0 || v.duplicates.overBudget() ||
-			v.history.mustShed(),
+		Job: len(v.sessions.retired) > 0 || v.Jobs() > 0 || len(v.subscriptions.toDispatch) > 0 ||
+			v.duplicates.overBudget() || v.history.mustShed(),
 	}
 }
 
 // DispatchPending reports whether later log entries may deliver more messages even if no message and no credit
 // arrives, because dispatch or the return of deliveries is unfinished.
 func (v *View) DispatchPending() bool {
-	return len(v.addresses.toDispatch) > 0 || len(v.links.returning) > 0
+	return len(v.subscriptions.toDispatch) > 0 || len(v.links.returning) > 0
 }
 
 // Jobs counts the work that continues in later entries: returns from ended links, purges, deletions, and sweeps
 // that apply changed policies.
 func (v *View) Jobs() int {
-	return len(v.links.returning) + len(v.addresses.cleanups) + len(v.jobs.sweeps)
+	return len(v.links.returning) + len(v.subscriptions.cleanups) + len(v.jobs.sweeps)
 }
 
 // LimitSteps lowers the work that one entry may do, so that a simulation with few messages has jobs that span many

@@ -124,7 +124,7 @@ func (v *View) Configuration() (c Configuration, ok bool) {
 func (m *Machine) Configure(
 	index uint64, c Configuration, out Changes, effects []command.Effect,
 ) (_ []command.Effect, err error) {
-	if err = m.store.pager.failed; err != nil {
+	if err = m.store.disk.failed; err != nil {
 		return effects, err
 	}
 	defer catchPageFault(&err)

@@ -12,7 +12,7 @@ import (
 func TestPartsOfALargeCommandArePagedOut(t *testing.T) {
 	b := newBroker(t)
 	b.noTwin = true
-	b.m.store.pager.Source = b.disk
+	b.m.store.disk.Source = b.disk
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 1)
 	body := make([]byte, 5*maxResidentParts/2)

@@ -19,6 +19,7 @@ func New(group uint16) *Machine {
 	m := &Machine{}
 	m.addBasics(group)
 	m.addTables()
+	m.addContents()
 	m.addMessaging()
 	m.addControl()
 	m.addHandlers()
@@ -31,7 +32,7 @@ func New(group uint16) *Machine {
 // addBasics creates the components that all others may use.
 func (m *Machine) addBasics(group uint16) {
 	m.writer = &writer{group: group, hash: xxhash.New()}
-	m.entry = &entry{maxSteps: maxSteps, minSteps: minSteps}
+	m.entry = &entry{maxSteps: maxSteps, minSteps: minSteps, subscriptionIDs: make(map[uint64]bool)}
 	m.cluster = &clusterState{
 		writer: m.writer,
 		// This is a placeholder until ClusterInit or Load sets the cluster's feature level.
@@ -40,8 +41,8 @@ func (m *Machine) addBasics(group uint16) {
 	m.totals = &totals{cluster: m.cluster, leftovers: leftoverTotals{byUser: make(map[string]*leftovers)}}
 }
 
-// addTables creates the components that hold policies, users, connections, prepared transactions, addresses,
-// links and messages.
+// addTables creates the components that hold policies, users, connections, routes, prepared transactions, bridges and
+// replays.
 func (m *Machine) addTables() {
 	m.policies = &policyTable{
 		writer: m.writer, cluster: m.cluster,
@@ -68,27 +69,47 @@ func (m *Machine) addTables() {
 		claims: make(map[claimKey]*bridgeClaim), targets: make(map[command.ConnID]*bridgeClaim),
 	}
 	m.replays = &replayTable{writer: m.writer, totals: m.totals, bySource: make(map[string][]*storedReplay)}
+}
+
+// addContents creates the components that hold addresses, subscriptions, links, messages and deliveries.
+func (m *Machine) addContents() {
 	m.addresses = &addressTable{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
 		routes: m.routes, access: m.access, branches: m.branches,
-		bySlot: make([]*address, 1), subscriptions: make([]*subscription, 1), byName: make(map[string]*address),
-		byInc: make(map[command.Incarnation]*address), subscriptionByID: make(map[uint64]*subscription),
+		bySlot: make([]*address, 1), byName: make(map[string]*address), byInc: make(map[command.Incarnation]*address),
 		histories: historyIndex{byOrigin: make(map[string]*history)},
-		named:     make(map[subscriptionKey]*subscription), absent: absentOwners{byKey: make(map[processKey]*absentOwner)},
+	}
+	m.temporaries = &temporaryTable{
+		entry: m.entry, cluster: m.cluster, access: m.access, addresses: m.addresses,
+		absent: absentOwners{byKey: make(map[processKey]*absentOwner)},
+	}
+	m.subscriptions = &subscriptionTable{
+		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, access: m.access, routes: m.routes,
+		addresses: m.addresses,
+		bySlot:    make([]*subscription, 1), byID: make(map[uint64]*subscription),
+		named: make(map[subscriptionKey]*subscription),
 	}
 	m.links = &linkTable{
 		writer: m.writer, cluster: m.cluster, totals: m.totals, policies: m.policies, addresses: m.addresses,
-		bySlot: make([]*link, 1), byID: make(map[uint64]*link),
+		subscriptions: m.subscriptions,
+		bySlot:        make([]*link, 1), byID: make(map[uint64]*link),
 	}
 	m.store = &messageStore{
-		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
-		access: m.access, addresses: m.addresses, links: m.links,
-		chunkAt: make(map[chunkKey]uint32), overlays: make(map[uint32][]byte),
-		sharedHeads: make(map[uint32]uint32),
-		deliveryAt:  make(map[deliveryKey]uint32), subOverlays: make(map[uint32][]byte),
-		excluded: make(map[uint32]exclusions), lifetimes: make(map[uint32]lifetime),
-		backoffs: make(map[uint32]uint32), newest: make(map[valueKey]uint32), valueHashes: make(map[uint32]valueHash),
+		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies, access: m.access,
+		addresses: m.addresses, subscriptions: m.subscriptions,
+		chunkAt: make(map[chunkKey]uint32), overlays: make(overlayTable), sharedHeads: make(map[uint32]uint32),
+		lifetimes: make(map[uint32]lifetime), newest: make(map[valueKey]uint32), valueHashes: make(map[uint32]valueHash),
 		bodyRefs: bodyRefs{referenced: make(map[bodyChunk]uint64), others: make(map[bodyLocation]uint32)},
+	}
+	m.deliveries = &deliveryTable{
+		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
+		addresses: m.addresses, subscriptions: m.subscriptions, links: m.links, store: m.store,
+		byKey: make(map[deliveryKey]uint32), overlays: make(overlayTable), excluded: make(map[uint32]exclusions),
+		backoffs: make(map[uint32]uint32),
+	}
+	m.pager = &pager{
+		cluster: m.cluster, totals: m.totals, addresses: m.addresses, subscriptions: m.subscriptions, store: m.store,
+		deliveries: m.deliveries,
 	}
 }
 
@@ -96,68 +117,74 @@ func (m *Machine) addTables() {
 func (m *Machine) addMessaging() {
 	m.history = &historian{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
-		addresses: m.addresses, store: m.store, bySize: timers.Heap[*history]{Which: historyBySize},
+		addresses: m.addresses, store: m.store, deliveries: m.deliveries, pager: m.pager,
+		bySize: timers.Heap[*history]{Which: historyBySize},
 	}
 	m.backlog = &backlog{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
-		addresses: m.addresses, links: m.links, store: m.store, history: m.history,
+		addresses: m.addresses, subscriptions: m.subscriptions, links: m.links, store: m.store, deliveries: m.deliveries,
+		pager: m.pager, history: m.history,
 		maxGroups: maxGroups,
 	}
 	m.duplicates = &duplicateTable{
-		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
-		clients: m.clients, addresses: m.addresses, store: m.store,
+		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies, clients: m.clients,
+		addresses: m.addresses, store: m.store, deliveries: m.deliveries,
 		windows: make([]*duplicateWindow, 1), idle: timers.Heap[*duplicateWindow]{Which: 1},
 		maxWindows: maxDuplicateWindows,
 		newest:     make(map[idHash]uint32), byName: make(map[string]*duplicateWindow),
 	}
 	m.admission = &admission{
-		entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies, access: m.access,
-		clients: m.clients, addresses: m.addresses, store: m.store, backlog: m.backlog, routes: m.routes,
-		duplicates: m.duplicates, history: m.history,
+		entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies, access: m.access, clients: m.clients,
+		routes: m.routes, addresses: m.addresses, subscriptions: m.subscriptions, store: m.store,
+		deliveries: m.deliveries, pager: m.pager, history: m.history, backlog: m.backlog, duplicates: m.duplicates,
 	}
 	m.dispatcher = &dispatcher{
-		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
-		addresses: m.addresses, links: m.links, store: m.store, backlog: m.backlog, admission: m.admission,
-		duplicates: m.duplicates, history: m.history, bridges: m.bridges, results: make(map[uint64]*results),
+		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies, bridges: m.bridges,
+		addresses: m.addresses, subscriptions: m.subscriptions, links: m.links, store: m.store, deliveries: m.deliveries,
+		pager: m.pager, history: m.history, backlog: m.backlog, duplicates: m.duplicates, admission: m.admission,
+		results: make(map[uint64]*results),
 	}
 	m.senders = &senderTable{
-		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals,
-		access: m.access, clients: m.clients, addresses: m.addresses, duplicates: m.duplicates,
-		admission: m.admission, bridges: m.bridges,
+		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, access: m.access, clients: m.clients,
+		bridges: m.bridges, addresses: m.addresses, temporaries: m.temporaries, duplicates: m.duplicates,
+		admission: m.admission,
 		// A resend window is lost while no link is attached to it. lostOf lists those of each user, up to maxLost.
 		maxLost: maxUserLost, streams: make(map[uint64]*stream), windows: make(map[uint64]*window),
 		lostOf: make(map[string]*timers.Heap[*window]),
 	}
 	m.jobs = &jobs{
-		writer: m.writer, entry: m.entry, cluster: m.cluster, policies: m.policies, access: m.access,
-		clients: m.clients, addresses: m.addresses, links: m.links, store: m.store, backlog: m.backlog,
-		duplicates: m.duplicates, dispatcher: m.dispatcher, senders: m.senders, history: m.history,
+		writer: m.writer, entry: m.entry, cluster: m.cluster, policies: m.policies, access: m.access, clients: m.clients,
+		addresses: m.addresses, temporaries: m.temporaries, subscriptions: m.subscriptions, links: m.links,
+		store: m.store, deliveries: m.deliveries, pager: m.pager, history: m.history, backlog: m.backlog,
+		duplicates: m.duplicates, dispatcher: m.dispatcher, senders: m.senders,
 	}
 }
 
 // addControl creates the components that execute the commands of clients, nodes and operators.
 func (m *Machine) addControl() {
 	m.endpoints = &endpoints{
-		entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies, access: m.access,
-		addresses: m.addresses, links: m.links, store: m.store, backlog: m.backlog, dispatcher: m.dispatcher,
-		senders: m.senders, jobs: m.jobs, bridges: m.bridges, clients: m.clients,
+		entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies, access: m.access, clients: m.clients,
+		bridges: m.bridges, addresses: m.addresses, temporaries: m.temporaries, subscriptions: m.subscriptions,
+		links: m.links, store: m.store, deliveries: m.deliveries, backlog: m.backlog, dispatcher: m.dispatcher,
+		senders: m.senders, jobs: m.jobs,
 	}
 	m.catalog = &catalog{
-		entry: m.entry, access: m.access, clients: m.clients, routes: m.routes, addresses: m.addresses, jobs: m.jobs,
+		entry: m.entry, policies: m.policies, access: m.access, clients: m.clients, routes: m.routes,
+		addresses: m.addresses, temporaries: m.temporaries, subscriptions: m.subscriptions, jobs: m.jobs,
 	}
 	m.sessions = &sessionTable{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, access: m.access, clients: m.clients,
-		branches: m.branches, addresses: m.addresses, dispatcher: m.dispatcher, senders: m.senders, jobs: m.jobs,
-		endpoints:  m.endpoints,
+		branches: m.branches, temporaries: m.temporaries, subscriptions: m.subscriptions, dispatcher: m.dispatcher,
+		senders: m.senders, jobs: m.jobs, endpoints: m.endpoints,
 		maxPerUser: maxUserSessions, retain: timers.Heap[*session]{Which: byRetention},
 		byID:        make(map[command.SessionID]*session),
 		ledgers:     make(map[[16]byte]*session),
 		countByUser: make(map[string]int),
 	}
 	m.transactions = &transactions{
-		entry: m.entry, cluster: m.cluster, totals: m.totals, access: m.access, branches: m.branches,
-		addresses: m.addresses, links: m.links, store: m.store, duplicates: m.duplicates, admission: m.admission,
-		dispatcher: m.dispatcher, sessions: m.sessions, clients: m.clients, history: m.history,
+		entry: m.entry, cluster: m.cluster, totals: m.totals, access: m.access, clients: m.clients, branches: m.branches,
+		addresses: m.addresses, links: m.links, deliveries: m.deliveries, history: m.history, duplicates: m.duplicates,
+		admission: m.admission, dispatcher: m.dispatcher, sessions: m.sessions,
 	}
 	m.members = &membership{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, clients: m.clients,
@@ -167,14 +194,15 @@ func (m *Machine) addControl() {
 		tokens: make(map[string]*joinToken),
 	}
 	m.operator = &operator{
-		entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies, access: m.access,
-		clients: m.clients, addresses: m.addresses, links: m.links, store: m.store, backlog: m.backlog,
-		duplicates: m.duplicates, admission: m.admission, jobs: m.jobs, sessions: m.sessions, members: m.members,
-		bridges: m.bridges, replays: m.replays, endpoints: m.endpoints, routes: m.routes, history: m.history,
+		entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies, access: m.access, clients: m.clients,
+		routes: m.routes, bridges: m.bridges, replays: m.replays, addresses: m.addresses, subscriptions: m.subscriptions,
+		links: m.links, store: m.store, pager: m.pager, history: m.history, backlog: m.backlog, duplicates: m.duplicates,
+		admission: m.admission, jobs: m.jobs, endpoints: m.endpoints, sessions: m.sessions, members: m.members,
 	}
 	m.meter = &memoryMeter{
 		cluster: m.cluster, totals: m.totals, policies: m.policies, access: m.access, clients: m.clients,
-		addresses: m.addresses, links: m.links, store: m.store, duplicates: m.duplicates, senders: m.senders,
-		sessions: m.sessions, bridges: m.bridges, routes: m.routes,
+		routes: m.routes, bridges: m.bridges, addresses: m.addresses, subscriptions: m.subscriptions, links: m.links,
+		store: m.store, deliveries: m.deliveries, pager: m.pager, duplicates: m.duplicates, senders: m.senders,
+		sessions: m.sessions,
 	}
 }

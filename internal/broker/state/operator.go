@@ -13,26 +13,28 @@ import (
 // operator executes the administrative commands that affect several components, such as a policy change that
 // affects stored messages, or a change of permissions that ends connections.
 type operator struct {
-	entry      *entry
-	cluster    *clusterState
-	totals     *totals
-	policies   *policyTable
-	access     *accessControl
-	clients    *clientTable
-	routes     *routeTable
-	bridges    *bridgeTable
-	replays    *replayTable
-	addresses  *addressTable
-	links      *linkTable
-	store      *messageStore
-	history    *historian
-	backlog    *backlog
-	duplicates *duplicateTable
-	admission  *admission
-	jobs       *jobs
-	endpoints  *endpoints
-	sessions   *sessionTable
-	members    *membership
+	entry         *entry
+	cluster       *clusterState
+	totals        *totals
+	policies      *policyTable
+	access        *accessControl
+	clients       *clientTable
+	routes        *routeTable
+	bridges       *bridgeTable
+	replays       *replayTable
+	addresses     *addressTable
+	subscriptions *subscriptionTable
+	links         *linkTable
+	store         *messageStore
+	pager         *pager
+	history       *historian
+	backlog       *backlog
+	duplicates    *duplicateTable
+	admission     *admission
+	jobs          *jobs
+	endpoints     *endpoints
+	sessions      *sessionTable
+	members       *membership
 
 	moves []move // the Move commands of the current log entry
 }
@@ -43,12 +45,12 @@ func (op *operator) changeSubscription(s *subscription, action command.Subscript
 	switch action {
 	case command.SubscriptionDelete:
 		removed = s.waiting() + s.delayed.Len()
-		op.addresses.endSubscription(s)
+		op.subscriptions.end(s)
 	case command.SubscriptionPurge:
 		removed = op.jobs.purge(s)
 	case command.SubscriptionPause, command.SubscriptionResume:
-		op.addresses.pauseSubscription(s, action == command.SubscriptionPause)
-		op.addresses.requestDispatch(s)
+		op.subscriptions.pauseSubscription(s, action == command.SubscriptionPause)
+		op.subscriptions.requestDispatch(s)
 	}
 	return removed
 }

@@ -22,7 +22,7 @@ func (op *operator) checkQueuePause(c *command.QueuePause, p *plan) *command.Ref
 }
 
 func (op *operator) changeQueuePause(c *command.QueuePause, p *plan) command.Effect {
-	op.addresses.setPaused(p.address, c.Paused)
+	op.subscriptions.pauseAddress(p.address, c.Paused)
 	return command.Effect{}
 }
 
@@ -30,15 +30,15 @@ func (op *operator) changeSubscriptionCreate(c *command.SubscriptionCreate, p *p
 	existed := p.subscription != nil
 	if !existed {
 		key, options := createdAs(c)
-		p.subscription = op.addresses.newSubscription(p.address, key, options, p.filter)
+		p.subscription = op.subscriptions.create(p.address, key, options, p.filter)
 	}
-	dropped := op.addresses.dropDisposal(p.subscription) // an operator relies on it from now on
-	op.addresses.noteFilterText(p.subscription, c.FilterText)
+	dropped := op.subscriptions.dropDisposal(p.subscription) // an operator relies on it from now on
+	op.subscriptions.noteFilterText(p.subscription, c.FilterText)
 	return command.Effect{Existed: existed, Number: dropped}
 }
 
 func (op *operator) checkSubscriptionChange(c *command.SubscriptionChange, p *plan) *command.Refusal {
-	s := op.addresses.subscriptionByID[c.ID]
+	s := op.subscriptions.byID[c.ID]
 	switch {
 	case s == nil || s.unreachable() || s.address.name != c.Topic:
 		return refusal(command.CondNotFound, "topic %+.300q has no such subscription", c.Topic)

@@ -27,7 +27,7 @@ func (op *operator) sourceOf(b *bridge) *subscription {
 		return nil
 	case b.From.Topic:
 		key, _ := createdAs(subscriptionFor(&b.Bridge, b.claimName, nil))
-		return op.addresses.named[key]
+		return op.subscriptions.named[key]
 	}
 	return a.queue
 }
@@ -74,7 +74,7 @@ func (op *operator) checkBridgePut(c *command.BridgePut, p *plan) *command.Refus
 		return refused
 	}
 	if want.From.Local() && op.addresses.byName[want.From.Address].topic {
-		return op.addresses.checkSubscriptionCreate(subscriptionFor(want, op.claimNameOf(want.Name), c.Filter), p)
+		return op.subscriptions.checkCreate(subscriptionFor(want, op.claimNameOf(want.Name), c.Filter), p)
 	}
 	return nil
 }
@@ -95,7 +95,7 @@ func (op *operator) changeBridgePut(c *command.BridgePut, p *plan) command.Effec
 	}
 	if p.address != nil && p.subscription == nil { // the topic keeps messages from now on, even if the target is down
 		key, options := createdAs(subscriptionFor(&want, b.claimName, nil))
-		op.addresses.noteFilterText(op.addresses.newSubscription(p.address, key, options, p.filter), want.Selector)
+		op.subscriptions.noteFilterText(op.subscriptions.create(p.address, key, options, p.filter), want.Selector)
 	}
 	want.From.Topic, want.To.Topic = b.From.Topic, b.To.Topic
 	if want.User == b.User && want.SecretName == "" {
@@ -210,7 +210,7 @@ func (op *operator) forgetClaims(b *bridge) {
 func (op *operator) deleteBridge(b *bridge) {
 	op.forgetClaims(b)
 	if s := op.sourceOf(b); s != nil && s.ofTopic() {
-		op.addresses.endSubscription(s)
+		op.subscriptions.end(s)
 	}
 	op.bridges.dropBridge(b)
 }

@@ -14,7 +14,7 @@ import (
 // subscription. Only copies are checked against the cluster's capacity and the user's quota, because only they
 // add messages.
 func (op *operator) checkMove(c *command.Move, p *plan) *command.Refusal {
-	p.address, p.subscription = op.addresses.readable(c.From), op.addresses.subscriptionByID[c.Subscription]
+	p.address, p.subscription = op.addresses.readable(c.From), op.subscriptions.byID[c.Subscription]
 	switch to := op.addresses.byName[c.To]; {
 	case p.address == nil || p.address.inc != c.Incarnation || p.address.topic:
 		return refusal(command.CondNotFound, "there is no queue %+.300q, or it has been recreated", c.From)
@@ -67,7 +67,7 @@ func (op *operator) changeMove(c *command.Move, p *plan) {
 			break
 		}
 		op.entry.steps++
-		mi := op.store.find(a, seq)
+		mi := op.pager.find(a, seq)
 		if mi == 0 || !op.admission.movable(a.queue, mi) || only != nil && !op.store.selects(only, mi) {
 			continue
 		}
@@ -99,7 +99,7 @@ func (op *operator) changeMove(c *command.Move, p *plan) {
 	if a.history != nil {
 		op.jobs.reviewHistory(a.history)
 	} else {
-		op.addresses.requestDispatch(a.queue)
+		op.subscriptions.requestDispatch(a.queue)
 	}
 	op.entry.reply(nil, command.EffectQueue, c.Request, &e)
 	if len(done.numbers) > 0 {
@@ -115,7 +115,7 @@ func (op *operator) countDisplaced() {
 	for _, done := range op.moves {
 		e := &op.entry.effects[done.reply]
 		for _, seq := range done.numbers {
-			if !done.to.deleting && op.store.find(done.to, seq) == 0 {
+			if !done.to.deleting && op.pager.find(done.to, seq) == 0 {
 				e.Number--
 				e.Count++
 			}

@@ -104,7 +104,7 @@ func (op *operator) followRules(a *address) {
 	if t := a.temporary; t != nil && t.creatorLink != neverUsed {
 		op.addresses.considerDeletion(a)
 	}
-	op.addresses.requestDispatchAll(a)
+	op.subscriptions.requestDispatchAll(a)
 }
 
 // notifyWindows tells the senders whose messages can reach one of the changed addresses about their hold windows. There

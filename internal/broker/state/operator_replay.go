@@ -51,7 +51,7 @@ func (v *View) CheckReplayTarget(r *command.Replay) *command.Refusal {
 
 // findReplayTarget sets p.address to the destination, and p.subscription too if that is a topic.
 func (op *operator) findReplayTarget(r *command.Replay, p *plan) *command.Refusal {
-	p.address, p.subscription = op.addresses.byName[r.To], op.addresses.subscriptionByID[r.ToSubscription]
+	p.address, p.subscription = op.addresses.byName[r.To], op.subscriptions.byID[r.ToSubscription]
 	switch s := p.subscription; {
 	case r.ToSubscription != 0:
 		if s == nil || s.unreachable() || s.ending || s.address != p.address {
@@ -157,7 +157,7 @@ func (op *operator) changeReplayStep(c *command.ReplayStep, p *plan) (e command.
 
 // replayRecord deals with one record of the history h, or returns why there is no capacity for its copy.
 func (op *operator) replayRecord(r *storedReplay, h *address, seq uint64, p *plan, user *account) *command.Refusal {
-	mi := op.store.find(h, seq)
+	mi := op.pager.find(h, seq)
 	if mi == 0 {
 		return nil
 	}

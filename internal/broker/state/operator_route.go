@@ -164,7 +164,7 @@ func (op *operator) changeRoutePut(c *command.RoutePut, p *plan) command.Effect 
 		changed = append(changed, old.Route)
 	}
 	for _, name := range []string{c.Route.From, c.Route.To} {
-		op.addresses.dropDisposal(op.addresses.byName[name].queue) // the route relies on it from now on
+		op.subscriptions.dropDisposal(op.addresses.byName[name].queue) // the route relies on it from now on
 	}
 	replaced := op.replacedBy(c)
 	if replaced != nil {

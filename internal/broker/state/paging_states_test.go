@@ -114,8 +114,7 @@ func (b *testBroker) wantResident(limit int) {
 	b.Helper()
 	for _, when := range []string{"before", "after"} {
 		st := b.paging.m.store
-		residentTimers := st.timers.Len() - st.alarms.Len()
-		if n := max(st.messages.Len(), st.deliveries.Len(), residentTimers, len(st.newest)); n > limit {
+		if n := max(st.messages.Len(), b.paging.m.deliveries.records.Len(), st.residentTimers(), len(st.newest)); n > limit {
 			b.Errorf("%s a restart, %d records are resident; want at most %d", when, n, limit)
 		}
 		b.restartPagingTwin()
@@ -184,9 +183,9 @@ func TestCountedMemoryCoversPagedBacklogs(t *testing.T) {
 			p.tick(10)
 			p.restartPagingTwin()
 			m := p.paging.m
-			m.store.pager.Source = nil
+			m.store.disk.Source = nil
 			*p.testBroker = testBroker{}
-			counted = int64(m.store.summaryBytes() + m.store.bodyRefs.cost(m.cluster))
+			counted = int64(m.pager.summaryBytes() + m.store.bodyRefs.cost(m.cluster))
 			with := int64(heapInUse())
 			runtime.KeepAlive(m)
 			return counted, with - int64(heapInUse())
@@ -213,7 +212,7 @@ func (c *countingSource) Get(key, dst []byte) ([]byte, bool, error) {
 
 func (w *pagingTwin) countReads() *countingSource {
 	c := &countingSource{Source: w.disk}
-	w.m.store.pager.Source = c
+	w.m.store.disk.Source = c
 	return c
 }
 
@@ -298,7 +297,7 @@ func collidingValues(first, second string) (x, y int64) {
 func TestLastValuesWithEqualFingerprintsStayApart(t *testing.T) {
 	t.Parallel()
 	p := pagedPeer(t)
-	p.paging.m.store.pager.CacheBytes = 1
+	p.paging.m.store.disk.CacheBytes = 1
 	p.policy("q", text(command.LastValueKey, "k"))
 	x, y := collidingValues("k", "k")
 	key, other := collidingValues("k", "other")

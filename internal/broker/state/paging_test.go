@@ -80,7 +80,7 @@ func (brokenSource) Get(_, dst []byte) ([]byte, bool, error) {
 func TestFailedPageInStopsTheMachine(t *testing.T) {
 	t.Parallel()
 	faults := map[string]func(w *pagingTwin, key string){
-		"read error": func(w *pagingTwin, _ string) { w.m.store.pager.Source = brokenSource{} },
+		"read error": func(w *pagingTwin, _ string) { w.m.store.disk.Source = brokenSource{} },
 		"missing":    func(w *pagingTwin, key string) { delete(w.disk.kv, key) },
 		"truncated":  func(w *pagingTwin, key string) { w.disk.kv[key] = w.disk.kv[key][:1] },
 		"resized":    func(w *pagingTwin, key string) { w.disk.kv[key] = "\x09" + w.disk.kv[key][1:] },

@@ -28,7 +28,7 @@ func (m *Machine) verifyBranches() (bytes uint64, err error) {
 		for _, b := range of.byXID {
 			bytes += b.bytes()
 			for _, s := range b.settles {
-				if l := m.links.byID[s.link]; l != nil && m.store.held(l, s.ref) == 0 {
+				if l := m.links.byID[s.link]; l != nil && m.deliveries.held(l, s.ref) == 0 {
 					return 0, fmt.Errorf("branch %q has lost %+v", b.xid, s.ref)
 				}
 				held[s.link]++

@@ -50,7 +50,7 @@ func TestSubscriptionCountsNewMessagesDuringItsPurge(t *testing.T) {
 	b.wall += 1000
 	p.send("t", "new", "newer")
 	for _, m := range []*Machine{b.m, b.paging.m} {
-		if s := m.addresses.subscriptionByID[id]; s.waiting() != 2 || !s.discarding() {
+		if s := m.subscriptions.byID[id]; s.waiting() != 2 || !s.discarding() {
 			t.Errorf("%d messages wait, want 2; the purge is still running: %t", s.waiting(), s.discarding())
 		}
 	}

@@ -67,7 +67,7 @@ func TestQualifiedNames(t *testing.T) {
 		{otherUser, "t", existing("p.own"), command.CondNotFound},
 		{p, "t", existing(strings.Repeat(".", 4000) + "own"), command.CondNotFound},
 	} {
-		s, refused := b.m.addresses.findByName(b.m.addresses.byName[x.address], &x.want, b.m.clients.conns[x.of.id])
+		s, refused := b.m.subscriptions.findByName(b.m.addresses.byName[x.address], &x.want, b.m.clients.conns[x.of.id])
 		got := ""
 		switch {
 		case refused != nil:

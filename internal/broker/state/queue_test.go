@@ -423,7 +423,7 @@ func TestLargeWorkIsAJob(t *testing.T) {
 	if err := b.m.verify(); err != nil {
 		t.Fatal(err)
 	}
-	if b.m.store.messages.Len() != 0 || b.m.store.deliveries.Len() != 0 || b.m.store.chunks.Len() != 0 {
+	if b.m.store.messages.Len() != 0 || b.m.deliveries.records.Len() != 0 || b.m.store.chunks.Len() != 0 {
 		t.Fatal("memory is left")
 	}
 }

@@ -174,7 +174,7 @@ func (p *player) prepare(what byte, body []byte) bool {
 	case itemBegin:
 		p.m, p.disk = New(testGroup), newDisk()
 		p.disk.quiet = true
-		p.m.store.pager.Paging = Paging{p.disk, 1} // the recording machine kept all messages in memory
+		p.m.store.disk.Paging = Paging{p.disk, 1} // the recording machine kept all messages in memory
 	case itemFewSteps:
 		p.m.entry.maxSteps, p.m.entry.minSteps, p.m.backlog.maxGroups = 6, 4, 2
 	case itemName:

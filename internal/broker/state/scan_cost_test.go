@@ -207,7 +207,7 @@ func TestBusyAddressesLeaveOthersTheirShare(t *testing.T) {
 	p.sendKeys("t", 0, 1000)
 	for _, queue := range []string{"plain", "selected", "plain", "selected"} {
 		p.sendKeys(queue, 0, 10)
-		if busy := len(p.m.addresses.toDispatch); len(p.refs()) != 10 || busy < 200 {
+		if busy := len(p.m.subscriptions.toDispatch); len(p.refs()) != 10 || busy < 200 {
 			t.Fatalf("%s: %d deliveries while %d subscriptions are busy", queue, len(p.refs()), busy)
 		}
 	}

@@ -106,11 +106,11 @@ type Located struct {
 func (v *View) Locate(inc command.Incarnation, position uint64) (x Located, ok bool) {
 	const maxNames = 10
 	a := v.addresses.byInc[inc]
-	if a == nil || v.store.pager.failed != nil {
+	if a == nil || v.store.disk.failed != nil {
 		return x, false
 	}
-	defer catchPageFault(&v.store.pager.failed)
-	mi := v.store.find(a, position)
+	defer catchPageFault(&v.store.disk.failed)
+	mi := v.pager.find(a, position)
 	if mi == 0 {
 		return x, false
 	}
@@ -153,8 +153,8 @@ func (v *View) Locate(inc command.Incarnation, position uint64) (x Located, ok b
 }
 
 func (v *View) isPrepared(s *subscription, mi uint32) bool {
-	holder, di := v.links.byID[s.id|holdingLinkBit], v.store.deliveryOf(s, mi)
-	return holder != nil && di != 0 && v.store.deliveries.At(di).link == holder.slot
+	holder, di := v.links.byID[s.id|holdingLinkBit], v.deliveries.of(s, mi)
+	return holder != nil && di != 0 && v.deliveries.records.At(di).link == holder.slot
 }
 
 // PreparedSend is a message that no address has yet, because its transaction is only prepared.

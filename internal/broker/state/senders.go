@@ -19,16 +19,17 @@ import (
 // senderTable executes sends outside transactions. It also holds the records that make a resend harmless: the
 // streams of numbered links, and the resend windows.
 type senderTable struct {
-	writer     *writer
-	entry      *entry
-	cluster    *clusterState
-	totals     *totals
-	access     *accessControl
-	clients    *clientTable
-	bridges    *bridgeTable
-	addresses  *addressTable
-	duplicates *duplicateTable
-	admission  *admission
+	writer      *writer
+	entry       *entry
+	cluster     *clusterState
+	totals      *totals
+	access      *accessControl
+	clients     *clientTable
+	bridges     *bridgeTable
+	addresses   *addressTable
+	temporaries *temporaryTable
+	duplicates  *duplicateTable
+	admission   *admission
 
 	streams map[uint64]*stream
 	windows map[uint64]*window
@@ -127,7 +128,7 @@ func (sn *senderTable) dropSender(c *conn, s *sender) {
 	if s.stream != nil {
 		s.stream.sender = nil
 	}
-	sn.addresses.leaveTemporary(s)
+	sn.temporaries.removeSender(s)
 	delete(c.senders, s.number)
 	s.gone = true
 	sn.markSender(s)
@@ -290,7 +291,7 @@ func (sn *senderTable) dropTemporary(a *address, notify func(c *conn, link uint3
 	if t == nil {
 		return
 	}
-	sn.addresses.forgetTemporary(a)
+	sn.temporaries.forget(a)
 	for _, x := range t.senders {
 		if notify(x.conn, x.number) {
 			sn.entry.emitDeleted(x.conn, x.number, a)

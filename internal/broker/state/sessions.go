@@ -22,18 +22,19 @@ import (
 // sessionTable holds sessions and transaction tokens, with their transaction outcomes. It also opens and ends
 // connections, because that is when sessions move from one connection to another.
 type sessionTable struct {
-	writer     *writer
-	entry      *entry
-	cluster    *clusterState
-	totals     *totals
-	access     *accessControl
-	clients    *clientTable
-	branches   *branchTable
-	addresses  *addressTable
-	dispatcher *dispatcher
-	senders    *senderTable
-	jobs       *jobs
-	endpoints  *endpoints
+	writer        *writer
+	entry         *entry
+	cluster       *clusterState
+	totals        *totals
+	access        *accessControl
+	clients       *clientTable
+	branches      *branchTable
+	temporaries   *temporaryTable
+	subscriptions *subscriptionTable
+	dispatcher    *dispatcher
+	senders       *senderTable
+	jobs          *jobs
+	endpoints     *endpoints
 
 	byID        map[command.SessionID]*session
 	ledgers     map[[16]byte]*session // by openNonce, for View.Ledger only

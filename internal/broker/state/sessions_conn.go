@@ -65,7 +65,7 @@ func containerInUse(c *command.ConnOpen) *command.Refusal {
 // knows reports whether the state has any record of the client that is opening a connection.
 func (ss *sessionTable) knows(c *command.ConnOpen) bool {
 	key := clientKey{c.Principal, c.ContainerID}
-	return ss.clients.byKey[key] != nil || ss.addresses.absent.byKey[processKey{key, c.Nonce}] != nil
+	return ss.clients.byKey[key] != nil || ss.temporaries.absent.byKey[processKey{key, c.Nonce}] != nil
 }
 
 // checkExpected refuses a connection that expects its client to be new, or to be known, if the opposite is
@@ -94,7 +94,7 @@ func (ss *sessionTable) changeConnOpen(c *command.ConnOpen, _ *plan) {
 	}
 	ss.clients.addConn(n)
 	ss.clients.markConn(n)
-	ss.addresses.returnTemporaries(n)
+	ss.temporaries.returnTo(n)
 	e := ss.entry.emit(n, command.EffectConnOpened)
 	e.Detail = &command.ConnOpened{Conn: n.id, Permit: ss.access.permitOf(n), Known: known, Earlier: ss.earlierLedgers(n)}
 }
@@ -148,7 +148,7 @@ func (ss *sessionTable) changeConnEnd(c *command.ConnEnd, p *plan) {
 func (ss *sessionTable) endConn(c *conn, cause endCause) {
 	ss.entry.steps++
 	ss.jobs.endTemporaries(c, cause)
-	ss.addresses.unpinAll(c)
+	ss.subscriptions.unpinAll(c)
 	for _, number := range sortedKeys(c.links) {
 		l := c.links[number]
 		if l.session != nil && !l.session.rollBackOnLoss && !l.presettled && cause != endClosed &&

@@ -156,7 +156,7 @@ const minHeld = 4 << 20
 
 // findOverfull lists the links above minHeld, if held messages take half of a full memory. They cannot be paged out.
 func (m *Machine) findOverfull() map[linkNumber]bool {
-	if m.totals.memoryStatus() != command.CapacityFull || m.store.usage.held < m.totals.capacity.budget/2 {
+	if m.totals.memoryStatus() != command.CapacityFull || m.pager.heldWeight() < m.totals.capacity.budget/2 {
 		return nil
 	}
 	overfull := map[linkNumber]bool{}
@@ -165,7 +165,7 @@ func (m *Machine) findOverfull() map[linkNumber]bool {
 			if l.conn == nil || l.last == 0 {
 				continue
 			}
-			newest := m.store.messages.At(m.store.deliveries.At(l.last).message) // it stands for the others
+			newest := m.store.messages.At(m.deliveries.records.At(l.last).message) // it stands for the others
 			if uint64(l.held)*(uint64(newest.weight)+deliveryCost) > minHeld {
 				overfull[linkNumber{l.conn.id, l.number}] = true
 			}

@@ -3,12 +3,9 @@ package state
 import (
 	"bytes"
 
-	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/compact"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/broker/state/slab"
-	msgcodec "github.com/oncemq/oncemq/internal/message"
-	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/message/selector"
 )
 
@@ -16,21 +13,20 @@ import (
 // overlay holds annotations that are merged over a message's own when it is delivered.
 //
 // A message is resident while its record is in memory. Waiting messages can be paged out, which leaves their
-// records only on disk (store_pager.go). In a last-value queue, a message replaces the older one with the same
+// records only on disk (pager.go). In a last-value queue, a message replaces the older one with the same
 // value of a property, its last value.
 
-// messageStore holds the in-memory records of messages and deliveries. Both are addressed by their slab index,
-// which the code calls mi and di. The store finds, creates and drops the records; backlog, admission and
-// dispatcher decide when.
+// messageStore holds the in-memory records of messages. They are addressed by their slab index, which the code calls
+// mi. The store creates and drops the records; backlog, admission and dispatcher decide when.
 type messageStore struct {
-	writer    *writer
-	entry     *entry
-	cluster   *clusterState
-	totals    *totals
-	policies  *policyTable
-	access    *accessControl
-	addresses *addressTable
-	links     *linkTable
+	writer        *writer
+	entry         *entry
+	cluster       *clusterState
+	totals        *totals
+	policies      *policyTable
+	access        *accessControl
+	addresses     *addressTable
+	subscriptions *subscriptionTable
 
 	chunks      slab.Slab[chunk]
 	chunkAt     map[chunkKey]uint32
@@ -38,23 +34,17 @@ type messageStore struct {
 	frames      slab.Slab[frame]
 
 	messages slab.Slab[message]
-	cells    slab.Slab[cell]   // message heads
-	overlays map[uint32][]byte // by message
+	cells    slab.Slab[cell] // message heads
+	overlays overlayTable
 
 	sharedHeads map[uint32]uint32 // by message.head, how many further messages use those cells
 	sharedCells int               // how many cells that has saved
 	lastCreated uint32            // the latest message that was admitted, or 0 if it has left memory
 
-	deliveries  slab.Slab[delivery]
-	deliveryAt  map[deliveryKey]uint32 // deliveries of topics; a queue's are in message.delivery
-	subOverlays map[uint32][]byte      // by delivery; a subscription's own overlay for a topic's message
-	excluded    map[uint32]exclusions  // by delivery; the links that settled it as undeliverable-here
-
 	timers    slab.Slab[messageTimer]
 	alarms    slab.Slab[alarm]
 	expiries  [2]expiryHeap       // timers in wall-clock time [0], and timers that measure a duration [1]
 	lifetimes map[uint32]lifetime // by message; only if its timer is not enough to recompute its expiry
-	backoffs  map[uint32]uint32   // by delivery; the timer that ends its redelivery delay; only for topics
 
 	newest      map[valueKey]uint32   // the newest message for each last value, if it is resident
 	valueHashes map[uint32]valueHash  // the inverse of newest
@@ -65,7 +55,7 @@ type messageStore struct {
 
 	cache frameList
 	usage storeUsage
-	pager pager
+	disk  diskReader
 
 	cellBuf     []byte           // scratch for headAndNote
 	keyHead     []byte           // scratch for keyFields
@@ -76,13 +66,11 @@ type messageStore struct {
 
 // dirtyStore lists what the current entry has changed in messageStore, for flush to write.
 type dirtyStore struct {
-	indexes    []*address
-	created    []createdMessage
-	overlays   []messageRef // messages whose overlay has changed
-	changed    []messageRef // messages whose record has changed
-	values     []valueRef
-	deliveries []uint32
-	freed      []uint32 // dropped deliveries, whose slab indexes must not be reused until flush has run
+	indexes  []*address
+	created  []createdMessage
+	overlays []messageRef // messages whose overlay has changed
+	changed  []messageRef // messages whose record has changed
+	values   []valueRef
 }
 
 // message is the in-memory record of a message. Its body is only on disk. It has no pointers, so the garbage
@@ -139,7 +127,15 @@ func (st *messageStore) restore(mi uint32, r *messageRecord, head []byte) {
 // restoreOverlay gives a message a copy of its stored overlay.
 func (st *messageStore) restoreOverlay(mi uint32, overlay []byte) {
 	st.messages.At(mi).size |= flagOverlay
-	st.keepOverlay(st.overlays, mi, bytes.Clone(overlay))
+	st.overlays.keep(st.totals, mi, bytes.Clone(overlay))
+}
+
+// replaceOverlay gives a message of a a new overlay, which the store then owns.
+func (st *messageStore) replaceOverlay(a *address, mi uint32, overlay []byte) {
+	msg := st.messages.At(mi)
+	msg.size |= flagOverlay
+	st.overlays.keep(st.totals, mi, overlay)
+	st.dirty.overlays = append(st.dirty.overlays, messageRef{a, msg.seq})
 }
 
 // drop deletes a message from memory and from disk. It must have no deliveries. Its body stays on disk if
@@ -182,7 +178,7 @@ func (st *messageStore) dropExtras(a *address, i uint32) {
 		if msg.created() == 0 {
 			st.writer.deleteMessageKey(keys.Overlay, a.inc, msg.seq)
 		}
-		st.forgetOverlay(st.overlays, i)
+		st.overlays.forget(st.totals, i)
 	}
 }
 
@@ -220,66 +216,22 @@ func (st *messageStore) forgetMessage(a *address, i uint32) {
 	}
 }
 
-// keepOverlay stores an overlay in table, which is st.overlays or st.subOverlays, and counts its memory.
-func (st *messageStore) keepOverlay(table map[uint32][]byte, i uint32, overlay []byte) {
-	st.forgetOverlay(table, i)
-	table[i] = overlay
-	st.totals.recordBytes += overlayCost + uint64(len(overlay))
+// overlayTable holds the overlays of messages or of deliveries, by slab index.
+type overlayTable map[uint32][]byte
+
+// keep stores an overlay, and counts its memory.
+func (t overlayTable) keep(sums *totals, i uint32, overlay []byte) {
+	t.forget(sums, i)
+	t[i] = overlay
+	sums.recordBytes += overlayCost + uint64(len(overlay))
 }
 
-// forgetOverlay undoes keepOverlay, if there is an overlay.
-func (st *messageStore) forgetOverlay(table map[uint32][]byte, i uint32) {
-	if overlay, ok := table[i]; ok {
-		st.totals.recordBytes -= overlayCost + uint64(len(overlay))
-		delete(table, i)
+// forget undoes keep, if there is an overlay.
+func (t overlayTable) forget(sums *totals, i uint32) {
+	if overlay, ok := t[i]; ok {
+		sums.recordBytes -= overlayCost + uint64(len(overlay))
+		delete(t, i)
 	}
-}
-
-// setSubOverlay replaces a delivery's own overlay. nil removes it.
-func (st *messageStore) setSubOverlay(di uint32, overlay []byte) {
-	change := overlayWeight(overlay) - overlayWeight(st.subOverlays[di]) // may wrap around, and then subtracts
-	st.usage.subOverlays += change
-	if st.deliveries.At(di).link != 0 {
-		st.usage.held += change
-	}
-	if overlay == nil {
-		st.forgetOverlay(st.subOverlays, di)
-	} else {
-		st.keepOverlay(st.subOverlays, di, overlay)
-	}
-}
-
-// annotate merges a consumer's annotations into a message's overlay. In a topic, only the delivery's own
-// subscription sees them.
-func (st *messageStore) annotate(s *subscription, di uint32, annotations []byte) {
-	mi := st.deliveries.At(di).message
-	overlay, complete := forward.Merge(st.overlayOf(s, mi), annotations, st.cluster.has(command.KeepsHistory))
-	if !st.cluster.has(command.HistoryOutranksAnnotations) {
-		overlay = msgcodec.MergeOverlay(st.overlayOf(s, mi), annotations)
-	} else if !complete {
-		return // a dead letter would lose its history, and get its old expiry back
-	}
-	overlay = bytes.Clone(overlay)
-	switch msg := st.messages.At(mi); {
-	case overlay == nil:
-	case s.ofTopic():
-		st.setSubOverlay(di, overlay)
-		st.markDelivery(di)
-	default:
-		msg.size |= flagOverlay
-		st.keepOverlay(st.overlays, mi, overlay)
-		st.dirty.overlays = append(st.dirty.overlays, messageRef{s.address, msg.seq})
-	}
-}
-
-// overlayOf returns the annotations that are merged over a message's own for the consumers of s, or nil.
-func (st *messageStore) overlayOf(s *subscription, mi uint32) []byte {
-	if s.ofTopic() {
-		if own := st.subOverlays[st.deliveryOf(s, mi)]; own != nil {
-			return own
-		}
-	}
-	return st.overlays[mi] // a topic's message has one only if an operator moved it there from a queue
 }
 
 // arrivalTime records when a message entered its address. Normally its low bits (arrivalSeconds) hold a result

@@ -1,9 +1,6 @@
 package state
 
 import (
-	"cmp"
-	"slices"
-
 	"github.com/oncemq/oncemq/internal/broker/state/compact"
 )
 
@@ -13,7 +10,7 @@ import (
 // ones from the stored records. Knowing just one would cost 64 reads a message if they fall due in random order.
 type alarm struct {
 	chunk        uint32 // slab index
-	subscription uint32 // index in addressTable.subscriptions, or 0 for the timers of messages
+	subscription uint32 // index in subscriptionTable.bySlot, or 0 for the timers of messages
 	timer        uint32 // for the first event
 	// events has message times without their sign. It may still list records that have been paged in.
 	events compact.Schedule
@@ -66,71 +63,4 @@ func (st *messageStore) dropAlarm(ref *uint32) {
 		st.alarms.Release(*ref)
 		*ref = 0
 	}
-}
-
-// wake handles the timer of an alarm.
-func (st *messageStore) wake(t messageTimer) {
-	al := st.alarms.At(t.alarm)
-	c, slot := al.chunk, al.subscription
-	ch := st.chunks.At(c)
-	place := al.events.Pop().Place
-	st.setAlarm(st.alarmOf(ch, slot, t.at))
-	if place != compact.Rest {
-		if st.wanted(ch, slot, ch.seq(place)) {
-			st.pageInDue(c, slot, ch.seq(place))
-		}
-		return
-	}
-	for seq := range ch.each(ch.present) {
-		if !st.wanted(ch, slot, seq) {
-			continue
-		}
-		switch at := st.storedTime(ch, slot, seq); {
-		case at == 0 || heapFor(at) != heapFor(t.at):
-		case earlier(t.at, at):
-			st.wakeAt(c, slot, seq, at)
-		default:
-			st.pageInDue(c, slot, seq)
-		}
-	}
-}
-
-// pageInDue pages in a record that wakeAt has named, without its neighbours.
-func (st *messageStore) pageInDue(c, slot uint32, seq uint64) {
-	ch := st.chunks.At(c)
-	if ch.paged.has(seq) {
-		st.pageIn(c, seq)
-	}
-	if slot != 0 {
-		st.pageInDelivery(st.addresses.subscriptions[slot], st.residentIn(ch, seq))
-	}
-}
-
-// storedTime reads when the timer of a paged-out record fires, or 0 if it has none.
-func (st *messageStore) storedTime(ch *chunk, slot uint32, seq uint64) int64 {
-	if slot != 0 {
-		return st.storedDelivery(st.addresses.subscriptions[slot], seq).backoff
-	}
-	r, _ := st.storedMessage(st.addresses.bySlot[ch.address], seq)
-	return cmp.Or(r.due, r.expires)
-}
-
-// wanted reports whether a record is paged out, and is not just waiting to be deleted. In that case its timer would do
-// nothing and use none of the entry's work budget, so one entry could page in any number of records.
-func (st *messageStore) wanted(ch *chunk, slot uint32, seq uint64) bool {
-	a := st.addresses.bySlot[ch.address]
-	switch {
-	case slot != 0:
-		return st.shareOf(ch, slot).paged.has(seq) && !st.addresses.subscriptions[slot].unreachable()
-	case a.deleting || !ch.paged.has(seq):
-		return false
-	case !a.topic || ch.delayed.has(seq):
-		return true
-	}
-	for _, sh := range st.topicChunks.At(ch.topic).shares {
-		if sh.delivered.has(seq) && !st.addresses.subscriptions[sh.subscription].deleting {
-			return true
-		}
-	}
-	return slices.ContainsFunc(a.subs, func(s *subscription) bool { return !s.deleting && s.priority(seq).cursor <= seq })
 }

@@ -103,26 +103,3 @@ func (st *messageStore) releaseMessage(ch *chunk, mi uint32) {
 		ch.frame = 0
 	}
 }
-
-// The size of the cache, in bytes of weight. memoryUsed depends on these values and decides which sends
-// are refused, so changing them needs a new feature level.
-const (
-	baseCache      = 8 << 20
-	cachePerReader = 16 << 10 // added for each address and subscription; roughly the chunks at its two ends
-	minCache       = 4 << 20
-)
-
-// cacheSize returns the weight of the cache above which records are paged out.
-func (st *messageStore) cacheSize() uint64 {
-	readers := len(st.addresses.byInc) - st.addresses.histories.count + len(st.addresses.subscriptionByID)
-	size := baseCache + cachePerReader*uint64(readers)
-	if budget := st.totals.capacity.budget; budget != 0 {
-		size = max(min(size, budget/4), minCache)
-	}
-	return size
-}
-
-// cacheWeight returns the present weight of the cache, which differs between nodes.
-func (st *messageStore) cacheWeight() uint64 {
-	return st.residentWeight() - st.usage.held + chunkCost*uint64(st.cache.count)
-}

@@ -10,7 +10,7 @@ import (
 )
 
 // This file finds messages by sequence number. A record is resident while it is in memory, and paged out while it is
-// only on disk (store_pager.go). mi is the slab index of a resident message, and 0 means none.
+// only on disk (pager.go). mi is the slab index of a resident message, and 0 means none.
 
 // chunk summarizes chunkSize consecutive sequence numbers of an address. It stays in memory for as long as it has a
 // message. It has no pointers, so the garbage collector need not scan it.
@@ -54,7 +54,7 @@ type topicChunk struct {
 
 // share summarizes the deliveries that one subscription of a topic has in a chunk.
 type share struct {
-	subscription     uint32 // index in addressTable.subscriptions
+	subscription     uint32 // index in subscriptionTable.bySlot
 	alarm            uint32 // for the back-offs of those that are paged out, or 0
 	delivered, paged places
 }
@@ -122,27 +122,8 @@ func (st *messageStore) noteDelivery(s *subscription, ch *chunk, seq uint64, exi
 	}
 }
 
-// find returns the slab index of a's message seq, or 0 if there is none. It pages the message in if necessary, which
-// takes memory until the entry ends. A loop that costs no steps must therefore not call it.
-func (st *messageStore) find(a *address, seq uint64) uint32 {
-	c := st.chunk(a, seq>>chunkBits)
-	if c == 0 {
-		return 0
-	}
-	ch := st.chunks.At(c)
-	switch {
-	case !ch.paged.has(seq):
-	case ch.tracked > 0 || ch.pagedWeight > maxPagedTogether:
-		st.pageIn(c, seq)
-	default: // without deliveries or last values, the other messages will most likely be read in order
-		for other := range ch.each(ch.paged) {
-			st.pageIn(c, other)
-		}
-	}
-	return st.residentIn(ch, seq)
-}
-
-// resident is like find, but returns 0 for a message that is paged out. A message that a link holds never is.
+// resident returns the slab index of a's message seq, or 0 if there is none or it is paged out; see pager.find. A
+// message is never paged out while a link holds it, or during an entry that has changed it.
 func (st *messageStore) resident(a *address, seq uint64) uint32 {
 	if c := st.chunk(a, seq>>chunkBits); c != 0 {
 		return st.residentIn(st.chunks.At(c), seq)
@@ -161,19 +142,6 @@ func (st *messageStore) residentIn(ch *chunk, seq uint64) uint32 {
 func (st *messageStore) exists(a *address, seq uint64) bool {
 	c := st.chunk(a, seq>>chunkBits)
 	return c != 0 && st.chunks.At(c).present.has(seq)
-}
-
-// hasDelivery reports whether s has a delivery of the message seq. It reads nothing from disk.
-func (st *messageStore) hasDelivery(s *subscription, seq uint64) bool {
-	c := st.chunk(s.address, seq>>chunkBits)
-	if c == 0 {
-		return false
-	}
-	if s.isQueue() {
-		return st.chunks.At(c).delivered.has(seq)
-	}
-	sh := st.shareOf(st.chunks.At(c), s.slot)
-	return sh != nil && sh.delivered.has(seq)
 }
 
 // hasChunk reports whether a chunk of a has messages, resident or not.

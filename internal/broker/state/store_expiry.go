@@ -20,9 +20,9 @@ type messageTimer struct {
 	expires   int64  // when the message expires, or 0 for never
 	message   uint32 // slab index
 	heapIndex uint32 // index in its heap + 1, or 0 if it is in none
-	// delivery is non-zero if this is not the message's own timer, but one that ends the redelivery delay of
-	// that delivery in a topic (messageStore.backoffs).
-	delivery uint32
+	// subscription is non-zero if this is not the message's own timer, but one that ends its redelivery delay in a
+	// topic's subscription (deliveryTable.backoffs). It is an index in subscriptionTable.bySlot.
+	subscription uint32
 	// alarm is set instead of message if this timer stands for those of records that are paged out of memory. It is
 	// an index in messageStore.alarms.
 	alarm uint32
@@ -154,7 +154,7 @@ func (h expiryHeap) less(st *messageStore, i, j int) bool {
 	if aSeq != bSeq {
 		return aSeq < bSeq
 	}
-	return a.subscription(st) < b.subscription(st)
+	return a.subscriptionID(st) < b.subscriptionID(st)
 }
 
 // position returns the address slot and the sequence number of a timer's message. An alarm's timer uses the first
@@ -168,12 +168,12 @@ func (t *messageTimer) position(st *messageStore) (slot uint32, seq uint64) {
 	return msg.address, msg.seq
 }
 
-// subscription returns the ID of the subscription whose back-off the timer ends, or 0 for a message's own timer.
-func (t *messageTimer) subscription(st *messageStore) uint64 {
-	if t.delivery == 0 {
+// subscriptionID returns the ID of the subscription whose back-off the timer ends, or 0 for a message's own timer.
+func (t *messageTimer) subscriptionID(st *messageStore) uint64 {
+	if t.subscription == 0 {
 		return 0
 	}
-	return st.subscriptionOf(st.deliveries.At(t.delivery)).id
+	return st.subscriptions.bySlot[t.subscription].id
 }
 
 // reached reports whether the first timer is due.

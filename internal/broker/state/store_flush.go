@@ -1,15 +1,13 @@
 package state
 
 import (
-	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
-// This file writes the messages and deliveries that a log entry has changed. A message has up to three keys: its
-// record with its head (the sections before the body), its body or a reference to another message's body, and its
-// overlay of annotations. A delivery is the state of one message in one subscription. mi and di are the slab
-// indexes of a message and a delivery.
+// This file writes the messages that a log entry has changed. A message has up to three keys: its record with its head
+// (the sections before the body), its body or a reference to another message's body, and its overlay of annotations.
+// mi is the slab index of a message.
 
 type messageRef struct {
 	address *address
@@ -38,40 +36,6 @@ func (st *messageStore) markMessage(a *address, mi uint32) {
 	st.dirty.changed = append(st.dirty.changed, messageRef{a, st.messages.At(mi).seq})
 }
 
-func (st *messageStore) markDelivery(di uint32) {
-	d := st.deliveries.At(di)
-	if d.flags&deliveryDirty == 0 {
-		d.flags |= deliveryDirty
-		st.dirty.deliveries = append(st.dirty.deliveries, di)
-	}
-}
-
-func (st *messageStore) encodeDelivery(dst []byte, di uint32) []byte {
-	d := st.deliveries.At(di)
-	var link uint64
-	if d.link != 0 {
-		link = st.links.bySlot[d.link].id
-	}
-	dst = putUint(dst, link)
-	dst = putUint(dst, d.order)
-	dst = putUint(dst, d.announced)
-	dst = putUint(dst, uint64(d.attempt))
-	dst = putUint(dst, uint64(d.count))
-	dst = putUint(dst, uint64(d.failures))
-	dst = putUint(dst, uint64(d.gen))
-	if t := st.backoffs[di]; t != 0 {
-		dst = putInt(append(dst, d.flags&storedFlags|storedBackoff), st.timers.At(t).at)
-	} else {
-		dst = append(dst, d.flags&storedFlags)
-	}
-	e := st.excluded[di]
-	dst = putUint(dst, uint64(e.n))
-	for _, id := range e.link[:e.n] {
-		dst = putUint(dst, id)
-	}
-	return append(dst, st.subOverlays[di]...)
-}
-
 func (st *messageStore) flushMessages() {
 	d := &st.dirty
 	for i := range d.created {
@@ -84,7 +48,7 @@ func (st *messageStore) flushMessages() {
 		}
 	}
 	for _, at := range d.changed {
-		if mi := st.find(at.address, at.seq); mi != 0 && !at.address.gone {
+		if mi := st.resident(at.address, at.seq); mi != 0 && !at.address.gone {
 			st.weigh(mi)
 			st.encodeMessage(mi)
 			st.writer.put(st.writer.messageKey(keys.Message, at.address.inc, at.seq), st.writer.valueBuf)
@@ -92,38 +56,12 @@ func (st *messageStore) flushMessages() {
 	}
 	d.changed = resetList(d.changed)
 	for _, at := range d.overlays {
-		if mi := st.find(at.address, at.seq); mi != 0 && !at.address.gone {
+		if mi := st.resident(at.address, at.seq); mi != 0 && !at.address.gone {
 			st.weigh(mi)
 			st.writer.putOverlay(at.address.inc, at.seq, st.overlays[mi])
 		}
 	}
-	for _, di := range d.deliveries {
-		v := st.deliveries.At(di)
-		v.flags &^= deliveryDirty
-		if v.flags&deliveryGone != 0 {
-			continue
-		}
-		msg := st.messages.At(v.message)
-		s := st.subscriptionOf(v)
-		// The address is being deleted, and its links are gone. The record must still be written, because
-		// deliveries count against the memory budget and a restarted node must count the same. From feature level 3
-		// on, a back-off timer counts too, so even an existing record is updated.
-		if s.address.deleting {
-			if v.flags&deliveryStored != 0 && !st.cluster.has(command.DeletionUpdatesDeliveries) {
-				continue
-			}
-			v.link = 0
-		}
-		st.writer.keyBuf = appendDeliveryKey(st.writer.keyBuf[:0], st.writer.group, s, msg.seq)
-		st.writer.valueBuf = st.encodeDelivery(st.writer.valueBuf[:0], di)
-		st.writer.save(v.flags&deliveryStored != 0, st.writer.keyBuf, st.writer.valueBuf)
-		v.flags |= deliveryStored
-	}
-	for _, di := range d.freed {
-		st.deliveries.Release(di)
-	}
 	d.created, d.overlays = resetList(d.created), resetList(d.overlays)
-	d.deliveries, d.freed = d.deliveries[:0], d.freed[:0]
 }
 
 func (st *messageStore) flushMessage(c *createdMessage) {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 
-	"github.com/oncemq/oncemq/internal/broker/state/slab"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/selector"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
@@ -63,22 +62,22 @@ func (st *messageStore) keepHead(mi uint32, head, note []byte, group uint32) {
 func (st *messageStore) keepNewHead(mi uint32, head, note []byte, group uint32) {
 	msg, previous := st.messages.At(mi), st.lastCreated
 	st.lastCreated = mi
-	same := msg.size&flagMoved != 0 && previous != 0 && len(head) > 0
-	if same {
-		otherHead, otherNote := st.headAndNote(previous)
-		same = bytes.Equal(head, otherHead) && bytes.Equal(note, otherNote) && group == st.groupCode(previous)
-	}
-	if !same {
+	if msg.size&flagMoved == 0 || previous == 0 || len(head) == 0 || !st.hasHead(previous, head, note, group) {
 		st.keepHead(mi, head, note, group)
 		return
 	}
 	msg.head = st.messages.At(previous).head
 	st.sharedHeads[msg.head]++
-	st.sharedCells += msg.countCells(&st.cells)
+	st.sharedCells += st.countCells(msg)
 }
 
-func (msg *message) countCells(cells *slab.Slab[cell]) (n int) {
-	for i := msg.head &^ headFlags; i != 0; i = cells.At(i).next {
+func (st *messageStore) hasHead(mi uint32, head, note []byte, group uint32) bool {
+	ownHead, ownNote := st.headAndNote(mi)
+	return bytes.Equal(head, ownHead) && bytes.Equal(note, ownNote) && group == st.groupCode(mi)
+}
+
+func (st *messageStore) countCells(msg *message) (n int) {
+	for i := msg.head &^ headFlags; i != 0; i = st.cells.At(i).next {
 		n++
 	}
 	return n
@@ -138,7 +137,7 @@ func (st *messageStore) forgetHead(msg *message) {
 		if others == 1 {
 			delete(st.sharedHeads, msg.head)
 		}
-		st.sharedCells -= msg.countCells(&st.cells)
+		st.sharedCells -= st.countCells(msg)
 		msg.head = 0
 		return
 	}
@@ -174,4 +173,9 @@ func (st *messageStore) groupCode(mi uint32) uint32 {
 		return 0
 	}
 	return binary.BigEndian.Uint32(st.cells.At(msg.head &^ headFlags).data[:])
+}
+
+// selects reports whether a subscription has no selector, or one that matches a message.
+func (st *messageStore) selects(s *subscription, mi uint32) bool {
+	return s.filter == nil || st.matches(s.filter.selector, mi, 0)
 }

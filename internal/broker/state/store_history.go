@@ -24,6 +24,14 @@ func (st *messageStore) peek(a *address, seq uint64) (head, note []byte) {
 	return head, r.note
 }
 
+// retireIfFull has a new record's chunk paged out soon, if the record is its last. Records are rarely read, and would
+// otherwise push waiting messages out of the cache.
+func (st *messageStore) retireIfFull(mi uint32) {
+	if msg := st.messages.At(mi); placeOf(msg.seq) == chunkSize-1 {
+		st.cache.makeCold(&st.frames, st.chunks.At(msg.chunk).frame)
+	}
+}
+
 // historyUsage is the part of the store's chunks and weights that belongs to histories. It is equal on all nodes.
 type historyUsage struct {
 	chunks int

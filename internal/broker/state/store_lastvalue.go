@@ -24,12 +24,6 @@ func (st *messageStore) storedValue(a *address, mi uint32) (hash valueHash, ok b
 	return st.policies.lastValueOf(a, &head)
 }
 
-// isHeld reports whether a link holds a queue's message.
-func (st *messageStore) isHeld(mi uint32) bool {
-	di := st.messages.At(mi).delivery
-	return di != 0 && st.deliveries.At(di).link != 0
-}
-
 // forgetValue removes a message from the index. It does nothing unless the message is the newest with its last
 // value.
 func (st *messageStore) forgetValue(mi uint32) {
@@ -112,24 +106,6 @@ func (st *messageStore) notePagedValue(c uint32, seq uint64, hash valueHash) {
 	st.usage.pagedValues++
 }
 
-// findNewest returns the newest message of a with a last value, or 0. It pages in the messages with the same
-// fingerprint until it has found it.
-func (st *messageStore) findNewest(a *address, hash valueHash) uint32 {
-	key := valueKey{a.slot, hash}
-	from := valueEntry(key, 0, 0)
-	for {
-		if mi := st.newest[key]; mi != 0 {
-			return mi
-		}
-		entry, found := st.pagedValues.Ceiling(from)
-		if found == nil || entry>>locationBits != from>>locationBits {
-			return 0
-		}
-		c := uint32(entry >> chunkBits)
-		st.pageIn(c, st.chunks.At(c).seq(placeOf(entry)))
-	}
-}
-
 // pageInValue restores the last value of a message that has been paged in.
 func (st *messageStore) pageInValue(a *address, mi uint32) {
 	msg := st.messages.At(mi)
@@ -146,8 +122,8 @@ func (st *messageStore) recoverValue(a *address, mi uint32) valueHash {
 	fits := func(hash valueHash) bool {
 		return st.pagedValues.Find(valueEntry(valueKey{a.slot, hash}, msg.chunk, msg.seq)) != nil
 	}
-	st.pager.head = st.head(st.pager.head[:0], mi)
-	head := msgcodec.SplitHead(st.pager.head)
+	st.disk.head = st.head(st.disk.head[:0], mi)
+	head := msgcodec.SplitHead(st.disk.head)
 	if st.cluster.has(command.PoliciesSweep) && a.sweep == nil && !a.deleting {
 		if hash, ok := st.policies.lastValueOf(a, &head); ok && fits(hash) {
 			return hash
@@ -175,7 +151,7 @@ func (st *messageStore) recoverValue(a *address, mi uint32) valueHash {
 
 // storedAsNewest reports whether the stored index names a message for a last value.
 func (st *messageStore) storedAsNewest(a *address, seq uint64, hash valueHash) bool {
-	st.pager.key = append(keys.AppendID(st.pager.key[:0], st.writer.group, keys.Newest, a.inc), hash[:]...)
-	v, ok := st.pager.get(a, seq)
+	st.disk.key = append(keys.AppendID(st.disk.key[:0], st.writer.group, keys.Newest, a.inc), hash[:]...)
+	v, ok := st.disk.get(a, seq)
 	return ok && v.BigEndian64() == seq
 }

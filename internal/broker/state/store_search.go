@@ -123,23 +123,6 @@ func (st *messageStore) dropIndexes(a *address) {
 
 func (a *address) indexed() bool { return a.indexes != nil && len(a.indexes.list) > 0 }
 
-// extendIndex adds the next chunk that has messages to an incomplete index, and returns the steps taken.
-func (st *messageStore) extendIndex(a *address, x *keyIndex) (steps int) {
-	st.markIndexes(a)
-	before := x.Cost()
-	first := a.firstStoredFrom(x.end)
-	end := (first>>chunkBits + 1) << chunkBits
-	for seq := first; seq < end; seq++ {
-		if mi := st.find(a, seq); mi != 0 {
-			x.Add(seq, st.keyFields(mi))
-			steps += 1 + len(st.keyHead)/headPerStep
-		}
-	}
-	x.end = a.firstStoredFrom(end)
-	st.totals.indexBytes += x.Cost() - before
-	return steps
-}
-
 // firstStoredFrom is like nextStored, but goes on through the lower priorities. At the end it returns indexComplete.
 func (a *address) firstStoredFrom(from uint64) uint64 {
 	for _, next := range a.nextSeq[a.resumeIndex(from):] {

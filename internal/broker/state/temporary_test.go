@@ -197,20 +197,20 @@ func TestTemporaryNames(t *testing.T) {
 	for timeline := range uint16(3) {
 		m.cluster.timeline = timeline
 		for inc := range command.Incarnation(100) {
-			name := m.addresses.temporaryName(command.DynamicQueue, inc)
+			name := m.temporaries.newName(command.DynamicQueue, inc)
 			if seen[name] || !command.IsTemporary(name) || validName(name) || len(name) != len(command.TemporaryQueuePrefix)+33 {
 				t.Fatalf("%q", name)
 			}
 			seen[name] = true
 		}
 	}
-	queue, topic := m.addresses.temporaryName(command.DynamicQueue, 1), m.addresses.temporaryName(command.DynamicTopic, 1)
+	queue, topic := m.temporaries.newName(command.DynamicQueue, 1), m.temporaries.newName(command.DynamicTopic, 1)
 	if !strings.HasPrefix(topic, command.TemporaryTopicPrefix) || queue[len(queue)-16:] == topic[len(topic)-16:] {
 		t.Fatalf("%q and %q", queue, topic)
 	}
-	before := m.addresses.temporaryName(command.DynamicQueue, 1)
+	before := m.temporaries.newName(command.DynamicQueue, 1)
 	m.access.userSeed[0]++
-	if after := m.addresses.temporaryName(command.DynamicQueue, 1); after == before {
+	if after := m.temporaries.newName(command.DynamicQueue, 1); after == before {
 		t.Fatal("the seed is no part of it")
 	}
 }

@@ -66,7 +66,7 @@ func TestTopicMessageIsDroppedWithItsLastReference(t *testing.T) {
 	}
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 3, Closed: true})
 	b.tick(0)
-	if b.m.store.messages.Len() != 0 || len(b.m.addresses.subscriptionByID) != 0 {
+	if b.m.store.messages.Len() != 0 || len(b.m.subscriptions.byID) != 0 {
 		t.Error("something is left of subscriptions that are over")
 	}
 }

@@ -29,7 +29,7 @@ type transactions struct {
 	branches   *branchTable
 	addresses  *addressTable
 	links      *linkTable
-	store      *messageStore
+	deliveries *deliveryTable
 	history    *historian
 	duplicates *duplicateTable
 	admission  *admission
@@ -140,15 +140,15 @@ func (tr *transactions) checkOperations(c *command.Commit, p *plan) string {
 func (tr *transactions) allHeld(c *conn, settles []command.TxSettle) bool {
 	n := 0
 	for ; n < len(settles); n++ {
-		di := tr.store.held(tr.clients.linkOf(c, &settles[n]), settles[n].Ref)
-		if di == 0 || tr.store.deliveries.At(di).flags&deliveryMarked != 0 {
+		di := tr.deliveries.held(tr.clients.linkOf(c, &settles[n]), settles[n].Ref)
+		if di == 0 || tr.deliveries.records.At(di).flags&deliveryMarked != 0 {
 			break
 		}
-		tr.store.deliveries.At(di).flags |= deliveryMarked
+		tr.deliveries.records.At(di).flags |= deliveryMarked
 	}
 	for i := range n {
-		di := tr.store.held(tr.clients.linkOf(c, &settles[i]), settles[i].Ref)
-		tr.store.deliveries.At(di).flags &^= deliveryMarked
+		di := tr.deliveries.held(tr.clients.linkOf(c, &settles[i]), settles[i].Ref)
+		tr.deliveries.records.At(di).flags &^= deliveryMarked
 	}
 	return n == len(settles)
 }
@@ -229,7 +229,7 @@ func (tr *transactions) applyOperations(c *command.Commit, p *plan) {
 	for i := range c.Settles {
 		s := &c.Settles[i]
 		l := tr.clients.linkOf(p.conn, s)
-		tr.dispatcher.settle(l, tr.store.held(l, s.Ref), &s.Disposition)
+		tr.dispatcher.settle(l, tr.deliveries.held(l, s.Ref), &s.Disposition)
 		tr.entry.steps++
 	}
 	commit := tr.history.endSettlement()
@@ -270,15 +270,15 @@ func (tr *transactions) rollBackSettles(
 			mode = returnCounted
 		}
 		l := tr.clients.linkOf(c, s)
-		di := tr.store.held(l, s.Ref)
+		di := tr.deliveries.held(l, s.Ref)
 		tr.entry.steps++
 		switch {
 		case di == 0, mutant.On(mutant.RollbackKeeps):
 		case s.Settled || l.ended:
 			tr.dispatcher.returnDelivery(l, di, mode)
 		case first:
-			tr.dispatcher.countAttempt(tr.store.deliveries.At(di), mode)
-			tr.store.markDelivery(di)
+			tr.dispatcher.countAttempt(tr.deliveries.records.At(di), mode)
+			tr.deliveries.mark(di)
 		}
 	}
 }

@@ -117,7 +117,7 @@ func (tr *transactions) prepare(c *command.Commit, xid string, p *plan) {
 		s := &c.Settles[i]
 		l := tr.clients.linkOf(p.conn, s)
 		holder := tr.links.holdingLink(l.sub)
-		tr.dispatcher.transfer(l, holder, tr.store.held(l, s.Ref))
+		tr.dispatcher.transfer(l, holder, tr.deliveries.held(l, s.Ref))
 		tr.links.dropIfDrained(l)
 		settle := preparedSettle{holder.id, s.Ref, s.Disposition}
 		settle.Annotations = bytes.Clone(s.Annotations)
@@ -229,7 +229,7 @@ func (tr *transactions) decideBranch(b *branch, action command.BranchAction, heu
 		s := &b.settles[i]
 		l := tr.links.byID[s.link]
 		tr.entry.steps++
-		switch di := tr.store.held(l, s.ref); {
+		switch di := tr.deliveries.held(l, s.ref); {
 		case di == 0: // its queue was deleted
 		case commit:
 			tr.duplicates.noteSettlement(accepted, l, s.ref, s.Outcome)
@@ -310,7 +310,7 @@ func (tr *transactions) storeStranded(topic *address, s sent, user, description 
 	in.read(tr.admission.stamped(to, s.message, user), &tr.cluster.wall)
 	in.pass(forward.DeadLetter)
 	var overlay msgcodec.MapBuilder
-	death := tr.store.death(topic.queue, &delivery{}, reasonChanged, description, 0)
+	death := tr.deliveries.death(topic.queue, &delivery{}, reasonChanged, description, 0)
 	overlay.List(forward.DeathAnnotation, death.Bytes(), 1)
 	in.overlay = overlay.Bytes()
 	tr.totals.counters.DeadLettered++

@@ -93,7 +93,7 @@ func (v *View) WatchPrefix(prefix string, now int64) (all []Watched) {
 func (v *View) SubscriptionsPage(p Page, now int64) ([]SubscriptionInfo, int) {
 	var topic *address
 	var delays delayIndex
-	return describePage(&v.addresses.order.subscriptions, p, func(x listedSubscription) SubscriptionInfo {
+	return describePage(&v.subscriptions.order, p, func(x listedSubscription) SubscriptionInfo {
 		if x.s.address != topic {
 			topic, delays = x.s.address, v.delaysOf(x.s.address)
 		}

@@ -299,7 +299,7 @@ func TestClientStaysLight(t *testing.T) {
 
 // TestMethodsPerType keeps the limit on files from being met by spreading one type over many of them.
 func TestMethodsPerType(t *testing.T) {
-	const limit = 150
+	const limit = 140
 	methods := make(map[string]int)
 	eachGoFile(t, ".", func(path string, text []byte) {
 		if strings.HasSuffix(path, "_test.go") {

@@ -28,35 +28,35 @@ const (
 
 // withDeath returns the overlay for a message that leaves s: its current overlay, with a new death appended to
 // the list, and with the other annotations that the forwarding table asks for. head is the message's.
-func (st *messageStore) withDeath(s *subscription, mi uint32, head *msgcodec.Head, reason, description string) []byte {
+func (dl *deliveryTable) withDeath(s *subscription, mi uint32, head *msgcodec.Head, reason, description string) []byte {
 	step := forward.StepOf(reason)
-	before := st.overlayOf(s, mi)
+	before := dl.overlayOf(s, mi)
 	var d delivery
-	if di := st.deliveryOf(s, mi); di != 0 {
-		d = *st.deliveries.At(di)
+	if di := dl.of(s, mi); di != 0 {
+		d = *dl.records.At(di)
 	}
 	deaths, n := keptDeaths(before)
 	var hops uint32
-	if (reason == reasonExpired || reason == reasonFull) && st.cluster.has(command.DeathCountsHops) {
+	if (reason == reasonExpired || reason == reasonFull) && dl.cluster.has(command.DeathCountsHops) {
 		hops = min(lastHops(before), maxHops) + 1
 	}
 	var m msgcodec.MapBuilder
 	if step.Rule(forward.Deaths) == forward.Extended {
-		death := st.death(s, &d, reason, description, hops)
+		death := dl.death(s, &d, reason, description, hops)
 		inc := firstIncarnation(before)
-		if n == 0 && !s.ofTopic() && st.policies.rulesOf(s.address).lastValue != "" {
+		if n == 0 && !s.ofTopic() && dl.policies.rulesOf(s.address).lastValue != "" {
 			inc = uint64(s.address.inc)
 		}
-		if inc != 0 && st.cluster.has(command.DeathNamesIncarnation) {
+		if inc != 0 && dl.cluster.has(command.DeathNamesIncarnation) {
 			death.Ulong("first-queue-id", inc)
 		}
-		if source := routedFrom(before); source != "" && st.cluster.has(command.DeathNamesRoute) {
+		if source := routedFrom(before); source != "" && dl.cluster.has(command.DeathNamesRoute) {
 			death.Text("routed-from", truncate(source, maxDeathName))
 		}
 		m.List(forward.DeathAnnotation, append(deaths, death.Bytes()...), n+1)
 	}
 	isFirst := msgcodec.Encoded(before).Lookup(forward.OriginalAddress) == nil
-	if st.cluster.has(command.DeathFollowsRoutes) { // a route sets the address too
+	if dl.cluster.has(command.DeathFollowsRoutes) { // a route sets the address too
 		isFirst = isFirst || n == 0
 	}
 	sets := func(f forward.Field) bool {
@@ -67,19 +67,19 @@ func (st *messageStore) withDeath(s *subscription, mi uint32, head *msgcodec.Hea
 	}
 	if sets(forward.OriginQueue) {
 		m.Text(forward.OriginalQueue, truncate(s.fullName(), maxDeathName))
-		m.Long(forward.OriginalID, int64(st.messages.At(mi).seq))
+		m.Long(forward.OriginalID, int64(dl.store.messages.At(mi).seq))
 	}
 	if sets(forward.ExpiredAt) {
-		m.Long(forward.ActualExpiry, st.cluster.wall.now)
+		m.Long(forward.ActualExpiry, dl.cluster.wall.now)
 	}
-	if !st.cluster.has(command.DeathFollowsRoutes) {
+	if !dl.cluster.has(command.DeathFollowsRoutes) {
 		return msgcodec.MergeOverlay(before, m.Bytes())
 	}
 	path := string(msgcodec.SectionValue(head.MessageAnnotations).Lookup(forward.PathAnnotation).Name())
 	if next := step.NextPath(path, ""); next != path {
 		m.Text(forward.PathAnnotation, truncate(next, maxDeathName))
 	}
-	overlay, _ := forward.Merge(before, m.Bytes(), st.cluster.has(command.KeepsHistory)) // the new death matters most
+	overlay, _ := forward.Merge(before, m.Bytes(), dl.cluster.has(command.KeepsHistory)) // the new death matters most
 	return overlay
 }
 
@@ -105,7 +105,7 @@ func firstIncarnation(overlay msgcodec.Encoded) (inc uint64) {
 
 // death returns the fields of one death. hops is the number of automatic moves in a row, including this
 // one, or 0 if this move is not automatic.
-func (st *messageStore) death(
+func (dl *deliveryTable) death(
 	s *subscription, d *delivery, reason, description string, hops uint32,
 ) *msgcodec.MapBuilder {
 	var m msgcodec.MapBuilder
@@ -113,8 +113,8 @@ func (st *messageStore) death(
 	m.Text("queue", truncate(s.fullName(), maxDeathName))
 	m.Uint("count", d.count)
 	m.Uint("failures", d.failures)
-	m.Timestamp("time", st.cluster.wall.now)
-	if node := st.entry.record.Node; node != 0 {
+	m.Timestamp("time", dl.cluster.wall.now)
+	if node := dl.entry.record.Node; node != 0 {
 		m.Ulong("node", uint64(node))
 	}
 	if description != "" {
@@ -124,7 +124,7 @@ func (st *messageStore) death(
 		m.Uint("hops", hops)
 	}
 	// Subscription names are not unique, and may be empty.
-	if s.ofTopic() && st.cluster.has(command.DeathNamesSubscription) {
+	if s.ofTopic() && dl.cluster.has(command.DeathNamesSubscription) {
 		m.Ulong("subscription", s.id)
 	}
 	return &m

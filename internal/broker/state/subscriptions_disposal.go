@@ -16,7 +16,7 @@ type disposal struct {
 	command.Disposal
 	sub   *subscription
 	due   int64 // uptime in ms at which sub is deleted, or 0 if no deletion is scheduled
-	timer int   // index + 1 in addressTable.disposals
+	timer int   // index + 1 in subscriptionTable.disposals
 }
 
 func (x *disposal) HeapKey(int) int64           { return x.due }
@@ -24,7 +24,7 @@ func (x *disposal) HeapIndex(int) *int          { return &x.timer }
 func (x *disposal) Before(other *disposal) bool { return x.sub.id < other.sub.id }
 
 // addDisposal gives a disposal to a new queue or subscription, which has no link yet. It does nothing if d is zero.
-func (ad *addressTable) addDisposal(s *subscription, d command.Disposal) {
+func (sb *subscriptionTable) addDisposal(s *subscription, d command.Disposal) {
 	a := s.address
 	if d.IsZero() || a.topic && !s.options.Durable {
 		return
@@ -37,47 +37,47 @@ func (ad *addressTable) addDisposal(s *subscription, d command.Disposal) {
 	s.disposal = &disposal{Disposal: d, sub: s}
 	var due int64
 	if d.UnusedMillis != 0 {
-		due = ad.cluster.uptime + int64(d.UnusedMillis)
+		due = sb.cluster.uptime + int64(d.UnusedMillis)
 	}
-	ad.scheduleDisposal(s.disposal, due)
+	sb.scheduleDisposal(s.disposal, due)
 }
 
 // reviewDisposal is called when s has gained or lost a link.
-func (ad *addressTable) reviewDisposal(s *subscription) {
+func (sb *subscriptionTable) reviewDisposal(s *subscription) {
 	switch x := s.disposal; {
 	case x == nil:
 	case s.refs > 0:
-		ad.scheduleDisposal(x, 0)
+		sb.scheduleDisposal(x, 0)
 	case x.WithLastConsumer:
-		ad.scheduleDisposal(x, max(ad.cluster.uptime, 1))
+		sb.scheduleDisposal(x, max(sb.cluster.uptime, 1))
 	default:
-		ad.scheduleDisposal(x, ad.cluster.uptime+int64(x.UnusedMillis))
+		sb.scheduleDisposal(x, sb.cluster.uptime+int64(x.UnusedMillis))
 	}
 }
 
 // dropDisposal removes the disposal of s, if it has one.
-func (ad *addressTable) dropDisposal(s *subscription) (dropped uint64) {
+func (sb *subscriptionTable) dropDisposal(s *subscription) (dropped uint64) {
 	x := s.disposal
 	if x == nil {
 		return 0
 	}
 	s.disposal = nil
 	x.gone = true
-	ad.scheduleDisposal(x, 0)
+	sb.scheduleDisposal(x, 0)
 	return 1
 }
 
-func (ad *addressTable) scheduleDisposal(x *disposal, due int64) {
+func (sb *subscriptionTable) scheduleDisposal(x *disposal, due int64) {
 	x.due = due
-	ad.disposals.Update(x, false)
-	markDirty(&ad.dirty.disposals, x, &x.persistence)
+	sb.disposals.Update(x, false)
+	markDirty(&sb.dirty.disposals, x, &x.persistence)
 }
 
-func (ad *addressTable) flushDisposals() {
-	for _, x := range ad.dirty.disposals {
-		ad.writer.write(&x.persistence, ad.writer.idKey(keys.Disposal, x.sub.id), x.encode)
+func (sb *subscriptionTable) flushDisposals() {
+	for _, x := range sb.dirty.disposals {
+		sb.writer.write(&x.persistence, sb.writer.idKey(keys.Disposal, x.sub.id), x.encode)
 	}
-	ad.dirty.disposals = resetList(ad.dirty.disposals)
+	sb.dirty.disposals = resetList(sb.dirty.disposals)
 }
 
 func (x *disposal) encode(dst []byte) []byte {
@@ -86,7 +86,7 @@ func (x *disposal) encode(dst []byte) []byte {
 
 func (m *loader) disposal(k, v *varint.Reader) error {
 	id := k.BigEndian64()
-	s := m.addresses.subscriptionByID[id]
+	s := m.subscriptions.byID[id]
 	if a := m.addresses.byInc[command.Incarnation(id)]; a != nil && !a.topic {
 		s = a.queue
 	}
@@ -95,6 +95,6 @@ func (m *loader) disposal(k, v *varint.Reader) error {
 	}
 	d := command.Disposal{WithLastConsumer: v.Byte()&1 != 0, UnusedMillis: v.Uint()}
 	s.disposal = &disposal{persistence: persistence{stored: true}, Disposal: d, sub: s, due: v.Int()}
-	m.addresses.disposals.Update(s.disposal, false)
+	m.subscriptions.disposals.Update(s.disposal, false)
 	return nil
 }

@@ -5,15 +5,28 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/compact"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
 // An incarnation is the ID of an address from its creation to its deletion. A temporary address's lifetime is the
 // AMQP lifetime policy that decides when it is deleted. The mark methods queue an object to be written to disk at
 // the end of the log entry.
+
+// temporaryTable knows who owns each temporary address. Its fields are rebuilt from the records of the addresses.
+type temporaryTable struct {
+	entry     *entry
+	cluster   *clusterState
+	access    *accessControl
+	addresses *addressTable
+
+	byOwner compact.Groups[string, temporaryByAge] // by principal
+	named   compact.Sorted[temporaryByAge]         // those that their clients have named
+	absent  absentOwners
+	changes []command.TemporaryChange // of the current entry
+}
 
 // maxTemporary limits the temporary addresses of one connection, because the entry that ends it deletes them
 // all.
@@ -35,28 +48,28 @@ type temporary struct {
 	senders []*sender
 }
 
-// temporaryName returns the name of a new temporary address: its incarnation, and a hash that cannot be guessed
+// newName returns the name of a new temporary address: its incarnation, and a hash that cannot be guessed
 // without the cluster's secret seed. The name depends only on the log, so all nodes compute the same. The hash
 // includes the timeline, which changes with each restore, because incarnations can repeat after a restore.
-func (ad *addressTable) temporaryName(kind command.Dynamic, inc command.Incarnation) string {
+func (tt *temporaryTable) newName(kind command.Dynamic, inc command.Incarnation) string {
 	prefix := command.TemporaryQueuePrefix
 	if kind == command.DynamicTopic {
 		prefix = command.TemporaryTopicPrefix
 	}
-	b := append([]byte(prefix), ad.access.userSeed[:]...)
-	b = append(b, ad.cluster.id[:]...)
-	b = binary.BigEndian.AppendUint16(b, ad.cluster.timeline)
+	b := append([]byte(prefix), tt.access.userSeed[:]...)
+	b = append(b, tt.cluster.id[:]...)
+	b = binary.BigEndian.AppendUint16(b, tt.cluster.timeline)
 	b = binary.BigEndian.AppendUint64(b, uint64(inc))
 	sum := sha256.Sum256(b)
 	return fmt.Sprintf("%s%016x-%x", prefix, uint64(inc), sum[:8])
 }
 
 // checkDynamic checks a request to create a temporary address, which AMQP calls a dynamic node.
-func (ad *addressTable) checkDynamic(
+func (tt *temporaryTable) checkDynamic(
 	kind command.Dynamic, until command.Lifetime, address string, c *conn,
 ) *command.Refusal {
 	switch {
-	case kind > command.DynamicReplies, kind == command.DynamicReplies && !ad.cluster.has(command.ReplyQueues):
+	case kind > command.DynamicReplies, kind == command.DynamicReplies && !tt.cluster.has(command.ReplyQueues):
 		return refusal(command.CondNotImplemented, "a dynamic node that is neither queue nor topic isn't supported")
 	case until > command.UntilUnlinkedAndEmpty:
 		return refusal(command.CondNotImplemented, "this lifetime of a dynamic node isn't supported")
@@ -68,7 +81,7 @@ func (ad *addressTable) checkDynamic(
 	case c.freeReplies(kind):
 		return nil
 	}
-	return ad.queuesOverQuota(c.account, 1)
+	return tt.addresses.queuesOverQuota(c.account, 1)
 }
 
 // checkOwner refuses access to a temporary address that c does not own. Both a and c may be nil.
@@ -85,53 +98,30 @@ func (a *address) owned() bool {
 	return a.temporary != nil && (a.temporary.owner != nil || a.temporary.absent != nil)
 }
 
-// autoDeletes reports whether an address was created under auto-delete and has been used.
-func (a *address) autoDeletes() bool {
-	return a.temporary != nil && !a.owned() && a.temporary.creatorLink != neverUsed
-}
-
-// neverUsed is the value of temporary.creatorLink for an auto-delete address that has had neither a link nor a
-// message yet. Such an address is not deleted, although it is empty. The value cannot be mistaken for link
-// number 1, because only an address with an owner records its creating link.
-const neverUsed = 1
-
-// autoCreate creates an address because a client uses its name. creatorLink is 0, which means "used", if a link
-// is attaching to it, and otherwise neverUsed.
-func (ad *addressTable) autoCreate(
-	inc command.Incarnation, name string, routing command.Routing, creatorLink uint32, user *account,
-) *address {
-	a := ad.addAddress(inc, name, routing)
-	ad.access.noteCreator(a, user)
-	if !a.wildcard && ad.policies.rulesOf(a).autoDelete {
-		a.temporary = &temporary{lifetime: command.UntilUnlinkedAndEmpty, creatorLink: creatorLink}
-	}
-	return a
-}
-
-// addTemporary creates a temporary queue or topic with a generated name.
-func (ad *addressTable) addTemporary(
+// create creates a temporary queue or topic with a generated name.
+func (tt *temporaryTable) create(
 	inc command.Incarnation, c *conn, creatorLink uint32, kind command.Dynamic, until command.Lifetime,
 ) *address {
 	routing := command.Anycast
 	if kind == command.DynamicTopic {
 		routing = command.Multicast
 	}
-	a := ad.addAddress(inc, ad.temporaryName(kind, inc), routing)
+	a := tt.addresses.addAddress(inc, tt.newName(kind, inc), routing)
 	if !c.freeReplies(kind) {
-		ad.access.noteCreator(a, c.account)
+		tt.access.noteCreator(a, c.account)
 	}
 	a.own(c, creatorLink, until)
-	ad.indexTemporary(a)
+	tt.list(a)
 	return a
 }
 
-// addNamedTemporary creates a temporary queue or topic that the client has named. No link created it, so it
+// createNamed creates a temporary queue or topic that the client has named. No link created it, so it
 // lasts as long as its connection.
-func (ad *addressTable) addNamedTemporary(inc command.Incarnation, name string, c *conn) {
-	a := ad.addAddress(inc, name, command.TemporaryRouting(name))
-	ad.access.noteCreator(a, c.account)
+func (tt *temporaryTable) createNamed(inc command.Incarnation, name string, c *conn) {
+	a := tt.addresses.addAddress(inc, name, command.TemporaryRouting(name))
+	tt.access.noteCreator(a, c.account)
 	a.own(c, 0, command.UntilClosed)
-	ad.indexTemporary(a)
+	tt.list(a)
 }
 
 // own makes c the owner of the temporary address a.
@@ -184,29 +174,15 @@ func (x *sender) joinTemporary(a *address) {
 	a.temporary.senders = insertSorted(a.temporary.senders, x, compareSenders)
 }
 
-// leaveTemporary undoes joinTemporary.
-func (ad *addressTable) leaveTemporary(x *sender) {
+// removeSender undoes joinTemporary.
+func (tt *temporaryTable) removeSender(x *sender) {
 	if x.address == nil {
 		return
 	}
 	t := x.address.temporary
-	ad.considerDeletion(x.address)
+	tt.addresses.considerDeletion(x.address)
 	t.senders = deleteSorted(t.senders, x, compareSenders)
 	x.address = nil
-}
-
-// considerDeletion is called when a loses a link, a subscription or its last message. It makes the end of the
-// log entry check whether a should be deleted. It also records that an auto-delete address has now been used.
-func (ad *addressTable) considerDeletion(a *address) {
-	t := a.temporary
-	if t != nil && t.owner == nil && t.creatorLink == neverUsed {
-		t.creatorLink = 0
-		ad.markAddress(a)
-	}
-	if !a.candidate && (a.wildcard || t != nil && t.lifetime != command.UntilClosed) {
-		a.candidate = true
-		ad.candidates = append(ad.candidates, a)
-	}
 }
 
 // lifetimeEnded reports whether a temporary address meets the deletion condition of its lifetime policy. It is
@@ -223,24 +199,6 @@ func (t *temporary) lifetimeEnded(a *address) bool {
 	case command.UntilClosed: // jobs.endCreatorLink or jobs.endTemporaries deletes it
 	}
 	return false
-}
-
-// shouldDelete reports whether a must be deleted: a temporary address whose lifetime has ended, or a wildcard
-// address without subscriptions. An auto-delete address stays while it has subscriptions, routes or prepared sends, or
-// if its policy no longer asks for auto-delete.
-func (ad *addressTable) shouldDelete(a *address) bool {
-	t := a.temporary
-	switch {
-	case a.deleting, ad.routes.uses(a.name):
-		return false
-	case a.wildcard:
-		return len(a.subs) == 0
-	}
-	if t == nil || !t.lifetimeEnded(a) {
-		return false
-	}
-	return t.owner != nil || t.creatorLink != neverUsed && a.liveSubs == 0 && ad.policies.rulesOf(a).autoDelete &&
-		ad.branches.reservedAt(a).messages == 0
 }
 
 // checkCreatorLink refuses a new link to a temporary address if it has the same session and name as the link
@@ -261,29 +219,13 @@ func checkCreatorLink(p *plan, name string, sender bool) *command.Refusal {
 	return nil
 }
 
-// forgetTemporary takes a deleted temporary address from its owner, and drops its lifetime.
-func (ad *addressTable) forgetTemporary(a *address) {
+// forget takes a deleted temporary address from its owner, and drops its lifetime.
+func (tt *temporaryTable) forget(a *address) {
 	if a.owned() {
-		ad.unindexTemporary(a)
+		tt.unlist(a)
 	}
-	ad.disown(a)
+	tt.disown(a)
 	a.temporary = nil
-}
-
-// reviewCandidate reports whether one of ad.candidates must be deleted. considerDeletion may then list it again.
-func (ad *addressTable) reviewCandidate(a *address) bool {
-	a.candidate = false
-	return ad.shouldDelete(a)
-}
-
-// clearCandidates empties the list that considerDeletion fills, and removes deleted subscriptions from
-// ad.toDispatch.
-func (ad *addressTable) clearCandidates() {
-	ad.candidates = resetList(ad.candidates)
-	ad.toDispatch = slices.DeleteFunc(ad.toDispatch, func(s *subscription) bool {
-		s.needsDispatch = !s.unreachable()
-		return !s.needsDispatch
-	})
 }
 
 // temporary loads the part of an address's record that only temporary and auto-delete addresses have.
@@ -297,7 +239,7 @@ func (m *loader) temporary(a *address, v *varint.Reader) error {
 	} else if id == 0 {
 		a.temporary = &temporary{creatorLink: creatorLink, lifetime: until}
 		if command.IsNamedTemporary(a.name) {
-			m.addresses.absent.add(a, processKey{clientKey{v.Text(), v.Text()}, readID(v)}, v.Int())
+			m.temporaries.absent.add(a, processKey{clientKey{v.Text(), v.Text()}, readID(v)}, v.Int())
 			if v.Len() > 0 {
 				a.temporary.absent.roles = command.ReadRoles(v)
 			}

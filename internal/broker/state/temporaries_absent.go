@@ -96,8 +96,8 @@ func (t *absentOwners) remove(a *address) {
 }
 
 // disown detaches a temporary address from its connection or absent owner.
-func (ad *addressTable) disown(a *address) {
-	ad.absent.remove(a)
+func (tt *temporaryTable) disown(a *address) {
+	tt.absent.remove(a)
 	if t := a.temporary; t.owner != nil {
 		t.owner.removeTemporary(a)
 		t.owner = nil
@@ -106,30 +106,30 @@ func (ad *addressTable) disown(a *address) {
 
 // awaitOwner keeps a temporary address of an ending connection for the client's next connection. It returns
 // false if the address must be deleted instead.
-func (ad *addressTable) awaitOwner(a *address, cause endCause) bool {
+func (tt *temporaryTable) awaitOwner(a *address, cause endCause) bool {
 	c, grace := a.temporary.owner, cause.temporaryGrace()
 	if grace == 0 || c.nonce == noNonce || !command.IsNamedTemporary(a.name) {
 		return false
 	}
-	ad.disown(a)
-	ad.absent.add(a, c.process(), ad.cluster.uptime+grace)
+	tt.disown(a)
+	tt.absent.add(a, c.process(), tt.cluster.uptime+grace)
 	a.temporary.absent.roles = c.roles
-	ad.markAddress(a)
-	ad.entry.steps++
+	tt.addresses.markAddress(a)
+	tt.entry.steps++
 	return true
 }
 
-// returnTemporaries gives a new connection the temporary addresses that were waiting for its client.
-func (ad *addressTable) returnTemporaries(c *conn) {
-	x := ad.absent.byKey[c.process()]
+// returnTo gives a new connection the temporary addresses that were waiting for its client.
+func (tt *temporaryTable) returnTo(c *conn) {
+	x := tt.absent.byKey[c.process()]
 	if x == nil {
 		return
 	}
 	for _, a := range slices.Clone(x.addresses) {
-		ad.disown(a)
+		tt.disown(a)
 		a.temporary.owner = c
 		c.addTemporary(a)
-		ad.markAddress(a)
-		ad.entry.steps++
+		tt.addresses.markAddress(a)
+		tt.entry.steps++
 	}
 }

@@ -17,23 +17,25 @@ type pause struct {
 	subscription uint64              // 0 for the whole address
 }
 
-// setPaused pauses or resumes a whole address.
-func (ad *addressTable) setPaused(a *address, paused bool) {
+// pauseAddress pauses or resumes a whole address.
+func (sb *subscriptionTable) pauseAddress(a *address, paused bool) {
 	if a.pause != nil && !paused {
-		ad.requestDispatchAll(a)
+		sb.requestDispatchAll(a)
 	}
-	a.pause = ad.updatePause(a.pause, a.inc, 0, paused)
+	a.pause = sb.updatePause(a.pause, a.inc, 0, paused)
 }
 
 // pauseSubscription pauses or resumes one subscription of a topic. After resuming it, the caller must request
 // dispatch.
-func (ad *addressTable) pauseSubscription(s *subscription, paused bool) {
-	s.pause = ad.updatePause(s.pause, s.address.inc, s.id, paused)
+func (sb *subscriptionTable) pauseSubscription(s *subscription, paused bool) {
+	s.pause = sb.updatePause(s.pause, s.address.inc, s.id, paused)
 }
 
 // updatePause creates or deletes a pause record as needed, and returns the record that replaces x. A nil record
 // means "not paused".
-func (ad *addressTable) updatePause(x *pause, inc command.Incarnation, subscription uint64, paused bool) (next *pause) {
+func (sb *subscriptionTable) updatePause(
+	x *pause, inc command.Incarnation, subscription uint64, paused bool,
+) (next *pause) {
 	switch {
 	case paused == (x != nil):
 		return x
@@ -43,19 +45,19 @@ func (ad *addressTable) updatePause(x *pause, inc command.Incarnation, subscript
 	default:
 		x.gone = true
 	}
-	markDirty(&ad.dirty.pauses, x, &x.persistence)
+	markDirty(&sb.dirty.pauses, x, &x.persistence)
 	return next
 }
 
-func (ad *addressTable) flushPauses() {
-	for _, x := range ad.dirty.pauses {
-		key := ad.writer.idKey(keys.Pause, uint64(x.inc))
+func (sb *subscriptionTable) flushPauses() {
+	for _, x := range sb.dirty.pauses {
+		key := sb.writer.idKey(keys.Pause, uint64(x.inc))
 		if x.subscription != 0 {
 			key = binary.BigEndian.AppendUint64(key, x.subscription)
 		}
-		ad.writer.write(&x.persistence, key, func(dst []byte) []byte { return append(dst, 1) })
+		sb.writer.write(&x.persistence, key, func(dst []byte) []byte { return append(dst, 1) })
 	}
-	ad.dirty.pauses = resetList(ad.dirty.pauses)
+	sb.dirty.pauses = resetList(sb.dirty.pauses)
 }
 
 func (s *subscription) paused() bool { return s.pause != nil || s.address.pause != nil }
@@ -70,7 +72,7 @@ func (m *loader) pause(k *varint.Reader) error {
 		a.pause = &pause{persistence{stored: true}, a.inc, 0}
 		return nil
 	}
-	s := m.addresses.subscriptionByID[k.BigEndian64()]
+	s := m.subscriptions.byID[k.BigEndian64()]
 	if s == nil || s.address != a {
 		return missing("the subscription")
 	}

@@ -16,7 +16,7 @@ import (
 // plan p for the change step, which cannot fail. The mark methods queue an object to be written to disk at the end
 // of the log entry.
 
-// keyOf returns the key in addressTable.named under which connection c finds a subscription with the options s.
+// keyOf returns the key in subscriptionTable.named under which connection c finds a subscription with the options s.
 func keyOf(c *conn, s *command.Subscription) subscriptionKey {
 	key := subscriptionKey{principal: c.client.key.principal, name: s.Name, durable: s.Durable}
 	if !s.Global {
@@ -40,7 +40,7 @@ const maxSubscriptions = 100_000
 // checkSubscribe decides which subscription a new consumer of a topic reads. It sets p.subscription if a
 // matching one exists, p.replace if one with that name has other settings and must be replaced, and neither if
 // a new one is needed.
-func (ad *addressTable) checkSubscribe(c *command.LinkOpen, p *plan) *command.Refusal {
+func (sb *subscriptionTable) checkSubscribe(c *command.LinkOpen, p *plan) *command.Refusal {
 	options := &c.Subscription
 	if p.address != nil && p.address.liveSubs >= maxSubscriptions {
 		return refusal(command.CondLimit, "topic %q has %d subscriptions, which is the limit; delete some",
@@ -57,7 +57,7 @@ func (ad *addressTable) checkSubscribe(c *command.LinkOpen, p *plan) *command.Re
 		return refusal(command.CondInvalid, "a durable or shared subscription needs a name of 1 to 4,096 bytes, not %d",
 			len(options.Name))
 	}
-	s := ad.named[keyOf(p.conn, options)]
+	s := sb.named[keyOf(p.conn, options)]
 	if s == nil {
 		return nil
 	}
@@ -85,7 +85,7 @@ func (ad *addressTable) checkSubscribe(c *command.LinkOpen, p *plan) *command.Re
 		}
 	}
 	p.replace = s
-	return ad.access.checkUnsubscribe(p.conn, s)
+	return sb.access.checkUnsubscribe(p.conn, s)
 }
 
 // checkReplaceable returns a refusal if replacing s by a subscription of topic would lose messages. With another topic
@@ -104,44 +104,45 @@ func (s *subscription) checkReplaceable(topic *address) *command.Refusal {
 
 // checkFind finds the durable subscription for a consumer that gives no address, and sets p.subscription and
 // p.address. JMS clients attach like this in order to unsubscribe.
-func (ad *addressTable) checkFind(c *command.LinkOpen, p *plan) *command.Refusal {
+func (sb *subscriptionTable) checkFind(c *command.LinkOpen, p *plan) *command.Refusal {
 	options := c.Subscription
 	options.Durable = true
-	s := ad.named[keyOf(p.conn, &options)]
+	s := sb.named[keyOf(p.conn, &options)]
 	switch {
 	case s == nil:
-		return cmp.Or(ad.checkNotBound(keyOf(p.conn, &options), p.conn),
+		return cmp.Or(sb.checkNotBound(keyOf(p.conn, &options), p.conn),
 			refusal(command.CondNotFound, "there is no durable subscription %q here", options.Name))
 	case s.attached() > 0:
 		return refusal(command.CondLocked, "subscription %q is in use: close its consumers first", s.fullName())
 	}
 	p.subscription, p.address = s, s.address
-	return ad.access.checkUnsubscribe(p.conn, s)
+	return sb.access.checkUnsubscribe(p.conn, s)
 }
 
-// newSubscription creates a subscription that receives the messages published from now on.
-func (ad *addressTable) newSubscription(
+// create creates a subscription that receives the messages published from now on.
+func (sb *subscriptionTable) create(
 	a *address, key subscriptionKey, options command.Subscription, f *filter,
 ) *subscription {
-	s := &subscription{id: command.IndexPosition(ad.entry.index, ad.entry.position), address: a}
+	s := &subscription{id: command.IndexPosition(sb.entry.index, sb.entry.position), address: a}
+	sb.entry.subscriptionIDs[s.id] = true
 	s.key = key
 	s.options = options
 	s.filter = f
 	for _, next := range a.nextSeq {
 		s.priorities = append(s.priorities, priorityState{cursor: next})
 	}
-	ad.addSubscription(s)
-	ad.markSubscription(s)
-	ad.markPosition(s)
-	ad.park(s)
+	sb.register(s)
+	sb.mark(s)
+	sb.markPosition(s)
+	sb.park(s)
 	return s
 }
 
-// addSubscription registers a new or loaded subscription of a topic.
-func (ad *addressTable) addSubscription(s *subscription) {
-	s.slot = takeSlot(&ad.subscriptions, &ad.freeSubscription, s)
-	ad.subscriptionByID[s.id] = s
-	ad.totals.filterBytes += s.filter.cost()
+// register registers a new or loaded subscription of a topic.
+func (sb *subscriptionTable) register(s *subscription) {
+	s.slot = takeSlot(&sb.bySlot, &sb.free, s)
+	sb.byID[s.id] = s
+	sb.totals.filterBytes += s.filter.cost()
 	a := s.address
 	a.subs = append(a.subs, s) // stays sorted, because IDs rise
 	a.addAwake(s)
@@ -154,62 +155,59 @@ func (ad *addressTable) addSubscription(s *subscription) {
 		return
 	}
 	a.liveSubs++
-	ad.order.subscriptions.Add(listedSubscription{s})
-	ad.access.accounts.of(s.key.principal).queues++
+	sb.order.Add(listedSubscription{s})
+	sb.access.accounts.of(s.key.principal).queues++
 	if s.options.Named() && !s.ending {
-		ad.named[s.key] = s
+		sb.named[s.key] = s
 	}
 }
 
-// passSubscription gives a named subscription to a user who has none of its name.
-func (ad *addressTable) passSubscription(s *subscription, principal string) {
-	delete(ad.named, s.key)
-	ad.access.accounts.of(s.key.principal).queues--
+// pass gives a named subscription to a user who has none of its name.
+func (sb *subscriptionTable) pass(s *subscription, principal string) {
+	delete(sb.named, s.key)
+	sb.access.accounts.of(s.key.principal).queues--
 	s.key.principal = principal
-	ad.access.accounts.of(principal).queues++
-	ad.named[s.key] = s
-	ad.markSubscription(s)
+	sb.access.accounts.of(principal).queues++
+	sb.named[s.key] = s
+	sb.mark(s)
 }
 
-// endSubscription frees a subscription's name at once. The subscription itself is deleted with its last link.
-func (ad *addressTable) endSubscription(s *subscription) {
-	if ad.named[s.key] == s {
-		delete(ad.named, s.key)
+// end frees a subscription's name at once. The subscription itself is deleted with its last link.
+func (sb *subscriptionTable) end(s *subscription) {
+	if sb.named[s.key] == s {
+		delete(sb.named, s.key)
 	}
-	ad.unpin(s)
+	sb.unpin(s)
 	if !s.ending {
 		s.ending = true
-		ad.markSubscription(s)
+		sb.mark(s)
 	}
-	ad.deleteIfUnused(s)
+	sb.deleteIfUnused(s)
 }
 
 // deleteIfUnused deletes a topic's subscription that has no links, unless it is durable and has not been ended,
 // or a connection has pinned it. If it still has messages, a job releases them over the following entries and
 // then removes it.
-func (ad *addressTable) deleteIfUnused(s *subscription) {
+func (sb *subscriptionTable) deleteIfUnused(s *subscription) {
 	if s.isQueue() || s.refs > 0 || s.unreachable() || s.options.Durable && !s.ending || s.pinnedBy != nil {
 		return
 	}
-	if ad.named[s.key] == s {
-		delete(ad.named, s.key)
-	}
+	sb.unlist(s)
 	a := s.address
 	a.liveSubs--
-	ad.order.subscriptions.Remove(listedSubscription{s})
 	if s.parked() {
 		a.parked.Remove(s.filter.key, s)
 	}
-	ad.access.accounts.of(s.key.principal).queues--
+	sb.access.accounts.of(s.key.principal).queues--
 	s.remaining = s.unread() + s.deliveries
 	s.deleting, s.lastLink = true, 0
-	ad.pauseSubscription(s, false)
-	ad.dropDisposal(s)
-	ad.dropGroups(s)
-	ad.entry.steps++
+	sb.pauseSubscription(s, false)
+	sb.dropDisposal(s)
+	sb.dropGroups(s)
+	sb.entry.steps++
 	// Without messages, no job is needed.
 	if s.remaining == 0 {
-		ad.forgetSubscription(s)
+		sb.forget(s)
 		return
 	}
 	s.forgetWaiting()
@@ -217,13 +215,13 @@ func (ad *addressTable) deleteIfUnused(s *subscription) {
 	for i, next := range a.nextSeq {
 		s.priorities[i] = priorityState{cursor: s.priorities[i].cursor, purgeFrom: seqnum.FirstOf(next), purgeTo: next}
 	}
-	ad.markSubscription(s)
-	ad.markPosition(s)
-	ad.startCleanup(s)
+	sb.mark(s)
+	sb.markPosition(s)
+	sb.startCleanup(s)
 }
 
-// forgetSubscription removes a topic's subscription that has no pending messages.
-func (ad *addressTable) forgetSubscription(s *subscription) {
+// forget removes a topic's subscription that has no pending messages.
+func (sb *subscriptionTable) forget(s *subscription) {
 	a := s.address
 	same := func(x *subscription) bool { return x == s }
 	a.subs = deleteSorted(a.subs, s, (*subscription).Compare)
@@ -231,22 +229,23 @@ func (ad *addressTable) forgetSubscription(s *subscription) {
 		a.removeAwake(s)
 	}
 	a.noLocal = slices.DeleteFunc(a.noLocal, same)
-	ad.cleanups = slices.DeleteFunc(ad.cleanups, same)
+	sb.cleanups = slices.DeleteFunc(sb.cleanups, same)
 	s.gone = true
-	ad.subscriptions[s.slot] = nil
-	ad.freeSubscription = append(ad.freeSubscription, s.slot)
-	delete(ad.subscriptionByID, s.id)
-	ad.totals.filterBytes -= s.filter.cost()
-	ad.considerDeletion(a)
-	ad.markSubscription(s)
-	ad.markPosition(s)
+	sb.bySlot[s.slot] = nil
+	sb.free = append(sb.free, s.slot)
+	delete(sb.byID, s.id)
+	delete(sb.entry.subscriptionIDs, s.id)
+	sb.totals.filterBytes -= s.filter.cost()
+	sb.addresses.considerDeletion(a)
+	sb.mark(s)
+	sb.markPosition(s)
 }
 
 // subscription loads a topic's subscription or its position record.
 func (m *loader) subscription(kind byte, k, v *varint.Reader) error {
 	id := k.BigEndian64()
 	if kind == keys.Position {
-		s := m.addresses.subscriptionByID[id]
+		s := m.subscriptions.byID[id]
 		if s == nil {
 			return missing("the subscription")
 		}
@@ -283,7 +282,7 @@ func (m *loader) subscription(kind byte, k, v *varint.Reader) error {
 	if s.filter != nil {
 		s.filter.text = text
 	}
-	m.addresses.addSubscription(s)
+	m.subscriptions.register(s)
 	return nil
 }
 
@@ -296,12 +295,12 @@ func createdAs(c *command.SubscriptionCreate) (subscriptionKey, command.Subscrip
 		command.Subscription{Durable: true, Shared: c.Shared, Global: c.Container == "", Name: c.Name}
 }
 
-// checkSubscriptionCreate checks an operator's request for a durable subscription. It sets p.subscription if an
+// checkCreate checks an operator's request for a durable subscription. It sets p.subscription if an
 // equal subscription exists, which makes the request a no-op.
-func (ad *addressTable) checkSubscriptionCreate(c *command.SubscriptionCreate, p *plan) *command.Refusal {
+func (sb *subscriptionTable) checkCreate(c *command.SubscriptionCreate, p *plan) *command.Refusal {
 	var err error
 	p.filter, err = newFilter(c.Filter)
-	p.address = ad.byName[c.Topic]
+	p.address = sb.addresses.byName[c.Topic]
 	switch a := p.address; {
 	case err != nil:
 		return refusal(command.CondInvalid, "the selector can't be read: %v", err)
@@ -315,11 +314,11 @@ func (ad *addressTable) checkSubscriptionCreate(c *command.SubscriptionCreate, p
 		return refusal(command.CondInvalid, "a subscription needs a name of 1 to 4,096 bytes without |")
 	case len(c.Container) > maxSubscriptionName || c.Container == "" && !c.Shared:
 		return refusal(command.CondInvalid, "an unshared subscription needs a client ID, which has at most 4,096 bytes")
-	case c.User != command.Anonymous && c.User != command.BridgePrincipal && ad.access.users[c.User] == nil:
+	case c.User != command.Anonymous && c.User != command.BridgePrincipal && sb.access.users[c.User] == nil:
 		return refusal(command.CondNotFound, "there is no user %+.300q", c.User)
 	}
 	key, options := createdAs(c)
-	switch s := ad.named[key]; {
+	switch s := sb.named[key]; {
 	case s != nil && s.address == p.address && s.options == options && s.filter.same(p.filter):
 		p.subscription = s
 		return nil
@@ -330,8 +329,8 @@ func (ad *addressTable) checkSubscriptionCreate(c *command.SubscriptionCreate, p
 	case p.address.liveSubs >= maxSubscriptions:
 		return refusal(command.CondLimit, "topic %q has %d subscriptions, which is the limit; delete some",
 			c.Topic, maxSubscriptions)
-	case ad.entry.position > maxIDPosition:
+	case sb.entry.position > maxIDPosition:
 		return refusal(command.CondLimit, "too many commands in one entry; try again")
 	}
-	return cmp.Or(ad.totals.checkFilter(p.filter), ad.queuesOverQuota(ad.access.accounts.find(c.User), 1))
+	return cmp.Or(sb.totals.checkFilter(p.filter), sb.addresses.queuesOverQuota(sb.access.accounts.find(c.User), 1))
 }

@@ -1,12 +1,47 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 
+	"github.com/oncemq/oncemq/internal/broker/state/compact"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/broker/state/match"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
+	"github.com/oncemq/oncemq/internal/broker/state/timers"
 )
+
+// subscriptionTable holds the subscriptions of topics. It also lists the subscriptions, including those of queues, that
+// wait for dispatch, for a job or for their deletion. A job is work that continues over several log entries.
+type subscriptionTable struct {
+	writer    *writer
+	entry     *entry
+	cluster   *clusterState
+	totals    *totals
+	access    *accessControl
+	routes    *routeTable
+	addresses *addressTable
+
+	bySlot []*subscription // slot 0 is unused, and free slots are nil
+	free   []uint32        // free slots of bySlot
+	byID   map[uint64]*subscription
+	named  map[subscriptionKey]*subscription  // durable and shared subscriptions
+	order  compact.Sorted[listedSubscription] // those that are not being deleted
+
+	toDispatch []*subscription        // those that may have something to deliver
+	cleanups   []*subscription        // those with a deletion or purge in progress, sorted by ID
+	disposals  timers.Heap[*disposal] // those with a scheduled deletion
+
+	dirty dirtySubscriptions
+}
+
+// dirtySubscriptions lists what the current entry has changed in subscriptionTable, for flush to write.
+type dirtySubscriptions struct {
+	pauses        []*pause
+	disposals     []*disposal
+	subscriptions []*subscription
+	positions     []*subscription
+}
 
 // A subscription is one reader's view of an address: a cursor for each priority, and a set of deliveries. A
 // delivery is the state of one message in one subscription. A link holds a delivery from dispatch until it
@@ -18,7 +53,7 @@ import (
 type subscription struct {
 	persistence             // only for a topic's subscription; a queue's is stored with its address
 	position    persistence // bookkeeping of a second stored record, which holds lastLink and priorities
-	// needsDispatch is true while the subscription is in addressTable.toDispatch.
+	// needsDispatch is true while the subscription is in subscriptionTable.toDispatch.
 	needsDispatch     bool
 	topicSubscription           // zero for a queue
 	pause             *pause    // nil unless this subscription itself is paused
@@ -109,37 +144,46 @@ func (s *subscription) ofTopic() bool { return s.slot != 0 }
 func (s *subscription) unreachable() bool { return s.deleting || s.address.deleting }
 
 // requestDispatch makes the end of the entry check whether s has something to deliver.
-func (ad *addressTable) requestDispatch(s *subscription) {
+func (sb *subscriptionTable) requestDispatch(s *subscription) {
 	if !s.needsDispatch && !s.unreachable() {
 		s.needsDispatch = true
-		ad.toDispatch = append(ad.toDispatch, s)
+		sb.toDispatch = append(sb.toDispatch, s)
 	}
 }
 
 // requestDispatchAll calls requestDispatch for each subscription of a.
-func (ad *addressTable) requestDispatchAll(a *address) {
+func (sb *subscriptionTable) requestDispatchAll(a *address) {
 	if !a.topic {
-		ad.requestDispatch(a.queue)
+		sb.requestDispatch(a.queue)
 	}
 	if a.schedule != nil { // it may have to evict
-		ad.requestDispatch(a.schedule.queue)
+		sb.requestDispatch(a.schedule.queue)
 	}
 	for _, s := range a.subs {
-		ad.requestDispatch(s)
+		sb.requestDispatch(s)
 	}
 }
 
-// swapToDispatch replaces ad.toDispatch with list, and returns the old list.
-func (ad *addressTable) swapToDispatch(list []*subscription) (old []*subscription) {
-	old, ad.toDispatch = ad.toDispatch, list
+// swapToDispatch replaces sb.toDispatch with list, and returns the old list.
+func (sb *subscriptionTable) swapToDispatch(list []*subscription) (old []*subscription) {
+	old, sb.toDispatch = sb.toDispatch, list
 	return old
 }
 
-// unname makes a subscription's name available again.
-func (ad *addressTable) unname(s *subscription) {
-	if ad.named[s.key] == s {
-		delete(ad.named, s.key)
+// cancelDeletedDispatch removes the deleted subscriptions from sb.toDispatch.
+func (sb *subscriptionTable) cancelDeletedDispatch() {
+	sb.toDispatch = slices.DeleteFunc(sb.toDispatch, func(s *subscription) bool {
+		s.needsDispatch = !s.unreachable()
+		return !s.needsDispatch
+	})
+}
+
+// unlist hides a subscription that is deleted, and makes its name available again.
+func (sb *subscriptionTable) unlist(s *subscription) {
+	if sb.named[s.key] == s {
+		delete(sb.named, s.key)
 	}
+	sb.order.Remove(listedSubscription{s})
 }
 
 // needsCleanup reports whether a deletion or purge of s has work left for its job.
@@ -147,26 +191,39 @@ func (s *subscription) needsCleanup() bool {
 	return s.unreachable() || s.purging() || len(s.purgedReturns) > 0
 }
 
-// endCleanup removes s from ad.cleanups.
-func (ad *addressTable) endCleanup(s *subscription) {
-	ad.cleanups = slices.DeleteFunc(ad.cleanups, func(x *subscription) bool { return x == s })
+// startCleanup queues a job that deletes or purges s.
+func (sb *subscriptionTable) startCleanup(s *subscription) {
+	if at, found := sb.cleanupIndex(s); !found {
+		sb.cleanups = slices.Insert(sb.cleanups, at, s)
+	}
 }
 
-// cancelCleanups removes all subscriptions of a from ad.cleanups.
-func (ad *addressTable) cancelCleanups(a *address) {
-	ad.cleanups = slices.DeleteFunc(ad.cleanups, func(x *subscription) bool { return x.address == a })
+// cleanupIndex returns the index of s in sb.cleanups, or where it would be inserted, and whether it is there.
+func (sb *subscriptionTable) cleanupIndex(s *subscription) (at int, found bool) {
+	return slices.BinarySearchFunc(sb.cleanups, s.id,
+		func(x *subscription, id uint64) int { return cmp.Compare(x.id, id) })
+}
+
+// endCleanup removes s from sb.cleanups.
+func (sb *subscriptionTable) endCleanup(s *subscription) {
+	sb.cleanups = slices.DeleteFunc(sb.cleanups, func(x *subscription) bool { return x == s })
+}
+
+// cancelCleanups removes all subscriptions of a from sb.cleanups.
+func (sb *subscriptionTable) cancelCleanups(a *address) {
+	sb.cleanups = slices.DeleteFunc(sb.cleanups, func(x *subscription) bool { return x.address == a })
 }
 
 // dropGroups forgets all message groups of a deleted subscription.
-func (ad *addressTable) dropGroups(s *subscription) {
+func (sb *subscriptionTable) dropGroups(s *subscription) {
 	if s.groups == nil {
 		return
 	}
 	if n := len(s.groups.byAge.Items); n > 0 {
-		ad.totals.groupsKnown -= n
-		ad.writer.deleteUnder(keys.Group, s.id)
+		sb.totals.groupsKnown -= n
+		sb.writer.deleteUnder(keys.Group, s.id)
 	}
-	ad.totals.indexBytes -= passedCost * uint64(len(s.groups.passed))
+	sb.totals.indexBytes -= passedCost * uint64(len(s.groups.passed))
 	s.groups = nil
 }
 
@@ -182,26 +239,52 @@ func (s *subscription) pin(c *conn, lasting bool) {
 }
 
 // unpin undoes pin, if s is pinned. The caller deletes the subscription if it is now unused.
-func (ad *addressTable) unpin(s *subscription) {
+func (sb *subscriptionTable) unpin(s *subscription) {
 	if c := s.pinnedBy; c != nil {
 		c.pinned = deleteSorted(c.pinned, s, (*subscription).Compare)
 		s.pinnedBy, s.pinUntilClose = nil, false
-		ad.markSubscription(s)
+		sb.mark(s)
 	}
 }
 
 // unpinAll unpins the subscriptions of a connection that ends, and deletes those that are now unused.
-func (ad *addressTable) unpinAll(c *conn) {
+func (sb *subscriptionTable) unpinAll(c *conn) {
 	for _, s := range slices.Clone(c.pinned) {
-		ad.unpin(s)
-		ad.deleteIfUnused(s)
+		sb.unpin(s)
+		sb.deleteIfUnused(s)
 	}
 }
 
 // noteFilterText stores the source text of a named subscription's selector, unless it already has one.
-func (ad *addressTable) noteFilterText(s *subscription, text string) {
+func (sb *subscriptionTable) noteFilterText(s *subscription, text string) {
 	if text != "" && s.filter != nil && s.filter.text == "" && s.options.Named() {
 		s.filter.text = text
-		ad.markSubscription(s)
+		sb.mark(s)
 	}
+}
+
+func (sb *subscriptionTable) mark(s *subscription) {
+	markDirty(&sb.dirty.subscriptions, s, &s.persistence)
+}
+
+// markPosition notes that a subscription's cursors have changed. Those of a queue are stored in its address's
+// position record.
+func (sb *subscriptionTable) markPosition(s *subscription) {
+	if s.isQueue() {
+		sb.addresses.markAddressPosition(s.address)
+	} else {
+		markDirty(&sb.dirty.positions, s, &s.position)
+	}
+}
+
+func (sb *subscriptionTable) flushSubscriptions() {
+	d := &sb.dirty
+	for _, s := range d.subscriptions {
+		sb.writer.write(&s.persistence, sb.writer.idKey(keys.Subscription, s.id), s.encode)
+	}
+	for _, s := range d.positions {
+		s.position.gone = s.gone
+		sb.writer.write(&s.position, sb.writer.idKey(keys.Position, s.id), s.encodePosition)
+	}
+	d.subscriptions, d.positions = resetList(d.subscriptions), resetList(d.positions)
 }

@@ -1,0 +1,128 @@
+package state
+
+import (
+	"bytes"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/varint"
+)
+
+// This file writes and reads the stored records of deliveries. di is the slab index of a delivery.
+
+func (dl *deliveryTable) mark(di uint32) {
+	d := dl.records.At(di)
+	if d.flags&deliveryDirty == 0 {
+		d.flags |= deliveryDirty
+		dl.dirty.deliveries = append(dl.dirty.deliveries, di)
+	}
+}
+
+func (dl *deliveryTable) flushDeliveries() {
+	d := &dl.dirty
+	for _, di := range d.deliveries {
+		v := dl.records.At(di)
+		v.flags &^= deliveryDirty
+		if v.flags&deliveryGone != 0 {
+			continue
+		}
+		msg := dl.store.messages.At(v.message)
+		s := dl.subscriptionOf(v)
+		// The address is being deleted, and its links are gone. The record must still be written, because
+		// deliveries count against the memory budget and a restarted node must count the same. From feature level 3
+		// on, a back-off timer counts too, so even an existing record is updated.
+		if s.address.deleting {
+			if v.flags&deliveryStored != 0 && !dl.cluster.has(command.DeletionUpdatesDeliveries) {
+				continue
+			}
+			v.link = 0
+		}
+		dl.writer.keyBuf = appendDeliveryKey(dl.writer.keyBuf[:0], dl.writer.group, s, msg.seq)
+		dl.writer.valueBuf = dl.encode(dl.writer.valueBuf[:0], di)
+		dl.writer.save(v.flags&deliveryStored != 0, dl.writer.keyBuf, dl.writer.valueBuf)
+		v.flags |= deliveryStored
+	}
+	for _, di := range d.freed {
+		dl.records.Release(di)
+	}
+	d.deliveries, d.freed = d.deliveries[:0], d.freed[:0]
+}
+
+func (dl *deliveryTable) encode(dst []byte, di uint32) []byte {
+	d := dl.records.At(di)
+	var link uint64
+	if d.link != 0 {
+		link = dl.links.bySlot[d.link].id
+	}
+	dst = putUint(dst, link)
+	dst = putUint(dst, d.order)
+	dst = putUint(dst, d.announced)
+	dst = putUint(dst, uint64(d.attempt))
+	dst = putUint(dst, uint64(d.count))
+	dst = putUint(dst, uint64(d.failures))
+	dst = putUint(dst, uint64(d.gen))
+	if t := dl.backoffs[di]; t != 0 {
+		dst = putInt(append(dst, d.flags&storedFlags|storedBackoff), dl.store.timers.At(t).at)
+	} else {
+		dst = append(dst, d.flags&storedFlags)
+	}
+	e := dl.excluded[di]
+	dst = putUint(dst, uint64(e.n))
+	for _, id := range e.link[:e.n] {
+		dst = putUint(dst, id)
+	}
+	return append(dst, dl.overlays[di]...)
+}
+
+// deliveryRecord is a decoded result of deliveryTable.encode.
+type deliveryRecord struct {
+	delivery        // without slab indexes
+	linkID   uint64 // 0 if no link holds it
+	backoff  int64  // the end of its own back-off, or 0
+	excluded exclusions
+	overlay  []byte // aliases the stored value
+}
+
+// readDeliveryRecord decodes a delivery of s.
+func readDeliveryRecord(s *subscription, v *varint.Reader) deliveryRecord {
+	r := deliveryRecord{linkID: v.Uint(), delivery: delivery{
+		order: v.Uint(), announced: v.Uint(), attempt: uint32(v.Uint()), count: uint32(v.Uint()),
+		failures: uint32(v.Uint()), gen: uint32(v.Uint()),
+	}}
+	flags := v.Byte()
+	r.flags = flags&storedFlags | deliveryStored
+	if flags&storedBackoff != 0 {
+		r.backoff = v.Int()
+	}
+	r.excluded.n = uint32(min(v.Uint(), maxExcluded))
+	for i := range r.excluded.n {
+		r.excluded.link[i] = v.Uint()
+	}
+	r.overlay = v.Rest()
+	// A deleted address has no links, although its deliveries still name them.
+	if s.unreachable() {
+		r.linkID = 0
+	}
+	// A purge drops the exclusions of returned messages in memory only, so they are dropped again here.
+	if r.linkID == 0 && r.gen != s.purgeGen && r.flags&deliveryDelayed == 0 {
+		r.excluded = exclusions{}
+	}
+	return r
+}
+
+// restore puts a stored delivery in memory, without a link.
+func (dl *deliveryTable) restore(s *subscription, mi uint32, r *deliveryRecord) uint32 {
+	di := dl.attach(s, mi)
+	d := dl.records.At(di)
+	*d = r.delivery
+	d.message, d.subscription = mi, s.slot
+	if r.backoff != 0 {
+		dl.backoffs[di] = dl.store.addTimer(messageTimer{at: r.backoff, message: mi, subscription: s.slot})
+	}
+	if r.excluded.n > 0 {
+		dl.excluded[di] = r.excluded
+	}
+	if len(r.overlay) > 0 {
+		dl.setOverlay(di, bytes.Clone(r.overlay))
+	}
+	return di
+}
