@@ -26,19 +26,21 @@ func (s Stopped) Client() Client {
 	return onBehalfOf(&http.Request{Host: "localhost"}, Handler(Config{Node: stoppedNode{s}, Dev: true}))
 }
 
-// Each calls fn for the selected messages after a position, in order, and returns the first error.
-func (s Stopped) Each(ctx context.Context, of state.Selection, after uint64, fn func(*Message) error) error {
+// Each calls fn for all selected messages, in order, and returns the first error. It ignores the limit of the query.
+func (s Stopped) Each(ctx context.Context, of state.BrowseQuery, fn func(*Message) error) error {
+	of.Stopped, of.Limit = true, command.MaxBrowsed
 	for more := true; more; {
-		list, incarnation, next, hasMore := s.Machine.Select(of, after)
-		if incarnation == 0 {
-			return fmt.Errorf("there is no queue or topic %q", of.Address)
+		found, ok := s.Machine.List(nil, of)
+		if !ok {
+			return fmt.Errorf("there is no queue or topic %q", of.Name)
 		}
 		if err := cmp.Or(s.Machine.Trim(), ctx.Err()); err != nil {
 			return err
 		}
-		for _, m := range messagesOf(&s.Machine.View, of.Address, list) {
+		for _, m := range messagesOf(&s.Machine.View, of.Name, found.Messages) {
+			incarnation := cmp.Or(m.storedIn, found.Incarnation)
 			var err error
-			m.Encoded, err = stoppedNode{s}.Message(nil, cmp.Or(m.storedIn, incarnation), cmp.Or(m.storedAs, m.Position))
+			m.Encoded, err = stoppedNode{s}.Message(nil, incarnation, cmp.Or(m.storedAs, m.Position))
 			if err != nil {
 				return fmt.Errorf("message %d: %w", m.Position, err)
 			}
@@ -46,7 +48,7 @@ func (s Stopped) Each(ctx context.Context, of state.Selection, after uint64, fn 
 				return err
 			}
 		}
-		after, more = next, hasMore
+		of.After, more = found.Next, found.More
 	}
 	return nil
 }

@@ -107,14 +107,14 @@ func exportStopped(c *cobra.Command, node admin.Stopped, f msgFlags, args []stri
 	if dir := flagOf(c, "all"); dir != "" {
 		return exportAll(c, node, dir)
 	}
-	of := state.Selection{Address: args[0]}
+	of := state.BrowseQuery{Name: args[0], After: f.after}
 	if text := flagOf(c, "selector"); strings.TrimSpace(text) != "" {
 		if of.Match, err = selector.Parse(text); err != nil {
 			return err
 		}
 	}
 	return exportQueue(c, node.Client(), args, func(w io.Writer) (export.Result, error) {
-		return export.FromStopped(c.Context(), node, of, f.after, w)
+		return export.FromStopped(c.Context(), node, of, w)
 	})
 }
 

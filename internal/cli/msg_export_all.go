@@ -133,12 +133,12 @@ func (x *fullExport) setLimitsAside() (map[string]admin.Settings, error) {
 }
 
 // exportMessages writes one file, and adds the command that imports it into target. what names the messages' place.
-func (x *fullExport) exportMessages(s *script, of state.Selection, what, target string) error {
+func (x *fullExport) exportMessages(s *script, of state.BrowseQuery, what, target string) error {
 	x.files++
 	name := fmt.Sprintf("%d.jsonl", x.files)
 	s.addf(`oncemq msg import --skip-routes "$@" -- %s "$here"/%s`, target, name)
 	return x.create(name, func(w io.Writer) error {
-		r, err := export.FromStopped(x.Context(), x.from, of, 0, w)
+		r, err := export.FromStopped(x.Context(), x.from, of, w)
 		if err != nil {
 			return fmt.Errorf("%s: %w", what, err)
 		}
@@ -165,7 +165,7 @@ func (x *fullExport) exportAddresses() error {
 			x.steps.addf("oncemq "+kind+" pause -- %s", a.Name)
 		}
 		var err error
-		of := state.Selection{Address: a.Name, OnlySchedule: a.Topic}
+		of := state.BrowseQuery{Name: a.Name, OnlySchedule: a.Topic}
 		if !a.Topic && a.Depth > 0 {
 			err = x.exportMessages(&x.steps, of, "queue "+a.Name, a.Name)
 		} else if a.Topic && a.Delayed > 0 {
@@ -230,7 +230,7 @@ func (x *fullExport) exportSubscription(s *state.SubscriptionInfo, filter string
 	cluster, _, _ := x.from.Machine.Cluster()
 	queue := fmt.Sprintf("rescued.%x.%d", cluster[:3], x.files+1)
 	x.steps.addf("oncemq queue create %s", queue)
-	of := state.Selection{Address: s.Topic, Subscription: s.ID}
+	of := state.BrowseQuery{Name: s.Topic, Subscription: s.ID}
 	if err := x.exportMessages(&x.steps, of, "subscription "+name, queue); err != nil {
 		return err
 	}

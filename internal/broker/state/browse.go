@@ -100,6 +100,11 @@ type BrowseQuery struct {
 	Subscription uint64
 	// Period applies only to a history.
 	Period Period
+	// OnlySchedule selects the messages that a topic has yet to publish.
+	OnlySchedule bool
+	// Stopped is for a state that will apply no more entries. The list then includes expired messages, which no timer
+	// will pass on, and the annotations that a subscription's consumers have added.
+	Stopped bool
 }
 
 // BrowseResult answers a BrowseQuery. It belongs to the caller.
@@ -135,14 +140,19 @@ func (v *View) List(dst []command.Browsed, q BrowseQuery) (r BrowseResult, ok bo
 		return r, false
 	}
 	scan := browseScan{a: a, s: a.queue, list: dst, limit: q.Limit, delayed: true, match: q.Match, period: q.Period}
+	scan.expired = q.Stopped && a.history == nil
 	switch {
 	case q.Subscription != 0:
 		s := v.subscriptions.byID[q.Subscription]
 		if s == nil || s.unreachable() || s.address != a {
 			return r, false
 		}
-		scan.public = true
+		scan.public = !q.Stopped
 		r.Next, r.More = v.scanAfter(&scan, s, a.resumeIndex(q.After), q.After)
+	case q.OnlySchedule:
+		if a.schedule != nil {
+			r.Next, r.More = v.scanSchedule(&scan, a, q.After)
+		}
 	case a.history != nil:
 		scan.records = v.RecordAccess(q.Reader, a.history.origin)
 		r.Next, r.More = v.scanHistory(&scan, q.After)
@@ -153,40 +163,6 @@ func (v *View) List(dst []command.Browsed, q BrowseQuery) (r BrowseResult, ok bo
 	r.Incarnation = a.inc
 	r.Hidden = scan.hidden
 	return r, true
-}
-
-// Selection names the messages that Select lists.
-type Selection struct {
-	// Address is a queue, a topic or a history.
-	Address string
-	// Subscription, if it is not 0, must be the ID of one of the topic's subscriptions.
-	Subscription uint64
-	// OnlySchedule selects the messages that the topic has yet to publish.
-	OnlySchedule bool
-	// Match is nil to select all messages.
-	Match *selector.Selector
-}
-
-// Select is Browse for a state that will apply no more entries. It also lists expired messages, because no timer will
-// pass them on. incarnation is 0 if the address does not exist.
-func (v *View) Select(
-	of Selection, after uint64,
-) (list []command.Browsed, incarnation command.Incarnation, next uint64, more bool) {
-	a := v.addresses.readable(of.Address)
-	if a == nil {
-		return nil, 0, after, false
-	}
-	scan := browseScan{limit: command.MaxBrowsed, delayed: true, expired: a.history == nil, match: of.Match}
-	scan.records = v.RecordAccess(nil, "")
-	switch {
-	case of.Subscription != 0:
-		next, more = v.scanAfter(&scan, v.subscriptions.byID[of.Subscription], a.resumeIndex(after), after)
-	case !of.OnlySchedule:
-		next, more = v.scanAddress(&scan, a, after)
-	case a.schedule != nil:
-		next, more = v.scanSchedule(&scan, a, after)
-	}
-	return scan.list, a.inc, next, more
 }
 
 // scanAddress is scanAfter for the schedule of a, if it has one, and then for its other messages.

@@ -82,13 +82,11 @@ func Export(ctx context.Context, node admin.Client, b admin.Browse, w io.Writer)
 	}
 }
 
-// FromStopped is Export for a stopped node. It starts after the given position.
-func FromStopped(
-	ctx context.Context, node admin.Stopped, of state.Selection, after uint64, w io.Writer,
-) (r Result, err error) {
+// FromStopped is Export for a stopped node.
+func FromStopped(ctx context.Context, node admin.Stopped, of state.BrowseQuery, w io.Writer) (r Result, err error) {
 	out := bufio.NewWriterSize(w, 256<<10)
-	r.Position = after
-	err = node.Each(ctx, of, after, func(m *admin.Message) error { return r.write(out, of.Address, m) })
+	r.Position = of.After
+	err = node.Each(ctx, of, func(m *admin.Message) error { return r.write(out, of.Name, m) })
 	return r, errors.Join(err, out.Flush())
 }
 
