@@ -128,5 +128,8 @@ func (c *AccessPut) append(dst []byte) []byte {
 }
 
 func (c *AccessPut) decode(r *reader) {
-	*c = AccessPut{r.Uint(), Subject{r.bool(), r.Text()}, r.Uint(), r.bool(), r.access()}
+	*c = AccessPut{
+		Request: r.Uint(), Subject: Subject{r.bool(), r.Text()}, Revision: r.Uint(), Delete: r.bool(),
+		Access: r.access(),
+	}
 }

@@ -224,7 +224,7 @@ func (c *BridgePut) append(dst []byte) []byte {
 }
 
 func (c *BridgePut) decode(r *reader) {
-	*c = BridgePut{r.Uint(), r.bridge(), r.Bytes(), r.bool()}
+	*c = BridgePut{Request: r.Uint(), Bridge: r.bridge(), Filter: r.Bytes(), OnlyNew: r.bool()}
 	c.Bridge.decodeTail(r)
 }
 
@@ -317,7 +317,10 @@ func (c *BridgeReport) append(dst []byte) []byte {
 }
 
 func (c *BridgeReport) decode(r *reader) {
-	*c = BridgeReport{r.Uint(), r.Text(), r.Uint(), r.Uint(), BridgeState(r.Byte()), r.Text(), BridgePeer{}, NoAttempt}
+	*c = BridgeReport{
+		Request: r.Uint(), Name: r.Text(), Revision: r.Uint(), Run: r.Uint(), State: BridgeState(r.Byte()),
+		Error: r.Text(), Attempt: NoAttempt,
+	}
 	if r.more() {
 		c.Peer = ReadBridgePeer(&r.Reader)
 	}

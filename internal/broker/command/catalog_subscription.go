@@ -55,7 +55,8 @@ func (c *SubscriptionDeclare) append(dst []byte) []byte {
 
 func (c *SubscriptionDeclare) decode(r *reader) {
 	*c = SubscriptionDeclare{
-		r.requester(), r.subscriptionName(), r.Text(), r.bool(), r.bool(), r.bool(), r.Bytes(), r.Text(),
+		Requester: r.requester(), SubscriptionName: r.subscriptionName(), Topic: r.Text(), Create: r.bool(),
+		Shared: r.bool(), Temporary: r.bool(), Filter: r.Bytes(), FilterText: r.Text(),
 	}
 }
 

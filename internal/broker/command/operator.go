@@ -80,7 +80,7 @@ func (c *SubscriptionChange) append(dst []byte) []byte {
 }
 
 func (c *SubscriptionChange) decode(r *reader) {
-	*c = SubscriptionChange{r.Uint(), r.Text(), r.Uint(), SubscriptionAction(r.Byte())}
+	*c = SubscriptionChange{Request: r.Uint(), Topic: r.Text(), ID: r.Uint(), Action: SubscriptionAction(r.Byte())}
 }
 
 // QueuePause pauses or resumes the deliveries of a queue or topic. A paused address still accepts messages.
@@ -130,7 +130,10 @@ func (c *Publish) level() uint32 { return level3If(c.User != "") }
 func (c *Publish) append(dst []byte) []byte {
 	return appendUser(appendBytes(appendString(appendUint(dst, c.Request), c.Address), c.Message), c.User)
 }
-func (c *Publish) decode(r *reader) { *c = Publish{r.Uint(), r.Text(), r.Bytes(), r.user()} }
+
+func (c *Publish) decode(r *reader) {
+	*c = Publish{Request: r.Uint(), Address: r.Text(), Message: r.Bytes(), User: r.user()}
+}
 
 // MoveStopped is the Detail of the reply to a Move for which the log entry had too little memory. It is the number of
 // positions that were dealt with, at least 1. The others need another Move.
@@ -193,7 +196,10 @@ func (c *Move) append(dst []byte) []byte {
 }
 
 func (c *Move) decode(r *reader) {
-	*c = Move{r.Uint(), r.Text(), Incarnation(r.Uint()), r.Text(), r.bool(), r.uints(c.Positions), 0, "", false}
+	*c = Move{
+		Request: r.Uint(), From: r.Text(), Incarnation: Incarnation(r.Uint()), To: r.Text(), Keep: r.bool(),
+		Positions: r.uints(c.Positions),
+	}
 	if r.more() {
 		c.Subscription, c.User = r.Uint(), r.Text()
 		if c.Consumes = r.more(); c.Consumes {

@@ -116,7 +116,7 @@ func (c *ReplayStep) append(dst []byte) []byte {
 }
 
 func (c *ReplayStep) decode(r *reader) {
-	*c = ReplayStep{r.Uint(), r.Text(), r.Uint(), r.uints(c.Positions), r.Text()}
+	*c = ReplayStep{Request: r.Uint(), Source: r.Text(), ID: r.Uint(), Positions: r.uints(c.Positions), User: r.Text()}
 }
 
 // ReplayProgress is how far a replay has come.

@@ -39,5 +39,8 @@ func (c *SubscriptionCreate) append(dst []byte) []byte {
 }
 
 func (c *SubscriptionCreate) decode(r *reader) {
-	*c = SubscriptionCreate{r.Uint(), r.Text(), r.Text(), r.Text(), r.Text(), r.bool(), r.Bytes(), r.Text()}
+	*c = SubscriptionCreate{
+		Request: r.Uint(), Topic: r.Text(), User: r.Text(), Container: r.Text(), Name: r.Text(), Shared: r.bool(),
+		Filter: r.Bytes(), FilterText: r.Text(),
+	}
 }

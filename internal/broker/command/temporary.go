@@ -19,7 +19,8 @@ func TemporaryAddress(routing Routing, name string) string {
 		address = []byte(TemporaryTopicPrefix + namedMark)
 	}
 	for _, b := range []byte(name) {
-		if b == '.' || b == '%' || b < 0x20 || b == 0x7f || b == ':' && address[len(address)-1] == ':' {
+		secondColon := b == ':' && address[len(address)-1] == ':'
+		if b == '.' || b == '%' || b < 0x20 || b == 0x7f || secondColon {
 			address = fmt.Appendf(address, "%%%02X", b)
 		} else {
 			address = append(address, b)

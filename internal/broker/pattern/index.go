@@ -100,7 +100,7 @@ func (n *node[V]) countOverlapping(p string, rest []string) (count int) {
 		count++
 	}
 	switch {
-	case n.many || len(rest) > 0 && rest[0] == Many:
+	case n.many || (len(rest) > 0 && rest[0] == Many):
 		rest = []string{Many}
 	case len(rest) == 0:
 		return count + n.next[Many].countOverlapping(p, nil)

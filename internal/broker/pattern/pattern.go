@@ -65,12 +65,13 @@ func walk(p, name string, literal bool) bool {
 	for w <= len(name) {
 		want, next := wordAt(p, at)
 		word, after := wordAt(name, w)
+		starTakesIt := want == One && (literal || word != Many)
 		switch {
 		case want == Many:
 			at = next
 			many = next
 			from = w
-		case at <= len(p) && (want == word || want == One && (literal || word != Many)):
+		case at <= len(p) && (want == word || starTakesIt):
 			at, w = next, after
 		case many >= 0:
 			_, from = wordAt(name, from)
@@ -106,7 +107,7 @@ func Overlaps(p, q string) bool {
 		for j := range common {
 			switch {
 			case word == Many: // it takes any number of the words of q
-				next[j] = common[j] || j > 0 && next[j-1]
+				next[j] = common[j] || (j > 0 && next[j-1])
 			case !common[j] || j == len(words):
 			case words[j] == Many:
 				next[j] = true

@@ -234,11 +234,10 @@ func (ac *accessControl) addAccess(a *access) {
 // grant stores the access record of a subject that has none. It returns the record's revision, which is the log
 // position of the current command.
 func (ac *accessControl) grant(s command.Subject, granted command.Access, dates accessDates) uint64 {
+	revision := command.IndexPosition(ac.entry.index, min(ac.entry.position, command.MaxPosition))
 	a := &access{
-		persistence{marked: true}, AccessInfo{
-			granted, s,
-			command.IndexPosition(ac.entry.index, min(ac.entry.position, command.MaxPosition)), dates,
-		},
+		persistence: persistence{marked: true},
+		AccessInfo:  AccessInfo{Access: granted, Subject: s, Revision: revision, dates: dates},
 	}
 	ac.addAccess(a)
 	ac.dirty.access = append(ac.dirty.access, a)

@@ -155,7 +155,7 @@ func (ac *accessControl) noteCreator(a *address, x *account) {
 // countsAsQueue reports whether an address counts against the quota of queues. Wildcard and event topics do
 // not: they exist only for their subscriptions, which are counted instead.
 func countsAsQueue(name string, routing command.Routing) bool {
-	return routing != command.Multicast || !command.IsWildcard(name) && !isEvents(name)
+	return routing != command.Multicast || (!command.IsWildcard(name) && !isEvents(name))
 }
 
 // creatorOf returns the account of the user who issued a QueueCreate, over a connection or through the admin

@@ -37,7 +37,7 @@ func (ac *accessControl) meterSends(x *account, c *conn, n int) {
 	if c != nil {
 		node = c.node
 	}
-	switched := node == 0 || node != k.node && k.due != 0
+	switched := node == 0 || (node != k.node && k.due != 0)
 	// An idle user may use up to cost of past time. A transaction needs that: its node already slowed the
 	// messages down as they arrived, and the commit must not make the user wait for them again.
 	k.due = max(k.due, now-cost) + cost
@@ -90,7 +90,9 @@ func (ac *accessControl) flushSendClocks() {
 
 func (m *loader) sendClock(k, v *varint.Reader) {
 	x := m.access.accounts.of(string(k.Rest()))
-	x.clock = sendClock{persistence{stored: true}, v.Int(), command.NodeID(v.Uint()), v.Int()}
+	x.clock = sendClock{
+		persistence: persistence{stored: true}, due: v.Int(), node: command.NodeID(v.Uint()), sharedUntil: v.Int(),
+	}
 }
 
 // sendCounter counts messages by the second, for display only. It is not stored.

@@ -38,7 +38,9 @@ type UserInfo struct {
 	External bool
 }
 
-func (u *user) info() UserInfo { return UserInfo{u.name, u.keys, u.changed, u.external} }
+func (u *user) info() UserInfo {
+	return UserInfo{Name: u.name, Keys: u.keys, Changed: u.changed, External: u.external}
+}
 
 // User returns the local user with that name.
 func (v *View) User(name string) (UserInfo, bool) {
@@ -68,7 +70,7 @@ func validUser(name string) bool {
 		return false
 	}
 	for _, r := range name {
-		if r < 0x20 || r >= 0x7f && r < 0xa0 {
+		if isControl(r) {
 			return false
 		}
 	}

@@ -121,13 +121,11 @@ func validName(name string) bool {
 		strings.Contains(name, separator) {
 		return false
 	}
-	for _, r := range name {
-		if r < 0x20 || r >= 0x7f && r < 0xa0 {
-			return false
-		}
-	}
-	return true
+	return !strings.ContainsFunc(name, isControl)
 }
+
+// isControl reports whether r is a control character. It uses no Unicode table, because those depend on Go's version.
+func isControl(r rune) bool { return r < 0x20 || (r >= 0x7f && r < 0xa0) }
 
 // routing returns Multicast for a topic and Anycast for a queue.
 func (a *address) routing() command.Routing {

@@ -9,7 +9,7 @@ import "github.com/oncemq/oncemq/internal/broker/command"
 // usableTarget reports whether a policy's dead-letter or expiry address names a queue that exists or can be
 // created. From feature level 3 on, clients must also be able to attach to that name.
 func (ad *addressTable) usableTarget(name string) bool {
-	if to := ad.byName[name]; name == "" || to != nil && to.topic {
+	if to := ad.byName[name]; name == "" || (to != nil && to.topic) {
 		return false
 	}
 	return !ad.cluster.has(command.AttachableTargets) || command.IsAttachable(name)

@@ -43,7 +43,7 @@ func (ad *addressTable) sentTo(name string) *address {
 	if q == nil || a.topic || !ad.cluster.has(command.QualifiedSendsTakeRoutes) {
 		return q
 	}
-	if ad.routes.feeds(first, second) || ad.isQueueOf(q, a) && ad.routes.reaches(first, second) {
+	if ad.routes.feeds(first, second) || (ad.isQueueOf(q, a) && ad.routes.reaches(first, second)) {
 		return a
 	}
 	return q
@@ -62,7 +62,9 @@ func (ad *addressTable) checkQualifiedSend(name string) *command.Refusal {
 		return nil
 	}
 	for r := range ad.routes.from.Of(first).From(0) {
-		if to := ad.byName[r.To]; r.Owner == "" && (to == q && r.filter != nil || !ad.isQueueOf(to, topic)) {
+		to := ad.byName[r.To]
+		skipsSelector := to == q && r.filter != nil
+		if r.Owner == "" && (skipsSelector || !ad.isQueueOf(to, topic)) {
 			return refusal(command.CondNotAllowed, "a send to %+q would skip a route or selector of the topic: "+
 				"send to %+q, or straight to the queue %+q", name, first, second)
 		}

@@ -17,8 +17,9 @@ func (ad *addressTable) shouldThrottle(a *address, fifths uint64) bool {
 		return false
 	}
 	messages, bytes := ad.usage(a)
-	return r.maxMessages != 0 && messages >= (r.maxMessages*fifths+4)/5 ||
-		r.maxBytes != 0 && bytes >= (r.maxBytes*fifths+4)/5
+	tooMany := r.maxMessages != 0 && messages >= (r.maxMessages*fifths+4)/5
+	tooLarge := r.maxBytes != 0 && bytes >= (r.maxBytes*fifths+4)/5
+	return tooMany || tooLarge
 }
 
 // throttleIfFull starts to throttle a if it has when-full=hold and has reached a limit. Throttling is not

@@ -36,7 +36,7 @@ func (ad *addressTable) considerDeletion(a *address) {
 		t.creatorLink = 0
 		ad.markAddress(a)
 	}
-	if !a.candidate && (a.wildcard || t != nil && t.lifetime != command.UntilClosed) {
+	if !a.candidate && (a.wildcard || (t != nil && t.lifetime != command.UntilClosed)) {
 		a.candidate = true
 		ad.candidates = append(ad.candidates, a)
 	}
@@ -56,8 +56,11 @@ func (ad *addressTable) shouldDelete(a *address) bool {
 	if t == nil || !t.lifetimeEnded(a) {
 		return false
 	}
-	return t.owner != nil || t.creatorLink != neverUsed && a.liveSubs == 0 && ad.policies.rulesOf(a).autoDelete &&
-		ad.branches.reservedAt(a).messages == 0
+	if t.owner != nil {
+		return true
+	}
+	abandoned := t.creatorLink != neverUsed && a.liveSubs == 0
+	return abandoned && ad.policies.rulesOf(a).autoDelete && ad.branches.reservedAt(a).messages == 0
 }
 
 // reviewCandidate reports whether one of ad.candidates must be deleted. considerDeletion may then list it again.

@@ -69,7 +69,7 @@ func (am *admission) refusing(a *address) bool {
 	}
 	r := am.policies.rulesOf(a)
 	messages, bytes := am.addresses.usage(a)
-	return r.maxMessages != 0 && messages >= r.maxMessages || r.maxBytes != 0 && bytes >= r.maxBytes
+	return (r.maxMessages != 0 && messages >= r.maxMessages) || (r.maxBytes != 0 && bytes >= r.maxBytes)
 }
 
 // checkDemand returns why an address has no capacity for d, or nil if it has. credited is true if the sender
@@ -121,7 +121,7 @@ func (am *admission) checkSendLimits(
 	if a.routed {
 		return am.checkRoutedSend(p, target, s, credited)
 	}
-	if len(am.policies.list) == 0 || p.address == nil && !am.cluster.has(command.FirstSendIsLimited) {
+	if len(am.policies.list) == 0 || (p.address == nil && !am.cluster.has(command.FirstSendIsLimited)) {
 		return nil
 	}
 	for to := range am.addresses.receivers(a, s) {
@@ -180,7 +180,7 @@ func (am *admission) checkCommitLimits(c *command.Commit, p *plan) *command.Refu
 	for i := range c.Sends {
 		s := &c.Sends[i]
 		a := am.addresses.targetOf(s)
-		if p.ids[i].known || a == nil && !am.cluster.has(command.FirstSendIsLimited) {
+		if p.ids[i].known || (a == nil && !am.cluster.has(command.FirstSendIsLimited)) {
 			continue
 		}
 		if a == nil {

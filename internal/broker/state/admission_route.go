@@ -73,8 +73,9 @@ func (am *admission) checkRoutedDemand(p *plan, d *demand) *command.Refusal {
 func (am *admission) exceedsTwiceItsLimit(a *address, marginMessages, marginBytes uint64) bool {
 	r := am.policies.rulesOf(a)
 	messages, bytes := am.addresses.usage(a)
-	return r.maxMessages != 0 && (messages-min(messages, marginMessages))/2 >= r.maxMessages ||
-		r.maxBytes != 0 && (bytes-min(bytes, marginBytes))/2 >= r.maxBytes
+	tooMany := r.maxMessages != 0 && (messages-min(messages, marginMessages))/2 >= r.maxMessages
+	tooLarge := r.maxBytes != 0 && (bytes-min(bytes, marginBytes))/2 >= r.maxBytes
+	return tooMany || tooLarge
 }
 
 // missedRoute returns a suspended route without which a message that is sent to a could be lost, or nil. A queue keeps

@@ -65,5 +65,5 @@ func (a *address) ignoredClient(hash uint64) *clientKey {
 
 // limits reports whether a message that reaches a must be checked against a limit.
 func (am *admission) limits(a *address, s sent) bool {
-	return am.policies.limited(a) || am.policies.rulesOf(a).hasLimit() && am.addresses.schedules(a, s.message)
+	return am.policies.limited(a) || (am.policies.rulesOf(a).hasLimit() && am.addresses.schedules(a, s.message))
 }

@@ -220,7 +220,7 @@ func (m *Machine) applyRecord() error {
 func (m *Machine) inSequence() bool {
 	n := m.members.nodes[m.entry.record.Node]
 	former := n != nil && n.epoch != m.entry.record.Epoch
-	if n == nil || n.epoch == 0 || former && !mutant.On(mutant.AnyEpoch) {
+	if n == nil || n.epoch == 0 || (former && !mutant.On(mutant.AnyEpoch)) {
 		return false
 	}
 	if mutant.On(mutant.LastNumber) || former {

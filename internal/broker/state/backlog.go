@@ -203,8 +203,8 @@ func (bl *backlog) returnedDelivery(s *subscription, seq uint64, gen uint32) uin
 	}
 	di := bl.deliveries.of(s, bl.pager.find(s.address, seq))
 	d := bl.deliveries.records.At(di)
-	if d.link != 0 || d.gen != gen || d.flags&deliveryDelayed != 0 ||
-		d.flags&deliverySkipped != 0 && bl.cluster.has(command.SkippedAreNotReturned) {
+	skipped := d.flags&deliverySkipped != 0 && bl.cluster.has(command.SkippedAreNotReturned)
+	if d.link != 0 || d.gen != gen || d.flags&deliveryDelayed != 0 || skipped {
 		return 0
 	}
 	return di

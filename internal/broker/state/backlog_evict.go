@@ -20,7 +20,7 @@ import (
 // feature level 3 on they are not counted. The limit on bytes never evicts the last message.
 func (bl *backlog) overLimit(s *subscription) bool {
 	a := s.address
-	if s.isQueue() && a.topic || !bl.policies.evicts(a) {
+	if (s.isQueue() && a.topic) || !bl.policies.evicts(a) {
 		return false
 	}
 	n, bytes := s.waiting()+s.delayed.Len(), s.bytes()-s.heldBytes
@@ -34,7 +34,9 @@ func (bl *backlog) overLimit(s *subscription) bool {
 		bytes = 0
 	}
 	r := bl.policies.rulesOf(a)
-	return r.maxMessages != 0 && n > r.maxMessages || r.maxBytes != 0 && n > 1 && bytes > r.maxBytes
+	tooMany := r.maxMessages != 0 && n > r.maxMessages
+	tooLarge := r.maxBytes != 0 && n > 1 && bytes > r.maxBytes
+	return tooMany || tooLarge
 }
 
 // victim returns the message to evict, which is the oldest one of the lowest priority. It returns 0 if there is
@@ -46,9 +48,9 @@ func (bl *backlog) victim(s *subscription, budget int) (mi uint32, steps int) {
 	seq, ok := s.idleVictim()
 	unread, steps, done := bl.unreadVictim(s, budget)
 	switch {
-	case !done || !ok && unread == 0:
+	case !done || (!ok && unread == 0):
 		return 0, steps
-	case !ok || unread != 0 && seqnum.Compare(seqnum.EvictionKey(unread), seqnum.EvictionKey(seq)) < 0:
+	case !ok || (unread != 0 && seqnum.Compare(seqnum.EvictionKey(unread), seqnum.EvictionKey(seq)) < 0):
 		seq = unread
 	}
 	return bl.pager.find(s.address, seq), steps

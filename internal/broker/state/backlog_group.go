@@ -144,7 +144,7 @@ func (bl *backlog) countHeldGroups(s *subscription) {
 // mayReceive reports whether l may receive the next message of g: either l owns g, or g has no live owner and
 // nothing in flight. It is true if g is nil.
 func (bl *backlog) mayReceive(l *link, g *group) bool {
-	return g == nil || g.owner == l.id || g.held == 0 && !bl.links.isLive(g.owner)
+	return g == nil || g.owner == l.id || (g.held == 0 && !bl.links.isLive(g.owner))
 }
 
 // groupAllows reports whether a waiting message has no group, or a group that l may receive from. Callers skip

@@ -41,7 +41,7 @@ func (s *subscription) priority(seq uint64) *priorityState {
 
 // ensurePriority returns the index of a priority in a.nextSeq, and adds the priority if it is new.
 func (bl *backlog) ensurePriority(a *address, priority uint8) int {
-	if priority == seqnum.DefaultPriority && len(a.nextSeq) == 1 || mutant.On(mutant.PriorityIgnored) {
+	if (priority == seqnum.DefaultPriority && len(a.nextSeq) == 1) || mutant.On(mutant.PriorityIgnored) {
 		return 0
 	}
 	first := seqnum.First(priority)

@@ -45,7 +45,7 @@ func (bl *backlog) route(a *address, mi uint32, in *incoming) {
 	for _, s := range candidates {
 		selected := bl.store.selects(s, mi)
 		bl.entry.steps += 1 + len(bl.entry.headBuf)/headPerStep
-		if !selected || in.only != nil && in.only != s {
+		if !selected || (in.only != nil && in.only != s) {
 			continue
 		}
 		msg.delivery++

@@ -97,7 +97,8 @@ func (bl *backlog) search(l *link, from, to uint64, steps *int, budget int) (seq
 func (bl *backlog) examine(l *link, mi uint32) bool {
 	s := l.sub
 	count, outside, ok := bl.openTo(s, l, mi)
-	if !ok || l.filter.selector != nil && !bl.store.matches(l.filter.selector, mi, count) || bl.bypasses(l, mi) {
+	matches := ok && (l.filter.selector == nil || bl.store.matches(l.filter.selector, mi, count))
+	if !matches || bl.bypasses(l, mi) {
 		return false
 	}
 	if outside || bl.groupAllows(s, l, mi) {

@@ -153,7 +153,7 @@ func (s *subscription) discarding() bool {
 // needsAdvance reports whether the cursors must advance even without a consumer: to apply the subscription's
 // selector to new messages, or to release purged ones.
 func (s *subscription) needsAdvance() bool {
-	return s.filter != nil && s.unread() > 0 || s.discarding()
+	return (s.filter != nil && s.unread() > 0) || s.discarding()
 }
 
 // advanceCursors moves a subscription's cursors past its purged messages. If the subscription has a selector,

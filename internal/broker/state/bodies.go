@@ -117,7 +117,7 @@ func (w *bodyWalk) run(messages Cursor) error {
 		size := uint64(record.size & sizeMask)
 		// the rest of the record is the message's head, so this leaves the size of the body
 		size -= min(size, uint64(f.Len()))
-		for !w.moved.started || w.moved.ok && bytes.Compare(w.moved.location, location) < 0 {
+		for !w.moved.started || (w.moved.ok && bytes.Compare(w.moved.location, location) < 0) {
 			w.moved.step()
 		}
 		reference, refers := w.moved.value, w.moved.ok && bytes.Equal(w.moved.location, location)
@@ -192,7 +192,7 @@ func (w *bodyWalk) checkReference(location, reference []byte, size uint64) (err 
 	w.checkLength(location, size, uint64(len(w.buf)))
 	before := w.claimed
 	err = w.claim(at)
-	w.copies = w.copies || w.claimed == before && reference[len(location)]&1 == 0
+	w.copies = w.copies || (w.claimed == before && reference[len(location)]&1 == 0)
 	return err
 }
 

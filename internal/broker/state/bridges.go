@@ -146,7 +146,7 @@ func (bt *bridgeTable) hasRemoteClaim(b *bridge) bool {
 	switch {
 	case b.peer.Kind != command.PeerUnknown:
 		return b.peer.Kind == command.PeerOncemQ
-	case k == nil || !k.numbered || b.From.Local() && b.To.Local():
+	case k == nil || !k.numbered || (b.From.Local() && b.To.Local()):
 		return false
 	}
 	return k.key.source || k.moved > 0 || b.state != command.BridgeBlocked
@@ -339,7 +339,8 @@ func (v *View) Bridge(name string, now int64) (BridgeInfo, bool) {
 	x.From.Hosts = slices.Clone(b.From.Hosts)
 	x.To.Hosts = slices.Clone(b.To.Hosts)
 	claimed := v.bridges.hasRemoteClaim(b)
-	x.RemoteEnd = claimed || b.peer.Kind == command.PeerForeign && b.From.Topic && !b.From.Local()
+	readsForeignTopic := b.peer.Kind == command.PeerForeign && b.From.Topic && !b.From.Local()
+	x.RemoteEnd = claimed || readsForeignTopic
 	x.FixedUser = claimed && b.peer.Key.IsZero()
 	if b.timeline != v.cluster.timeline {
 		x.Error, x.ErrorAt = restoredHere, 0

@@ -60,7 +60,12 @@ func (v *View) Slice(b *Browser) (s command.BrowseSlice, steps int) {
 			return s, 1
 		}
 	}
-	if a == nil || a.topic && !b.Reads.Existing || b.Incarnation != 0 && a.inc != b.Incarnation {
+	if a == nil {
+		return s, 1
+	}
+	lacksSubscription := a.topic && !b.Reads.Existing
+	replaced := b.Incarnation != 0 && a.inc != b.Incarnation
+	if lacksSubscription || replaced {
 		return s, 1
 	}
 	if s.Refusal = checkOwner(a, v.clients.conns[b.Conn]); s.Refusal != nil {
@@ -68,9 +73,8 @@ func (v *View) Slice(b *Browser) (s command.BrowseSlice, steps int) {
 	}
 	scan := browseScan{a: a, s: a.queue, limit: min(b.Limit, command.MaxBrowsed), match: b.match}
 	if b.Reads.Existing {
-		if scan.s, s.Refusal = v.subscriptions.findExisting(a, &b.Reads, b.SubscriptionID,
-			v.clients.conns[b.Conn]); s.Refusal != nil ||
-			b.SubscriptionID != 0 && scan.s.id != b.SubscriptionID {
+		scan.s, s.Refusal = v.subscriptions.findExisting(a, &b.Reads, b.SubscriptionID, v.clients.conns[b.Conn])
+		if s.Refusal != nil || (b.SubscriptionID != 0 && scan.s.id != b.SubscriptionID) {
 			return s, 1
 		}
 		s.SubscriptionID = scan.s.id
@@ -136,7 +140,7 @@ func (v *View) List(dst []command.Browsed, q BrowseQuery) (r BrowseResult, ok bo
 		return r, true
 	}
 	a := v.addresses.readable(q.Name)
-	if a == nil || q.Incarnation != 0 && a.inc != q.Incarnation {
+	if a == nil || (q.Incarnation != 0 && a.inc != q.Incarnation) {
 		return r, false
 	}
 	scan := browseScan{a: a, s: a.queue, list: dst, limit: q.Limit, delayed: true, match: q.Match, period: q.Period}

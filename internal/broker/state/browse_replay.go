@@ -110,7 +110,8 @@ func (v *View) ReplayCandidates(
 		steps += len(others)
 		for i := range others {
 			o := &others[i]
-			if o.ID == madeBy || o.History == s.History && c.IsIn(&o.Replay) && o.spans(&record) && matches(o, mi) {
+			inRange := o.History == s.History && c.IsIn(&o.Replay) && o.spans(&record)
+			if o.ID == madeBy || (inRange && matches(o, mi)) {
 				c.Earlier = o
 				break
 			}
@@ -134,6 +135,7 @@ func (c *ReplayCandidate) WasFor(subscription uint64) bool {
 // IsEmptying reports whether a purge or a deletion has yet to write some records into the history of an address.
 func (v *View) IsEmptying(name string) bool {
 	a := v.addresses.byName[name]
-	return a != nil && slices.ContainsFunc(a.subs, (*subscription).discarding) ||
+	purgesTopic := a != nil && slices.ContainsFunc(a.subs, (*subscription).discarding)
+	return purgesTopic ||
 		slices.ContainsFunc(v.subscriptions.cleanups, func(s *subscription) bool { return s.address.name == name })
 }

@@ -132,7 +132,7 @@ func (cg *catalog) describeAddress(name string, c *conn) *command.AddressInfo {
 	if a == queue && queue != nil && topic != nil && topic.inc < queue.inc {
 		a = topic // the older one wins, so that a new address cannot take over a name
 	}
-	if a == nil || a.name != name && (command.IsTemporary(name) || !cg.answersToName(a)) {
+	if a == nil || (a.name != name && (command.IsTemporary(name) || !cg.answersToName(a))) {
 		return &command.AddressInfo{Creatable: cg.addresses.checkAutoCreate(name, command.AnyRouting, true) == nil}
 	}
 	q := a.info()

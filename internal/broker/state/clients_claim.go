@@ -28,7 +28,7 @@ const (
 func (ct *clientTable) conflictingClaim(c *conn, id clientKey, shared bool) *conn {
 	all := ct.claims[id]
 	at := slices.IndexFunc(all, func(other *conn) bool { return other != c })
-	if at < 0 || shared && all[at].claim == claimShared {
+	if at < 0 || (shared && all[at].claim == claimShared) {
 		// the claims of one ID are either all shared, or a single exclusive one
 		return nil
 	}

@@ -60,7 +60,7 @@ func (dl *deliveryTable) withDeath(s *subscription, mi uint32, head *msgcodec.He
 		isFirst = isFirst || n == 0
 	}
 	sets := func(f forward.Field) bool {
-		return step.Rule(f) == forward.Set || step.Rule(f) == forward.SetOnce && isFirst
+		return step.Rule(f) == forward.Set || (step.Rule(f) == forward.SetOnce && isFirst)
 	}
 	if sets(forward.OriginAddress) {
 		m.Text(forward.OriginalAddress, truncate(s.address.name, maxDeathName))

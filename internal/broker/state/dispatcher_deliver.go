@@ -51,7 +51,7 @@ func (dp *dispatcher) canDispatch(s *subscription) bool {
 	for _, l := range ready {
 		switch {
 		case l.filter != nil:
-			if _, ok := dp.backlog.firstMatched(s, l); ok || l.hasUnscanned() && s.waiting() > 0 {
+			if _, ok := dp.backlog.firstMatched(s, l); ok || (l.hasUnscanned() && s.waiting() > 0) {
 				return true
 			}
 		case s.groups != nil:
@@ -132,7 +132,8 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 		used += steps
 		if !ok {
 			// Try the next link only if it could get a message that this one cannot.
-			if exclusive || l.filter == nil && len(s.restricted) == 0 && s.groups == nil {
+			takesAny := l.filter == nil && len(s.restricted) == 0 && s.groups == nil
+			if exclusive || takesAny {
 				break
 			}
 			if l.parked() { // it has left s.ready
@@ -172,7 +173,7 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 // steps is the further cost of a large one.
 func (dp *dispatcher) setAside(s *subscription, seq uint64) (steps int, done bool) {
 	mi := dp.pager.find(s.address, seq)
-	if mi == 0 || !dp.store.expired(mi) && !dp.deliveries.unreadDelayed(s, mi) {
+	if mi == 0 || (!dp.store.expired(mi) && !dp.deliveries.unreadDelayed(s, mi)) {
 		return 0, false
 	}
 	steps = dp.store.weightSteps(mi)
@@ -232,7 +233,8 @@ func (dp *dispatcher) dispatchTo(s *subscription, l *link, seq uint64) {
 		panic("state: the message chosen for dispatch does not exist")
 	}
 	code := dp.store.groupCode(mi)
-	if code != 0 && (!s.grouping() && !l.shares || dp.deliveries.excluded[dp.deliveries.of(s, mi)].n > 0) {
+	ignoresGroups := !s.grouping() && !l.shares
+	if code != 0 && (ignoresGroups || dp.deliveries.excluded[dp.deliveries.of(s, mi)].n > 0) {
 		code = 0 // s has no use for groups, or the message has left its group by being undeliverable-here
 	}
 	dp.backlog.take(s, seq, mi)

@@ -15,7 +15,7 @@ import (
 func (dp *dispatcher) endDelay(mi uint32) {
 	msg := dp.store.messages.At(mi)
 	a := dp.addresses.bySlot[msg.address]
-	if a.deleting || a.topic && dp.endDelayInPart(mi) {
+	if a.deleting || (a.topic && dp.endDelayInPart(mi)) {
 		return
 	}
 	if a.isSchedule {
@@ -93,7 +93,8 @@ func (dp *dispatcher) makeAvailable(s *subscription, mi uint32) bool {
 	// In a last-value queue, the message now replaces the older one with its key. From feature level 3 on, that
 	// applies only before its first delivery, because it keeps its key during a back-off, and only if it has
 	// not expired.
-	if s.isQueue() && (!dp.cluster.has(command.LateValueDoesNotReplace) || d.attempt == 0 && !dp.store.expired(mi)) {
+	arrivesNow := d.attempt == 0 && !dp.store.expired(mi)
+	if s.isQueue() && (arrivesNow || !dp.cluster.has(command.LateValueDoesNotReplace)) {
 		if hash, ok := dp.store.storedValue(s.address, mi); ok {
 			dp.backlog.takeValue(s.address, mi, hash)
 		}

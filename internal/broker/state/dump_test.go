@@ -20,7 +20,7 @@ func (m *Machine) dump() string {
 	p := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	p("clock %+v %d turn %d %+v digest %x", m.cluster.wall, m.cluster.uptime, m.dispatcher.resumeAt,
 		m.totals.counters, m.writer.digest)
-	p("lineage %x", m.cluster.originalID())
+	p("original ID %x", m.cluster.originalID())
 	p("cluster %x %d %v last node %d", m.cluster.id, m.cluster.timeline, m.cluster.bootstrapped, m.members.lastNode)
 	p("configuration %+v", m.members.configuration)
 	for _, id := range sortedKeys(m.members.byID) {

@@ -102,7 +102,7 @@ func (w *duplicateWindow) count() uint64 { return w.next - w.from }
 // Key 0 keeps it out of the heap. The due time is rounded up to a multiple of forgetEvery.
 func (w *duplicateWindow) HeapKey(which int) int64 {
 	switch {
-	case w.count() == 0 || w.deleting && which == 1:
+	case w.count() == 0 || (w.deleting && which == 1):
 		return 0
 	case which == 1:
 		return w.newestAt
@@ -253,8 +253,9 @@ func (dt *duplicateTable) forgetOld(w *duplicateWindow, n int) {
 
 // overBudget reports whether duplicate IDs use too much memory, or are kept for too many addresses.
 func (dt *duplicateTable) overBudget() bool {
-	return len(dt.byName) > dt.maxWindows ||
-		dt.totals.capacity.budget > 0 && dt.duplicateBytes() > dt.totals.capacity.budget/100*duplicateShare
+	budget := dt.totals.capacity.budget
+	tooLarge := budget > 0 && dt.duplicateBytes() > budget/100*duplicateShare
+	return tooLarge || len(dt.byName) > dt.maxWindows
 }
 
 // duplicateBytes returns the memory cost of all duplicate IDs.

@@ -187,7 +187,7 @@ func duplicateValue(application []byte) (value msgcodec.Encoded) {
 // notEmpty returns value, or nil if it is null or an empty string. A sender that leaves the property empty does
 // not mean that all such messages are duplicates.
 func notEmpty(value msgcodec.Encoded) msgcodec.Encoded {
-	if text, ok := value.Text(); value.IsNull() || ok && len(text) == 0 {
+	if text, ok := value.Text(); value.IsNull() || (ok && len(text) == 0) {
 		return nil
 	}
 	return value

@@ -198,7 +198,7 @@ func (dt *duplicateTable) noteSettlement(
 func (dt *duplicateTable) checkReturn(
 	id checkedID, a *address, name string, head *msgcodec.Head, accepted itineraries,
 ) checkedID {
-	if !id.known && len(accepted) == 0 || !dt.cluster.has(command.Itineraries) {
+	if (!id.known && len(accepted) == 0) || !dt.cluster.has(command.Itineraries) {
 		return id
 	}
 	key, ok := idKey(head)

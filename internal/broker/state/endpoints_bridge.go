@@ -175,7 +175,7 @@ func (ep *endpoints) grantClaim(c *command.BridgeClaim, p *plan) (last uint64) {
 		crossed, next = c.Last, old.dispatched
 	}
 	ep.releaseClaim(k, crossed)
-	if k.generation != c.Generation || key.source && !(c.Numbered && k.numbered) {
+	if k.generation != c.Generation || (key.source && !(c.Numbered && k.numbered)) {
 		k.last = 0
 	}
 	if k.generation != c.Generation {

@@ -52,7 +52,7 @@ func (ep *endpoints) checkLinkOpen(c *command.LinkOpen, p *plan) checkResult {
 		refused = ep.subscriptions.checkFind(c, p)
 	case c.Subscription.Existing:
 		refused = ep.subscriptions.checkQualified(c, p)
-	case p.address == nil && c.Routing == command.Multicast || p.address != nil && p.address.topic:
+	case (p.address == nil && c.Routing == command.Multicast) || (p.address != nil && p.address.topic):
 		refused = ep.subscriptions.checkSubscribe(c, p)
 	}
 	if refused == nil {

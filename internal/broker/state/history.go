@@ -88,7 +88,7 @@ func (hs *historian) record(s *subscription, mi uint32, reason forward.Reason, t
 		return
 	}
 	// A topic's head is copied for each subscription, and nothing can be paged out before the entry ends.
-	if s.ofTopic() && hs.copied > maxCopiedHeads || hs.entry.memory.isExhausted() {
+	if (s.ofTopic() && hs.copied > maxCopiedHeads) || hs.entry.memory.isExhausted() {
 		hs.shedding.forMemory++
 		hs.shedding.marked = true
 		hs.addresses.extendGapToNow(hs.addresses.gapHolder(s.address.name))

@@ -38,7 +38,7 @@ func (v *View) RecordAccess(r *Reader, name string) RecordAccess {
 		x.current = uint64(a.inc)
 	}
 	// An administrator could log in as anyone.
-	if !x.browses && !x.manages || r.Permit.Allows(command.PermManage, command.ClusterAddress) {
+	if (!x.browses && !x.manages) || r.Permit.Allows(command.PermManage, command.ClusterAddress) {
 		return x
 	}
 	user, _ := v.access.subjectInfo(command.Subject{Name: r.User})
@@ -57,7 +57,8 @@ func (x *RecordAccess) Allows(r *forward.Record) bool {
 	browses := x.browses && (exists || x.browsesSince < left)
 	manages := x.manages && (exists || x.managesSince < left)
 	owns := r.Owner == x.user && x.userSince < left
-	return browses && (r.SubscriptionID == 0 || owns || manages || x.browsesHistory && exists)
+	seesAll := x.browsesHistory && exists
+	return browses && (r.SubscriptionID == 0 || owns || manages || seesAll)
 }
 
 // originOf returns the log index at which a record's message left, and whether its address still exists.
@@ -66,7 +67,8 @@ func (x *RecordAccess) originOf(r *forward.Record) (left uint64, exists bool) {
 	created, _ := command.SplitIndexPosition(x.current)
 	left = max(r.Index, committed)
 	// A topic's schedule has an incarnation of its own.
-	return left, x.current != 0 && (r.Incarnation == x.current || r.Scheduled && left > created)
+	fromItsSchedule := r.Scheduled && left > created
+	return left, x.current != 0 && (r.Incarnation == x.current || fromItsSchedule)
 }
 
 // MayErase reports whether a user who manages a name may erase the records at some positions of its history, or with

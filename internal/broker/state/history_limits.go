@@ -124,7 +124,7 @@ func (hs *historian) nextCut() int64 {
 // shortOfDisk reports whether records must go for disk space. Once senders are held back, all of them must.
 func (hs *historian) shortOfDisk() bool {
 	room := &hs.totals.capacity // its disk alone may be due to the last report of a node that is down
-	return hs.shedding.owed > 0 || room.tight && room.disk != command.CapacityOK
+	return hs.shedding.owed > 0 || (room.tight && room.disk != command.CapacityOK)
 }
 
 // mustShed reports whether there is a record whose disk space or memory is needed. Histories may use only the memory
@@ -135,7 +135,7 @@ func (hs *historian) mustShed() bool {
 	}
 	budget := hs.totals.capacity.budget
 	return hs.shortOfDisk() ||
-		budget != 0 && hs.totals.meter.memoryUsed()+hs.memory() >= budget/100*lowShare
+		(budget != 0 && hs.totals.meter.memoryUsed()+hs.memory() >= budget/100*lowShare)
 }
 
 // nextToShrink returns the history that must lose a record, or nil. shed is false if its policy demands that.
@@ -188,7 +188,9 @@ func (s *shedding) encode(dst []byte) []byte {
 }
 
 func (m *loader) shedding(v *varint.Reader) {
-	m.history.shedding = shedding{persistence{stored: true}, v.Uint(), v.Uint(), v.Uint(), v.Int()}
+	m.history.shedding = shedding{
+		persistence: persistence{stored: true}, forMemory: v.Uint(), forDisk: v.Uint(), owed: v.Uint(), nextCut: v.Int(),
+	}
 }
 
 // recordFrom returns the position of the first record of a history at or after from. There must be one.

@@ -78,5 +78,7 @@ type HistoryTotals struct {
 // HistoryTotals returns the sums over all histories.
 func (v *View) HistoryTotals() HistoryTotals {
 	s := &v.history.shedding
-	return HistoryTotals{v.history.bytes, v.history.memory(), s.forMemory, s.forDisk}
+	return HistoryTotals{
+		Disk: v.history.bytes, Memory: v.history.memory(), ShedForMemory: s.forMemory, ShedForDisk: s.forDisk,
+	}
 }

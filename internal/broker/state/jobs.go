@@ -171,7 +171,8 @@ func (jb *jobs) cleanPriority(s *subscription, pr *priorityState, limit int) boo
 // newestFirst reports whether the job of s works from new to old. A deletion does, unless a history needs the old
 // order. Subscriptions that are not durable end too often to walk through the backlog of all others.
 func (jb *jobs) newestFirst(s *subscription) bool {
-	return s.unreachable() && (!jb.history.keeps(s.address) || s.ofTopic() && !s.options.Durable)
+	shortLived := s.ofTopic() && !s.options.Durable
+	return s.unreachable() && (!jb.history.keeps(s.address) || shortLived)
 }
 
 // skipEmpty takes one step to skip unused numbers from seq on, in the job's direction, and returns how many it

@@ -41,7 +41,7 @@ func (jb *jobs) deleteHistory(h *history) {
 
 // cleanupReason returns why a job drops the messages of a. The purge of a topic deletes its schedule.
 func (jb *jobs) cleanupReason(a *address) forward.Reason {
-	if !a.deleting || a.isSchedule && jb.addresses.byName[a.name] != nil {
+	if !a.deleting || (a.isSchedule && jb.addresses.byName[a.name] != nil) {
 		return forward.Purged
 	}
 	return forward.Deleted

@@ -37,7 +37,10 @@ type storedRules struct {
 }
 
 func (r *rules) stored() storedRules {
-	return storedRules{r.defaultTTL, r.maxTTL, r.expiryAddress, r.lastValue, r.redelivery}
+	return storedRules{
+		defaultTTL: r.defaultTTL, maxTTL: r.maxTTL, expiryAddress: r.expiryAddress, lastValue: r.lastValue,
+		redelivery: r.redelivery,
+	}
 }
 
 // changeRules makes an address look up its rules again, and sweeps it if its stored messages are affected. It compares

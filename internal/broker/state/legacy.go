@@ -53,9 +53,9 @@ func (bl *backlog) victimLevel2(s *subscription, budget int) (mi uint32, steps i
 	}
 	unread, steps, done := bl.unreadVictim(s, budget)
 	switch {
-	case !done || !ok && unread == 0:
+	case !done || (!ok && unread == 0):
 		return 0, steps
-	case !ok || unread != 0 && (unread < seq || seqnum.ComparePriority(unread, seq) != 0):
+	case !ok || (unread != 0 && (unread < seq || seqnum.ComparePriority(unread, seq) != 0)):
 		seq = unread
 	}
 	return bl.pager.find(s.address, seq), steps

@@ -77,7 +77,7 @@ func (bl *backlog) scanPriority(
 			// The scan position is stored in the link's credit record.
 			bl.links.markCredit(l)
 		}
-		if *scan >= a.nextSeq[at] || *ok && seqnum.Order(*scan) >= seqnum.Order(*seq) {
+		if *scan >= a.nextSeq[at] || (*ok && seqnum.Order(*scan) >= seqnum.Order(*seq)) {
 			return true, steps
 		}
 		if steps >= budget {

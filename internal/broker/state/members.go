@@ -251,7 +251,7 @@ func validMemberName(name string) bool {
 		return false
 	}
 	for _, r := range name {
-		if r <= 0x20 || r >= 0x7f && r < 0xa0 || r == '/' || r == ',' || r == '=' {
+		if isControl(r) || r == ' ' || r == '/' || r == ',' || r == '=' {
 			return false
 		}
 	}

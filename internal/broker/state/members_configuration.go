@@ -96,7 +96,7 @@ func readConfiguration(f *varint.Reader, c *Configuration) {
 	for _, list := range c.lists() {
 		for range min(f.Uint(), 4*maxMembers) {
 			id := command.NodeID(f.Uint())
-			if n := len(*list); n > 0 && id <= (*list)[n-1] || id == 0 {
+			if n := len(*list); (n > 0 && id <= (*list)[n-1]) || id == 0 {
 				f.Failf("the node ID %d is zero or out of order", id)
 			}
 			*list = append(*list, id)

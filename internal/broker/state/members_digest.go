@@ -81,8 +81,9 @@ func (mb *membership) compareDigests(index uint64) {
 	decided := most >= 2 && most > second
 	// Among five nodes, the first two that agree can still be outvoted by those that have not reported. From
 	// feature level 3 on, wait until that is impossible.
-	open := !decided || mb.cluster.has(command.DigestAwaitsMajority) && most <= second+waiting
-	if open && waiting > 0 || len(groups) == 0 {
+	mayBeOutvoted := mb.cluster.has(command.DigestAwaitsMajority) && most <= second+waiting
+	open := !decided || mayBeOutvoted
+	if (open && waiting > 0) || len(groups) == 0 {
 		return
 	}
 	if decided || len(groups) == 1 {
@@ -94,7 +95,7 @@ func (mb *membership) compareDigests(index uint64) {
 	for _, id := range ids {
 		n := mb.nodes[id]
 		r := n.reportAt(index)
-		if r == nil || decided && r.sum == majority {
+		if r == nil || (decided && r.sum == majority) {
 			continue
 		}
 		e := command.Effect{Kind: command.EffectDigestDiffers, Node: n.id, Epoch: n.epoch, Number: index}

@@ -46,7 +46,7 @@ func (mb *membership) changeNodeDown(c *command.NodeDown, _ *plan) {
 
 func (mb *membership) checkNodeRoom(c *command.NodeRoom, _ *plan) checkResult {
 	n := mb.nodes[c.Node]
-	return ignoredIf(n == nil || n.disk == c.Disk && n.memory == c.Memory && n.tight == c.Tight)
+	return ignoredIf(n == nil || (n.disk == c.Disk && n.memory == c.Memory && n.tight == c.Tight))
 }
 
 func (mb *membership) changeNodeRoom(c *command.NodeRoom, _ *plan) {

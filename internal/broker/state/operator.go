@@ -65,7 +65,7 @@ func isEvents(name string) bool {
 func (v *View) HasSubscribers(topic string) bool {
 	subscribed := func(a *address) bool { return a != nil && a.liveSubs > 0 }
 	return subscribed(v.addresses.byName[topic]) ||
-		v.addresses.wildcards.count > 0 && slices.ContainsFunc(v.addresses.wildcardsOf(topic), subscribed)
+		(v.addresses.wildcards.count > 0 && slices.ContainsFunc(v.addresses.wildcardsOf(topic), subscribed))
 }
 
 // checkPublish checks a message that is sent through the admin API, or an event that a node publishes.

@@ -44,7 +44,7 @@ func (op *operator) checkBridgePut(c *command.BridgePut, p *plan) *command.Refus
 			return x.Local() == y.Local() && x.Address == y.Address && (x.Local() || x.Topic == y.Topic)
 		}
 		switch {
-		case c.OnlyNew || b.state == command.BridgeRemoving && !op.cluster.has(command.PutDuringRemoval):
+		case c.OnlyNew || (b.state == command.BridgeRemoving && !op.cluster.has(command.PutDuringRemoval)):
 			return refusal(command.CondPrecondition, "bridge %q exists, and is %s", b.Name, op.bridges.stateOf(b))
 		case !same(&b.From, &want.From) || !same(&b.To, &want.To) || b.Selector != want.Selector,
 			b.Subscription != want.Subscription:
@@ -59,7 +59,7 @@ func (op *operator) checkBridgePut(c *command.BridgePut, p *plan) *command.Refus
 	for _, e := range []*command.BridgeEnd{&want.From, &want.To} {
 		switch a := op.addresses.byName[e.Address]; {
 		case !e.Local():
-		case a == nil || a.temporary != nil && a.owned():
+		case a == nil || (a.temporary != nil && a.owned()):
 			return refusal(command.CondNotFound, "there is no queue or topic %+.300q: create it first", e.Address)
 		case e.Topic && !a.topic:
 			return refusal(command.CondPrecondition, "%q is a queue, not a topic", e.Address)
@@ -88,7 +88,7 @@ func (op *operator) changeBridgePut(c *command.BridgePut, p *plan) command.Effec
 			Bridge: want, id: command.IndexPosition(op.entry.index, op.entry.position), claimName: op.claimNameOf(want.Name),
 		}
 		for _, e := range []*command.BridgeEnd{&b.From, &b.To} {
-			e.Topic = e.Topic || e.Local() && op.addresses.byName[e.Address].topic
+			e.Topic = e.Topic || (e.Local() && op.addresses.byName[e.Address].topic)
 		}
 		op.bridges.addBridge(b)
 		op.startGeneration(b)

@@ -18,7 +18,7 @@ func (op *operator) checkMove(c *command.Move, p *plan) *command.Refusal {
 	switch to := op.addresses.byName[c.To]; {
 	case p.address == nil || p.address.inc != c.Incarnation || p.address.topic:
 		return refusal(command.CondNotFound, "there is no queue %+.300q, or it has been recreated", c.From)
-	case len(c.Positions) > command.MaxMoved || c.To == c.From || c.To == "" && c.Keep:
+	case len(c.Positions) > command.MaxMoved || c.To == c.From || (c.To == "" && c.Keep):
 		return refusal(command.CondInvalid,
 			"a move takes at most %d messages at a time, and needs a different destination queue", command.MaxMoved)
 	case p.address.history != nil && c.To != "":
@@ -68,7 +68,7 @@ func (op *operator) changeMove(c *command.Move, p *plan) {
 		}
 		op.entry.steps++
 		mi := op.pager.find(a, seq)
-		if mi == 0 || !op.admission.movable(a.queue, mi) || only != nil && !op.store.selects(only, mi) {
+		if mi == 0 || !op.admission.movable(a.queue, mi) || (only != nil && !op.store.selects(only, mi)) {
 			continue
 		}
 		if to := done.to; to != nil {
@@ -132,7 +132,8 @@ func (v *View) MoveTargets(topic, name string, id uint64) (ids []uint64, total i
 		return nil, 0
 	}
 	for _, s := range a.subs {
-		if !s.deleting && !s.ending && (s.id == id || id == 0 && s.options.Name == name) {
+		wanted := s.id == id || (id == 0 && s.options.Name == name)
+		if wanted && !s.deleting && !s.ending {
 			ids = append(ids, s.id)
 		}
 	}

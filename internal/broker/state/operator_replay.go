@@ -215,8 +215,10 @@ func (op *operator) checkCopyFits(to *address, in *incoming, user *account) *com
 	}
 	// Held messages count, because they would evict others if they came back.
 	messages, bytes := s.waiting()+s.inFlight+s.delayed.Len(), s.bytes()+uint64(in.size)
-	if r := op.policies.rulesOf(to); r.maxMessages != 0 && messages >= r.maxMessages ||
-		r.maxBytes != 0 && bytes > r.maxBytes {
+	r := op.policies.rulesOf(to)
+	tooMany := r.maxMessages != 0 && messages >= r.maxMessages
+	tooLarge := r.maxBytes != 0 && bytes > r.maxBytes
+	if tooMany || tooLarge {
 		return refusal(command.CondLimit, "%+.300q is full, and a further copy would push out another message",
 			s.fullName())
 	}

@@ -398,7 +398,7 @@ func (pt *policyTable) evicts(a *address) bool {
 		return false
 	}
 	r := pt.rulesOf(a)
-	return r.whenFull == command.FullRing || r.whenFull == command.FullDeadLetter && !a.isDLQ && r.deadLetters != a.name
+	return r.whenFull == command.FullRing || (r.whenFull == command.FullDeadLetter && !a.isDLQ && r.deadLetters != a.name)
 }
 
 // exclusive reports whether only one link at a time gets the messages of s (command.Exclusive).

@@ -43,7 +43,7 @@ func (v *View) Searchables(reader *Reader, from int) (list []Searchable, next in
 		slots = slots[:next]
 	}
 	for _, a := range slots[min(from, len(slots)):] {
-		if a == nil || a.deleting && !v.history.keeps(a) {
+		if a == nil || (a.deleting && !v.history.keeps(a)) {
 			continue
 		}
 		x := Searchable{Name: a.name, Incarnation: a.inc, Messages: a.depth}
@@ -181,7 +181,9 @@ func (v *View) PreparedSends(after PreparedSend) (list []PreparedSend) {
 			send := &b.sends[i]
 			head := bytes.Clone(send.Message[:msgcodec.SplitHead(send.Message).Size])
 			copied += len(head)
-			list = append(list, PreparedSend{b.owner.principal, b.xid, i + 1, send.Address, head})
+			list = append(list, PreparedSend{
+				User: b.owner.principal, XID: b.xid, Number: i + 1, Address: send.Address, Head: head,
+			})
 			if len(list) == perCall || copied >= bytesPerCall {
 				return list
 			}

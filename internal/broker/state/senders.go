@@ -312,7 +312,7 @@ func (m *loader) senderLink(id command.ConnID, k, v *varint.Reader) error {
 	if stream != 0 {
 		s.stream = m.senders.streams[stream]
 	}
-	if s.conn == nil || stream != 0 && s.stream == nil {
+	if s.conn == nil || (stream != 0 && s.stream == nil) {
 		return missing("the connection or sender link")
 	}
 	s.joinConn()

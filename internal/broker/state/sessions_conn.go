@@ -23,7 +23,7 @@ func (ss *sessionTable) checkConnOpen(c *command.ConnOpen, p *plan) checkResult 
 		return p.refuse(refusal(command.CondInvalid, "container-id or user name of %d bytes is too long",
 			max(len(c.Principal), len(c.ContainerID))))
 	}
-	if !ss.access.mayOpen(c.Principal) || len(c.Roles) > 0 && !ss.access.isExternal(c.Principal) {
+	if !ss.access.mayOpen(c.Principal) || (len(c.Roles) > 0 && !ss.access.isExternal(c.Principal)) {
 		return p.refuse(refusal(command.CondUnauthorized, "user %.300q no longer exists", c.Principal))
 	}
 	if refused := ss.clients.tooManyConns(c); refused != nil {

@@ -64,8 +64,8 @@ const (
 func (ss *sessionTable) statusOf(tx command.TxID, p *plan) txStatus {
 	id := tx.Session()
 	s := ss.byID[id]
-	if s == nil || id.Timeline() != ss.cluster.timeline && !mutant.On(mutant.SessionsOutliveTimeline) ||
-		id.Group() != ss.writer.group {
+	otherTimeline := id.Timeline() != ss.cluster.timeline && !mutant.On(mutant.SessionsOutliveTimeline)
+	if s == nil || otherTimeline || id.Group() != ss.writer.group {
 		return txExpired
 	}
 	if p.conn != nil && !p.anyUser && s.principal != p.conn.client.key.principal {
@@ -186,7 +186,7 @@ func (ss *sessionTable) acknowledge(s *session, k *command.Known) {
 	}
 	unknown := ss.entry.scratch[:0]
 	for _, n := range k.Unknown {
-		if n > k.Through || len(unknown) > 0 && n <= unknown[len(unknown)-1] || n == 0 {
+		if n > k.Through || (len(unknown) > 0 && n <= unknown[len(unknown)-1]) || n == 0 {
 			continue
 		}
 		if n <= s.knownThrough {

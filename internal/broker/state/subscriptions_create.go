@@ -189,7 +189,8 @@ func (sb *subscriptionTable) end(s *subscription) {
 // or a connection has pinned it. If it still has messages, a job releases them over the following entries and
 // then removes it.
 func (sb *subscriptionTable) deleteIfUnused(s *subscription) {
-	if s.isQueue() || s.refs > 0 || s.unreachable() || s.options.Durable && !s.ending || s.pinnedBy != nil {
+	outlivesLinks := s.options.Durable && !s.ending
+	if s.isQueue() || s.refs > 0 || s.unreachable() || outlivesLinks || s.pinnedBy != nil {
 		return
 	}
 	sb.unlist(s)
@@ -312,7 +313,7 @@ func (sb *subscriptionTable) checkCreate(c *command.SubscriptionCreate, p *plan)
 		return refusal(command.CondNotAllowed, "%s is a temporary topic, so it can't have durable subscriptions", c.Topic)
 	case c.Name == "" || len(c.Name) > maxSubscriptionName || strings.Contains(c.Name, "|"):
 		return refusal(command.CondInvalid, "a subscription needs a name of 1 to 4,096 bytes without |")
-	case len(c.Container) > maxSubscriptionName || c.Container == "" && !c.Shared:
+	case len(c.Container) > maxSubscriptionName || (c.Container == "" && !c.Shared):
 		return refusal(command.CondInvalid, "an unshared subscription needs a client ID, which has at most 4,096 bytes")
 	case c.User != command.Anonymous && c.User != command.BridgePrincipal && sb.access.users[c.User] == nil:
 		return refusal(command.CondNotFound, "there is no user %+.300q", c.User)

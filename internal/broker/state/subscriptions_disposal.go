@@ -26,7 +26,7 @@ func (x *disposal) Before(other *disposal) bool { return x.sub.id < other.sub.id
 // addDisposal gives a disposal to a new queue or subscription, which has no link yet. It does nothing if d is zero.
 func (sb *subscriptionTable) addDisposal(s *subscription, d command.Disposal) {
 	a := s.address
-	if d.IsZero() || a.topic && !s.options.Durable {
+	if d.IsZero() || (a.topic && !s.options.Durable) {
 		return
 	}
 	if !a.topic && a.temporary == nil {

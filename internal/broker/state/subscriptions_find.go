@@ -120,11 +120,14 @@ func (sb *subscriptionTable) appendMatches(
 ) []*subscription {
 	for _, key.durable = range []bool{true, false} {
 		s := sb.named[key]
-		if s == nil || s.address != a || want.Durable && !s.options.Durable || want.Shared && !s.options.Shared ||
-			want.Global && !s.options.Global {
+		if s == nil || s.address != a {
 			continue
 		}
-		found = append(found, s)
+		has := &s.options
+		lacksOption := (want.Durable && !has.Durable) || (want.Shared && !has.Shared) || (want.Global && !has.Global)
+		if !lacksOption {
+			found = append(found, s)
+		}
 	}
 	return found
 }
@@ -210,7 +213,7 @@ func (sb *subscriptionTable) subscriberQueue(
 		if !slices.Contains(key.queueNames(), q.name) || !sb.addresses.isQueueOf(q, topic) {
 			continue
 		}
-		if noLocal || wanted != nil && !wanted.same(r.filter) {
+		if noLocal || (wanted != nil && !wanted.same(r.filter)) {
 			return nil, refusal(command.CondNotAllowed, "the queue %+q holds this subscription's messages, so the "+
 				"subscriber can have only the selector of route %s, and cannot be no-local", q.name, r.Name)
 		}

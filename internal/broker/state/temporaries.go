@@ -210,8 +210,9 @@ func checkCreatorLink(p *plan, name string, sender bool) *command.Refusal {
 	}
 	creatorLink := p.address.temporary.creatorLink
 	l, x := p.conn.links[creatorLink], p.conn.senders[creatorLink]
-	if !sender && l != nil && p.session.links[name] == l ||
-		sender && x != nil && x.stream != nil && p.session.streams[name] == x.stream {
+	replacesConsumer := !sender && l != nil && p.session.links[name] == l
+	replacesSender := sender && x != nil && x.stream != nil && p.session.streams[name] == x.stream
+	if replacesConsumer || replacesSender {
 		return refusal(command.CondIllegalState,
 			"the link %+.300q created %s, which is deleted with it: attach to it with another link name",
 			name, p.address.name)

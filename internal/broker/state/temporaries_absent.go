@@ -48,7 +48,7 @@ func (x *absentOwner) HeapIndex(int) *int { return &x.timer }
 
 func (x *absentOwner) Before(other *absentOwner) bool {
 	if a, b := x.key.client, other.key.client; a != b {
-		return a.principal < b.principal || a.principal == b.principal && a.container < b.container
+		return a.principal < b.principal || (a.principal == b.principal && a.container < b.container)
 	}
 	return slices.Compare(x.key.nonce[:], other.key.nonce[:]) < 0
 }

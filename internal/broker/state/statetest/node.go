@@ -133,7 +133,7 @@ func (n *Node) Message(dst []byte, inc command.Incarnation, position uint64) ([]
 // Holds reports whether a queue throttles its senders. For incarnation 0, it reports whether any queue does.
 func (n *Node) Holds(inc command.Incarnation) bool {
 	throttled := n.Machine.Throttled()
-	return slices.Contains(throttled, inc) || inc == 0 && len(throttled) > 0
+	return slices.Contains(throttled, inc) || (inc == 0 && len(throttled) > 0)
 }
 
 // HoldsAt is like Holds, for the name of an address.
