@@ -26,8 +26,17 @@ func BodyConn(body []byte) ConnID {
 
 // BodyHas reports whether a body that Append has built contains a command of one of the kinds.
 func BodyHas(body []byte, kinds ...Kind) bool {
+	return anyCommand(body, func(k Kind) bool { return slices.Contains(kinds, k) })
+}
+
+// BodyHasOnly reports whether all commands of a body that Append has built are of those kinds.
+func BodyHasOnly(body []byte, kinds ...Kind) bool {
+	return !anyCommand(body, func(k Kind) bool { return !slices.Contains(kinds, k) })
+}
+
+func anyCommand(body []byte, matches func(Kind) bool) bool {
 	for len(body) > 0 {
-		if slices.Contains(kinds, Kind(body[0])) {
+		if matches(Kind(body[0])) {
 			return true
 		}
 		size, n := binary.Uvarint(body[1:])

@@ -257,6 +257,7 @@ func (c *consensus) wake() time.Duration {
 	}
 	earlier(c.failover.campaignAt)
 	earlier(c.barriers.wake())
+	earlier(c.sender.deferredUntil)
 	earlier(c.health.meter.Due())
 	if c.lead != 0 {
 		earlier(c.digests.wake())

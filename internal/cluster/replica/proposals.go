@@ -109,26 +109,31 @@ func (q *proposalQueue) feed() {
 	}
 }
 
-// measure times one record after another, for the scheduler's window. Each Raft step calls it.
-func (q *proposalQueue) measure(now time.Duration) {
+// startTiming begins to time the newest unsent record, unless another is being timed.
+func (q *proposalQueue) startTiming(now time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.timed.number != 0 {
-		if len(q.pending) > 0 && q.pending[0].number <= q.timed.number {
-			return
-		}
-		if q.next > q.timed.number+1 {
-			q.timed.load.Alone = false
-		}
-		q.scheduler.window.Observe(now-q.timed.since, q.timed.load)
-		q.timed = timedRecord{}
-		q.feed()
-	}
-	if len(q.pending) > 0 && q.unsent < q.next {
+	if q.timed.number == 0 && len(q.pending) > 0 && q.unsent < q.next {
 		q.timed = timedRecord{q.next - 1, now, q.scheduler.busy}
-		q.timed.load.Alone = len(q.pending) == 1 && q.scheduler.busy.Bytes == 0
+		q.timed.load.Alone = q.scheduler.busy.Bytes == 0 && deferrable(q.pending[:len(q.pending)-1])
 		clear(q.rivals)
 	}
+}
+
+// finishTiming gives the timed record's time to the scheduler's window, if that record has been applied.
+func (q *proposalQueue) finishTiming(now time.Duration) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	unapplied := len(q.pending) > 0 && q.pending[0].number <= q.timed.number
+	if q.timed.number == 0 || unapplied {
+		return
+	}
+	if q.next > q.timed.number+1 {
+		q.timed.load.Alone = false
+	}
+	q.scheduler.window.Observe(now-q.timed.since, q.timed.load)
+	q.timed = timedRecord{}
+	q.feed()
 }
 
 // countRivals notes the records in an entry that are not those of the node self.
@@ -191,6 +196,24 @@ func (q *proposalQueue) rewind() {
 	if len(q.pending) > 0 && !mutant.On(mutant.NoRewind) {
 		q.unsent = q.pending[0].number
 	}
+}
+
+// mayWait reports whether there are unsent records, and all of them are deferrable.
+func (q *proposalQueue) mayWait() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.pending) == 0 || q.unsent == q.next || q.stopping {
+		return false
+	}
+	return deferrable(q.pending[q.unsent-q.pending[0].number:])
+}
+
+// deferrable reports whether no client waits for any of the records, because they only let the state forget results.
+func deferrable(records []pendingRecord) bool {
+	return !slices.ContainsFunc(records, func(p pendingRecord) bool {
+		// A record that has had a turn takes up room in the scheduler's window, for which others may wait.
+		return p.hadTurn || !command.BodyHasOnly(p.body, command.KindForget)
+	})
 }
 
 // take appends unsent records to dst until they reach limit bytes, and marks them as sent. The last record may

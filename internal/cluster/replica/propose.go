@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -24,6 +25,8 @@ const (
 	// expectedPause is how long repeated reports of the same gap are ignored. Records of the previous stream
 	// are still passing through the log, and each of them reports the gap again.
 	expectedPause = 100 * time.Millisecond
+	// deferFor is how long records that no client waits for are kept back, to share the entry of the next record.
+	deferFor = 100 * time.Millisecond
 )
 
 // sender tracks the stream of records from this node to the leader. A stream is one pass over the unapplied
@@ -44,6 +47,8 @@ type sender struct {
 	expectedN  uint64
 	expectedAt time.Duration
 	scratch    []command.Record
+	// deferredUntil is when the records that are kept back must be sent, or 0 if there are none.
+	deferredUntil time.Duration
 }
 
 // restart makes the next send start a new stream at the oldest unapplied record.
@@ -71,6 +76,18 @@ func (s *sender) stuck(now time.Duration) bool {
 	return idle || now-s.since > overtakenAfter
 }
 
+// defers reports whether the unsent records should wait for another one.
+func (s *sender) defers(now time.Duration) bool {
+	if s.proposals.mayWait() {
+		s.deferredUntil = cmp.Or(s.deferredUntil, now+deferFor)
+		if now < s.deferredUntil {
+			return true
+		}
+	}
+	s.deferredUntil = 0
+	return false
+}
+
 // sendRecords forwards the unsent records of the proposal queue to the leader. l is nil on a follower.
 func (s *sender) sendRecords(v *raftView, l *leader) {
 	if s.lead != v.lead || s.term != v.term && !mutant.On(mutant.NewTermNotNoticed) {
@@ -78,9 +95,10 @@ func (s *sender) sendRecords(v *raftView, l *leader) {
 		s.restart(v.now)
 	}
 	if v.lead == 0 || l == nil && !v.connected[v.lead] || l.transferring() {
+		s.deferredUntil = 0
 		return
 	}
-	s.proposals.measure(v.now)
+	s.proposals.finishTiming(v.now)
 	if s.stuck(v.now) {
 		v.logger.Warn("records are stuck; sending them again", "event", "raft.stuck", "oldest", s.oldest, "leader", v.lead)
 		s.restart(v.now)
@@ -90,6 +108,10 @@ func (s *sender) sendRecords(v *raftView, l *leader) {
 		s.stream++
 		s.proposals.rewind()
 	}
+	if s.defers(v.now) {
+		return
+	}
+	s.proposals.startTiming(v.now)
 	if l != nil {
 		s.packOwnRecords(l)
 		return

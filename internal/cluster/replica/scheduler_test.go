@@ -210,7 +210,8 @@ func TestTimedRecordNotesTheBusiestOtherNode(t *testing.T) {
 	q.begin(1)
 	for range 2 {
 		q.propose(sendOf(1, 1000), nil)
-		q.measure(time.Second)
+		q.finishTiming(time.Second)
+		q.startTiming(time.Second)
 		q.countRivals(1, entry)
 		if got := q.timed.load.Rival; got != 200 {
 			t.Fatalf("the busiest other node has %d bytes, want 200", got)

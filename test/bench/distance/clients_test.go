@@ -23,6 +23,8 @@ const (
 	send        = "send"
 	transaction = "transaction"
 	worker      = "worker"
+	// acknowledge only receives a message, without a transaction.
+	acknowledge = "acknowledge"
 )
 
 // batch is the number of sends in a transaction.
@@ -83,6 +85,10 @@ func goClient(t *testing.T, addr, operation, queue string) func() {
 		return goWorker(t, c, queue)
 	}
 	session := must(c.OpenSession(ctx, nil))
+	if operation == acknowledge {
+		in := must(session.NewReceiver(ctx, queue, nil))
+		return func() { check(must(in.Receive(ctx)).Accept(ctx)) }
+	}
 	out := must(session.Sender(ctx, "out"))
 	if operation == send {
 		return func() { check(out.Send(ctx, oncemq.NewMessage(nil))) }
@@ -174,17 +180,22 @@ func stompClient(prefetch string) client {
 			return f.Command == "RECEIPT"
 		}
 		sends := batch
-		if operation == worker {
+		receives := operation == worker || operation == acknowledge
+		if receives {
 			sends = 1
 			c.Put("SUBSCRIBE", nil, "id", "1", "destination", queue, "ack", "client-individual", "prefetch-count", prefetch)
 		}
 		return func() {
-			for operation == worker && len(waiting) == 0 {
+			for receives && len(waiting) == 0 {
 				read()
 			}
-			if operation == send {
+			switch operation {
+			case send:
 				c.Put("SEND", nil, "destination", "out", "receipt", "r")
-			} else {
+			case acknowledge:
+				c.Put("ACK", nil, "id", waiting[0], "receipt", "r")
+				waiting = waiting[1:]
+			default:
 				waiting = putTransaction(c, sends, waiting)
 			}
 			for !read() {
