@@ -222,6 +222,9 @@ func (k *Consumer) onOpened(e *command.Effect) {
 	}
 	detail, ok := e.Detail.(*command.LinkOpened)
 	if e.Refusal != nil || !ok {
+		if k.drain.on {
+			k.stopDrain()
+		}
 		k.forget()
 		r := refusalOr(e, command.CondInternal, "the link can't be attached")
 		if k.ifMissing != nil && r.Condition == command.CondNotFound {

@@ -5,9 +5,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // sendColours sends n messages, of which only the last is red. Each has a property of pad bytes for a selector
@@ -70,5 +72,23 @@ func TestDrainWaitsForTheSelectorScan(t *testing.T) {
 	c.find(engine.Drained)
 	if l.Credit() != 0 {
 		t.Fatal("credit left after a drain")
+	}
+}
+
+func TestReceiverThatIsRefusedDuringItsDrainLeavesNoAnswerDue(t *testing.T) {
+	r := newRig(t)
+	c := r.open("c")
+	s := c.begin()
+	r.log.held = true
+	l := c.mustAttach(s, "in", func(a *amqp.Attach) { a.Source.Address = message.Some(command.TemporaryQueuePrefix + "gone") })
+	testkit.Must(t, l.SetCredit(1, true))
+	r.pump()
+	if due := c.fe.Usage().Awaited; due != 2 {
+		t.Fatalf("%d answers are due, want those to the attach and the drain", due)
+	}
+	r.log.held = false
+	r.pump()
+	if due := c.fe.Usage().Awaited; due != 0 {
+		t.Errorf("%d answers are still due", due)
 	}
 }
