@@ -26,11 +26,8 @@ func clusterCommand() *cobra.Command {
 		Short: "Create a cluster, add and remove nodes, move leadership and clients",
 		Long: `Create a cluster, add and remove nodes, and move leadership and clients.
 
-  oncemq cluster init --data n1                        # once: prints the first user's password
-  oncemq serve --data n1 --peer-listen 10.0.0.1:5673 &
-  oncemq cluster token                                 # on that machine, for each node that joins
-  oncemq cluster join --token-file - --data n2 --peer-listen 10.0.0.2:5673
-  oncemq serve --data n2 --peer-listen 10.0.0.2:5673 &
+Nodes with the same settings members and cluster-secret-file form a cluster by themselves; see
+"oncemq serve --help". Only a cluster without those settings needs init, token and join.
 
 All commands except init, join and certify use the admin API of a running node.`,
 		Args: noVerb,

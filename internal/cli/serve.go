@@ -26,12 +26,13 @@ func serveCommand() *cobra.Command {
 YAML file given with -c, and an environment variable such as ONCEMQ_LOG_LEVEL. Relative paths in
 the file are relative to its directory.
 
-"oncemq serve --dev" runs a single node. To run three nodes on one machine:
+"oncemq serve --dev" runs a single node. To run three nodes on one Linux machine:
 
-  peers=1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003
-  oncemq serve --dev --node 1 --data n1 --peers $peers --listen 127.0.0.1:5672 --admin 127.0.0.1:8161 &
-  oncemq serve --dev --node 2 --data n2 --peers $peers --listen 127.0.0.1:5682 --admin 127.0.0.1:8171 &
-  oncemq serve --dev --node 3 --data n3 --peers $peers --listen 127.0.0.1:5692 --admin 127.0.0.1:8181 &
+  (umask 077; openssl rand -hex 32 > cluster.secret)
+  for n in 1 2 3; do
+    oncemq serve --dev --name mq$n --data mq$n --listen 127.0.0.$n:5672 --admin 127.0.0.$n:8161 \
+      --members mq1=127.0.0.1,mq2=127.0.0.2,mq3=127.0.0.3 --cluster-secret-file cluster.secret &
+  done
 
 Without --dev, clients must authenticate; create a user with "oncemq user add". Clients on other
 machines need TLS, and are served only once a user exists:
