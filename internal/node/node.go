@@ -26,6 +26,7 @@ import (
 	"github.com/oncemq/oncemq/internal/security/certs"
 	"github.com/oncemq/oncemq/internal/security/logins"
 	"github.com/oncemq/oncemq/internal/server"
+	"github.com/oncemq/oncemq/internal/transport/nowait"
 )
 
 // stopTimeout limits each stage of a graceful shutdown, except for the final flush.
@@ -141,6 +142,7 @@ func (n *Node) openReplica() (err error) {
 		Synced:    n.opts.process.metrics.Synced,
 		Mailbox:   n.server,
 		CPUTime:   cpuTime,
+		NewTimer:  nowait.SystemTimer,
 		CutOff:    n.server.SetCutOff,
 		Activity:  n.activity,
 		Fatal:     n.opts.Fatal,

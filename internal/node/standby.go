@@ -8,6 +8,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/transport/throttle"
 )
 
 // standbyShedOver is the period over which a node that has become a standby closes its client connections.
@@ -16,12 +17,7 @@ const standbyShedOver = 500 * time.Millisecond
 // shedWhileStandby moves the node's clients away after a switchover, until ctx ends. Their commits in flight are
 // answered first. The replica itself keeps new clients out.
 func (n *Node) shedWhileStandby(ctx context.Context) {
-	for tick := time.Tick(standbyShedOver / 2); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick:
-		}
+	for polls := throttle.NewPoller(n.replica.Changed); polls.Wait(ctx, false, nil); {
 		if n.replica.Status().Standby {
 			// This fails only if ctx ends.
 			_ = n.server.Dismiss(ctx, standbyShedOver, "this node is now a standby: connect to the other site")

@@ -5,11 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"time"
-)
 
-// volumeEvery is how often a running node checks its data directory.
-const volumeEvery = 200 * time.Millisecond
+	"github.com/oncemq/oncemq/internal/transport/throttle"
+)
 
 // errSwapped stops a node whose data directory is no longer the one that it has examined.
 var errSwapped = errors.New("oncemq: the data directory has changed under the running node, " +
@@ -25,10 +23,9 @@ func (n *Node) swapped() bool {
 // watchVolume ends the process if the data directory is swapped before ctx ends. An orderly stop would flush this
 // node's state into the other data.
 func (n *Node) watchVolume(ctx context.Context) {
-	for tick := time.Tick(volumeEvery); !n.swapped(); {
-		select {
-		case <-tick:
-		case <-ctx.Done():
+	for polls := throttle.NewPoller(n.replica.Changed); !n.swapped(); {
+		mayFetch := n.replica.Ready() != nil // it then writes files without applying entries
+		if !polls.Wait(ctx, mayFetch, nil) {
 			return
 		}
 	}

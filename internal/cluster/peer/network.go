@@ -185,7 +185,7 @@ func (n *Network) accept(ctx context.Context, wg *sync.WaitGroup) {
 // receive authenticates an accepted connection, and serves it until it ends. It calls handshakeDone after the
 // handshake.
 func (n *Network) receive(ctx context.Context, conn net.Conn, handshakeDone func()) {
-	v, err := n.secureAccept(ctx, n.port.Guard(conn))
+	v, err := n.secureAccept(ctx, n.port.Guard(nowait.QuietReads(conn)))
 	if err == nil && v.joining {
 		err = n.serveJoin(ctx, v, handshakeDone)
 	}

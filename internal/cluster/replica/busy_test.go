@@ -7,6 +7,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
+	"github.com/oncemq/oncemq/internal/transport/nowait"
 )
 
 // slowMailbox takes a while to begin an epoch, which the apply step waits for.
@@ -45,8 +46,8 @@ func TestBusyTimeCountsWorkButNotSyncs(t *testing.T) {
 
 func TestBusyTimeOfRaftLeavesOutThePausesBetweenSteps(t *testing.T) {
 	var now time.Duration
-	r := &raftRunner{clock: func() time.Duration { return now }, timer: time.NewTimer(time.Hour)}
-	defer r.timer.Stop()
+	r := &raftRunner{clock: func() time.Duration { return now }, timer: nowait.RuntimeTimer(func() {})}
+	defer r.timer.Close()
 	r.step = func() time.Duration {
 		now += time.Millisecond
 		return time.Hour

@@ -51,11 +51,9 @@ func (r *Replica) describeState(m *datadir.Manifest, in *kv.State) (err error) {
 // The clients must be closed because this node never applies the entries that the checkpoint covers, so they
 // would wait forever for the answers in those entries (see [1.3] in docs/internals/rules.md).
 func (r *Replica) fetchLoop(ctx context.Context) {
-	ticker := time.NewTicker(r.opts.Limits.Tick)
-	defer ticker.Stop()
 	for {
 		select {
-		case <-ticker.C:
+		case <-r.fetches:
 		case <-ctx.Done():
 			return
 		}

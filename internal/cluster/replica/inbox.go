@@ -64,12 +64,7 @@ func (q *inbox[T]) run() {
 }
 
 // kick wakes the consumer.
-func (q *inbox[T]) kick() {
-	select {
-	case q.wake <- struct{}{}:
-	default:
-	}
-}
+func (q *inbox[T]) kick() { signal(q.wake) }
 
 // signalled reports whether a wake-up is pending. It and clearSignal are for consumers that poll.
 func (q *inbox[T]) signalled() bool { return len(q.wake) > 0 }

@@ -10,6 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
+	"github.com/oncemq/oncemq/internal/transport/nowait"
 )
 
 // Mailbox receives the effects for this node's connections. An effect is one result of applying a log entry,
@@ -89,6 +90,8 @@ type Options struct {
 	WallClock func() int64
 	// CPUTime returns the CPU time that the process has used, to tell a busy node from a slow one. It may be nil.
 	CPUTime func() time.Duration
+	// NewTimer makes the Raft step's timer. The default is nowait.RuntimeTimer, which follows a test's fake clock.
+	NewTimer func(fire func()) nowait.Timer
 
 	// Synced is called after each append to the log, with its duration including the fsync, its number of
 	// entries and their size. It must be quick, and may be nil.

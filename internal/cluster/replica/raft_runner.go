@@ -5,30 +5,33 @@ import (
 	"runtime/debug"
 	"sync"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/transport/nowait"
 )
 
 // raftRunner runs the Raft step, which feeds queued events to Raft (consensus.go), on one goroutine at a time.
 // A goroutine that has an event normally runs the step itself, which saves waking another one. The runner's own
-// goroutine handles the timer, and events that arrive while the step is running elsewhere.
+// goroutine handles the events that arrive while the step is running elsewhere.
 type raftRunner struct {
-	events *inbox[event]
-	clock  func() time.Duration
-	step   func() (wake time.Duration)
-	busy   busyTime
+	events   *inbox[event]
+	clock    func() time.Duration
+	step     func() (wake time.Duration)
+	newTimer func(fire func()) nowait.Timer
+	busy     busyTime
 
 	mu    sync.Mutex    // held during a step
-	timer *time.Timer   // nil unless loop is running
+	timer nowait.Timer  // nil unless loop is running
 	armed time.Duration // when timer fires
 }
 
 // loop is the Raft goroutine. After it has returned, the step no longer runs on any goroutine.
 func (r *raftRunner) loop(stop <-chan struct{}) {
-	timer := time.NewTimer(0)
-	defer timer.Stop()
+	timer := r.newTimer(r.events.run)
+	defer timer.Close()
+	r.events.kick()
 	for {
 		select {
 		case <-r.events.wake:
-		case <-timer.C:
 		case <-stop:
 			r.mu.Lock()
 			r.timer = nil
@@ -67,7 +70,7 @@ func (r *raftRunner) run() {
 	// step, which is cheaper than a reset in every step.
 	if wake < r.armed || r.armed <= now {
 		r.armed = wake
-		r.timer.Reset(wake - now)
+		r.timer.Set(wake - now)
 	}
 }
 

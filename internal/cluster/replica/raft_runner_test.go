@@ -3,11 +3,13 @@ package replica
 import (
 	"testing"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/transport/nowait"
 )
 
 func TestRaftStepRunsInlineOnlyWhileFreeAndRunning(t *testing.T) {
 	entered, leave := make(chan struct{}, 1), make(chan struct{}, 1)
-	r := &raftRunner{events: newInbox[event](), clock: func() time.Duration { return 0 }}
+	r := &raftRunner{events: newInbox[event](), clock: func() time.Duration { return 0 }, newTimer: nowait.RuntimeTimer}
 	r.step = func() time.Duration {
 		entered <- struct{}{}
 		<-leave

@@ -21,6 +21,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/kv"
 	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/transport/nowait"
 )
 
 // logRepeatEvery is how often a recurring failure is logged.
@@ -80,7 +81,7 @@ func Open(opts Options) (*Replica, error) {
 	if err := r.listen(); err != nil {
 		return nil, errors.Join(err, r.closeFiles())
 	}
-	r.runner = &raftRunner{events: r.events, clock: r.monotonic}
+	r.runner = &raftRunner{events: r.events, clock: r.monotonic, newTimer: opts.NewTimer}
 	r.runner.step = func() time.Duration { return r.raft(r.runner.clock, r.opts.WallClock()) }
 	r.events.runInline = r.runner.try
 	src := &source{
@@ -126,6 +127,9 @@ func (o *Options) validate() error {
 	o.Version = o.Version[:min(len(o.Version), command.MaxVersion)]
 	if o.WallClock == nil {
 		o.WallClock = func() int64 { return time.Now().UnixMilli() }
+	}
+	if o.NewTimer == nil {
+		o.NewTimer = nowait.RuntimeTimer
 	}
 	o.Limits = o.Limits.withDefaults()
 	return nil

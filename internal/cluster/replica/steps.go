@@ -65,6 +65,7 @@ type steps struct {
 	statusAt  time.Duration         // when status was last rebuilt; owned by the Raft step
 	offers    offers                // the checkpoint that this node offers to others
 	wanted    atomic.Pointer[Offer] // another node's checkpoint that this node must fetch
+	fetches   chan struct{}         // capacity 1; signals that wanted was set
 	maintenance
 
 	// hadJob records whether the state had a long job, such as a purge, running at the last report. The apply
@@ -83,6 +84,7 @@ type steps struct {
 	syncedByAll atomic.Uint64              // the highest index known to be on every node's disk
 	status      atomic.Pointer[Status]     // published by the Raft step
 	members     atomic.Pointer[membership] // the applied member list, or nil if it is not known yet
+	changes     broadcast                  // see Changed
 	fatal       atomic.Pointer[error]      // why the node cannot continue; the append step returns it
 	lease       atomic.Int64               // when the lease ends, in monotonic nanoseconds, or 0
 	lagNanos    atomic.Int64
@@ -101,6 +103,7 @@ func newSteps(opts Options, began time.Time, random func([]byte)) steps {
 		opts: opts, logger: opts.Logger, began: began, random: random,
 		proposals: newProposalQueue(random), requests: &requests{}, offers: offers{wake: make(chan struct{}, 1)},
 		events: newInbox[event](), appends: newInbox[appendJob](), applies: newInbox[applyJob](),
+		fetches: make(chan struct{}, 1),
 	}
 }
 
@@ -219,6 +222,7 @@ func (s *steps) route(out *output) {
 	}
 	if out.fetch != nil {
 		s.wanted.Store(out.fetch)
+		signal(s.fetches)
 	}
 	for _, m := range out.appends {
 		s.appends.add(appendJob{message: m})

@@ -29,14 +29,14 @@ func (s *Service) Run(ctx context.Context) {
 
 // repeat runs a round after the start and after a reload, and then every Settings.Recheck or maxRound.
 func (s *Service) repeat(ctx context.Context, source string, round func(context.Context, *Settings) error) {
-	const poll = time.Second
+	poll := time.Tick(time.Second) // it stays in step with the node's other tickers, and shares their wake-up
 	var last time.Time
 	var set *Settings
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(poll):
+		case <-poll:
 		}
 		if set == s.Settings() && time.Since(last) < min(set.Recheck, maxRound) {
 			continue

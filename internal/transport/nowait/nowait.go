@@ -1,5 +1,5 @@
-// Package nowait writes to sockets without blocking. The goroutine that has made some output can then send it itself,
-// and a writer goroutine has to wake up only when the socket is full.
+// Package nowait uses sockets and timers with as few wake-ups as possible. It writes without blocking, so the goroutine
+// that has made some output can send it itself, and a writer goroutine has to wake up only when the socket is full.
 package nowait
 
 import (

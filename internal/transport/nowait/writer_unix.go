@@ -33,7 +33,7 @@ func NewWriter(nc net.Conn) Writer {
 	j := &job{}
 	return Writer{raw: raw, job: j, call: func(fd uintptr) bool {
 		for {
-			n, err := syscall.Write(int(fd), j.b)
+			n, err := write(fd, j.b)
 			if errors.Is(err, syscall.EINTR) {
 				continue
 			}
