@@ -131,7 +131,7 @@ func (b *Bridge) Step(now time.Time) {
 		return
 	}
 	over, err := b.run.step(now)
-	if stopping := !b.stopBy.IsZero(); over || err != nil || stopping && !now.Before(b.stopBy) {
+	if stopping := !b.stopBy.IsZero(); over || err != nil || (stopping && !now.Before(b.stopBy)) {
 		b.endRun(err, now)
 		b.done = b.done || stopping
 	}
@@ -146,6 +146,7 @@ func (b *Bridge) endRun(err error, now time.Time) {
 	}
 	b.unsafeSource = errors.Is(err, errNoRedelivery)
 	removing := b.goal == command.BridgeRemoved
+	nothingToCleanUp := !b.cfg.InDoubt && !b.cfg.RemoteEnd && b.status.Peer == b.cfg.Peer
 	switch {
 	case !b.stopBy.IsZero():
 		return
@@ -157,7 +158,7 @@ func (b *Bridge) endRun(err error, now time.Time) {
 			b.note(b.status.State, errUncounted)
 		}
 		return
-	case err == nil, removing && (!b.cfg.InDoubt && !b.cfg.RemoteEnd && b.status.Peer == b.cfg.Peer || r.neverBegan(err)):
+	case err == nil, removing && (nothingToCleanUp || r.neverBegan(err)):
 		b.status.State, b.done = b.goal, true
 		return
 	case !removing && (refusedWith(err, amqp.ErrCondBridgeDiverged) || errors.Is(err, errOtherCluster)),
@@ -211,7 +212,7 @@ func (b *Bridge) Deadline() time.Time {
 
 // earliest returns the earlier of two times, of which a zero one does not count.
 func earliest(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
+	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
 		return b
 	}
 	return a

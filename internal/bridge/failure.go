@@ -122,13 +122,13 @@ func (p *pump) countDelivery(x *item) {
 		return
 	}
 	h, _ := message.DecodeHeader(message.SplitHead(x.delivery.Payload).Header) // a malformed one counts as none
-	x.firstDelivery = h.FirstAcquirer || h.DeliveryCount == 0 && p.r.peers[Source].isArtemis()
+	x.firstDelivery = h.FirstAcquirer || (h.DeliveryCount == 0 && p.r.peers[Source].isArtemis())
 	if m := p.r.management; m != nil && h.DeliveryCount > 0 {
 		x.lastReturn = uint64(h.DeliveryCount)+1 == m.latest.dropsAfter
 	}
 	left := &p.r.b.singly[Source]
 	staysSingle := h.DeliveryCount >= repeatedFailures && p.numbered-p.r.last < foreignWindow
-	if *left > 1 || *left == 1 && !staysSingle {
+	if *left > 1 || (*left == 1 && !staysSingle) {
 		*left--
 	}
 }
@@ -143,7 +143,7 @@ func (p *pump) noteRefused(x *item, why error) {
 // goesAlone reports whether x must be the only message that awaits the target's answer.
 func (p *pump) goesAlone(x *item) bool {
 	b := p.r.b
-	return b.singly[Target] > 0 || x.doubtful || x.otherUser && b.userIDs == userIDsUntried
+	return b.singly[Target] > 0 || x.doubtful || (x.otherUser && b.userIDs == userIDsUntried)
 }
 
 // limitsDeliveries reports whether the broker may drop a message after too many lost connections. ActiveMQ Classic

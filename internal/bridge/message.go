@@ -159,7 +159,7 @@ func (x *crossing) readExpiry(arrived int64, source *peer) {
 // gets no ID.
 func (t *translator) identify(s *message.Sections) []byte {
 	p, err := message.DecodeProperties(s.Properties, message.Limits{})
-	if err != nil || p.MessageID == nil && sectionValue(s.ApplicationProperties).Lookup(propertyDuplicateID) == nil {
+	if err != nil || (p.MessageID == nil && sectionValue(s.ApplicationProperties).Lookup(propertyDuplicateID) == nil) {
 		return nil
 	}
 	h := sha256.New()

@@ -90,7 +90,7 @@ func (x *crossing) checkForRabbit(user string) {
 	x.otherUser = p.UserID != nil && string(p.UserID) != user
 	entries := sectionValue(x.sections.MessageAnnotations).UncheckedEntries()
 	for key, value := entries.NextPair(); key != nil; key, value = entries.NextPair() {
-		if !bytes.HasPrefix(key.Name(), []byte("x-")) || len(value) > 0 && value[0] == message.CodeDescribed {
+		if !bytes.HasPrefix(key.Name(), []byte("x-")) || (len(value) > 0 && value[0] == message.CodeDescribed) {
 			x.doubtful = true
 		}
 	}

@@ -234,8 +234,9 @@ func (r *run) claim(now time.Time) (err error) {
 	case r.phase == claimingTarget && r.sender.Attaching.Done():
 		r.last, err = r.granted(Target, r.sender.Attaching.Err(), r.sender.Granted())
 		// A run that only cleans up can do without a target that cannot tell what has crossed.
-		if err == nil || !r.moves && !r.numbered() ||
-			r.b.goal == command.BridgeRemoved && refusedWith(err, amqp.ErrCondBridgeDiverged) {
+		needsTarget := r.moves || r.numbered()
+		removesDiverged := r.b.goal == command.BridgeRemoved && refusedWith(err, amqp.ErrCondBridgeDiverged)
+		if err == nil || !needsTarget || removesDiverged {
 			r.phase, err = checkingSource, nil
 		}
 	case r.phase == checkingSource:
@@ -290,7 +291,7 @@ func (r *run) checkSource(now time.Time) error {
 func (r *run) granted(side Side, refused error, properties message.Map) (last uint64, err error) {
 	p, end := &r.peers[side], r.b.cfg.End(side)
 	grant, ok := amqp.ParseBridgeGrant(properties)
-	r.refused = refused != nil || p.oncemq && !ok
+	r.refused = refused != nil || (p.oncemq && !ok)
 	known := &r.b.status.Peer
 	learned := command.BridgePeer{Kind: command.PeerForeign}
 	switch {
@@ -334,7 +335,7 @@ func (r *run) neverBegan(err error) bool {
 func (r *run) needsStandIn(err error) bool {
 	return !r.moves && !r.standIn && r.peers[Source].oncemq &&
 		(refusedWith(err, amqp.ErrCondNotFound, amqp.ErrCondNotAllowed, amqp.ErrCondInvalidField) ||
-			refusedWith(err, amqp.ErrCondUnauthorizedAccess) && !r.b.status.Peer.Key.IsZero())
+			(refusedWith(err, amqp.ErrCondUnauthorizedAccess) && !r.b.status.Peer.Key.IsZero()))
 }
 
 // refusedWith reports whether err is a broker's refusal with one of the conditions.

@@ -40,8 +40,9 @@ func (s Status) Report(have *state.BridgeInfo, node command.NodeID, now time.Tim
 	}
 	counted := have.Attempts.With(s.Run, s.Attempt) == have.Attempts
 	newError := s.Error != "" && s.Error != have.Error
-	if s.Run == 0 || s.State == have.State && node == have.Node && s.Peer == have.Peer && counted &&
-		(!newError || now.Sub(time.UnixMilli(have.ErrorAt)).Abs() < reportEvery) {
+	unchanged := s.State == have.State && node == have.Node && s.Peer == have.Peer && counted
+	errorDue := newError && now.Sub(time.UnixMilli(have.ErrorAt)).Abs() >= reportEvery
+	if s.Run == 0 || (unchanged && !errorDue) {
 		return nil
 	}
 	report := &command.BridgeReport{

@@ -52,7 +52,7 @@ func (c *Conn) wakeBy(t time.Time) { c.timers.wake = earliest(c.timers.wake, t) 
 
 // earliest returns the earlier of two times, ignoring a zero time.
 func earliest(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
+	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
 		return b
 	}
 	return a
@@ -121,7 +121,8 @@ func (c *Conn) checkHealth() {
 // heartbeat sends a heartbeat if one is due and the node is healthy. It returns when the next one is due.
 func (c *Conn) heartbeat() (next time.Time) {
 	t := &c.timers
-	if !t.heartbeats || c.requests.due == 0 && !t.arriving && !c.memory.paused {
+	clientWaits := c.requests.due != 0 || t.arriving || c.memory.paused
+	if !t.heartbeats || !clientWaits {
 		return next
 	}
 	if c.now.Sub(t.lastHeartbeat) >= heartbeatTime {

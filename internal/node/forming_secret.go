@@ -26,7 +26,7 @@ func readSecret(ctx context.Context, cfg *config.Serve) (secret *certs.Secret, e
 // logs that once.
 func (f *formation) reloadSecret(ctx context.Context) {
 	if info, err := os.Stat(f.cfg.ClusterSecretFile); f.cfg.ClusterSecretFile == "-" ||
-		err == nil && !info.Mode().IsRegular() {
+		(err == nil && !info.Mode().IsRegular()) {
 		return // a pipe can be read only once
 	}
 	secret, err := readSecret(ctx, &f.cfg)

@@ -16,9 +16,10 @@ import (
 func IgnoredSettings(values config.Values, cfg *config.Serve, starting bool) []string {
 	owner, err := stored.ReadOwner(cfg.Data)
 	dir := config.Directory{Node: cmp.Or(cfg.Node, uint64(owner.Node))}
-	undecided := err != nil || owner.Node == 0 && !starting && !cfg.Dev
-	dir.Certificates = certs.Directory(filepath.Join(cfg.Data, pkiName)).Exists() ||
-		owner.Node == 0 && (cfg.JoinTokenFile != "" || cfg.Members != nil) || undecided && len(cfg.Peers) == 0
+	undecided := err != nil || (owner.Node == 0 && !starting && !cfg.Dev)
+	willJoin := owner.Node == 0 && (cfg.JoinTokenFile != "" || cfg.Members != nil)
+	mayJoin := undecided && len(cfg.Peers) == 0
+	dir.Certificates = certs.Directory(filepath.Join(cfg.Data, pkiName)).Exists() || willJoin || mayJoin
 	dir.Others = datadir.KnowsOthers(nil, cfg.Data, dir.Node)
 	return values.Ignored(cfg, dir)
 }

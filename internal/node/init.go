@@ -194,7 +194,7 @@ func persist(ctx context.Context, u *users, step func() error) error {
 	for {
 		err := u.replica.Ready()
 		if err == nil {
-			if err = step(); err == nil || !passing(err) && ctx.Err() == nil {
+			if err = step(); err == nil || (!passing(err) && ctx.Err() == nil) {
 				return err
 			}
 		} else if u.replica.Live() != nil || u.replica.Status().Recovering != "" {

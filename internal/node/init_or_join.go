@@ -47,7 +47,7 @@ func bootstrapOrJoin(ctx context.Context, opts *Options) error {
 	cfg := &opts.Config
 	owner, err := stored.ReadOwnerForStart(cfg.Data)
 	begun, err2 := exists(filepath.Join(cfg.Data, initMarker))
-	if err = errors.Join(err, err2); err != nil || owner.Node != 0 && !begun {
+	if err = errors.Join(err, err2); err != nil || (owner.Node != 0 && !begun) {
 		return err
 	}
 	if cfg.Bootstrap != "" && cfg.Bootstrap == cfg.Name {

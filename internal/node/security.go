@@ -37,7 +37,7 @@ func (p *process) bridgeSecrets() string { return p.security.Load().BridgeSecret
 // checkBridgeSecrets warns if dir is set and is no directory. A node starts anyway, because only its bridges need it.
 func checkBridgeSecrets(dir string) (warnings []string) {
 	info, err := os.Stat(dir)
-	if dir == "" || err == nil && info.IsDir() {
+	if dir == "" || (err == nil && info.IsDir()) {
 		return nil
 	}
 	return []string{fmt.Sprintf("bridge-secrets: found no directory %s, so no bridge can read its secret", dir)}

@@ -66,7 +66,7 @@ func bind(cfg *Config) (all []listener, err error) {
 
 // bind opens the socket of l. After an error, it is closed.
 func (l *listener) bind(address string, cfg *Config) (err error) {
-	loopbackOnly := cfg.Dev || l.tls == nil && !cfg.Insecure && !l.directoryOnly
+	loopbackOnly := cfg.Dev || (l.tls == nil && !cfg.Insecure && !l.directoryOnly)
 	if cfg.InsecureDev && l.tls == nil {
 		loopbackOnly = false
 	}
@@ -104,7 +104,7 @@ func checkLoopback(address string) error {
 	if err != nil {
 		return fmt.Errorf("%w %q: want host:port, such as 127.0.0.1:5672: %w", ErrConfig, address, err)
 	}
-	if ip := net.ParseIP(host); ip != nil && !ip.IsLoopback() || host == "" {
+	if ip := net.ParseIP(host); (ip != nil && !ip.IsLoopback()) || host == "" {
 		return notLoopback(address)
 	}
 	return nil

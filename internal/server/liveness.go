@@ -52,7 +52,7 @@ func (c *conn) probe(now time.Time) {
 }
 
 func (l *liveness) passesProbe(writing bool, unacknowledged int) bool {
-	return l.alive || unacknowledged < l.probed || !writing && unacknowledged == 0
+	return l.alive || unacknowledged < l.probed || (!writing && unacknowledged == 0)
 }
 
 // watch ends the connection if the peer's host has vanished, and tells the driver of the signs of life that only the

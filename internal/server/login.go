@@ -35,11 +35,11 @@ func (c *conn) newLogin(ctx context.Context) *attempt {
 	users := c.offersScram(ctx)
 	rules := c.s.cfg.Logins.Settings()
 	private, scram := c.tls != nil || c.loopback, users && !rules.NoScram
-	plain := cfg.Plain && private || cfg.Logins.PermitsPlain(ctx, c.tls != nil, c.loopback)
+	plain := (cfg.Plain && private) || cfg.Logins.PermitsPlain(ctx, c.tls != nil, c.loopback)
 	trusted := c.onTrustedNetwork()
 	return &attempt{c: c, methods: protocol.Methods{
 		Anonymous: cfg.Dev,
-		Password:  cfg.Guests || cfg.Users != nil && (plain || trusted),
+		Password:  cfg.Guests || (cfg.Users != nil && (plain || trusted)),
 		Token:     rules.Providers != nil && (private || trusted),
 		Digest:    cfg.Guests || cfg.Users != nil,
 		Scram:     scram, ScramPlus: scram && c.binding() != nil, Certificate: users && len(c.names()) > 0,

@@ -67,7 +67,7 @@ func (c *conn) recognise() (p protocol.Protocol, first []byte, err error) {
 func (c *conn) answerDirectory(nc net.Conn, speaks sniff.Protocol) bool {
 	for _, p := range c.s.cfg.Protocols {
 		d, ok := p.(protocol.Directory)
-		if only := c.listener.only; !ok || d.Asks() != speaks || only != sniff.Unknown && only != p.Speaks() {
+		if only := c.listener.only; !ok || d.Asks() != speaks || (only != sniff.Unknown && only != p.Speaks()) {
 			continue
 		}
 		_, _ = nc.Write(d.Answer(c.ports())) // a client that has gone needs no answer

@@ -55,7 +55,8 @@ func (c *conn) read(rest []byte) {
 			}
 			full := n == len(buf)
 			n = copy(buf, buf[consumed:n])
-			if full && (len(buf) < readBusy || n > 0 && consumed == 0 && len(buf) < c.maxRequest) {
+			requestNeedsMore := n > 0 && consumed == 0 && len(buf) < c.maxRequest
+			if full && (len(buf) < readBusy || requestNeedsMore) {
 				buf = resize(buf, n, 2*len(buf))
 			} else if len(buf) > readBusy && n < readBusy {
 				buf = resize(buf, n, readBusy)

@@ -312,7 +312,7 @@ func (s *Server) notifyBusy(changed bool) {
 func (s *Server) register(c *conn) *gateway.Node {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.epoch == 0 || s.stopped && c.protocol != command.ProtocolCore { // see tellToEnd
+	if s.epoch == 0 || (s.stopped && c.protocol != command.ProtocolCore) { // see tellToEnd
 		return nil
 	}
 	s.last++

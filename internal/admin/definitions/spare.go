@@ -127,7 +127,7 @@ func keepAdministrator(have, want *File) (*File, []Kept) {
 		for _, role := range have.Users[user].Roles {
 			was, custom := have.Roles[role]
 			to, listed := extended.Roles[role]
-			if custom && (!listed || overrule && !extended.administers(user) && !same(was, to)) {
+			if custom && (!listed || (overrule && !extended.administers(user) && !same(was, to))) {
 				extended.Roles[role] = was
 				kept = append(kept, Kept{"role", role, fmt.Sprintf("the last administrator, %s, has it", user)})
 			}

@@ -121,7 +121,7 @@ func (w *worker) do(f func(now time.Time)) {
 	if s := w.sockets[bridge.Source]; s != nil && w.bridge.MayRead() {
 		poke(s.input)
 	}
-	if due := w.bridge.Deadline(); w.bridge.Done() || !due.IsZero() && (w.armed.IsZero() || due.Before(w.armed)) {
+	if due := w.bridge.Deadline(); w.bridge.Done() || (!due.IsZero() && (w.armed.IsZero() || due.Before(w.armed))) {
 		poke(w.wake)
 	}
 }

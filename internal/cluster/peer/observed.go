@@ -40,7 +40,7 @@ func (n *Network) dialObserved(ctx context.Context, peer uint64, what purpose, l
 	b.mu.RLock()
 	seen := b.observed[peer]
 	b.mu.RUnlock()
-	if seen.address == "" || seen.silent && !lastResort {
+	if seen.address == "" || (seen.silent && !lastResort) {
 		return nil, Identity{}, errNoAddress
 	}
 	conn, identity, err := n.dialAt(ctx, seen.address, peer, what)

@@ -79,9 +79,10 @@ func (a *appender) step(jobs []appendJob) (responses []*pb.Message, err error) {
 			}
 			continue
 		}
-		// End the batch where the failed append ended, or where a new leader overwrites entries that are in it.
-		if n := len(batch.Entries); i == retryJobs && i > 0 ||
-			n > 0 && len(m.GetEntries()) > 0 && m.GetEntries()[0].GetIndex() != batch.Entries[n-1].Index+1 {
+		n := len(batch.Entries)
+		endsFailedAppend := i == retryJobs && i > 0
+		overwritesBatch := n > 0 && len(m.GetEntries()) > 0 && m.GetEntries()[0].GetIndex() != batch.Entries[n-1].Index+1
+		if endsFailedAppend || overwritesBatch {
 			if err := flush(i); err != nil {
 				return responses[:done], err
 			}

@@ -93,7 +93,8 @@ func (b *barriers) due(v *raftView, needed bool) bool {
 		unseen := v.lead != 0 && (last.lead != v.lead || last.term != v.term)
 		return unseen || v.now >= last.at+barrierRetry
 	}
-	return needed || len(b.waiters) > 0 || b.wanted && v.now >= b.lease-leaseLength+leaseRenew
+	renews := b.wanted && v.now >= b.lease-leaseLength+leaseRenew
+	return needed || len(b.waiters) > 0 || renews
 }
 
 // wake returns when the next retry or lease renewal is due, or 0 if none is. An overdue renewal gives at least

@@ -136,7 +136,7 @@ func (r *Replica) knownMembers() peer.Members {
 	}
 	last := m.Last
 	for id, address := range saved {
-		if _, member := m.Addresses[id]; member && address != "" || id > last {
+		if _, member := m.Addresses[id]; (member && address != "") || id > last {
 			m.Addresses[id] = address
 		}
 		m.Last = max(m.Last, id)

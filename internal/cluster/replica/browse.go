@@ -111,7 +111,7 @@ func (b *browsers) serve(m machine, applied uint64) (more bool) {
 	if len(b.waiting) == 0 {
 		b.waiting = nil
 	}
-	return len(b.ready) > 0 || len(b.waiting) > 0 && b.waiting[0].checkedAt < applied
+	return len(b.ready) > 0 || (len(b.waiting) > 0 && b.waiting[0].checkedAt < applied)
 }
 
 // try answers one request, and returns the cost. If the request asks to wait, and its queue exists (Incarnation

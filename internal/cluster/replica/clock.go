@@ -57,7 +57,7 @@ func (l *logClock) observe(now time.Duration, h command.EntryHeader) {
 	if h.Sets > l.sets {
 		l.peers.forget() // the operator has corrected the clocks, so their old readings would undo the SetTime
 	}
-	if h.Sets > l.sets || h.Sets == l.sets && h.Wall > l.wall {
+	if h.Sets > l.sets || (h.Sets == l.sets && h.Wall > l.wall) {
 		l.wall, l.sets = h.Wall, h.Sets
 		l.wallOrigin = h.Wall - now.Milliseconds()
 	}
@@ -80,7 +80,7 @@ func (l *logClock) timer(v *raftView) {
 	l.span, l.known = l.peers.span(v)
 	if l.known {
 		origin := l.estimate(v.now, v.wall) - v.now.Milliseconds()
-		l.stepped = l.stepped || l.origin != 0 && disagree(origin, l.origin)
+		l.stepped = l.stepped || (l.origin != 0 && disagree(origin, l.origin))
 		l.origin = origin
 	}
 	l.peers.tell(v, v.isLeader() && !l.known)
@@ -135,7 +135,7 @@ func (l *logClock) times(v *raftView) (wall, uptime int64) {
 func (l *logClock) nextHeader(v *raftView, caughtUp bool) (h command.EntryHeader, ok bool) {
 	h, ok = l.peek(v)
 	marks := command.UnconfirmedTimes.In(v.progress.level)
-	if !ok || h.Unconfirmed && !marks && !caughtUp { // the log may have raised the feature level
+	if !ok || (h.Unconfirmed && !marks && !caughtUp) { // the log may have raised the feature level
 		return h, false
 	}
 	h.Unconfirmed = h.Unconfirmed && marks && !mutant.On(mutant.GuessedTimeCounts)

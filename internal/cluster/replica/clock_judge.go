@@ -38,7 +38,7 @@ type clockJudge struct {
 
 func (j *clockJudge) timer(v *raftView, l *logClock) {
 	j.status.origin = l.origin
-	if v.now < j.at || mutant.On(mutant.OnlyLeaderJudgesClock) && !v.isLeader() {
+	if v.now < j.at || (mutant.On(mutant.OnlyLeaderJudgesClock) && !v.isLeader()) {
 		return
 	}
 	j.at = v.now + judgeEvery
@@ -99,7 +99,8 @@ func millis(ms int64) time.Duration {
 // leader, which may have given up for a fault that only it can see.
 func (l *leader) checkClock() {
 	status := l.clock.judge.status
-	if status.Skew == 0 || status.Disputed || l.now < l.pacing.skewSeenAt+skewRetryEvery && l.pacing.skewSeenAt != 0 {
+	triedRecently := l.pacing.skewSeenAt != 0 && l.now < l.pacing.skewSeenAt+skewRetryEvery
+	if status.Skew == 0 || status.Disputed || triedRecently {
 		return
 	}
 	l.pacing.skewSeenAt = l.now

@@ -28,7 +28,7 @@ func (k *contact) update(v *raftView, report func(bool)) {
 	if v.lead != 0 {
 		k.lastLeader = v.now
 	}
-	connected := v.majorityConnected() || v.lead != 0 && !v.isLeader() && v.connected[v.lead]
+	connected := v.majorityConnected() || (v.lead != 0 && !v.isLeader() && v.connected[v.lead])
 	connected = connected && !v.standsBy(v.self)
 	if cutOff := v.safety && (!connected || v.now-k.lastLeader > leaderlessLimit); cutOff != k.cutOff.Load() {
 		k.set(cutOff, false, report)

@@ -34,8 +34,8 @@ func (e *earlyCommit) allowed(l *leader) bool {
 		return false
 	}
 	// The log before this term may hold a change that is not applied yet.
-	ownTerm := l.termStart != 0 && l.progress.index >= l.termStart || mutant.On(mutant.EarlyCommitOfOldTerm)
-	stable := !l.config.Joint() && l.progress.index >= e.lastChange || mutant.On(mutant.EarlyCommitInChange)
+	ownTerm := (l.termStart != 0 && l.progress.index >= l.termStart) || mutant.On(mutant.EarlyCommitOfOldTerm)
+	stable := (!l.config.Joint() && l.progress.index >= e.lastChange) || mutant.On(mutant.EarlyCommitInChange)
 	return ownTerm && stable && (len(l.config.Voters) == 3 || needsWitness(l.raftView))
 }
 
@@ -54,7 +54,7 @@ func (e *earlyCommit) sendNotices(l *leader, n *notices) {
 		index := min(synced, sent)
 		// In any other state, the leader does not know which entries are on their way to the follower.
 		if f == nil || !n.eager(f, l.now) || pr.State != tracker.StateReplicate || index <= max(l.commit, f.early) ||
-			!l.isVoter(id) && !mutant.On(mutant.EarlyCommitOfLearner) {
+			(!l.isVoter(id) && !mutant.On(mutant.EarlyCommitOfLearner)) {
 			return
 		}
 		f.early, e.announced = index, max(e.announced, index)

@@ -78,7 +78,7 @@ func (e *ownEpoch) maintain(v *raftView, b *barriers, notify func(peer.Note)) {
 		return
 	}
 	e.abandoned = false
-	if v.progress.members.outside(v.self) || !wanted || v.lead == 0 || !v.safety && !v.isLeader() ||
+	if v.progress.members.outside(v.self) || !wanted || v.lead == 0 || (!v.safety && !v.isLeader()) ||
 		v.now < e.requestAt {
 		return
 	}

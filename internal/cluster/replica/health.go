@@ -25,7 +25,7 @@ const smallWrite = 256 << 10
 
 // queued notes a write of entries. A large one does not count while the node catches up, since its peers have none.
 func (h *healthWatch) queued(v *raftView, entries []*pb.Entry) {
-	if len(entries) == 0 || h.timedIndex != 0 && entries[0].GetIndex() > h.timedIndex {
+	if len(entries) == 0 || (h.timedIndex != 0 && entries[0].GetIndex() > h.timedIndex) {
 		return
 	}
 	h.timedIndex = 0

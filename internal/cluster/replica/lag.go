@@ -56,7 +56,7 @@ func (l *lagMeter) sample(now time.Duration, applied uint64) {
 	switch k := len(l.samples); {
 	case k == maxLagSamples:
 		l.samples[k-1].index = l.known
-	case k == 0 || l.samples[k-1].index < l.known && now-l.samples[k-1].at >= lagSampleEvery:
+	case k == 0 || (l.samples[k-1].index < l.known && now-l.samples[k-1].at >= lagSampleEvery):
 		l.samples = append(l.samples, lagSample{l.known, now})
 	}
 }

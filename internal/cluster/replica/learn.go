@@ -43,7 +43,7 @@ type learnedCommit struct{ index, term uint64 }
 // have that index, and after an early notice it is not committed until it is.
 func shareCommit(v *raftView, m *pb.Message) {
 	index := v.progress.index
-	if t := m.GetType(); t != pb.MsgPreVote && t != pb.MsgVote || !v.safety || index == 0 {
+	if t := m.GetType(); (t != pb.MsgPreVote && t != pb.MsgVote) || !v.safety || index == 0 {
 		return
 	}
 	if term, err := v.storage.Term(index); err == nil {

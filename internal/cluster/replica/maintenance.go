@@ -69,7 +69,7 @@ func (s *steps) maintain(now time.Duration) error {
 		return err
 	}
 	lowSpace, idle := s.lowSpace.Load() || s.shedsHistory(), s.logIsIdle(now)
-	if lowSpace && !s.wasLowSpace || idle && !s.wasIdle {
+	if (lowSpace && !s.wasLowSpace) || (idle && !s.wasIdle) {
 		s.appends.put(appendJob{truncate: s.log.FirstIndex()}) // discards no entries, but removes spare segments
 	}
 	s.wasLowSpace, s.wasIdle = lowSpace, idle
@@ -138,7 +138,8 @@ func (s *steps) logIsIdle(now time.Duration) bool {
 // for space.
 func (s *steps) flushToReclaim(now time.Duration) error {
 	waiting := s.meter != nil && s.capacity.full.Load()
-	if !waiting && (now < s.reclaimAt || !s.jobEnded.Swap(false) && !s.lowSpace.Load() && !s.shedsHistory()) {
+	due := !waiting && now >= s.reclaimAt && (s.jobEnded.Swap(false) || s.lowSpace.Load() || s.shedsHistory())
+	if !waiting && !due {
 		return nil
 	}
 	s.reclaimAt = now + reclaimEvery
@@ -173,8 +174,10 @@ func (s *steps) truncateLog(lowSpace, idle bool) error {
 	if at := min(durable+1, cut); at > s.log.FirstIndex() {
 		s.appends.put(appendJob{truncate: at})
 	}
-	large := s.log.SizeBytes() > flushAt || idle && durable+1 < s.log.SuffixStart(s.opts.Limits.SegmentBytes)
-	if large && durable+1 < cut || applied > durable+flushEntries {
+	large := s.log.SizeBytes() > flushAt || (idle && durable+1 < s.log.SuffixStart(s.opts.Limits.SegmentBytes))
+	freesLog := large && durable+1 < cut
+	shortensReplay := applied > durable+flushEntries
+	if freesLog || shortensReplay {
 		if err := s.state.Flush(); !errors.Is(err, storage.ErrFull) {
 			// the next call truncates what this flush makes durable
 			return err

@@ -41,9 +41,9 @@ func (m *membership) removed(id uint64) bool {
 // outside reports whether a node has been removed, or is being removed and has already left Raft's
 // configuration.
 func (m *membership) outside(id uint64) bool {
-	return m.removed(id) || m != nil && slices.ContainsFunc(m.all, func(x state.MemberInfo) bool {
+	return m.removed(id) || (m != nil && slices.ContainsFunc(m.all, func(x state.MemberInfo) bool {
 		return uint64(x.ID) == id && x.Leaving && x.Role == state.RoleNone
-	})
+	}))
 }
 
 // leaving reports whether a member is being removed.

@@ -104,7 +104,7 @@ func (n *notices) hold(m *pb.Message) bool {
 // sets all on every Raft tick, because Raft may be waiting for the answer to a notice before it sends more entries.
 func (n *notices) due(sends []*pb.Message, now time.Duration, all bool) []*pb.Message {
 	for i := range n.followers {
-		if f := &n.followers[i]; f.held != nil && (all || n.eager(f, now) && f.held.GetCommit() > f.told) {
+		if f := &n.followers[i]; f.held != nil && (all || (n.eager(f, now) && f.held.GetCommit() > f.told)) {
 			sends, f.held = append(sends, f.held), nil
 		}
 	}

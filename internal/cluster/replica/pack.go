@@ -246,7 +246,7 @@ func (l *leader) pack(drop func(entry []byte) bool) {
 		entry := p.held
 		if entry == nil {
 			waiting := p.waiting(l.limits.EntryBytes)
-			if waiting == 0 || l.safety && p.hold(l.now, l.commit, waiting, l.limits.EntryBytes) {
+			if waiting == 0 || (l.safety && p.hold(l.now, l.commit, waiting, l.limits.EntryBytes)) {
 				return
 			}
 			header, ok := l.clock.nextHeader(l.raftView, l.termStart != 0 && l.progress.index >= l.termStart)

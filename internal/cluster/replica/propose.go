@@ -90,11 +90,11 @@ func (s *sender) defers(now time.Duration) bool {
 
 // sendRecords forwards the unsent records of the proposal queue to the leader. l is nil on a follower.
 func (s *sender) sendRecords(v *raftView, l *leader) {
-	if s.lead != v.lead || s.term != v.term && !mutant.On(mutant.NewTermNotNoticed) {
+	if s.lead != v.lead || (s.term != v.term && !mutant.On(mutant.NewTermNotNoticed)) {
 		s.lead, s.term = v.lead, v.term
 		s.restart(v.now)
 	}
-	if v.lead == 0 || l == nil && !v.connected[v.lead] || l.transferring() {
+	if v.lead == 0 || (l == nil && !v.connected[v.lead]) || l.transferring() {
 		s.deferredUntil = 0
 		return
 	}

@@ -24,7 +24,7 @@ func (r *Replica) mayRecover() bool {
 // marked the directory as corrupt (Loss is not 0), and the node can recover, it puts the replica into recovery
 // mode and returns nil. Otherwise it returns the error, if any.
 func (r *Replica) recoverIfCorrupt(err error) error {
-	if r.dir == nil || err == nil && r.dir.Loss() == 0 {
+	if r.dir == nil || (err == nil && r.dir.Loss() == 0) {
 		return err
 	}
 	if err == nil {

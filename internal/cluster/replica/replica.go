@@ -112,7 +112,7 @@ func Open(opts Options) (*Replica, error) {
 
 // validate checks the options and fills in defaults.
 func (o *Options) validate() error {
-	if o.Node == 0 || len(o.Peers) > 0 && o.Peers[o.Node] == "" || o.Dir == "" || o.Mailbox == nil {
+	if o.Node == 0 || (len(o.Peers) > 0 && o.Peers[o.Node] == "") || o.Dir == "" || o.Mailbox == nil {
 		return errors.New("oncemq: a replica needs Node, its address in Peers, Dir and Mailbox")
 	}
 	if n := len(o.Peers); n > 0 && n%2 == 0 {
@@ -139,7 +139,7 @@ func (o *Options) validate() error {
 // be corrupt. It uses the peer list or, if that is empty, the nodes that the directory names. With safety off
 // it is always false.
 func (o *Options) hasOthers() bool {
-	return !o.SafetyOff && (len(o.Peers) > 1 || len(o.Peers) == 0 && datadir.KnowsOthers(o.FS, o.Dir, uint64(o.Node)))
+	return !o.SafetyOff && (len(o.Peers) > 1 || (len(o.Peers) == 0 && datadir.KnowsOthers(o.FS, o.Dir, uint64(o.Node))))
 }
 
 // openFiles opens the data directory, installs a fetched checkpoint if there is one, opens the log and the

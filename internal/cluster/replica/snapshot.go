@@ -180,7 +180,7 @@ func (s *offers) step(now time.Duration, applied uint64, logger *slog.Logger) er
 	if s.due(old, applied) {
 		s.forget(old)
 		o, err := s.make()
-		if errors.Is(err, storage.ErrDisk) || errors.Is(err, storage.ErrCorrupt) && s.onCorrupt == nil {
+		if errors.Is(err, storage.ErrDisk) || (errors.Is(err, storage.ErrCorrupt) && s.onCorrupt == nil) {
 			return err
 		}
 		if errors.Is(err, storage.ErrCorrupt) {
@@ -217,7 +217,7 @@ func (s *offers) expire(now, after time.Duration, syncedByAll, applied uint64, c
 		s.idleSince = now
 		s.usedAt = now
 	}
-	if o := s.made.Load(); o != nil && (now-s.idleSince > after || syncedByAll > o.Index && caughtUp) {
+	if o := s.made.Load(); o != nil && (now-s.idleSince > after || (syncedByAll > o.Index && caughtUp)) {
 		s.forget(o)
 	}
 }

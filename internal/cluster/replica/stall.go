@@ -90,7 +90,8 @@ func (w *stallWatch) check(l *leader) {
 	}
 	slow, stuck := w.observe(l.now, done, target)
 	lag := l.lag.at(l.now)
-	if l.transferring() || !slow && !stuck && (lag <= applyStall || !mayGuess) {
+	unfit := slow || stuck || (lag > applyStall && mayGuess)
+	if l.transferring() || !unfit {
 		return
 	}
 	l.transfer(func(id uint64) bool { return l.stays(id) && (stuck || upToDate[id]) })
@@ -105,7 +106,7 @@ func (w *stallWatch) check(l *leader) {
 	case own >= best:
 		reason = "this node's followers write too slowly, and it cannot reach the other nodes"
 	}
-	if missing || !slow && !stuck {
+	if missing || (!slow && !stuck) {
 		w.guessTerm, w.guessAgain = l.term, l.now+guessPause
 	}
 	l.logger.Error(reason+"; handing leadership over", "event", "disk.slow", "for", max(l.now-w.since, lag))

@@ -119,7 +119,7 @@ func (all standbys) lags(now time.Duration) (known []StandbyLag) {
 func (all standbys) measure(l *leader) {
 	l.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		s := all.find(id)
-		if s == nil || pr.Match == 0 && l.now-l.termBegan < silenceLimit {
+		if s == nil || (pr.Match == 0 && l.now-l.termBegan < silenceLimit) {
 			return // a new leader gives it time to answer
 		}
 		s.measure(l.storage.log, pr.Match, l.syncedByAll, l.commit, max(l.clock.origin+l.now.Milliseconds(), l.clock.wall))

@@ -37,7 +37,8 @@ func (t *ticker) elected() { *t = ticker{at: t.at, after: t.after} }
 // entry may do [4.2].
 func (t *ticker) propose(l *leader) {
 	applied, due := l.progress.index, l.progress.due
-	if t.index == applied || len(l.packer.system) > 0 || applied < t.entry && !l.packer.idle() {
+	lastUnderWay := applied < t.entry && !l.packer.idle()
+	if t.index == applied || len(l.packer.system) > 0 || lastUnderWay {
 		return
 	}
 	// A million messages may expire at once. The pause leaves about half of the time to other commands.
@@ -45,7 +46,8 @@ func (t *ticker) propose(l *leader) {
 		return
 	}
 	wall, uptime := l.clock.times(l.raftView)
-	if due.Now(wall, uptime) || due.Uptime != state.Never && uptime-l.clock.uptime >= maxUnloggedUptimeMillis {
+	mustLogUptime := due.Uptime != state.Never && uptime-l.clock.uptime >= maxUnloggedUptimeMillis
+	if due.Now(wall, uptime) || mustLogUptime {
 		t.index = applied
 		t.entry = l.packer.nextIndex(applied)
 		t.at = l.now

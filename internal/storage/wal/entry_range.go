@@ -110,7 +110,7 @@ func (s *EntryRange) Check(a Anchor, last uint64) error {
 	wrong := func(what string) error { return fmt.Errorf("%w: %s", ErrBadRange, what) }
 	n := len(s.Entries)
 	switch {
-	case n == 0 || s.Anchor.Index != a.Index && s.Anchor.Index != last || s.Entries[n-1].Index != last:
+	case n == 0 || (s.Anchor.Index != a.Index && s.Anchor.Index != last) || s.Entries[n-1].Index != last:
 		return wrong(fmt.Sprintf("got %d entries anchored at entry %d, want entries up to %d anchored at entry %d",
 			n, s.Anchor.Index, last, a.Index))
 	case last == s.Anchor.Index && s.Entries[n-1].Term != s.Anchor.Term:

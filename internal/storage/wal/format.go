@@ -48,7 +48,7 @@ type position struct {
 }
 
 func (p position) after(q position) bool {
-	return p.seq > q.seq || p.seq == q.seq && p.offset > q.offset
+	return p.seq > q.seq || (p.seq == q.seq && p.offset > q.offset)
 }
 
 // salt returns the initial value of a segment's checksums. It includes the data directory's random key, so that

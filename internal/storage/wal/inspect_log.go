@@ -224,7 +224,7 @@ func (s *logScan) checkHeader(head *segmentHead) {
 			What: fmt.Sprintf("has format %d, and this version supports %d", head.h.version, logVersion),
 		})
 	}
-	if head.h.node != owner.Node || head.h.cluster != [16]byte{} && head.h.cluster != owner.Cluster {
+	if head.h.node != owner.Node || (head.h.cluster != [16]byte{} && head.h.cluster != owner.Cluster) {
 		s.untrusted = true
 		s.addFinding(path, 0, segmentHeaderBytes,
 			"was written by node %d of cluster %x, the directory is that of node %d of cluster %x",
@@ -250,7 +250,7 @@ func (s *logScan) scanBatches(head *segmentHead, limit int64) {
 		}
 		at, n := position{seg.seq, uint32(offset)}, roundUp(batchHeaderBytes+int64(b.length))
 		switch {
-		case win.size > 0 && offset >= win.size || win.size == 0 && offset > blockBytes:
+		case (win.size > 0 && offset >= win.size) || (win.size == 0 && offset > blockBytes):
 			return
 		case err != nil:
 			n = blockBytes
@@ -397,5 +397,5 @@ func (s *logScan) classifyHoles() {
 		s.untrusted = s.untrusted || len(p.findings) > 0
 	}
 	s.StateCertain = !s.TailLost && !s.untrusted &&
-		(len(holes) == 0 || last != nil && last.stateAt.after(holes[len(holes)-1].at))
+		(len(holes) == 0 || (last != nil && last.stateAt.after(holes[len(holes)-1].at)))
 }

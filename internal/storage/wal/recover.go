@@ -150,7 +150,7 @@ func (r *recovery) scanSegment(seg *segment) error {
 	// number, or is garbage.
 	first := !r.stopped
 	r.stopped = true
-	if first || begun || !known && !isZero(block) {
+	if first || begun || (!known && !isZero(block)) {
 		return r.collectMarks(seg, blockBytes)
 	}
 	return nil
@@ -163,7 +163,7 @@ func (r *recovery) checkHeader(seg *segment, h *segmentHeader) error {
 			storage.ErrVersion, r.path(seg.seq), h.version, logVersion)
 	}
 	owner := r.loc.Owner()
-	if h.node != owner.Node || h.cluster != [16]byte{} && h.cluster != owner.Cluster {
+	if h.node != owner.Node || (h.cluster != [16]byte{} && h.cluster != owner.Cluster) {
 		return fmt.Errorf("%w: log segment %s was written by node %d of cluster %x, but the directory belongs to "+
 			"node %d of cluster %x; files were copied between directories: put the right ones back",
 			storage.ErrForeign, r.path(seg.seq), h.node, h.cluster, owner.Node, owner.Cluster)
@@ -173,7 +173,7 @@ func (r *recovery) checkHeader(seg *segment, h *segmentHeader) error {
 
 // continues reports whether the segment with header h continues the chain that was read so far.
 func (r *recovery) continues(h *segmentHeader) bool {
-	return len(r.live) == 0 || h.prevEnd == r.tip && h.prevCRC == r.prev
+	return len(r.live) == 0 || (h.prevEnd == r.tip && h.prevCRC == r.prev)
 }
 
 // replayBatches replays a segment's batches until one is not intact or breaks the chain. It then collects the
@@ -282,7 +282,7 @@ func (r *recovery) replay(seg *segment, b *batchHeader, body []byte, offset int6
 // rebase applies a base record, which declares that the log continues after the entry (index, term), and voids
 // any later entries. It returns false if that contradicts the entries read so far.
 func (r *recovery) rebase(index, term uint64) bool {
-	if len(r.live) == 1 && r.count == 0 || index < r.base() {
+	if (len(r.live) == 1 && r.count == 0) || index < r.base() {
 		// This is the log's first record, or a new leader replaced entries that start in a segment that has
 		// since been discarded.
 		r.reset(index, term)
