@@ -36,7 +36,9 @@ bench-backlog: build ## Benchmarks: what a million waiting messages cost
 
 long-bench-storage long-bench-backlog long-bench-cliffs: bench-backlog
 
-long-bench-overload long-bench-curves: build
+long-bench-curves: long-bench-overload
+
+long-bench-overload: build
 	bin/oncemq bench all || test $$? = 2
 
 long-bench-round-trips: bench-round-trips

@@ -40,7 +40,7 @@ type figure struct {
 
 var (
 	rate          = figure{label: "per second", of: func(x run) float64 { return x.PerS }, moreIsBetter: true}
-	cpuTime       = figure{label: "ms of CPU per message", of: func(x run) float64 { return x.CPU / 1000 }}
+	cpuTime       = figure{label: "CPU per message in ms", of: func(x run) float64 { return x.CPU / 1000 }}
 	medianLatency = figure{label: "median latency in ms", of: func(x run) float64 { return float64(x.P50) / 1000 }}
 	quietMedian   = figure{label: "quiet client's median in ms", of: medianLatency.of}
 	quietTail     = figure{label: "quiet client's p99 in ms", of: func(x run) float64 { return float64(x.P99) / 1000 }}

@@ -32,7 +32,7 @@ var (
 	measured = flag.String("binary", "bin/oncemq", "the binary of OncemQ to measure")
 	before   = flag.String("before", "", "another binary of OncemQ, which takes turns with -binary")
 	rounds   = flag.Int("rounds", 5, "trials of each workload on each broker")
-	warm     = flag.Int("warm", 3, "uncounted rounds for the brokers that have a JVM")
+	warm     = flag.Int("warm", 4, "uncounted rounds for the brokers that have a JVM")
 	duration = flag.Duration("duration", 2500*time.Millisecond, "measured time of a trial; single sends take half")
 	idleWait = flag.Duration("idle-wait", 2*time.Second, "longest wait for an idle machine before a trial")
 	hold     = flag.Duration("hold", 0, "only delay packets by this time; the part distance starts such a process")
