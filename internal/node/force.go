@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/cluster/offline"
+	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/security/certs"
 	"github.com/oncemq/oncemq/internal/storage"
@@ -81,7 +82,9 @@ func (f *Forced) replace(data string, old [16]byte) error {
 	if err := extendAncestry(data, f.Cluster, old); err != nil {
 		return err
 	}
-	return offline.ForceNewCluster(offline.ForceOptions{Dir: data, Cluster: f.Cluster, Timeline: f.Timeline})
+	return offline.ForceNewCluster(offline.ForceOptions{
+		Dir: data, Cluster: f.Cluster, Timeline: f.Timeline, Configure: replica.ApplyOffline,
+	})
 }
 
 // beginForce asks for confirmation, chooses the new cluster's ID, and writes the marker file. It returns the

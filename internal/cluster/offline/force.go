@@ -48,6 +48,8 @@ type ForceOptions struct {
 	// Cluster is the new cluster's ID. Timeline is its timeline, one above the directory's current one.
 	Cluster  [16]byte
 	Timeline uint16
+	// Configure applies an entry that changes Raft's configuration. Pass replica.ApplyOffline.
+	Configure func(*state.Machine, *wal.Entry, state.Changes) error
 }
 
 // readBytes is how much of the log is read and applied at once.
@@ -60,6 +62,8 @@ type survivor struct {
 	fresh bool // the state is unusable, and is rebuilt from the log
 	from  uint64
 	skips []datadir.Skip // entries that the operator has asked to skip [4.4]
+
+	configure func(*state.Machine, *wal.Entry, state.Changes) error // see ForceOptions
 }
 
 // Preview reports what a forced recovery of a directory would keep and lose, and changes nothing. It returns
@@ -170,6 +174,7 @@ func ForceNewCluster(o ForceOptions) error {
 		return err
 	}
 	defer s.in.Close()
+	s.configure = o.Configure
 	if s.skips, err = d.Skips(); err != nil {
 		return err
 	}
@@ -181,8 +186,8 @@ func ForceNewCluster(o ForceOptions) error {
 	}, wal.LogOptions{Group: stored.Group}, kv.StateOptions{Group: stored.Group}, s.replay)
 }
 
-// replay applies the entries that the state lacks. It ignores configuration changes, because the new timeline
-// has its own configuration.
+// replay applies the entries that the state lacks. The new timeline has its own configuration, but changes of the old
+// one matter too: a removal frees the messages that a node's clients hold, and later commits depend on that.
 func (s *survivor) replay(to *kv.State) error {
 	m, err := stored.LoadMachine(to)
 	if err != nil {
@@ -196,7 +201,12 @@ func (s *survivor) replay(to *kv.State) error {
 				return err
 			}
 			for i := range entries {
-				if err := s.replayEntry(m, &entries[i], batch); err != nil {
+				if e := &entries[i]; e.Type == entryNormal {
+					err = s.replayEntry(m, e, batch)
+				} else {
+					err = s.configure(m, e, batch)
+				}
+				if err != nil {
 					return err
 				}
 			}

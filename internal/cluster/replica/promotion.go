@@ -256,7 +256,9 @@ func (r *Replica) openDir(opts datadir.Options) (err error) {
 		r.fenced = peer.Succession{Timeline: next.Timeline, Promoted: next.Node, Verdict: peer.Fenced}
 		return nil
 	}
-	force := offline.ForceOptions{Dir: opts.Dir, FS: opts.FS, Cluster: r.dir.Identity().Cluster, Timeline: next.Timeline}
+	force := offline.ForceOptions{
+		Dir: opts.Dir, FS: opts.FS, Cluster: r.dir.Identity().Cluster, Timeline: next.Timeline, Configure: ApplyOffline,
+	}
 	err, r.dir = r.dir.Close(), nil
 	if err = cmp.Or(err, offline.ForceNewCluster(force)); err != nil {
 		return fmt.Errorf("promoting this standby: %w; start it again to retry, or promote another one", err)
