@@ -33,8 +33,10 @@ function reach({ name: address, message_history: kept }) {
 /** @param {API.QueueHistory} kept */
 function historyFigures(kept) {
   const [day, time] = moment(kept.oldest).split(" ");
+  // A replay from the time that is shown must not begin before the history is complete.
+  const complete = new Date(Math.ceil(Date.parse(kept.complete_since) / 1000) * 1000);
   const gap = Date.parse(kept.complete_since) > (Date.parse(kept.oldest) || 0) &&
-    `complete only since ${moment(kept.complete_since)}`;
+    `complete only since ${moment(complete.toISOString())}`;
   return stats([
     { label: "Reaches back to", value: day || "–", note: [time, gap].filter(Boolean).join("; ") },
     { label: "Messages kept", value: number(kept.records), note: bytes(kept.bytes) },
@@ -80,23 +82,49 @@ async function diagnosis(address) {
       [policy, h("footer", {}, terminal(command("policy test", [address])), policyButton(address))]));
 }
 
+/** @type {[string, string][]} */
+const up = [["Queues and topics", href(["queues"])]];
+
 /**
  * @param {string} address
  * @param {string} tab
  * @param {HTMLElement} below is hidden unless the address can be read, so that an error is shown only once
  */
 async function top(address, tab, below) {
-  /** @type {[API.Queue, string[]]} */
-  const [q, granted] = await Promise.all([get(["queues", address]), permissionsOn(address)]).catch((error) => {
-    below.hidden = error.status === 403 || error.status === 404;
-    throw error;
-  });
+  const content = await addressTop(address, tab)
+    .catch((error) => (error.status === 404 && tab === "history" ? deletedTop(address, error) : Promise.reject(error)))
+    .catch((error) => {
+      below.hidden = error.status === 403 || error.status === 404;
+      throw error;
+    });
   below.hidden = false;
+  return content;
+}
+
+/**
+ * The heading of a history that has outlived its queue or topic.
+ * @param {string} address
+ * @param {Error} notFound is thrown if there is no such history
+ */
+async function deletedTop(address, notFound) {
+  /** @type {{histories: API.QueueHistory[]}} */
+  const { histories: [kept] } = await get(["histories"], { where: `address=${address}` });
+  if (!kept) throw notFound;
+  return [heading(address, { up, about: "It was deleted, and only its history is left." }), historyFigures(kept)];
+}
+
+/**
+ * @param {string} address
+ * @param {string} tab
+ */
+async function addressTop(address, tab) {
+  /** @type {[API.Queue, string[]]} */
+  const [q, granted] = await Promise.all([get(["queues", address]), permissionsOn(address)]);
   const names = ["", q.kind === "topic" ? "subscriptions" : "messages", "consumers"];
   if (q.message_history) names.push("history");
   return [
     heading(address, {
-      up: [["Queues and topics", href(["queues"])]], badges: stateBadges(q),
+      up, badges: stateBadges(q),
       // Purge and Delete would seem to mean the history.
       actions: tab === "history" ? replayButton(q, granted) : queueActions(q, granted),
     }),

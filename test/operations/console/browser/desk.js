@@ -42,6 +42,27 @@ function browseTests(page) {
 }
 
 /** @param {Page} page */
+function historyTests(page) {
+  it("shows the history of a deleted queue", longOnly, async () => {
+    await api("queues/web.closed", { method: "PUT" });
+    await post("queues/web.closed/messages", { text: { body: "a quince" } });
+    await api("queues/web.closed", { method: "DELETE" });
+    await open(page, "queues/web.closed/history");
+    await see(page, "only its history is left");
+    await see(page, "a quince", "tbody");
+  });
+
+  it("rounds up the time since which a history is complete", longOnly, async () => {
+    const json = await api("queues/web.sales");
+    json.message_history.complete_since = "2100-01-01T08:00:00.001Z";
+    await page.route(/queues\/web\.sales\??$/, (route) => route.fulfill({ json }));
+    await open(page, "queues/web.sales/history");
+    await see(page, "complete only since 2100-01-01 09:00:01");
+    await page.unrouteAll({ behavior: "wait" });
+  });
+}
+
+/** @param {Page} page */
 function replayTests(page) {
   it("replays only what its preview has counted, as the command that it shows", async () => {
     const queue = "queues/web.returns";
@@ -70,5 +91,5 @@ function replayTests(page) {
 
 /** @param {Page} page */
 export function deskTests(page) {
-  for (const tests of [browseTests, replayTests]) tests(page);
+  for (const tests of [browseTests, historyTests, replayTests]) tests(page);
 }
