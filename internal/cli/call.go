@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -156,7 +157,9 @@ func findOne[T any](c *call, what, name string, where ...string) (v T, err error
 	case err != nil:
 		return v, err
 	case len(all) == 0:
-		return v, fmt.Errorf("%w %s; see %s ls", errNoItem, what, c.Parent().CommandPath())
+		// The commands of other nouns search these lists too.
+		lister := map[string]string{"subscriptions": "oncemq sub", "users": "oncemq user"}[name]
+		return v, fmt.Errorf("%w %s; see %s ls", errNoItem, what, cmp.Or(lister, c.Parent().CommandPath()))
 	case len(all) > 1:
 		return v, fmt.Errorf("%w: there are %d matches for %s: select one with the flags in --help",
 			config.ErrUsage, len(all), what)
