@@ -23,13 +23,15 @@ type Setup struct {
 
 // Inspection is what a node finds when it reads its files again. That is too costly to be part of [Setup].
 type Inspection struct {
-	// StartFaults are the reasons why the node would not start again.
+	// StartFaults are the reasons why the node would not start again, or would be refused by its peers or clients.
 	StartFaults []string `json:"start_faults,omitempty"`
 	// StartUnknown says why the node cannot tell that, if it cannot.
 	StartUnknown string `json:"start_unknown,omitempty"`
+	// Pending names the settings for addresses, TLS and logins whose value or file a restart would change.
+	Pending []string `json:"pending,omitempty"`
 	// DataInMemory reports that the data directory is on tmpfs or ramfs.
 	DataInMemory bool `json:"data_in_memory,omitempty"`
-	// CAs has the CA for clients that expires next, and the last to expire of each other setting and of each bridge.
+	// CAs has the CA for clients that expires next, and the next and the last of each other setting and bridge.
 	CAs []TrustedCA `json:"cas,omitempty"`
 }
 
@@ -39,4 +41,6 @@ type TrustedCA struct {
 	For     string    `json:"for"`
 	Subject string    `json:"subject"`
 	Expires time.Time `json:"expires"`
+	// MaybeUnused is set if the servers may need only another CA of its bundle, which expires later.
+	MaybeUnused bool `json:"maybe_unused,omitempty"`
 }

@@ -1,6 +1,9 @@
 package config
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Subject is a group of settings, for help and the reference.
 type Subject struct {
@@ -39,6 +42,13 @@ func Subjects() (all []Subject) {
 		all = append(all, group)
 	}
 	return all
+}
+
+// AffectsConnecting reports whether a valid but wrong value can keep peers or clients from connecting or logging in.
+func (s Setting) AffectsConnecting() bool {
+	const prefixes = "name members cluster-secret-file peers peer-listen advertise listen ws-origin protocols " +
+		"proxy-networks tls- sasl- openmq-login cleartext-networks ldap- oidc- bridge-secrets dev insecure-"
+	return slices.ContainsFunc(strings.Fields(prefixes), func(p string) bool { return strings.HasPrefix(s.Name, p) })
 }
 
 // DefaultText returns what applies if the setting is not given: a value, or a description if that depends on the

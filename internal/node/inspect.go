@@ -45,7 +45,7 @@ func (n *Node) inspectFiles(ctx context.Context) (found admin.Inspection, err er
 		return found, ctx.Err()
 	}
 	// A read that ctx abandoned would go on without the token.
-	found.StartUnknown, err = checkRestart(context.WithoutCancel(ctx), &n.opts)
+	err = checkRestart(context.WithoutCancel(ctx), &n.opts, &found)
 	if err != nil {
 		found.StartFaults = strings.Split(strings.ReplaceAll(err.Error(), config.ErrUsage.Error()+": ", ""), "\n")
 	}
@@ -55,32 +55,41 @@ func (n *Node) inspectFiles(ctx context.Context) (found admin.Inspection, err er
 }
 
 // checkRestart returns the errors that a running node would meet if it started again, with its present flags and
-// environment. If it cannot tell, unknown says why.
-func checkRestart(ctx context.Context, running *Options) (unknown string, err error) {
+// environment. It notes in found what it cannot tell.
+func checkRestart(ctx context.Context, running *Options, found *admin.Inspection) error {
 	if running.Values == nil {
-		return "a program has configured it", nil
+		found.StartUnknown = "a program has configured it"
+		return nil
 	}
 	sources := running.Sources
 	sources.Started = nil
 	if isStream(sources.File) {
-		return "its settings come from a pipe", nil
+		found.StartUnknown = "its settings come from a pipe"
+		return nil
 	}
 	values, err := sources.LoadContext(ctx)
 	cfg, err2 := values.Parse()
 	if err = errors.Join(err, err2); err != nil {
-		return "", err
+		return err
 	}
 	unread := []string{"audit-log", "admin-password-file", "join-token-file"} // by a node that has data
 	for _, v := range values {
 		if v.Traits&config.Path != 0 && !slices.Contains(unread, v.Name) && isStream(v.Text) {
-			return "its " + v.Name + " is a pipe", nil
+			found.StartUnknown = "its " + v.Name + " is a pipe"
+			return nil
 		}
 	}
 	if !sameFile(cfg.Data, running.Config.Data) {
-		return "", fmt.Errorf("its data is in %s, but the setting data now names %s", running.Config.Data, cfg.Data)
+		return fmt.Errorf("its data is in %s, but the setting data now names %s", running.Config.Data, cfg.Data)
 	}
 	faults, doubts := startFaults(ctx, cfg, slog.New(slog.DiscardHandler))
-	return "", errors.Join(slices.Concat(faults, doubts, checkNewPorts(&cfg, &running.Config))...)
+	if err := errors.Join(slices.Concat(faults, doubts, checkNewPorts(&cfg, &running.Config))...); err != nil {
+		return err
+	}
+	found.Pending = running.process.pending(values, &cfg)
+	return errors.Join(
+		checkNextSecret(ctx, &cfg, running.formation), checkNextCertificate(&cfg, found.Pending),
+		checkMovedPorts(&cfg, &running.Config))
 }
 
 // isStream reports whether reading a file could block, or take its contents away from the next start.
@@ -108,24 +117,32 @@ func checkNewPorts(next, running *config.Serve) (results []error) {
 // trustedCAs returns the value of admin.Inspection.CAs.
 func (n *Node) trustedCAs(ctx context.Context) (all []admin.TrustedCA, err error) {
 	now := time.Now()
-	add := func(use string, ca *x509.Certificate) {
+	add := func(use string, ca *x509.Certificate, maybeUnused bool) {
 		if ca != nil {
-			all = append(all, admin.TrustedCA{For: use, Subject: certs.Subject(ca), Expires: ca.NotAfter.UTC()})
+			all = append(all,
+				admin.TrustedCA{For: use, Subject: certs.Subject(ca), Expires: ca.NotAfter.UTC(), MaybeUnused: maybeUnused})
+		}
+	}
+	// A server needs only one CA of a bundle, and some CA of a system's bundle is always about to expire.
+	addBundle := func(use string, cas certs.CAs) {
+		last := cas.LastToExpire()
+		add(use, last, false)
+		if next := cas.NextToExpire(now); next != last {
+			add(use, next, true)
 		}
 	}
 	p := n.opts.process
 	if p.tls != nil {
-		add("tls-client-ca", p.tls.ClientCAs().NextToExpire(now))
+		add("tls-client-ca", p.tls.ClientCAs().NextToExpire(now), false)
 	}
-	// A server needs only one CA of a bundle, and some CA of a system's bundle is always about to expire.
-	add("ldap-ca", p.logins.Load().LDAPCAs.LastToExpire())
-	add("oidc-ca", p.logins.Load().OIDCCAs.LastToExpire())
+	addBundle("ldap-ca", p.logins.Load().LDAPCAs)
+	addBundle("oidc-ca", p.logins.Load().OIDCCAs)
 	bridges, err := admin.Ask(ctx, n.replica.ReadStale, func(v *state.View) []state.BridgeInfo {
 		return v.Bridges(now.UnixMilli())
 	})
 	for i := range bridges {
 		if b := &bridges[i]; b.State.Active() {
-			add("bridge "+b.Name, certs.ParseCAs([]byte(b.CA)).LastToExpire())
+			addBundle("bridge "+b.Name, certs.ParseCAs([]byte(b.CA)))
 		}
 	}
 	return all, err

@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
 	"github.com/oncemq/oncemq/internal/testkit"
@@ -19,7 +21,8 @@ func TestRestartIsJudgedByThePresentFiles(t *testing.T) {
 	dir := t.TempDir()
 	ca := certstest.New(t)
 	cert, key := ca.Issue("own", "127.0.0.1")
-	_, otherKey := ca.Issue("other", "127.0.0.1")
+	otherCert, otherKey := ca.Issue("other", "127.0.0.1")
+	strangeCert, strangeKey := ca.Issue("strange", "127.0.0.9")
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	testkit.Must(t, err)
 	defer func() { _ = taken.Close() }()
@@ -32,6 +35,9 @@ func TestRestartIsJudgedByThePresentFiles(t *testing.T) {
 	testkit.Must(t, err)
 	running.Config, err = running.Values.Parse()
 	testkit.Must(t, err)
+	running.Logger = slog.New(slog.DiscardHandler)
+	testkit.Must(t, running.startProcess())
+	pair := func(cert, key string) string { return cert + "\ntls-key: " + key }
 
 	for _, c := range []struct{ old, edited, unknown, fault string }{
 		{"1GiB", "2GiB", "", "<nil>"},
@@ -41,9 +47,15 @@ func TestRestartIsJudgedByThePresentFiles(t *testing.T) {
 		{"memory", "memroy", "", "no setting"},
 		{data, "elsewhere", "", "data now names"},
 		{"127.0.0.1:0", taken.Addr().String(), "", "in use"},
+		{pair(cert, key), pair(otherCert, otherKey), "tls-cert tls-key", "<nil>"},
+		{pair(cert, key), pair(strangeCert, strangeKey), "tls-cert tls-key", "does not name"},
+		{"memory: 1GiB", "advertise-tls: 127.0.0.9:5671", "advertise-tls", "does not name"},
+		{"memory: 1GiB", "protocols: amqp", "protocols", "<nil>"},
 	} {
 		testkit.Must(t, os.WriteFile(running.Sources.File, []byte(strings.Replace(good, c.old, c.edited, 1)), 0o600))
-		unknown, err := checkRestart(t.Context(), &running)
+		var found admin.Inspection
+		err := checkRestart(t.Context(), &running, &found)
+		unknown := found.StartUnknown + strings.Join(found.Pending, " ")
 		if unknown != c.unknown || !strings.Contains(fmt.Sprint(err), c.fault) {
 			t.Errorf("with %s: %q, %v; want %q, %s", c.edited, unknown, err, c.unknown, c.fault)
 		}

@@ -36,8 +36,9 @@ type process struct {
 	// inspecting holds a token during an inspection, so that requests do not pile up behind a file system that hangs.
 	inspecting chan struct{}
 
-	mu     sync.Mutex // serializes reloads, and guards values
-	values config.Values
+	mu         sync.Mutex // serializes reloads, and guards the fields below
+	values     config.Values
+	loginFiles map[string]time.Time // the result of loginFileTimes when those files were read
 }
 
 // startProcess creates o.process, unless it already exists.
@@ -71,6 +72,7 @@ func loadCertificates(cfg *config.Serve, logger *slog.Logger) (*certs.Listener, 
 // configure applies the reloadable settings, except for the certificates, which it loads and returns. On error
 // nothing has changed.
 func (p *process) configure(cfg *config.Serve) (*certs.Listener, error) {
+	files := loginFileTimes(cfg)
 	rules, err := loadLogins(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", config.ErrUsage, err)
@@ -87,6 +89,7 @@ func (p *process) configure(cfg *config.Serve) (*certs.Listener, error) {
 			rules.Directory.Inherit(old.Directory)
 		}
 		p.logins.Store(rules)
+		p.loginFiles = files
 	}
 	return tls, err
 }

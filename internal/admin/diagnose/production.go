@@ -216,7 +216,7 @@ func (s *survey) certificates() (faults []string, otherwise string) {
 			}
 		}
 		for _, ca := range n.CAs {
-			if s.soon(ca.Expires) {
+			if s.soon(ca.Expires) && !ca.MaybeUnused {
 				faults = append(faults, fmt.Sprintf("%s's CA %s for %s is valid only until %s: renew it, or remove it if unused",
 					n.Name, ca.Subject, ca.For, input.MomentText(ca.Expires)))
 			}
@@ -226,7 +226,24 @@ func (s *survey) certificates() (faults []string, otherwise string) {
 				"add that name to tls-cert, or correct advertise-tls", n.Name, n.UncertifiedHost))
 		}
 	}
-	return faults, fmt.Sprintf("all are valid for at least %d more days", s.CertDays)
+	otherwise = fmt.Sprintf("all are valid for at least %d more days", s.CertDays)
+	if doubts := s.doubtfulCAs(); len(doubts) > 0 {
+		otherwise += ", unless a server still needs " + strings.Join(doubts, ", or ")
+	}
+	return faults, otherwise
+}
+
+// doubtfulCAs describes the CAs that expire soon, and may or may not be in use.
+func (s *survey) doubtfulCAs() (all []string) {
+	for _, n := range s.nodes {
+		for _, ca := range n.CAs {
+			if s.soon(ca.Expires) && ca.MaybeUnused {
+				all = append(all, fmt.Sprintf("the CA %s for %s after %s", ca.Subject, ca.For, input.MomentText(ca.Expires)))
+			}
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 func (s *survey) soon(end time.Time) bool { return time.Until(end).Hours() < 24*float64(s.CertDays) }
@@ -319,12 +336,19 @@ func (s *survey) restart() (faults []string, otherwise string) {
 	return faults, "every node would start again with its present files"
 }
 
-// untried has a sentence for each node that cannot tell whether it would start again.
+// untried has a sentence for each node that cannot tell whether it would start and serve again.
 func (s *survey) untried() (all []string) {
+	if s.cluster.Forming != "" {
+		all = append(all, "the members do not fit together, so correct this first: "+s.cluster.Forming)
+	}
 	for _, n := range s.nodes {
 		if n.StartUnknown != "" {
 			all = append(all, fmt.Sprintf(`%s was not checked, because %s: run "oncemq config check" there`,
 				n.Name, n.StartUnknown))
+		}
+		if len(n.Pending) > 0 {
+			all = append(all, fmt.Sprintf("%s would start, but its peers and clients have not met its new %s: "+
+				"reload or restart it alone, and see that they connect", n.Name, strings.Join(n.Pending, ", ")))
 		}
 	}
 	return all

@@ -102,3 +102,19 @@ func TestProductionCheckPassesDuringAnUpgradeAndSaysWhatItLeftOut(t *testing.T) 
 		t.Errorf("%v", f)
 	}
 }
+
+func TestProductionCheckSaysWhatItCannotKnowWithoutFailing(t *testing.T) {
+	for want, plant := range map[string]func(*reports){
+		"not checked: restart": func(r *reports) { r.Pending = []string{"ldap-url"} },
+		"correct this first":   func(r *reports) { r.Forming = "mq3 has another cluster secret" },
+		"still needs the CA CN=old for ldap-ca": func(r *reports) {
+			r.CAs = append(r.CAs, admin.TrustedCA{For: "ldap-ca", Subject: "CN=old", Expires: time.Now(), MaybeUnused: true})
+		},
+	} {
+		r := goodReports()
+		plant(r)
+		if f := r.check("voters"); f.Status != admin.CheckOK || !strings.Contains(fmt.Sprint(f.Text, f.Parts), want) {
+			t.Errorf("want %q, got %v", want, f)
+		}
+	}
+}

@@ -30,6 +30,9 @@ func NewSecret(text string) (*Secret, error) {
 	return &Secret{func() []byte { return []byte(text) }}, nil
 }
 
+// Equal reports whether two secrets are the same.
+func (s *Secret) Equal(other *Secret) bool { return hmac.Equal(s.key(), other.key()) }
+
 // Proof shows that one side of a TLS connection knows the secret. It is useless on any other connection, and to the
 // other side. It is nil if the connection cannot export keys.
 func (s *Secret) Proof(st tls.ConnectionState, server bool) []byte {
