@@ -116,7 +116,7 @@ func (a *api) createQueue(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusBadRequest, fmt.Errorf("kind %.60q: want queue or topic", kind))
 	} else if user, ok := a.creator(w, r); !ok {
 		return
-	} else if e, ok := a.change(w, r, &command.QueueCreate{Name: name, Routing: routing, User: user}); ok {
+	} else if e, ok := a.createWithRoutes(w, r, &command.QueueCreate{Name: name, Routing: routing, User: user}); ok {
 		if !e.Existed {
 			a.logQueueChange(name, "made")
 		}

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/admin/apivalue"
@@ -25,6 +27,12 @@ type RouteSpec struct {
 	// Owner is the user whose permissions the route depends on, or empty for a route of the cluster. A caller that may
 	// not manage the cluster always becomes the owner.
 	Owner string `json:"owner,omitempty"`
+}
+
+// FirstRoutes is the body of PUT /api/v1/queues/NAME?routes=true.
+type FirstRoutes struct {
+	// Routes has routes from that address, by name.
+	Routes map[string]RouteSpec `json:"routes,omitempty"`
 }
 
 // Route is an item of GET /api/v1/routes.
@@ -153,12 +161,8 @@ func (a *api) putRoute(w http.ResponseWriter, r *http.Request) {
 	}
 	put.OnlyNew = conditional(r)
 	put.Replaces = r.URL.Query().Get("replaces")
-	put.By = callerOf(r).unlessManager()
-	if put.By != "" {
-		if !a.require(w, r, command.RouteSourcePerms, want.From) || !a.require(w, r, command.PermSend, want.To) {
-			return
-		}
-		put.Route.Owner = put.By
+	if !a.authorizeRoute(w, r, put) {
+		return
 	}
 	e, err := a.Node.Request(r.Context(), put)
 	if e.Refusal != nil && e.Refusal.Condition == command.CondPrecondition && put.OnlyNew {
@@ -166,6 +170,66 @@ func (a *api) putRoute(w http.ResponseWriter, r *http.Request) {
 	} else if succeeded(w, e, err, adviseCheck) {
 		writeJSON(w, putStatus(e.Existed), Done{Name: put.Route.Name, Existed: e.Existed})
 	}
+}
+
+// authorizeRoute checks the caller's permissions, and makes it the owner unless it manages the cluster. On failure it
+// writes the response.
+func (a *api) authorizeRoute(w http.ResponseWriter, r *http.Request, put *command.RoutePut) bool {
+	put.By = callerOf(r).unlessManager()
+	if put.By == "" {
+		return true
+	}
+	put.Route.Owner = put.By
+	return a.require(w, r, command.RouteSourcePerms, put.Route.From) && a.require(w, r, command.PermSend, put.Route.To)
+}
+
+// createWithRoutes creates an address and the request's [FirstRoutes] in one log entry, so that no message finds the
+// address without them. On failure it writes the response.
+func (a *api) createWithRoutes(w http.ResponseWriter, r *http.Request, c *command.QueueCreate) (command.Effect, bool) {
+	if r.URL.Query().Get("routes") != "true" {
+		return a.change(w, r, c)
+	}
+	puts, err := parseFirstRoutes(r, c.Name)
+	if err != nil {
+		writeError(w, http.StatusBadRequest, err)
+		return command.Effect{}, false
+	}
+	all := []command.Command{c}
+	for _, put := range puts {
+		if !a.authorizeRoute(w, r, put) {
+			return command.Effect{}, false
+		}
+		all = append(all, put)
+	}
+	e, err := a.RequestTogether(r.Context(), all...)
+	for _, put := range puts { // the request's own path does not name them
+		a.Logger.Info("admin API request", "event", "audit.request", "user", callerOf(r).name, "peer", r.RemoteAddr,
+			"source", callerOf(r).source(), "method", r.Method, "path", Path("routes", put.Route.Name), "with", c.Name)
+	}
+	return e, succeeded(w, e, err, adviseRetry)
+}
+
+func parseFirstRoutes(r *http.Request, source string) (puts []*command.RoutePut, err error) {
+	var body FirstRoutes
+	if err := bodyOf(r, &body); err != nil {
+		return nil, err
+	}
+	var routes []command.Route
+	for _, name := range slices.Sorted(maps.Keys(body.Routes)) {
+		put, err := body.Routes[name].Parse(name)
+		if err != nil {
+			return nil, fmt.Errorf("route %.300q: %w", name, err)
+		}
+		if put.Route.From != source {
+			return nil, fmt.Errorf("route %s does not start at %q", name, source)
+		}
+		puts = append(puts, put)
+		routes = append(routes, put.Route)
+	}
+	if state.ExceedsFanOut(routes) { // this also bounds the work of the entry
+		return nil, fmt.Errorf("%d routes are too many for one address: use a topic with subscriptions", len(routes))
+	}
+	return puts, nil
 }
 
 func (a *api) deleteRoute(w http.ResponseWriter, r *http.Request) {

@@ -45,3 +45,21 @@ func TestRouteChangesStayWithinTheAuthorsRights(t *testing.T) {
 		t.Errorf("its author does not own %+v", added)
 	}
 }
+
+func TestAddressIsNotCreatedIfItsFirstRoutesAreForbiddenOrInvalid(t *testing.T) {
+	b := newBroker(t, command.Level, command.Grant{Pattern: "own.#", Perms: command.AllPerms})
+	path := Path("queues", "own.new")
+	for spec, want := range map[RouteSpec]int{
+		{From: "own.new", To: "foreign"}: http.StatusForbidden,
+		{From: "own.a", To: "own.b"}:     http.StatusBadRequest,
+		{From: "own.new"}:                http.StatusBadRequest,
+	} {
+		body := FirstRoutes{Routes: map[string]RouteSpec{"r": spec}}
+		if status, answer := b.request(http.MethodPut, path+"?routes=true", body); status != want {
+			t.Errorf("%+v: %d %s", spec, status, answer)
+		}
+	}
+	if status, answer := b.request(http.MethodPut, path, "an ignored body"); status != http.StatusCreated {
+		t.Errorf("%d %s", status, answer)
+	}
+}

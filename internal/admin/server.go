@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/budget"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/security/auth"
@@ -62,6 +63,9 @@ type Config struct {
 	Console http.Handler
 	// Activity lists the sessions, links and transactions of this node's clients.
 	Activity func(context.Context) (gateway.Activity, error)
+	// RequestTogether is [Node.Request] for commands that share a log entry. It returns the first refusal, or else the
+	// first effect.
+	RequestTogether func(context.Context, ...command.Command) (command.Effect, error)
 	// Resources measures this node's memory and disk.
 	Resources func() Resources
 	// Inspect is Resources with an [Inspection].

@@ -25,14 +25,9 @@ const (
 	windowBytes = 16 << 20
 )
 
-const (
-	// returnTime is how long another kind of source gets to put an earlier run's messages back in their places.
-	// Artemis does that after it has let the next connection in, and gives no sign of it.
-	returnTime = 2 * time.Second
-	// setUpTime is how long an awaited target gets before its first message. A definitions file adds an address before
-	// its routes, and a topic without them would drop the backlog.
-	setUpTime = 5 * time.Second
-)
+// returnTime is how long another kind of source gets to put an earlier run's messages back in their places.
+// Artemis does that after it has let the next connection in, and gives no sign of it.
+const returnTime = 2 * time.Second
 
 var (
 	errWithdrawn = errors.New("withdrawn")
@@ -88,9 +83,6 @@ func newPump(r *run, now time.Time) *pump {
 	p := &pump{r: r, messages: newTranslator(r), stored: r.last, numbered: r.last, limit: maxWindow, changed: now}
 	if !r.peers[Source].oncemq {
 		p.creditAt = now.Add(returnTime)
-	}
-	if r.b.cfg.AwaitTarget && r.numbered() && r.last == 0 {
-		p.creditAt = now.Add(setUpTime)
 	}
 	p.attempt.keepsRejected = r.b.cfg.SourceKeepsRejected
 	if r.peers[Source].limitsDeliveries() {

@@ -173,7 +173,7 @@ func (n *Node) listenAdmin(connections int) (err error) {
 		Backups: backups{n.replica}, Process: n.opts.process, Metrics: n.scrape, Activity: n.server.Activity,
 		PeerActivity: n.replica.AskActivity, Resources: n.resources, Inspect: n.inspect, Promoter: &members{node: n},
 		Certificates: n.opts.process.tls, HasBridgeSecrets: func() bool { return n.opts.process.bridgeSecrets() != "" },
-		Routes: n.devRoutes(), Budget: n.budget, Lockout: n.users.lockout,
+		Routes: n.devRoutes(), Budget: n.budget, Lockout: n.users.lockout, RequestTogether: n.replica.RequestTogether,
 		Diagnoses: diagnose.Service{}, Codec: diagnose.Service{}, Tasks: tasks.Service{},
 		Monitor: monitor{&n.opts.process.samples, n.replica}, Console: console.Handler(), Logins: n.users.logins,
 	})

@@ -32,8 +32,11 @@ type Change struct {
 	InUse string `json:"in_use,omitempty"`
 	// Replaces is the old name of a renamed route. The next change removes it, unless the cluster has done so with this.
 	Replaces string `json:"-"`
+	// WithSource marks a route that the creation of its source has put already, unless the node is too old for that.
+	WithSource bool `json:"-"`
 
-	loss string // why Check refuses it, or empty
+	routes map[string]admin.RouteSpec // those that start at a new address
+	loss   string                     // why Check refuses it, or empty
 }
 
 // Diff returns the changes that make have, which Export returned, agree with want, in an order in which they can be
@@ -59,20 +62,25 @@ func Diff(have, want *File, prune bool) (changes []Change, kept []Kept, err erro
 	}
 	order := newPolicyOrder(have, slices.Concat(policies, oldPolicies))
 	changes, wanted := order.arrange(policies), map[string]bool{}
+	var sources []Change
+	routesFrom := want.routesBySource()
 	for i, name := range slices.Concat(want.Queues, want.Topics) {
 		kind := admin.KindQueue
 		wanted[name] = true
 		if i >= len(want.Queues) {
 			kind = admin.KindTopic
 		}
-		if q, ok := have.found[name]; !ok {
+		switch q, exists := have.found[name]; {
+		case !exists && routesFrom[name] != nil:
+			sources = append(sources, Change{Action: Add, Kind: kind, Name: name, routes: routesFrom[name]})
+		case !exists:
 			changes = append(changes, Change{Action: Add, Kind: kind, Name: name})
-		} else if q.Kind != kind {
+		case q.Kind != kind:
 			return nil, nil, fmt.Errorf("%s is a %s, but the file defines it as a %s: delete it manually first",
 				name, q.Kind, kind)
 		}
 	}
-	routes, err := diffRoutes(have, want, prune)
+	routes, err := diffRoutes(have, want, sources, prune)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -151,6 +159,12 @@ func (c *Change) Apply(ctx context.Context, api admin.Client) error {
 	}
 	if c.Action == Remove {
 		return unless(http.StatusNotFound, api.Call(ctx, http.MethodDelete, path, nil, nil))
+	}
+	if c.routes != nil {
+		err := api.Call(ctx, http.MethodPut, path+"&routes=true", admin.FirstRoutes{Routes: c.routes}, nil)
+		if admin.StatusOf(err) != http.StatusBadRequest { // an older node does not know the parameter
+			return err
+		}
 	}
 	if c.Replaces != "" {
 		err := api.Call(ctx, http.MethodPut, path+"?replaces="+url.QueryEscape(c.Replaces), c.To, nil)

@@ -48,8 +48,9 @@ func checkCycle(others []command.Route, r command.Route) error {
 }
 
 // diffRoutes returns the changes of routes, in an order that never has a cycle. Removals come as late as possible, so
-// that no message slips through between a route and its successor.
-func diffRoutes(have, want *File, prune bool) (changes []Change, err error) {
+// that no message slips through between a route and its successor. It begins with sources, which are the new addresses
+// that have routes.
+func diffRoutes(have, want *File, sources []Change, prune bool) (changes []Change, err error) {
 	if err := checkRouteEnds(have, want); err != nil {
 		return nil, err
 	}
@@ -57,6 +58,7 @@ func diffRoutes(have, want *File, prune bool) (changes []Change, err error) {
 	if prune {
 		pending = withRemovals(pending, removals, have, want)
 	}
+	pending = withSources(pending, sources)
 	var current []command.Route
 	for _, name := range slices.Sorted(maps.Keys(have.Routes)) {
 		current = append(current, have.Routes[name].Named(name))
@@ -64,7 +66,7 @@ func diffRoutes(have, want *File, prune bool) (changes []Change, err error) {
 	wanted := func(c Change) command.Route { return want.Routes[c.Name].Named(c.Name) }
 	for len(pending) > 0 {
 		at := slices.IndexFunc(pending, func(c Change) bool {
-			return c.Action == Remove || checkCycle(current, wanted(c)) == nil
+			return c.Kind != "route" || c.Action == Remove || checkCycle(current, wanted(c)) == nil
 		})
 		if at < 0 {
 			return nil, fmt.Errorf("route %s: %w; remove one of the cluster's routes first",
@@ -73,12 +75,65 @@ func diffRoutes(have, want *File, prune bool) (changes []Change, err error) {
 		next := pending[at]
 		pending = slices.Delete(pending, at, at+1)
 		changes = append(changes, next)
+		if next.Kind != "route" {
+			continue
+		}
 		current = slices.DeleteFunc(current, func(r command.Route) bool { return r.Name == next.Name })
 		if next.Action != Remove {
 			current = append(current, wanted(next))
 		}
 	}
 	return changes, nil
+}
+
+// routesBySource returns the routes that start at each address, by name.
+func (f *File) routesBySource() map[string]map[string]admin.RouteSpec {
+	all := map[string]map[string]admin.RouteSpec{}
+	for name, r := range f.Routes {
+		if all[r.From] == nil {
+			all[r.From] = map[string]admin.RouteSpec{}
+		}
+		all[r.From][name] = r
+	}
+	return all
+}
+
+// withSources puts new addresses before the changes of routes. Each comes after its routes' targets, and directly
+// before those routes. It modifies both arguments.
+func withSources(routes, sources []Change) (all []Change) {
+	var add func(address string)
+	add = func(address string) {
+		source, found := takeChange(&sources, address)
+		if !found {
+			return
+		}
+		names := slices.Sorted(maps.Keys(source.routes))
+		for _, name := range names {
+			add(source.routes[name].To)
+		}
+		all = append(all, source)
+		for _, name := range names {
+			if route, found := takeChange(&routes, name); found {
+				route.WithSource = true
+				all = append(all, route)
+			}
+		}
+	}
+	for len(sources) > 0 {
+		add(sources[0].Name)
+	}
+	return append(all, routes...)
+}
+
+// takeChange removes the change with that name from a list.
+func takeChange(list *[]Change, name string) (c Change, found bool) {
+	at := slices.IndexFunc(*list, func(c Change) bool { return c.Name == name })
+	if at < 0 {
+		return c, false
+	}
+	c = (*list)[at]
+	*list = slices.Delete(*list, at, at+1)
+	return c, true
 }
 
 // withRemovals appends removals to puts, except that the old name of a renamed route directly follows the new one. A

@@ -27,6 +27,11 @@ func TestRoutesChangeWithoutACycleOrAGap(t *testing.T) {
 		{"routes: {new: {from: b, to: a}}", true, "remove old, add new"},
 		{"queues: [c]\nroutes: {old: {from: a, to: c}}", true, "add c, update old, remove b"},
 		{"queues: [c]\nroutes: {new: {from: b, to: a}, old: {from: a, to: c}}", false, "add c, update old, add new"},
+		{
+			"queues: [c, d, e]\nroutes: {p: {from: a, to: c}, q: {from: c, to: d}, r: {from: d, to: e}}", false,
+			"add e, add d, add r, add c, add q, add p",
+		},
+		{"queues: [c]\nroutes: {p: {from: b, to: c}, q: {from: c, to: a}}", true, "add c, add q, remove old, add p"},
 		{"routes: {new: {from: a, to: c}}", false, `route new: there is no "c": list it under queues or topics`},
 		{
 			"routes: {new: {from: b, to: a}}", false,

@@ -74,8 +74,8 @@ func (Service) Apply(
 		}
 	}
 	for _, c := range changes {
-		// A rename makes two changes at once, so a plan that began between them would never match.
-		if plan.Applied > 0 && changes[plan.Applied-1].Replaces == "" && time.Now().After(until) {
+		// A rename or a new source makes several changes at once, so a plan that began between them would never match.
+		if plan.Applied > 0 && changes[plan.Applied-1].Replaces == "" && !c.WithSource && time.Now().After(until) {
 			break
 		}
 		if err := c.Apply(ctx, api); err != nil {

@@ -40,6 +40,12 @@ func (q *requests) forget(id uint64) (done func(command.Effect, error)) {
 	return done
 }
 
+func (q *requests) forgetAll(cmds []command.Command) {
+	for _, cmd := range cmds {
+		q.forget(*cmd.Header().Request)
+	}
+}
+
 // answer passes an effect to the callback of its request, if that is still waiting.
 func (q *requests) answer(e command.Effect) {
 	if done := q.forget(e.Request); done != nil {
@@ -59,21 +65,25 @@ func (q *requests) endAll() {
 	}
 }
 
-// request proposes an administrative command that belongs to no connection, and sets its Request field. done is
-// called once on the apply goroutine, with the effect or with ErrEpochEnded, and must not block. If request
-// returns an error, such as ErrNoEpoch, done is not called.
-func (s *steps) request(cmd command.Command, done func(command.Effect, error)) (id uint64, err error) {
-	h := cmd.Header()
-	if h.Request == nil || h.From == command.FromConn {
-		return 0, fmt.Errorf("oncemq: a node makes no requests of kind %d", h.Kind)
+// request proposes administrative commands that belong to no connection as one record, and sets their Request fields.
+// done is called once for each on the apply goroutine, in order, with the effect or with ErrEpochEnded, and must not
+// block. If request returns an error, such as ErrNoEpoch, done is not called.
+func (s *steps) request(cmds []command.Command, done func(command.Effect, error)) error {
+	for _, cmd := range cmds {
+		if h := cmd.Header(); h.Request == nil || h.From == command.FromConn {
+			return fmt.Errorf("oncemq: a node makes no requests of kind %d", h.Kind)
+		}
 	}
-	id = s.requests.begin(done)
-	*h.Request = id
-	if !s.Propose(command.Append(nil, cmd)) {
-		s.requests.forget(id)
-		return 0, ErrNoEpoch
+	var body []byte
+	for _, cmd := range cmds {
+		*cmd.Header().Request = s.requests.begin(done)
+		body = command.Append(body, cmd)
 	}
-	return id, nil
+	if !s.Propose(body) {
+		s.requests.forgetAll(cmds)
+		return ErrNoEpoch
+	}
+	return nil
 }
 
 // Request proposes an administrative command, such as one on a queue, user or member, and waits for its effect.
@@ -82,7 +92,17 @@ func (s *steps) request(cmd command.Command, done func(command.Effect, error)) (
 // ErrNoEpoch and ErrNoQuorum mean that nothing was proposed. After ErrEpochEnded, ErrClosed or the error of
 // ctx, the command may still be applied.
 func (r *Replica) Request(ctx context.Context, cmd command.Command) (command.Effect, error) {
-	if need := command.LevelOf(cmd); need > command.Level1 {
+	return r.RequestTogether(ctx, cmd)
+}
+
+// RequestTogether is Request for one or more commands that share a record, so that a failure applies all or none.
+// The state still checks each by itself. The result is the first refusal, or else the first effect.
+func (r *Replica) RequestTogether(ctx context.Context, cmds ...command.Command) (command.Effect, error) {
+	var need uint32
+	for _, cmd := range cmds {
+		need = max(need, command.LevelOf(cmd))
+	}
+	if need > command.Level1 {
 		// a cluster below that feature level would stop at the command, so check first
 		level := make(chan uint32, 1)
 		if err := r.Read(ctx, func(v *state.View) { at, _ := v.Level(); level <- at }); err != nil {
@@ -100,20 +120,26 @@ func (r *Replica) Request(ctx context.Context, cmd command.Command) (command.Eff
 		effect command.Effect
 		err    error
 	}
-	ch := make(chan answer, 1)
-	id, err := r.request(cmd, func(e command.Effect, err error) { ch <- answer{e, err} })
-	if err != nil {
+	ch := make(chan answer, len(cmds))
+	if err := r.request(cmds, func(e command.Effect, err error) { ch <- answer{e, err} }); err != nil {
 		return command.Effect{}, err
 	}
-	select {
-	case a := <-ch:
-		return a.effect, a.err
-	case <-ctx.Done():
-		r.requests.forget(id)
-		return command.Effect{}, ctx.Err()
-	case <-r.done:
-		return command.Effect{}, ErrClosed
+	var effects []command.Effect
+	for range cmds {
+		select {
+		case a := <-ch:
+			if a.err != nil || a.effect.Refusal != nil {
+				return a.effect, a.err
+			}
+			effects = append(effects, a.effect)
+		case <-ctx.Done():
+			r.requests.forgetAll(cmds)
+			return command.Effect{}, ctx.Err()
+		case <-r.done:
+			return command.Effect{}, ErrClosed
+		}
 	}
+	return effects[0], nil
 }
 
 // Read runs fn on the apply goroutine after a read barrier, so that fn sees everything that was committed

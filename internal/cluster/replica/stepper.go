@@ -288,8 +288,7 @@ func (s *Stepper) Leave() {
 // during Apply, with the effect or with ErrEpochEnded. If Request returns ErrNoEpoch, nothing was proposed and
 // done is not called.
 func (s *Stepper) Request(cmd command.Command, done func(command.Effect, error)) error {
-	_, err := s.request(cmd, done)
-	return err
+	return s.request([]command.Command{cmd}, done)
 }
 
 // Machine returns the state machine, which the caller may read between steps.

@@ -7,6 +7,7 @@ import (
 	"github.com/Azure/go-amqp"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/definitions"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -24,11 +25,11 @@ const receivingXML = `<addresses><address name="prices"><%s><queue name="in"/></
 // migrate applies the translation of the content of a broker.xml.
 func (s *site) migrate(content string) {
 	s.tb.Helper()
-	definitions, report, err := cluster.Run(s.tb, "", "migrate", "artemis", file(s.tb, "<core>"+content+"</core>"))
+	text, report, err := cluster.Run(s.tb, "", "migrate", "artemis", file(s.tb, "<core>"+content+"</core>"))
 	if err != nil {
 		s.tb.Fatalf("%v: %s", err, report)
 	}
-	s.cli("def apply", file(s.tb, definitions))
+	s.cli("def apply", file(s.tb, text))
 }
 
 func TestMigratedBrokersWithABridgeWorkInEitherOrder(t *testing.T) {
@@ -55,6 +56,30 @@ func TestMigratedBrokersWithABridgeWorkInEitherOrder(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestAwaitingBridgeLosesNothingIfTheTargetsDefinitionsAreInterrupted(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	const text = `{queues: [in, audit], topics: [prices, relay],
+  routes: {a: {from: prices, to: in}, b: {from: prices, to: relay}, c: {from: relay, to: audit}}}`
+	here, there := startSite(t, 1), startSite(t, 1)
+	here.migrate(fmt.Sprintf(forwardingXML, there.Leader().AMQP, "MULTICAST"))
+	here.fill("out", 0, 100, 8)
+	want, err := definitions.Parse([]byte(text))
+	testkit.Must(t, err)
+	changes, _, err := definitions.Diff(&definitions.File{}, want, false)
+	testkit.Must(t, err)
+	for _, c := range changes {
+		testkit.Must(t, c.Apply(t.Context(), admin.Client{Addr: there.Leader().Admin}))
+		if c.Name == "prices" {
+			break
+		}
+	}
+	here.awaitDepth("out", 0)
+	there.cli("def apply", file(t, text))
+	there.takeInOrder("in", 0, 100)
+	there.takeInOrder("audit", 0, 100)
 }
 
 func TestMigratedBridgeGoesOnWhenAClusterReplacesArtemis(t *testing.T) {
