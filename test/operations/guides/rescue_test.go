@@ -222,3 +222,31 @@ func checkLedger() {
 	}
 	fmt.Printf("ledger: %d messages in %d places, each once and in order\n", total, len(ledger))
 }
+
+func TestForcedRecoveryKeepsWhatWasConfirmedAfterANodesRemoval(t *testing.T) {
+	testkit.LongOnly(t)
+	enter(t)
+	sh(t, `
+for n in 1 2 3; do
+  oncemq serve --dev --node $n --data n$n --peers 1=127.0.0.1:5673,2=127.0.0.2:5673,3=127.0.0.3:5673 \
+    --listen 127.0.0.$n:5672 --admin 127.0.0.$n:8161 --disk-reserve 16MiB > n$n.log 2>&1 &
+  pid[$n]=$!
+done
+oncemq check cluster --wait 2m
+oncemq check ready --admin 127.0.0.3:8161 --wait 2m
+oncemq queue create orders
+oncemq msg send orders pears
+# A client of node 3 holds the message, until the removal frees it.
+exec 3<> /dev/tcp/127.0.0.3/5672
+printf 'CONNECT\naccept-version:1.2\nhost:mq\n\n\0SUBSCRIBE\nid:1\ndestination:/queue/orders\nack:client\n\n\0' >&3
+grep -qa MESSAGE <&3
+oncemq cluster remove 2 3 --yes
+wait ${pid[2]} ${pid[3]} || true
+eventually says 'pears.*exit 0' oncemq msg recv orders --limit 1
+eventually says '^0' oncemq msg count orders
+kill -9 ${pid[1]}
+wait
+oncemq recover --force-new-cluster --yes --data n1
+says 'queues, 0 messages' oncemq fsck n1
+`)
+}

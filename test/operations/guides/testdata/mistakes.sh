@@ -34,6 +34,12 @@ fatal() {
   repair; start 3; green
 }
 
+# untried MISTAKE SETTING demands that the check does not vouch for a restart, and names the setting.
+untried() {
+  eventually says "UNKNOWN restart: mq3[[:print:]]*$2" production
+  echo "$1: production (restart is unknown)" >> findings
+}
+
 # harmless MISTAKE demands green checks, and that a new client is served while each node is down.
 harmless() {
   for n in 1 2 3; do
@@ -76,6 +82,25 @@ setting node 1; fatal "another node's ID" '(node |/)1' # the other IDs depend on
 echo short > secret; fatal 'a broken cluster secret' cluster-secret-file
 setting data mq4; found 'another data directory' restart 'data now names'; repair
 
+# With these files the node would start, but peers or clients would refuse it.
+openssl rand -hex 32 > new.secret
+setting cluster-secret-file new.secret; found 'another cluster secret in a new file' restart 'another cluster secret'; repair
+cp new.secret secret; found 'another cluster secret in the same file' voters 'another cluster secret' cluster
+eventually says 'UNKNOWN restart' production
+restart 3 # it serves, but could not join again after losing its volume
+cp new.secret cluster.secret; eventually says 'OK restart.*exit 0' production # the rotation is complete
+repair; cp secret cluster.secret
+setting tls-cert mq2.pem; setting tls-key mq2.key
+found 'a new file with a certificate for another name' restart 'does not name'; repair
+openssl req -new -key mq3.key -subj /CN=mq3 | openssl x509 -req -CA ca.pem -CAkey ca.key -days 0 -out expired.pem
+setting tls-cert expired.pem; found 'a new file with an expired certificate' restart 'expired at'; repair
+setting peer-listen 127.0.0.3:5674; found 'a port that the members do not list' restart 'left that port'; repair
+setting tls-client-ca ca.pem; setting tls-require-client-cert listen-tls
+untried 'a demand for client certificates' tls-require-client-cert; repair
+cp mq3.pem renewed.pem; setting tls-cert renewed.pem; green
+reload; eventually says 'OK restart.*exit 0' production
+repair; reload
+
 leaf 3 ca; found 'an expiring certificate' certificates 'for clients' cert; repair; green
 leaf 365 brief; cat brief.pem >> mq3.pem
 found 'an expiring intermediate CA' certificates 'for clients' cert; repair; green
@@ -89,6 +114,8 @@ for use in tls-client-ca ldap-ca oidc-ca; do found "an expiring $use" certificat
 repair; cat ca.pem brief.pem > bundle.pem
 setting ldap-url ldaps://127.0.0.3; setting ldap-base dc=example; setting ldap-ca bundle.pem
 setting ldap-roles '"*=client"'; reload; production --skip alarms --wait 2m # a server may need only the other CA
+eventually says 'still needs the CA CN=brief for ldap-ca' production
+cp brief.pem bundle.pem; untried 'a changed file that only a reload reads' ldap-ca
 repair; reload; green
 
 setting memory 90%; setting listen 0.0.0.0:5672; setting insecure-plaintext true
