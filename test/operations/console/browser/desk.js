@@ -55,7 +55,7 @@ function historyTests(page) {
   it("rounds up the time since which a history is complete", longOnly, async () => {
     const json = await api("queues/web.sales");
     json.message_history.complete_since = "2100-01-01T08:00:00.001Z";
-    await page.route(/queues\/web\.sales\??$/, (route) => route.fulfill({ json }));
+    await page.route(/queues\/web\.sales\?/, (route) => route.fulfill({ json }));
     await open(page, "queues/web.sales/history");
     await see(page, "complete only since 2100-01-01 09:00:01");
     await page.unrouteAll({ behavior: "wait" });
