@@ -75,6 +75,7 @@ func (o StateOptions) pebble(files fsys.FS, path string) *pebble.Options {
 		CompactionConcurrencyRange: func() (int, int) { return 1, 1 },
 	}
 	opts.Cache = o.Cache
+	opts.Experimental.CompactionScheduler = &compactionTurn{}
 	opts.Experimental.FileCacheShards = 1
 	opts.Experimental.ReadSamplingMultiplier = -1 // keys that are read are about to be deleted, so do not compact them
 	if o.SpillInApply {
