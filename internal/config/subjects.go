@@ -47,7 +47,7 @@ func Subjects() (all []Subject) {
 // AffectsConnecting reports whether a valid but wrong value can keep peers or clients from connecting or logging in.
 func (s Setting) AffectsConnecting() bool {
 	const prefixes = "name members cluster-secret-file peers peer-listen advertise listen ws-origin protocols " +
-		"proxy-networks tls- sasl- openmq-login cleartext-networks ldap- oidc- bridge-secrets dev insecure-"
+		"proxy-networks admin-tls tls- sasl- openmq-login cleartext-networks ldap- oidc- bridge-secrets dev insecure-"
 	return slices.ContainsFunc(strings.Fields(prefixes), func(p string) bool { return strings.HasPrefix(s.Name, p) })
 }
 

@@ -348,7 +348,7 @@ func (s *survey) untried() (all []string) {
 		}
 		if len(n.Pending) > 0 {
 			all = append(all, fmt.Sprintf("%s would start, but its peers and clients have not met its new %s: "+
-				"reload or restart it alone, and see that they connect", n.Name, strings.Join(n.Pending, ", ")))
+				"restart it alone, and see that they connect", n.Name, strings.Join(n.Pending, ", ")))
 		}
 	}
 	return all
