@@ -63,7 +63,7 @@ func Diff(have, want *File, prune bool) (changes []Change, kept []Kept, err erro
 	order := newPolicyOrder(have, slices.Concat(policies, oldPolicies))
 	changes, wanted := order.arrange(policies), map[string]bool{}
 	var sources []Change
-	routesFrom := want.routesBySource()
+	routesFrom := newRoutesBySource(have, want)
 	for i, name := range slices.Concat(want.Queues, want.Topics) {
 		kind := admin.KindQueue
 		wanted[name] = true

@@ -55,6 +55,7 @@ func diffRoutes(have, want *File, sources []Change, prune bool) (changes []Chang
 		return nil, err
 	}
 	pending, removals := compare("route", have.Routes, want.Routes)
+	pending = additionsFirst(pending)
 	if prune {
 		pending = withRemovals(pending, removals, have, want)
 	}
@@ -86,10 +87,27 @@ func diffRoutes(have, want *File, sources []Change, prune bool) (changes []Chang
 	return changes, nil
 }
 
-// routesBySource returns the routes that start at each address, by name.
-func (f *File) routesBySource() map[string]map[string]admin.RouteSpec {
+// additionsFirst moves the changes of existing routes to the end. Like a removal, such a change can end a path for
+// which a new route is the successor.
+func additionsFirst(puts []Change) []Change {
+	var added, changed []Change
+	for _, c := range puts {
+		if c.Action == Add {
+			added = append(added, c)
+		} else {
+			changed = append(changed, c)
+		}
+	}
+	return append(added, changed...)
+}
+
+// newRoutesBySource returns the routes that only want has, by their source and then by name.
+func newRoutesBySource(have, want *File) map[string]map[string]admin.RouteSpec {
 	all := map[string]map[string]admin.RouteSpec{}
-	for name, r := range f.Routes {
+	for name, r := range want.Routes {
+		if _, exists := have.Routes[name]; exists {
+			continue
+		}
 		if all[r.From] == nil {
 			all[r.From] = map[string]admin.RouteSpec{}
 		}

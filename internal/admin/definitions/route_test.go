@@ -32,6 +32,7 @@ func TestRoutesChangeWithoutACycleOrAGap(t *testing.T) {
 			"add e, add d, add r, add c, add q, add p",
 		},
 		{"queues: [c]\nroutes: {p: {from: b, to: c}, q: {from: c, to: a}}", true, "add c, add q, remove old, add p"},
+		{"queues: [c]\nroutes: {old: {from: c, to: b}, p: {from: a, to: c}}", false, "add c, add p, update old"},
 		{"routes: {new: {from: a, to: c}}", false, `route new: there is no "c": list it under queues or topics`},
 		{
 			"routes: {new: {from: b, to: a}}", false,
