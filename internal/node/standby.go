@@ -8,7 +8,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
-	"github.com/oncemq/oncemq/internal/transport/throttle"
 )
 
 // standbyShedOver is the period over which a node that has become a standby closes its client connections.
@@ -17,7 +16,12 @@ const standbyShedOver = 500 * time.Millisecond
 // shedWhileStandby moves the node's clients away after a switchover, until ctx ends. Their commits in flight are
 // answered first. The replica itself keeps new clients out.
 func (n *Node) shedWhileStandby(ctx context.Context) {
-	for polls := throttle.NewPoller(n.replica.Changed); polls.Wait(ctx, false, nil); {
+	for tick := time.Tick(pollEvery); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick:
+		}
 		if n.replica.Status().Standby {
 			// This fails only if ctx ends.
 			_ = n.server.Dismiss(ctx, standbyShedOver, "this node is now a standby: connect to the other site")

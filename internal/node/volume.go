@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
-
-	"github.com/oncemq/oncemq/internal/transport/throttle"
+	"time"
 )
+
+// pollEvery is how often a running node checks its data directory and its role. The node's tickers start together and
+// have multiples of this period, so that they share their wake-ups.
+const pollEvery = 200 * time.Millisecond
 
 // errSwapped stops a node whose data directory is no longer the one that it has examined.
 var errSwapped = errors.New("oncemq: the data directory has changed under the running node, " +
@@ -23,10 +26,13 @@ func (n *Node) swapped() bool {
 // watchVolume ends the process if the data directory is swapped before ctx ends. An orderly stop would flush this
 // node's state into the other data.
 func (n *Node) watchVolume(ctx context.Context) {
-	for polls := throttle.NewPoller(n.replica.Changed); !n.swapped(); {
-		mayFetch := n.replica.Ready() != nil // it then writes files without applying entries
-		if !polls.Wait(ctx, mayFetch, nil) {
+	for tick := time.Tick(pollEvery); !n.swapped(); {
+		if ctx.Err() != nil {
 			return
+		}
+		select {
+		case <-tick:
+		case <-ctx.Done(): // look once more
 		}
 	}
 	if n.opts.Fatal != nil {

@@ -14,8 +14,10 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/budget"
-	"github.com/oncemq/oncemq/internal/transport/throttle"
 )
+
+// pollEvery is how often a node looks for changes of leadership and of the bridges.
+const pollEvery = 200 * time.Millisecond
 
 // Replica is the node's copy of the replicated state.
 type Replica interface {
@@ -25,8 +27,6 @@ type Replica interface {
 	Request(ctx context.Context, cmd command.Command) (command.Effect, error)
 	// ClusterTime converts a time of this node's clock to the cluster's.
 	ClusterTime(t time.Time) time.Time
-	// Changed returns a channel that is closed soon after the next change of the state or of the node's role.
-	Changed() <-chan struct{}
 }
 
 // Host runs bridges. Set all exported fields before calling Run.
@@ -58,8 +58,17 @@ func (h *Host) Run(ctx context.Context) {
 	h.runs = &bridge.Runs{}
 	h.wake = make(chan struct{}, 1)
 	defer h.running.Wait()
-	for polls := throttle.NewPoller(h.Replica.Changed); polls.Wait(ctx, len(h.workers) > 0, h.wake); {
-		h.poll(ctx)
+	tick := time.NewTicker(pollEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			h.poll(ctx)
+		case <-h.wake:
+			h.poll(ctx)
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 

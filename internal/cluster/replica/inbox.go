@@ -66,6 +66,14 @@ func (q *inbox[T]) run() {
 // kick wakes the consumer.
 func (q *inbox[T]) kick() { signal(q.wake) }
 
+// signal wakes the receiver of a channel of capacity 1, without blocking.
+func signal(wake chan<- struct{}) {
+	select {
+	case wake <- struct{}{}:
+	default:
+	}
+}
+
 // signalled reports whether a wake-up is pending. It and clearSignal are for consumers that poll.
 func (q *inbox[T]) signalled() bool { return len(q.wake) > 0 }
 

@@ -115,15 +115,8 @@ func (s *steps) publish() {
 			}
 		})
 	}
-	status.Applied = c.progress.index
 	s.status.Store(status)
-	if status.Applied != old.Applied || status.Role != old.Role {
-		s.changes.wake()
-	}
 }
-
-// Changed returns a channel that is closed when the node's role changes, or within two Raft ticks of applying an entry.
-func (s *steps) Changed() <-chan struct{} { return s.changes.next() }
 
 func roleName(role raft.StateType) string {
 	switch role {

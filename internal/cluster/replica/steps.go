@@ -84,7 +84,6 @@ type steps struct {
 	syncedByAll atomic.Uint64              // the highest index known to be on every node's disk
 	status      atomic.Pointer[Status]     // published by the Raft step
 	members     atomic.Pointer[membership] // the applied member list, or nil if it is not known yet
-	changes     broadcast                  // see Changed
 	fatal       atomic.Pointer[error]      // why the node cannot continue; the append step returns it
 	lease       atomic.Int64               // when the lease ends, in monotonic nanoseconds, or 0
 	lagNanos    atomic.Int64
