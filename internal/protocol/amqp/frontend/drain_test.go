@@ -80,7 +80,8 @@ func TestReceiverThatIsRefusedDuringItsDrainLeavesNoAnswerDue(t *testing.T) {
 	c := r.open("c")
 	s := c.begin()
 	r.log.held = true
-	l := c.mustAttach(s, "in", func(a *amqp.Attach) { a.Source.Address = message.Some(command.TemporaryQueuePrefix + "gone") })
+	gone := message.Some(command.TemporaryQueuePrefix + "gone")
+	l := c.mustAttach(s, "in", func(a *amqp.Attach) { a.Source.Address = gone })
 	testkit.Must(t, l.SetCredit(1, true))
 	r.pump()
 	if due := c.fe.Usage().Awaited; due != 2 {
