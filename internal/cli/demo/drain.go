@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
@@ -13,10 +14,12 @@ import (
 // drainTimeout is how long a queue that gets no more messages may go without becoming shorter.
 const drainTimeout = 90 * time.Second
 
-// depth returns a queue's counters from the first node that answers.
+// depth returns a queue's counters from the first node that answers. It asks them in random order, because a stuck
+// one can use up all the time of ctx.
 func (d *Demo) depth(ctx context.Context, queue string) (q admin.Queue, exists bool, err error) {
-	for _, n := range d.cluster.Nodes() {
-		if q, exists, err = n.Queue(ctx, queue); err == nil {
+	nodes := d.cluster.Nodes()
+	for _, i := range rand.Perm(len(nodes)) {
+		if q, exists, err = nodes[i].Queue(ctx, queue); err == nil {
 			return q, exists, nil
 		}
 	}
