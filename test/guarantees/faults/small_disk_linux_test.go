@@ -16,6 +16,8 @@ import (
 func TestNodeOnASmallDiskCatchesUpInAnIdleCluster(t *testing.T) {
 	testkit.LongOnly(t)
 	sc, small := withFullNode(t, 1<<30)
+	// The first wait can end by itself, because the log may borrow space below its floor.
+	sc.store("purged", 24, backlogMessageBytes)
 	large := sc.Others(small)
 	sc.LeaderAmong(large, failover)
 	former := sc.Leader()
