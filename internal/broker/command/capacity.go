@@ -58,6 +58,9 @@ type NodeRoom struct {
 	Memory uint64
 	// Tight means that the disk will soon be low, so that history must make room. It needs feature level 6.
 	Tight bool
+	// CopyLimit is how far the cluster's total of bytes written for copies may rise before this disk is at risk, or 0
+	// for no limit. Unlike an amount of free space, it stays right however late it arrives. It needs feature level 7.
+	CopyLimit uint64
 }
 
 // KindNodeRoom is the kind of NodeRoom.
@@ -71,7 +74,10 @@ func (c *NodeRoom) Header() Header {
 }
 
 func (c *NodeRoom) level() uint32 {
-	if c.Tight {
+	switch {
+	case c.CopyLimit > 0:
+		return Level7
+	case c.Tight:
 		return Level6
 	}
 	return Level1
@@ -80,8 +86,11 @@ func (c *NodeRoom) level() uint32 {
 func (c *NodeRoom) append(dst []byte) []byte {
 	dst = append(appendUint(dst, uint64(c.Node)), byte(c.Disk))
 	dst = appendUint(dst, c.Memory)
-	if c.Tight {
-		dst = appendBool(dst, true)
+	if c.Tight || c.CopyLimit > 0 {
+		dst = appendBool(dst, c.Tight)
+	}
+	if c.CopyLimit > 0 {
+		dst = appendUint(dst, c.CopyLimit)
 	}
 	return dst
 }
@@ -92,7 +101,15 @@ func (c *NodeRoom) decode(r *reader) {
 		r.Failf("unknown disk space level")
 	}
 	c.Memory = r.Uint()
-	if c.Tight = r.more(); c.Tight {
-		r.needed(r.bool())
+	c.Tight, c.CopyLimit = false, 0
+	if !r.more() {
+		return
 	}
+	c.Tight = r.bool()
+	if !r.more() {
+		r.needed(c.Tight)
+		return
+	}
+	c.CopyLimit = r.Uint()
+	r.needed(c.CopyLimit > 0)
 }

@@ -67,6 +67,7 @@ func samples() []Command {
 		&UserPut{Request: 8, Rule: UserChange, Name: "bob"},
 		&UserDelete{Request: 8, Name: "alice"},
 		&NodeRoom{Node: 2, Tight: true},
+		&NodeRoom{Node: 2, CopyLimit: 1 << 33},
 		&Move{Request: 1, From: "q", Incarnation: 2, Positions: []uint64{3}, User: "u", Consumes: true},
 		&NodeRoom{Node: 2, Disk: CapacityFull, Memory: 1 << 33},
 		&TokenPut{Request: 8, Hash: [32]byte{7, 31: 9}, Expires: 1_700_000_000_000, Replace: 3},

@@ -118,6 +118,9 @@ func (am *admission) checkSendLimits(
 	if refused := am.checkSendMemory(p, a, s); refused != nil {
 		return refused
 	}
+	if refused := am.totals.checkCopies(p.footprint.writes); refused != nil {
+		return refused
+	}
 	if a.routed {
 		return am.checkRoutedSend(p, target, s, credited)
 	}

@@ -25,6 +25,12 @@ func (f *footprint) fitsInto(em *entryMemory) bool {
 	return em.fits(f.copies+f.deadLetters, f.operations) && em.fits(f.scheduled, 0) && f.writes <= maxEntryWrites
 }
 
+// charge counts the footprint of a command that is about to run.
+func (am *admission) charge(f *footprint) {
+	am.entry.memory.add(f)
+	am.totals.copied += uint64(f.writes)
+}
+
 // checkSendMemory refuses a single send to a whose copies do not fit, and otherwise sets p.footprint.
 func (am *admission) checkSendMemory(p *plan, a *address, s sent) *command.Refusal {
 	if !am.cluster.has(command.EntriesFitMemory) || !am.multiplies(a) {
@@ -42,6 +48,7 @@ func (am *admission) checkSendMemory(p *plan, a *address, s sent) *command.Refus
 			"more often than a node has memory for: move data into the body, or raise the setting memory")
 	}
 	p.footprint.copies = f.copies
+	p.footprint.writes = f.writes
 	return nil
 }
 
@@ -96,6 +103,7 @@ func (am *admission) checkBranchMemory(b *branch, p *plan) *command.Refusal {
 		}
 	}
 	p.footprint.copies = f.copies
+	p.footprint.writes = f.writes
 	return nil
 }
 

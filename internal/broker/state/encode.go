@@ -26,11 +26,14 @@ func (n *node) encode(dst []byte) []byte {
 	}
 	dst = append(dst, byte(n.disk))
 	dst = putUint(dst, n.memory)
-	if n.tight || n.executed > 0 {
+	if n.tight || n.executed > 0 || n.copyLimit > 0 {
 		dst = putBools(dst, n.tight)
 	}
-	if n.executed > 0 {
+	if n.executed > 0 || n.copyLimit > 0 {
 		dst = putUint(dst, n.executed)
+	}
+	if n.copyLimit > 0 {
+		dst = putUint(dst, n.copyLimit)
 	}
 	return dst
 }

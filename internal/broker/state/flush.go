@@ -65,6 +65,9 @@ func (m *Machine) flushClock() {
 	v = putInt(putUint(v, m.cluster.wall.sets), m.cluster.wall.shift)
 	// This adds nothing except in upgrade tests (next_on.go).
 	v = m.appendNext(v)
+	if m.totals.copied > 0 {
+		v = putUint(v, m.totals.copied)
+	}
 	key := m.writer.key(keys.Clock)
 	m.writer.addToDigest(opPut, key, v)
 	m.writer.endDigest()

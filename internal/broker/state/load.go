@@ -196,6 +196,10 @@ func (m *loader) clock(v *varint.Reader) {
 	}
 	m.cluster.wall.sets, m.cluster.wall.shift = v.Uint(), v.Int()
 	m.loadNext(v)
+	const digestBytes = 8
+	if v.Len() > digestBytes {
+		m.totals.copied = v.Uint()
+	}
 	m.writer.digest = v.BigEndian64()
 }
 

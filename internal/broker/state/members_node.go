@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -27,10 +28,17 @@ type node struct {
 	disk    command.Capacity // its last report of free disk space
 	tight   bool             // see command.NodeRoom
 	memory  uint64           // its memory budget in bytes of state, or 0 if it has not reported one
+	// copyLimit is as in command.NodeRoom.
+	copyLimit uint64
 
 	parts parts // its incomplete large command
 	// executed counts the commands of the record last+1 that ran before the others were postponed.
 	executed uint64
+}
+
+// room returns the node's last report of its disk space and memory.
+func (n *node) room() command.NodeRoom {
+	return command.NodeRoom{Node: n.id, Disk: n.disk, Memory: n.memory, Tight: n.tight, CopyLimit: n.copyLimit}
 }
 
 // nodeUp starts a new epoch for a node, and ends its previous one. A repeat with the same nonce gets the same
@@ -154,6 +162,9 @@ func (m *loader) node(k, v *varint.Reader) {
 	if v.Len() > 0 {
 		n.executed = v.Uint()
 	}
+	if v.Len() > 0 {
+		n.copyLimit = v.Uint()
+	}
 	m.members.setNode(n.id, n)
 }
 
@@ -198,7 +209,7 @@ func (mb *membership) firstTight() command.NodeID {
 // budget is the smallest of all nodes, including those that are down, because they must hold the state when
 // they return. Standbys do not count.
 func (mb *membership) updateCapacity() {
-	r := capacity{tight: mb.firstTight() != 0}
+	r := capacity{tight: mb.firstTight() != 0, copyLimit: mb.copyLimit()}
 	worst := command.CapacityOK
 	for _, id := range mb.nodeIDs {
 		n := mb.nodes[id]
@@ -216,6 +227,23 @@ func (mb *membership) updateCapacity() {
 		r.disk++
 	}
 	mb.totals.capacity = r
+}
+
+// copyLimit returns the highest limit of copies that a majority of the voters has, counting only those that are up. If
+// too few are up, it returns the lowest of theirs. 0 means no limit.
+func (mb *membership) copyLimit() uint64 {
+	limits := make([]uint64, 0, 8) // stays on the stack
+	for _, id := range mb.configuration.Voters {
+		if n := mb.nodes[id]; n != nil && n.epoch != 0 {
+			limits = append(limits, cmp.Or(n.copyLimit, math.MaxUint64))
+		}
+	}
+	if len(limits) == 0 {
+		return 0
+	}
+	slices.Sort(limits)
+	majority := len(mb.configuration.Voters)/2 + 1
+	return limits[max(0, len(limits)-majority)]
 }
 
 // majorityHas reports whether a majority of voters are up and have that disk status or a better one. It is true

@@ -46,13 +46,14 @@ func (mb *membership) changeNodeDown(c *command.NodeDown, _ *plan) {
 
 func (mb *membership) checkNodeRoom(c *command.NodeRoom, _ *plan) checkResult {
 	n := mb.nodes[c.Node]
-	return ignoredIf(n == nil || (n.disk == c.Disk && n.memory == c.Memory && n.tight == c.Tight))
+	return ignoredIf(n == nil || n.room() == *c)
 }
 
 func (mb *membership) changeNodeRoom(c *command.NodeRoom, _ *plan) {
 	n := mb.nodes[c.Node]
 	n.disk, n.memory = c.Disk, c.Memory
 	n.tight = c.Tight
+	n.copyLimit = c.CopyLimit
 	mb.markNode(n)
 }
 

@@ -105,7 +105,7 @@ func (op *operator) changePublish(c *command.Publish, p *plan) command.Effect {
 	sender := op.access.accounts.find(c.User)
 	// The only address that checkPublish allows to be created is an event topic.
 	a := op.addresses.findOrCreate(0, c.Address, command.Multicast, sender)
-	op.entry.memory.add(&p.footprint)
+	op.admission.charge(&p.footprint)
 	if op.admission.storeSend(a, sent{message: c.Message, user: c.User}, nil, nil, sender.payer()) {
 		op.duplicates.rememberID(a, p.id)
 	}

@@ -126,7 +126,7 @@ func (sn *senderTable) changeSend(c *command.Send, p *plan) {
 	case refused == nil:
 		sender := p.conn.account
 		p.address = sn.addresses.findOrCreate(c.Target, c.Address, c.Routing, sender)
-		sn.entry.memory.add(&p.footprint)
+		sn.admission.charge(&p.footprint)
 		kept := sn.admission.storeSend(p.address, p.single, nil, &p.conn.identity, sender.payer())
 		if kept {
 			sn.duplicates.rememberID(p.address, p.id)

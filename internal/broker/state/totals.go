@@ -19,6 +19,7 @@ type totals struct {
 	indexBytes  uint64   // memory cost of the indexes of messages for selectors, and of groups.passed
 	filterBytes uint64   // memory cost of the selectors of links and subscriptions
 	groupsKnown int      // number of stored message groups in all subscriptions
+	copied      uint64   // bytes that the copies of sent messages have ever written to the store
 	capacity    capacity // as of the end of the last entry
 	leftovers   leftoverTotals
 	// meter computes the memory in use, which depends on nearly all components. totals is below those
@@ -83,6 +84,8 @@ type capacity struct {
 	disk   command.Capacity
 	tight  bool   // some node that is up, even a standby, has a disk that is tight or worse
 	budget uint64 // bytes of state that every node has memory for, or 0 if none has reported
+	// copyLimit is how far totals.copied may rise, or 0 for no limit.
+	copyLimit uint64
 }
 
 // lowShare is the percentage of the budget from which memory counts as low.
@@ -120,6 +123,19 @@ func (tt *totals) checkCapacity() *command.Refusal {
 	return tt.cluster.storedRefusal(command.CondLimit, textMemoryFull)
 }
 
+// checkCopies refuses a command whose copies would write more bytes than the disks can take. Their status alone would
+// come too late, because a small entry can write gigabytes.
+func (tt *totals) checkCopies(writes int64) *command.Refusal {
+	limit := tt.capacity.copyLimit
+	allowed := limit - min(limit, tt.copied)
+	if limit == 0 || uint64(writes) <= allowed {
+		return nil
+	}
+	// This text is stored, so it can change only with a feature level.
+	return refusal(command.CondLimit, "the copies for wildcard subscriptions and routes need %d KiB, and the disks can "+
+		"take %d KiB now: send less at once, consume messages, or add disk space", (writes+1023)>>10, allowed>>10)
+}
+
 // checkFilter refuses a further selector if selectors are the main reason why memory is full. Otherwise a consumer is
 // never refused for a lack of memory, because it may be the one that drains the backlog (C19).
 func (tt *totals) checkFilter(f *filter) *command.Refusal {
@@ -141,6 +157,8 @@ type CapacityInfo struct {
 	Leftovers LeftoverCause
 	// SheddingFor is the first node whose tight disk makes histories give way, or 0.
 	SheddingFor command.NodeID
+	// Copied is the total that command.NodeRoom.CopyLimit limits, in bytes.
+	Copied uint64
 }
 
 // NodeCapacity returns a node's last report of its disk space and memory. ok is false if the node has never
@@ -150,14 +168,14 @@ func (v *View) NodeCapacity(id command.NodeID) (r command.NodeRoom, ok bool) {
 	if n == nil {
 		return r, false
 	}
-	return command.NodeRoom{Node: id, Disk: n.disk, Memory: n.memory, Tight: n.tight}, true
+	return n.room(), true
 }
 
 // CapacityInfo returns the cluster's capacity in detail.
 func (v *View) CapacityInfo() CapacityInfo {
 	info := CapacityInfo{
 		Overall: v.Capacity(), Disk: v.totals.capacity.disk, Memory: v.totals.memoryStatus(), Used: v.meter.memoryUsed(),
-		Budget: v.totals.capacity.budget,
+		Budget: v.totals.capacity.budget, Copied: v.totals.copied,
 	}
 	if v.totals.capacity.tight && v.policies.keeping > 0 {
 		info.SheddingFor = v.members.firstTight()

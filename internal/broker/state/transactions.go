@@ -123,6 +123,9 @@ func (tr *transactions) checkOperations(c *command.Commit, p *plan) string {
 	}
 	refused := tr.admission.checkCommitRoom(c, p)
 	if refused == nil {
+		refused = tr.totals.checkCopies(p.footprint.writes)
+	}
+	if refused == nil {
 		refused = tr.admission.checkCommitLimits(c, p)
 	}
 	if refused == nil && p.conn.account.limited() {
@@ -218,7 +221,7 @@ func (p *plan) existingOutcome(named bool) (command.TxOutcome, string) {
 
 // applyOperations applies the settlements and sends of a transaction that commits.
 func (tr *transactions) applyOperations(c *command.Commit, p *plan) {
-	tr.entry.memory.add(&p.footprint)
+	tr.admission.charge(&p.footprint)
 	stored := 0
 	for i := range p.ids {
 		if !p.ids[i].known {

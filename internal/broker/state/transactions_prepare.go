@@ -162,6 +162,9 @@ func (tr *transactions) checkBranch(c *command.Branch, p *plan) checkResult {
 		if refused := tr.admission.checkBranchMemory(p.branch, p); refused != nil {
 			return p.refuse(refused)
 		}
+		if refused := tr.totals.checkCopies(p.footprint.writes); refused != nil {
+			return p.refuse(refusal(command.CondLimit, "the transaction stays prepared: %s", refused.Description))
+		}
 		for i := range p.branch.settles {
 			if s := &p.branch.settles[i]; s.Outcome == command.Rejected {
 				p.footprint.deadLetters += tr.admission.deadLetterPeak(tr.links.byID[s.link], s.ref, s.Reason)
@@ -198,7 +201,7 @@ func (tr *transactions) changeBranch(c *command.Branch, p *plan) {
 		e.Pending = true
 	default:
 		if b.outcome == command.TxPrepared || mutant.On(mutant.SecondDecision) {
-			tr.entry.memory.add(&p.footprint)
+			tr.admission.charge(&p.footprint)
 			tr.decideBranch(b, c.Action, p.conn == nil)
 		}
 		// The owner learns the decision now. Under XA, a heuristic decision stays listed until the owner forgets

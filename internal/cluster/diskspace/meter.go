@@ -53,6 +53,8 @@ type Status struct {
 	Held, Waiting bool
 	// Tight reports that history must make room. It comes before the level low.
 	Tight bool
+	// CopyLimit is as in command.NodeRoom.
+	CopyLimit uint64
 }
 
 // Meter measures the free space, and divides it according to its [Plan]. It keeps a reserve file while there is
@@ -69,7 +71,9 @@ type Meter struct {
 	fetching         bool // a fetch has the space of checkpointReserve
 	level            command.Capacity
 	loggedAt, holdAt time.Time
+	copyLimit        uint64
 
+	copied  atomic.Uint64 // see SetCopied
 	waiting atomic.Int32  // writes of the state that are waiting for space
 	lent    atomic.Bool   // the log's next segment may use space below the log's floor
 	kick    chan struct{} // capacity 1: measure now
@@ -153,6 +157,9 @@ func (m *Meter) LogSpace() int64 { return m.Available() - m.config.Plan.logFloor
 // is waiting and the state has just been flushed: the floor is there for flushes, and a purge has to be written first.
 func (m *Meter) Lend() { m.lent.Store(true) }
 
+// SetCopied records the cluster's total of bytes written for copies, as far as this node has stored them.
+func (m *Meter) SetCopied(bytes uint64) { m.copied.Store(bytes) }
+
 // Status returns the latest measurement.
 func (m *Meter) Status() Status { return *m.status.Load() }
 
@@ -207,6 +214,7 @@ func (m *Meter) Available() int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	plan := &m.config.Plan
+	copied := m.copied.Load() // read first, so that the measurement includes all these bytes
 	total, free := m.config.Dir.DiskBytes()
 	stuck := m.config.LogWaits() || m.waiting.Load() > 0
 	available := int64(free)
@@ -232,8 +240,11 @@ func (m *Meter) Available() int64 {
 	if m.level != before {
 		m.announce(total, free)
 	}
+	if total > 0 {
+		m.copyLimit = nextCopyLimit(m.copyLimit, copied, plan.copySpace(available))
+	}
 	m.status.Store(&Status{
-		Level: m.level, Total: total, Free: free, Reserve: uint64(plan.Reserve),
+		Level: m.level, Total: total, Free: free, Reserve: uint64(plan.Reserve), CopyLimit: m.copyLimit,
 		Held: m.reserve != nil && m.reserve.Held(), Waiting: stuck, Tight: available < plan.historyFloor(),
 	})
 	return available
@@ -269,6 +280,16 @@ func (m *Meter) announce(total, free uint64) {
 			args...)
 	}
 	m.config.Changed(m.level)
+}
+
+// nextCopyLimit returns the limit that allows space more bytes than copied. Each change costs a log entry, so the
+// previous limit stays while it is wrong by at most an eighth of space.
+func nextCopyLimit(previous, copied, space uint64) uint64 {
+	exact := copied + space
+	if max(exact, previous)-min(exact, previous) <= space/8 {
+		return previous
+	}
+	return exact
 }
 
 // levelOf returns the level of a disk with the given available bytes. To avoid flapping, the previous level,

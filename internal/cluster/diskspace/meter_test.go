@@ -34,3 +34,18 @@ func TestLevelOf(t *testing.T) {
 		}
 	}
 }
+
+func TestCopyLimitFollowsOnlyLargeChanges(t *testing.T) {
+	for _, tt := range []struct{ previous, copied, space, want uint64 }{
+		{0, 0, 800, 800},
+		{800, 100, 800, 800},
+		{800, 101, 800, 901},
+		{800, 0, 720, 800},
+		{800, 0, 700, 700},
+		{800, 800, 8, 808},
+	} {
+		if got := nextCopyLimit(tt.previous, tt.copied, tt.space); got != tt.want {
+			t.Errorf("%+v: got %d", tt, got)
+		}
+	}
+}

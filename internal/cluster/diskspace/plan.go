@@ -20,6 +20,8 @@ const (
 	tablesInHeadroom = 96
 	// A state is small if its size is below the headroom divided by smallStateShare.
 	smallStateShare = 12
+	// minCopySpace lets small prepared transactions commit on a full disk.
+	minCopySpace = 1 << 20
 )
 
 // ErrTooSmall means that a disk cannot hold the space that recovering from a full disk needs.
@@ -99,6 +101,12 @@ func (p Plan) logFloor() int64 {
 		return 0
 	}
 	return p.Headroom / 6
+}
+
+// copySpace is how many bytes the copies of sent messages may take before the next measurement. It is half of what is
+// available above the log's floor, so that a compaction can rewrite them.
+func (p Plan) copySpace(available int64) uint64 {
+	return uint64(max(minCopySpace, (available-p.logFloor())/2))
 }
 
 // checkpointReserve is the space that is set aside, in addition to the headroom, for the checkpoint of a small state.

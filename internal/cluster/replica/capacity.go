@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -36,17 +37,20 @@ const (
 
 // capacityReport is a node's free-space level and memory budget, and when they were reported.
 type capacityReport struct {
-	disk   command.Capacity
-	tight  bool // see command.NodeRoom
-	memory uint64
-	at     time.Duration
+	disk      command.Capacity
+	tight     bool   // see command.NodeRoom
+	copyLimit uint64 // likewise
+	memory    uint64
+	at        time.Duration
 	// stuckAt is the first index that the node's disk lacks, or 0 unless its log is stuck (see full_node.go).
 	stuckAt uint64
 }
 
 // room returns the command that puts a node's report into the state.
 func (r capacityReport) room(node uint64) command.NodeRoom {
-	return command.NodeRoom{Node: command.NodeID(node), Disk: r.disk, Memory: r.memory, Tight: r.tight}
+	return command.NodeRoom{
+		Node: command.NodeID(node), Disk: r.disk, Memory: r.memory, Tight: r.tight, CopyLimit: r.copyLimit,
+	}
 }
 
 // capacityTracker holds the latest capacity report of each node and, on the leader, the last one proposed for
@@ -72,7 +76,7 @@ func (t *capacityTracker) onDiskSpace(disk command.Capacity) {
 }
 
 // onNote records another node's capacity report. The note carries the free-space level in Number, the memory
-// budget in Index, stuckAt in Node, and tight in Clock.
+// budget in Index, stuckAt in Node, tight in Clock, and copyLimit in Data.
 func (t *capacityTracker) onNote(now time.Duration, from uint64, n peer.Note) {
 	if n.Number > uint64(command.CapacityFull) {
 		return // a level that only a newer version knows
@@ -80,8 +84,10 @@ func (t *capacityTracker) onNote(now time.Duration, from uint64, n peer.Note) {
 	if t.others == nil {
 		t.others = map[uint64]capacityReport{}
 	}
+	copyLimit, _ := binary.Uvarint(n.Data) // 0 if there is no data
 	t.others[from] = capacityReport{
 		disk: command.Capacity(n.Number), tight: n.Clock == 1, memory: n.Index, at: now, stuckAt: n.Node,
+		copyLimit: copyLimit,
 	}
 }
 
@@ -92,6 +98,9 @@ func (t *capacityTracker) report(v *raftView) {
 		note := peer.Note{Kind: peer.NoteCapacity, Number: uint64(t.own.disk), Index: t.own.memory, Node: t.own.stuckAt}
 		if t.own.tight {
 			note.Clock = 1
+		}
+		if t.own.copyLimit > 0 {
+			note.Data = binary.AppendUvarint(nil, t.own.copyLimit)
 		}
 		for _, other := range v.others {
 			v.out.notes = append(v.out.notes, outNote{other, note})
@@ -109,6 +118,9 @@ func (t *capacityTracker) lead(l *leader) {
 			report, ok = t.own, true
 		}
 		report.tight = report.tight && command.KeepsHistory.In(l.progress.level)
+		if !command.CopiesFitDisks.In(l.progress.level) {
+			report.copyLimit = 0
+		}
 		if ok && l.now-report.at < capacityStale && report.room(node) != known {
 			t.propose(l, node, report)
 		}
@@ -281,6 +293,9 @@ func (s *steps) publishCapacity() {
 		return
 	}
 	info := s.machine.CapacityInfo()
+	if s.meter != nil {
+		s.meter.SetCopied(info.Copied)
+	}
 	if info.Overall != command.CapacityOK || s.Room() != command.CapacityOK {
 		s.publishShortage()
 	}

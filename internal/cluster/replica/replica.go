@@ -190,6 +190,10 @@ func (r *Replica) openFiles() (err error) {
 	if err := r.load(); err != nil {
 		return err
 	}
+	if r.machine != nil {
+		r.meter.SetCopied(r.machine.CapacityInfo().Copied)
+		r.meter.Available() // the first measurement's limit of copies started from 0
+	}
 	r.saveLevel = r.dir.SetLevel
 	if _, _, bootstrapped := r.fsm.Cluster(); bootstrapped {
 		return r.dir.SetLevel(r.fsm.Level()) // an installed checkpoint may have a different level

@@ -195,7 +195,11 @@ func (s *steps) raft(clock func() time.Duration, wall int64) (wake time.Duration
 	// events before the pause.
 	now := clock()
 	s.consensus.capacity.onLogWaits(now, s.capacity.waitsAt.Load())
-	s.consensus.capacity.own.tight = s.diskIsTight()
+	if s.meter != nil {
+		disk := s.meter.Status()
+		s.consensus.capacity.own.tight = disk.Tight
+		s.consensus.capacity.own.copyLimit = disk.CopyLimit
+	}
 	wake = s.consensus.step(now, wall, s.takenEvents)
 	s.route(&s.consensus.out)
 	s.capacity.peers.Store(uint32(s.consensus.capacity.peerSpace))
