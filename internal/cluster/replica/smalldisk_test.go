@@ -120,7 +120,8 @@ func (n *smallNode) checkDiskUse() {
 	if capacity.Disk != command.CapacityOK {
 		allowed = live + live/6
 	}
-	fixed := 3*n.opts.Limits.SegmentBytes + n.capacity/32
+	used -= n.meter.SmallState() * 5 / 4 // the reserves for a checkpoint and for a start
+	fixed := 3 * n.opts.Limits.SegmentBytes
 	n.t.Logf("%d KiB used for %d KiB of messages, %d KiB reclaimable; disk %s", used>>10, live>>10,
 		capacity.Reclaimable>>10, capacity.Disk)
 	if used > allowed+fixed || int64(capacity.Reclaimable) > allowed-live+fixed {
