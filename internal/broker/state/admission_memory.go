@@ -160,6 +160,7 @@ type copyShape struct {
 	head, overlay      int // sizes in bytes
 	hasTimer, hasPayer bool
 	from               *clientKey
+	copied             bool   // the message has a copy already
 	previous           *rules // of the last address that got the message, or nil
 }
 
@@ -203,4 +204,8 @@ func (am *admission) addCopy(f *footprint, to *address, c *copyShape) {
 	}
 	f.copies += int64(peak)
 	f.writes += int64(copyWrites + c.head + c.overlay)
+	if !c.copied {
+		c.copied = true
+		f.writes += int64(2 * c.head) // the original's, in the log and in the store
+	}
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // fannedBytes is a little more than the copies of one of fannedSends write, with ten wildcards.
-const fannedBytes = 1_010_000
+const fannedBytes = 1_210_000
 
 // withTenWildcards returns a connection to three voters, which are up.
 func withTenWildcards(t *testing.T) *peer {
@@ -29,7 +29,7 @@ func TestCopiesAddUpAgainstTheLimitOfTheDisks(t *testing.T) {
 	p.limitCopies(3, 3, 3)
 	e := p.commit(fannedSends(4))
 	wantOutcome(t, e, command.TxRolledBack, command.ReasonLimit)
-	if why := e.Detail.(*command.CommitRefusal).Refusal.Description; !strings.Contains(why, "can take 2958 KiB") {
+	if why := e.Detail.(*command.CommitRefusal).Refusal.Description; !strings.Contains(why, "can take 3544 KiB") {
 		t.Error(why)
 	}
 	wantOutcome(t, p.commit(fannedSends(2)), command.TxCommitted, "")

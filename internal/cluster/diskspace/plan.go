@@ -103,10 +103,12 @@ func (p Plan) logFloor() int64 {
 	return p.Headroom / 6
 }
 
-// copySpace is how many bytes the copies of sent messages may take before the next measurement. It is half of what is
-// available above the log's floor, so that a compaction can rewrite them.
+// copySpace is how many bytes the copies of sent messages may take before the next measurement. They may make the
+// disk full, less the eighth by which a reported limit may be too high. Near that level, workers still get half of what
+// is available above the log's floor.
 func (p Plan) copySpace(available int64) uint64 {
-	return uint64(max(minCopySpace, (available-p.logFloor())/2))
+	untilFull := available - p.Headroom/2
+	return uint64(max(minCopySpace, untilFull-untilFull/8, (available-p.logFloor())/2))
 }
 
 // checkpointReserve is the space that is set aside, in addition to the headroom, for the checkpoint of a small state.
