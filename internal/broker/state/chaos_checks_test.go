@@ -141,6 +141,11 @@ func (c *chaos) finishUp() {
 	for _, claim := range c.m.BridgeClaims() {
 		c.do(1, &command.BridgeChange{Name: claim.Name, Action: command.BridgeRelease})
 	}
+	for _, node := range c.m.Nodes() {
+		room, _ := c.m.NodeCapacity(node)
+		room.CopyLimit = 0 // it could keep a branch prepared
+		c.system(&room)
+	}
 	for i, x := range c.m.Branches() {
 		decision := command.BranchCommit + command.BranchAction(i%2)
 		for _, action := range []command.BranchAction{decision, command.BranchForget} {
