@@ -1,10 +1,12 @@
 package faults
 
 import (
+	"net/http"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -16,8 +18,6 @@ import (
 func TestNodeOnASmallDiskCatchesUpInAnIdleCluster(t *testing.T) {
 	testkit.LongOnly(t)
 	sc, small := withFullNode(t, 1<<30)
-	// The first wait can end by itself, because the log may borrow space below its floor.
-	sc.store("purged", 24, backlogMessageBytes)
 	large := sc.Others(small)
 	sc.LeaderAmong(large, failover)
 	former := sc.Leader()
@@ -39,7 +39,6 @@ func TestNodeWithNoByteLeftCatchesUpAfterAllDisksWereFull(t *testing.T) {
 	testkit.LongOnly(t)
 	// The backlog alone must not make a second disk low, or the cluster would hold it back.
 	sc, small := withFullNode(t, 480<<20)
-	sc.store("purged", 24, backlogMessageBytes) // more than the small node can still write
 	floor := sc.awaitStatus(small).Capacity.DiskFree
 	for _, n := range sc.Others(small) {
 		sc.Fill(n, 0)
@@ -68,9 +67,9 @@ func withFullNode(t *testing.T, largeBytes int) (sc *Scenario, small *cluster.No
 	sc.ctx = t.Context() // the demo's workload does not run, because it would keep the cluster busy
 	small = sc.Nodes[smallNode-1]
 	sc.store("kept", 10, 1000)
-	for !sc.awaitStatus(small).Capacity.Waiting {
-		sc.store("purged", 8, backlogMessageBytes)
-	}
+	// With a backlog that is smaller than the disk, a wait can end by itself when the node frees unused space.
+	sc.store("purged", smallBytes/backlogMessageBytes, backlogMessageBytes)
+	sc.Until(reclaimTime, "a write to wait for space", func() bool { return sc.awaitStatus(small).Capacity.Waiting })
 	return sc, small
 }
 
@@ -93,6 +92,12 @@ func (sc *Scenario) recoversByAPurge(small *cluster.Node) {
 	small.WaitReady()
 	sc.Kill(large[0])
 	sc.LeaderAmong(sc.Others(large[0]), failover)
+	// A node reports its free space once a second, so the others may not know of it yet.
+	sc.Until(failover, "the two remaining disks to count as free", func() bool {
+		var c admin.Cluster
+		err := admin.Call(sc.ctx, large[1].Admin, http.MethodGet, admin.Path("cluster"), nil, &c)
+		return err == nil && !c.Members[large[0].ID-1].Up && sc.awaitStatus(large[1]).Capacity.Cluster == "ok"
+	})
 	sc.store("kept", 10, 1000)
 	small.AwaitDepth("kept", 20)
 	sc.Start(large[0])
