@@ -102,6 +102,10 @@ func setUp(t *testing.T, tree string) {
 	for _, lib := range glob(tree, "test/harness/jms/target/lib", "examples/*/target/lib") {
 		compileJava(t, filepath.Join(tree, lib, "../.."))
 	}
+	// Otherwise the tests would compile these programs in turn, while their time limits run.
+	for _, client := range []string{"imq-6.5.0", "hornetq-2.4.9", "artemis-2.57.0", "activemq-6.4.0"} {
+		run(t, tree, "bash", "test/harness/clients/run.sh", client, "--classpath")
+	}
 }
 
 // compileJava builds a Maven project without Maven, which would look for the release's own jar.
