@@ -85,13 +85,15 @@ func TestPackagingKeepsTheChartsValues(t *testing.T) {
 func makeTargets(t *testing.T, v version) surface {
 	rule := regexp.MustCompile(`(?m)^([a-z][a-z-]*):.*## `)
 	if v == today {
-		rule = regexp.MustCompile(`(?m)^([a-z][a-z-]*):`)
+		rule = regexp.MustCompile(`(?m)^([a-z][a-z -]*):`) // a rule can have several targets
 	}
 	s := surface{}
 	for _, pattern := range []string{"Makefile", "test/*.mk", "test/*/*.mk", "test/*/*/*.mk"} {
 		for _, file := range glob(t, v.tree(t), pattern) {
 			for _, m := range rule.FindAllSubmatch(readFile(t, file), -1) {
-				s.add("make %s", m[1])
+				for target := range bytes.FieldsSeq(m[1]) {
+					s.add("make %s", target)
+				}
 			}
 		}
 	}
