@@ -12,7 +12,7 @@ type object = map[string]any
 var parameterDocs = map[string]string{
 	"replaces": "another route, which is removed in the same step if it exists; needs feature level 6",
 	"kind":     "queue or topic; the request is refused if the address exists and is of the other kind",
-	"routes":   "true also puts the routes in the body, in the same step; otherwise the body is ignored",
+	"routes":   `true also puts the routes of a JSON body {"routes": {NAME: RouteSpec}}, in the same step`,
 	"id":       "a duplicate ID to look up",
 	"consumed": "true makes the queue's history record removed messages as consumed",
 	"after":    "the next value from the previous response",

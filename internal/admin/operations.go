@@ -87,7 +87,7 @@ func addressOperations() []operation {
 		op("getQueue", "GET /api/v1/queues/{name}", "Read a queue or a topic",
 			view, (*api).readQueue, nil, Queue{}, "kind"),
 		op("createQueue", "PUT /api/v1/queues/{name}", "Create a queue or topic if it does not exist",
-			named(command.PermCreate), (*api).createQueue, FirstRoutes{}, Done{}, "kind routes"),
+			named(command.PermCreate), (*api).createQueue, nil, Done{}, "kind routes"),
 		op("deleteQueue", "DELETE /api/v1/queues/{name}", "Delete a queue or topic and its messages",
 			named(command.PermDelete), (*api).deleteQueue, nil, Done{}, "kind"),
 		op("purgeQueue", "POST /api/v1/queues/{name}/purge", "Remove the messages that no consumer holds",

@@ -29,7 +29,8 @@ type RouteSpec struct {
 	Owner string `json:"owner,omitempty"`
 }
 
-// FirstRoutes is the body of PUT /api/v1/queues/NAME?routes=true.
+// FirstRoutes is the body of PUT /api/v1/queues/NAME?routes=true. The OpenAPI document does not declare it, because
+// a generated client's method would get another argument.
 type FirstRoutes struct {
 	// Routes has routes from that address, by name.
 	Routes map[string]RouteSpec `json:"routes,omitempty"`
