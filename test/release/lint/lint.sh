@@ -130,7 +130,8 @@ lint_java() {
   shift
   checkstyle "$@"
   classes=$(mktemp -d)
-  check javac -J-XX:TieredStopAtLevel=1 -Xlint:all,-path -Werror -proc:none -cp "$classpath" -d "$classes" "$@"
+  check javac -J-XX:TieredStopAtLevel=1 -encoding UTF-8 -Xlint:all,-path -Werror -proc:none \
+    -cp "$classpath" -d "$classes" "$@"
   rm -rf "$classes"
 }
 
