@@ -104,7 +104,7 @@ long-links: ## Long checks: simulate every pattern of one-way link failures
 	$(GO) test ./internal/sim -run TestClientsWorkAgainWhateverLinksFailOneWay -all-patterns -count=1 -timeout 0
 
 long-operators: ## Long checks: seeds of a cluster under a random operator, from SEED on
-	$(GO) test ./internal/sim/operators -count=1 -timeout 0 -seeds $(call by-night,500,20000) -seed $(SEED)
+	$(GO) test ./internal/sim/operators -count=1 -timeout 0 -seeds $(call by-night,5000,20000) -seed $(SEED)
 
 long-sim-bridges: ## Long checks: seeds of a bridge between simulated clusters
 	$(LONG) $(GO) test ./internal/sim -run 'TestBridgeMoves|TestEveryBridge' -count=1 -timeout 0 \
