@@ -327,6 +327,7 @@ const (
 	// EntriesFitMemory counts the memory of the copies that an entry makes, and postpones or refuses what does not fit.
 	// Large headers and properties cost more steps.
 	EntriesFitMemory Feature = Level7
-	// CopiesFitDisks lets a node report how many bytes of copies its disk can take. Sends beyond that are refused.
+	// CopiesFitDisks lets a node report how many bytes of copies its disk can take. Sends beyond that are refused,
+	// and forwards wait.
 	CopiesFitDisks Feature = Level7
 )

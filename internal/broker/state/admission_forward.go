@@ -139,7 +139,7 @@ func (in *incoming) pass(step forward.Step) {
 }
 
 // evict removes messages from a subscription until it is within its limit, and returns the steps used. It stops
-// early after about budget steps.
+// early after about budget steps, or at a dead letter that the disks cannot take.
 func (am *admission) evict(s *subscription, budget int) (used int) {
 	for used < budget && am.backlog.overLimit(s) {
 		mi, steps := am.backlog.victim(s, budget-used)
@@ -149,6 +149,9 @@ func (am *admission) evict(s *subscription, budget int) (used int) {
 		}
 		used += 1 + am.store.weightSteps(mi)
 		if am.policies.rulesOf(s.address).whenFull == command.FullDeadLetter {
+			if am.mustKeep(s, mi) {
+				break
+			}
 			am.totals.counters.DeadLettered++
 			am.forward(s, mi, am.addresses.deadLetters(s.address), reasonFull, "")
 		} else {

@@ -19,6 +19,8 @@ type footprint struct {
 	// scheduled is the most that one of its messages needs later, when a topic's schedule publishes it.
 	scheduled int64
 	writes    int64 // what the copies write to the store
+	// deadLetterWrites is what the dead letters write whose messages stay in other subscriptions.
+	deadLetterWrites int64
 }
 
 func (f *footprint) fitsInto(em *entryMemory) bool {
@@ -28,7 +30,7 @@ func (f *footprint) fitsInto(em *entryMemory) bool {
 // charge counts the footprint of a command that is about to run.
 func (am *admission) charge(f *footprint) {
 	am.entry.memory.add(f)
-	am.totals.copied += uint64(f.writes)
+	am.totals.countCopies(uint64(f.writes))
 }
 
 // checkSendMemory refuses a single send to a whose copies do not fit, and otherwise sets p.footprint.
@@ -61,7 +63,7 @@ func (am *admission) checkCommitMemory(c *command.Commit, p *plan) *command.Refu
 	for i := range c.Settles {
 		f.operations += settlementPeak
 		if s := &c.Settles[i]; s.Outcome == command.Rejected {
-			f.deadLetters += am.deadLetterPeak(am.clients.linkOf(p.conn, s), s.Ref, s.Reason)
+			am.addDeadLetter(&f, am.clients.linkOf(p.conn, s), s.Ref, s.Reason)
 		}
 		if !f.fitsInto(&am.entry.memory) {
 			return refusal(command.CondLimit, "with the dead letters, a node has memory for only %d of its %d "+
@@ -107,16 +109,20 @@ func (am *admission) checkBranchMemory(b *branch, p *plan) *command.Refusal {
 	return nil
 }
 
-// deadLetterPeak returns the memory that rejecting a delivery takes, or 0 if l does not hold it.
-func (am *admission) deadLetterPeak(l *link, ref command.DeliveryRef, description string) int64 {
+// addDeadLetter adds the rejection of a delivery, if l holds it.
+func (am *admission) addDeadLetter(f *footprint, l *link, ref command.DeliveryRef, description string) {
 	di := am.deliveries.held(l, ref)
 	if di == 0 {
-		return 0
+		return
 	}
 	mi := am.deliveries.records.At(di).message
 	head, _ := am.store.headAndNote(mi)
 	death := deathBytes + min(len(description), maxDescription) + 3*len(l.sub.address.name)
-	return forwardPeak(l.sub.address, len(head), len(am.deliveries.overlayOf(l.sub, mi))+death)
+	overlay := len(am.deliveries.overlayOf(l.sub, mi)) + death
+	f.deadLetters += forwardPeak(l.sub.address, len(head), overlay)
+	if am.sharesMessage(l.sub, mi) {
+		f.deadLetterWrites += int64(copyWrites + len(head) + overlay)
+	}
 }
 
 // targetOrPlanned returns the address of a send, or a placeholder if the send will create it.
@@ -179,6 +185,7 @@ func (am *admission) addArrival(f *footprint, a *address, s sent, c *copyShape) 
 		return true
 	})
 	f.scheduled = max(f.scheduled, later.copies)
+	f.writes = max(f.writes, later.writes) // a message that never fits would hold up later ones
 }
 
 // addCopy adds a message in one address. The first address gets the message itself, which is no copy.

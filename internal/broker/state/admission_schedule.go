@@ -30,7 +30,7 @@ func (am *admission) admitScheduled(topic *address, in *incoming) {
 }
 
 // publishScheduled moves a message that is due from a schedule to its topic, and to the topic's wildcard targets.
-// Routes, limits and duplicate IDs were applied when it was sent.
+// Routes, limits and duplicate IDs were applied when it was sent. Forwards must not be waiting.
 func (am *admission) publishScheduled(schedule *address, mi uint32) {
 	in := am.reread(schedule, mi)
 	overlay := msgcodec.Encoded(am.store.overlays[mi])
@@ -40,6 +40,12 @@ func (am *admission) publishScheduled(schedule *address, mi uint32) {
 	}
 	topic := am.addresses.countedIn(schedule)
 	am.entry.steps += am.cluster.readSteps()
+	if allowed := am.totals.copyAllowance(); am.wildcardWrites(topic, len(in.rawHead)) > allowed {
+		// Later messages must not overtake this one, so forwards wait for the nodes' next reports.
+		am.totals.countCopies(allowed - copyReserve)
+		am.store.rearm(mi)
+		return
+	}
 	am.addresses.withWildcards(topic, func(to *address) bool {
 		if to.liveSubs > 0 {
 			next := in

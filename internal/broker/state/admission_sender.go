@@ -34,6 +34,7 @@ func (am *admission) admitFrom(from, to *address, in *incoming) {
 		in.replaceHead(in.head.WithSender(""))
 	}
 	am.entry.memory.addForward(forwardPeak(from, len(in.rawHead), len(in.overlay)))
+	am.totals.countCopies(uint64(copyWrites + len(in.rawHead) + len(in.overlay)))
 	am.admit(to, in)
 }
 

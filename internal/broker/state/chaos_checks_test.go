@@ -100,7 +100,9 @@ func (c *chaos) browses() {
 	for at := range s.priorities {
 		want -= min(want, c.m.unreadDelays(c.m.delaysOf(a), s, at))
 	}
-	if got > want || got < want && s.filter == nil && c.m.store.nextExpiry() > c.m.cluster.wall.now {
+	mayHaveExpired := c.m.store.nextExpiry() <= c.m.cluster.wall.now ||
+		c.m.totals.forwardsWait() && c.m.admission.timersForward(a)
+	if got > want || got < want && s.filter == nil && !mayHaveExpired {
 		c.Fatalf("subscription %x shows %d messages, %d wait and %d are held", s.id, got, s.waiting(), s.inFlight)
 	}
 }
@@ -119,11 +121,21 @@ func (c *chaos) checkFinalState() {
 
 // comeToRest checks that no work or message goes round for ever.
 func (c *chaos) comeToRest() {
+	c.liftCopyLimits()
 	for i := 0; c.m.Next().Job || c.m.store.nextExpiry() != Never; i++ {
 		c.tick(100 * hour)
 		if i > 2*maxHops {
 			c.Fatalf("the broker does not come to rest:\n%s", c.m.dump())
 		}
+	}
+}
+
+// liftCopyLimits lets stalled timers fire, and prepared branches commit.
+func (c *chaos) liftCopyLimits() {
+	for _, node := range c.m.Nodes() {
+		room, _ := c.m.NodeCapacity(node)
+		room.CopyLimit = 0
+		c.system(&room)
 	}
 }
 
@@ -141,11 +153,7 @@ func (c *chaos) finishUp() {
 	for _, claim := range c.m.BridgeClaims() {
 		c.do(1, &command.BridgeChange{Name: claim.Name, Action: command.BridgeRelease})
 	}
-	for _, node := range c.m.Nodes() {
-		room, _ := c.m.NodeCapacity(node)
-		room.CopyLimit = 0 // it could keep a branch prepared
-		c.system(&room)
-	}
+	c.liftCopyLimits()
 	for i, x := range c.m.Branches() {
 		decision := command.BranchCommit + command.BranchAction(i%2)
 		for _, action := range []command.BranchAction{decision, command.BranchForget} {

@@ -250,7 +250,7 @@ var clusterCommands = []generator{
 		return &command.NodeRoom{
 			Node: pick(c, 1, 1, c.node(), 4), Disk: command.Capacity(max(0, c.n(10)-7)), Tight: c.chance(25),
 			Memory:    pick(c, 0, 1<<30, 30_000, c.m.meter.memoryUsed()+2000, 2*c.m.meter.memoryUsed()),
-			CopyLimit: pick(c, 0, 0, 1, c.m.totals.copied+1000),
+			CopyLimit: pick(c, 0, 0, 1, c.m.totals.copied+1000, c.m.totals.copied+copyReserve+1000),
 		}
 	}),
 	weighted(2, func(c *chaos, _ *peer) *command.Digest {

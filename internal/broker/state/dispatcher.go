@@ -142,8 +142,8 @@ func (dp *dispatcher) returnDelivery(l *link, di uint32, mode returnMode) {
 		return
 	}
 	limit := dp.policies.rulesOf(s.address).maxFailures
-	// A rollback cannot be refused. Without memory for a copy, the message leaves at its next return or by its timer.
-	mayCopy := !dp.entry.memory.isExhausted()
+	// A rollback cannot be refused. Without space for a copy, the message leaves at its next return or by its timer.
+	mayCopy := !dp.entry.memory.isExhausted() && !dp.mustKeep(s, di)
 	switch {
 	case dp.store.messages.At(d.message).size&flagOutdated != 0:
 		dp.totals.counters.Displaced++
@@ -169,13 +169,19 @@ func (dp *dispatcher) returnDelivery(l *link, di uint32, mode returnMode) {
 
 // requeue makes a message that no link holds wait again. If some link has settled it as undeliverable-here and
 // maxRestricted such messages are already waiting, it is dead-lettered instead, unless the queue is its own
-// dead-letter queue.
+// dead-letter queue or the disks cannot take it.
 func (dp *dispatcher) requeue(s *subscription, di uint32) {
-	if dp.backlog.isRestricted(s, di) && len(s.restricted) >= maxRestricted && !dp.addresses.isOwnDLQ(s.address) {
+	overflows := dp.backlog.isRestricted(s, di) && len(s.restricted) >= maxRestricted
+	if overflows && !dp.addresses.isOwnDLQ(s.address) && !dp.mustKeep(s, di) {
 		dp.admission.deadLetter(s, di, reasonUndeliverable, "")
 		return
 	}
 	dp.backlog.reinsert(s, di)
+}
+
+// mustKeep reports whether the disks cannot take a dead letter for a delivery of s now.
+func (dp *dispatcher) mustKeep(s *subscription, di uint32) bool {
+	return dp.admission.mustKeep(s, dp.deliveries.records.At(di).message)
 }
 
 // pruneExclusions drops the links that have ended from e, and reports whether there were any.

@@ -150,6 +150,9 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 		}
 		tried = 0
 		used++
+		if dp.totals.forwardsWait() && dp.blocks(s, seq) {
+			break
+		}
 		if further, done := dp.setAside(s, seq); done {
 			used += further
 			continue
@@ -167,6 +170,12 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 		}
 	}
 	return used
+}
+
+// blocks reports whether a chosen message has expired, and cannot leave s until the disks have space.
+func (dp *dispatcher) blocks(s *subscription, seq uint64) bool {
+	mi := dp.pager.find(s.address, seq)
+	return mi != 0 && dp.store.expired(mi) && dp.admission.mustKeep(s, mi) && dp.admission.timersForward(s.address)
 }
 
 // setAside takes a chosen message out of the way if it has expired or is not due yet, and reports whether it did.

@@ -37,7 +37,8 @@ type resultKey struct {
 const maxResults = 100_000
 
 // changeSettle settles deliveries outside a transaction. The reply lists as lost the deliveries that the link
-// no longer holds, unless they were already settled with the same result. There is no reply if c.Request is 0.
+// no longer holds, unless they were already settled with the same result. It also lists a rejection that the disks cannot
+// take, whose message is delivered again. There is no reply if c.Request is 0.
 func (dp *dispatcher) changeSettle(c *command.Settle, p *plan) {
 	l := p.link
 	var lost []command.DeliveryRef
@@ -45,6 +46,9 @@ func (dp *dispatcher) changeSettle(c *command.Settle, p *plan) {
 	for _, ref := range c.Refs {
 		dp.entry.steps++
 		switch di := dp.deliveries.held(l, ref); {
+		case di != 0 && c.Outcome == command.Rejected && dp.mustKeep(l.sub, di):
+			dp.returnDelivery(l, di, returnFailed)
+			lost = append(lost, ref)
 		case di != 0:
 			if c.Keep {
 				dp.keepResult(l, ref, c.Outcome)
@@ -88,8 +92,11 @@ func (dp *dispatcher) sourceStatus(l *link) command.SourceStatus {
 // an ended link's messages are still being returned.
 func (dp *dispatcher) dispatchNow(l *link) (pending bool) {
 	s := l.sub
-	dp.entry.steps += dp.dispatch(s, max(dp.entry.maxSteps-dp.entry.steps, dp.entry.minSteps/10))
-	return l.credit > 0 && l.byteCredit > 0 && (s.returning > 0 || dp.canDispatch(s))
+	budget := max(dp.entry.maxSteps-dp.entry.steps, dp.entry.minSteps/10)
+	used := dp.dispatch(s, budget)
+	dp.entry.steps += used
+	waitsForDisks := dp.totals.forwardsWait() && used < budget && dp.entry.scanBudget > 0
+	return l.credit > 0 && l.byteCredit > 0 && (s.returning > 0 || (dp.canDispatch(s) && !waitsForDisks))
 }
 
 // settle applies a disposition to a held delivery.
@@ -139,7 +146,8 @@ func (dp *dispatcher) modify(l *link, di uint32, d *command.Disposition) {
 	} else if len(d.Annotations) > 0 && len(d.Annotations) <= msgcodec.MaxOverlay {
 		dp.deliveries.annotate(l.sub, di, d.Annotations)
 	}
-	if d.UndeliverableHere && !dp.backlog.exclude(l, di) { // too many other links have already refused it
+	refusedByTooMany := d.UndeliverableHere && !dp.backlog.exclude(l, di)
+	if refusedByTooMany && !dp.mustKeep(l.sub, di) {
 		dp.unassign(l, di)
 		dp.countAttempt(dp.deliveries.records.At(di), mode)
 		dp.admission.deadLetter(l.sub, di, reasonUndeliverable, "")

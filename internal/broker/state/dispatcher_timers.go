@@ -111,23 +111,22 @@ const (
 
 // runExpiries handles the message timers that are due, until entry.steps reaches limit. If a link holds the
 // message, its timer is only removed from the heap. That must cost no steps: all nodes must count the same
-// steps, and a restarted node has such timers in the heap again.
+// steps, and a restarted node has such timers in the heap again. The same goes for stalling a timer.
 func (dp *dispatcher) runExpiries(limit int) {
 	var last chunkKey
 	for dp.entry.steps < limit {
-		// Heap 0 has the timers in wall-clock time, and heap 1 those that measure a duration.
-		h := &dp.store.expiries[0]
-		if !h.reached(dp.store) {
-			h = &dp.store.expiries[1]
-		}
-		if !h.reached(dp.store) {
+		i := dp.store.dueTimer()
+		if i == 0 {
 			return
 		}
-		t := dp.store.timers.At((*h)[0])
-		h.remove(dp.store, (*h)[0])
+		t := dp.store.timers.At(i)
+		dp.store.disarm(i)
 		slot, seq := t.position(dp.store)
 		before, deep := dp.entry.steps, dp.addresses.bySlot[slot].depth > deepBacklog
 		switch {
+		// This depends only on the address, so it does not matter which messages a node has paged out.
+		case dp.totals.forwardsWait() && t.subscription == 0 && dp.admission.timersForward(dp.addresses.bySlot[slot]):
+			dp.store.stall(i)
 		// The timer stands for messages that are paged out of memory.
 		case t.alarm != 0:
 			dp.pager.wake(*t)

@@ -101,7 +101,8 @@ func (dp *dispatcher) serve(all []*subscription, first uint64, budget *int) (lef
 			used = dp.dispatch(s, *budget)
 			*budget -= used
 		}
-		s.needsDispatch = (*budget <= 0 || dp.entry.scanBudget == 0) && dp.canDispatch(s)
+		mayHaveStopped := *budget <= 0 || dp.entry.scanBudget == 0 || dp.totals.forwardsWait()
+		s.needsDispatch = mayHaveStopped && dp.canDispatch(s)
 		if !s.needsDispatch {
 			continue
 		}

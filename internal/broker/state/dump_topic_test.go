@@ -241,14 +241,14 @@ func (m *Machine) verifyExpiries() error {
 	if n := m.store.timers.Len(); n < len(m.store.expiries[0])+len(m.store.expiries[1]) {
 		return fmt.Errorf("%d timers, %d and %d in the heaps", n, len(m.store.expiries[0]), len(m.store.expiries[1]))
 	}
-	for which, h := range m.store.expiries {
+	for which, h := range slices.Concat(m.store.expiries[:], m.store.stalled[:]) {
 		for i, t := range h {
 			x := m.store.timers.At(t)
 			owner := m.store.messages.At(x.message).timer
 			if x.subscription != 0 {
 				owner = m.deliveries.backoffs[m.deliveries.byKey[deliveryKey{x.subscription, x.message}]]
 			}
-			if int(x.heapIndex) != i+1 || owner != t || i > 0 && h.less(m.store, i, (i-1)/2) || (x.at < 0) != (which == 1) {
+			if int(x.heapIndex) != i+1 || owner != t || i > 0 && h.less(m.store, i, (i-1)/2) || (x.at < 0) != (which%2 == 1) {
 				return fmt.Errorf("timer %d at place %d of heap %d: %+v", t, i, which, *x)
 			}
 		}

@@ -70,14 +70,21 @@ type View struct {
 
 // Next returns when the machine needs its next entry, even if no command arrives.
 func (v *View) Next() Due {
-	return Due{
+	due := Due{
 		Uptime: min(v.sessions.grace.Next(), v.links.unsettled.Next(), v.temporaries.absent.due.Next(),
 			v.subscriptions.disposals.Next(), v.history.nextCut(), v.links.bypasses.Next()),
 		Wall: min(v.cluster.wall.fromSteady(min(v.sessions.retain.Next(), v.senders.lost.Next(), v.branches.retained.Next(),
 			v.duplicates.due.Next(), v.history.byDue.Next())), v.store.nextExpiry()),
-		Job: len(v.sessions.retired) > 0 || v.Jobs() > 0 || len(v.subscriptions.toDispatch) > 0 ||
-			v.duplicates.overBudget() || v.history.mustShed(),
+		Job: len(v.sessions.retired) > 0 || v.Jobs() > 0 || v.duplicates.overBudget() || v.history.mustShed(),
 	}
+	switch {
+	case len(v.subscriptions.toDispatch) == 0:
+	case v.totals.forwardsWait(): // constant ticks might achieve nothing, and would use more of the disks
+		due.Uptime = min(due.Uptime, v.cluster.uptime+forwardRetry)
+	default:
+		due.Job = true
+	}
+	return due
 }
 
 // DispatchPending reports whether later log entries may deliver more messages even if no message and no credit

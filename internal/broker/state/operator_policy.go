@@ -74,6 +74,7 @@ func (op *operator) applyPolicy(pattern string, held bool) {
 		return
 	}
 	op.policies.invalidateRules()
+	op.store.reviewStalled()
 	reached := reachedBy(pattern, op.cluster.level.number, &op.addresses.order.all)
 	for _, a := range reached {
 		timeout, kept := a.rules.settleTimeout, a.rules.history

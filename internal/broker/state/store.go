@@ -44,6 +44,7 @@ type messageStore struct {
 	timers    slab.Slab[messageTimer]
 	alarms    slab.Slab[alarm]
 	expiries  [2]expiryHeap       // timers in wall-clock time [0], and timers that measure a duration [1]
+	stalled   [2]expiryHeap       // those that are due, and wait for disk space
 	lifetimes map[uint32]lifetime // by message; only if its timer is not enough to recompute its expiry
 
 	newest      map[valueKey]uint32   // the newest message for each last value, if it is resident

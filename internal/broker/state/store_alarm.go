@@ -50,7 +50,7 @@ func (st *messageStore) setAlarm(ref *uint32) {
 		at = -at
 	}
 	if at != t.at || t.heapIndex == 0 {
-		st.heapOf(at).remove(st, al.timer)
+		st.disarm(al.timer)
 		t.at = at
 		st.heapOf(at).push(st, al.timer)
 	}

@@ -61,8 +61,49 @@ func (st *messageStore) addTimer(t messageTimer) uint32 {
 
 // removeTimer undoes addTimer.
 func (st *messageStore) removeTimer(i uint32) {
-	st.heapOf(st.timers.At(i).at).remove(st, i)
+	st.disarm(i)
 	st.timers.Release(i)
+}
+
+// disarm takes a timer out of whichever heap has it.
+func (st *messageStore) disarm(i uint32) {
+	kind := heapFor(st.timers.At(i).at)
+	st.expiries[kind].remove(st, i)
+	st.stalled[kind].remove(st, i)
+}
+
+// stall sets a disarmed timer aside for as long as forwards wait. It keeps its place in the order of all timers.
+func (st *messageStore) stall(i uint32) { st.stalled[heapFor(st.timers.At(i).at)].push(st, i) }
+
+// reviewStalled makes the stalled timers fire again, because a changed policy may have ended their forwards.
+func (st *messageStore) reviewStalled() {
+	for kind, h := range st.stalled {
+		for _, i := range h {
+			st.expiries[kind].push(st, i)
+		}
+		st.stalled[kind] = nil
+	}
+}
+
+// firstTimer returns the next timer to fire among those of one kind (see heapFor), or 0.
+func (st *messageStore) firstTimer(kind int) (first uint32) {
+	if h := st.expiries[kind]; len(h) > 0 {
+		first = h[0]
+	}
+	if h := st.stalled[kind]; len(h) > 0 && !st.totals.forwardsWait() && (first == 0 || st.firesBefore(h[0], first)) {
+		first = h[0]
+	}
+	return first
+}
+
+// dueTimer returns the next timer that is due, or 0. Those in wall-clock time come first.
+func (st *messageStore) dueTimer() uint32 {
+	for kind := range st.expiries {
+		if i := st.firstTimer(kind); i != 0 && st.cluster.wall.reached(st.timers.At(i).at) {
+			return i
+		}
+	}
+	return 0
 }
 
 // heapOf returns the heap for a message time. Wall-clock and steady times have separate heaps, because setting
@@ -113,9 +154,9 @@ func (st *messageStore) expired(mi uint32) bool {
 // nextExpiry returns the wall-clock time at which the next timer fires, or Never.
 func (st *messageStore) nextExpiry() int64 {
 	next := int64(Never)
-	for _, h := range st.expiries {
-		if len(h) > 0 {
-			next = min(next, st.cluster.wall.toWall(st.timers.At(h[0]).at))
+	for kind := range st.expiries {
+		if i := st.firstTimer(kind); i != 0 {
+			next = min(next, st.cluster.wall.toWall(st.timers.At(i).at))
 		}
 	}
 	return next
@@ -129,8 +170,8 @@ func (st *messageStore) timerTurn() int {
 	return max(1, st.entry.minSteps)
 }
 
-// rearm puts a message's timer back in its heap, if it has fired without finishing: the message was held, or too many
-// subscriptions had it.
+// rearm puts a message's timer back in its heap, if it has fired without finishing: the message was held, too many
+// subscriptions had it, or its copies did not fit.
 func (st *messageStore) rearm(mi uint32) {
 	if t := st.messages.At(mi).timer; t != 0 && st.timers.At(t).heapIndex == 0 {
 		st.heapOf(st.timers.At(t).at).push(st, t)
@@ -141,8 +182,11 @@ func (st *messageStore) rearm(mi uint32) {
 // the order is the same on all nodes.
 type expiryHeap []uint32
 
-func (h expiryHeap) less(st *messageStore, i, j int) bool {
-	a, b := st.timers.At(h[i]), st.timers.At(h[j])
+func (h expiryHeap) less(st *messageStore, i, j int) bool { return st.firesBefore(h[i], h[j]) }
+
+// firesBefore compares two timers of the same kind.
+func (st *messageStore) firesBefore(i, j uint32) bool {
+	a, b := st.timers.At(i), st.timers.At(j)
 	if a.at != b.at {
 		return earlier(a.at, b.at)
 	}
@@ -176,11 +220,6 @@ func (t *messageTimer) subscriptionID(st *messageStore) uint64 {
 	return st.subscriptions.bySlot[t.subscription].id
 }
 
-// reached reports whether the first timer is due.
-func (h expiryHeap) reached(st *messageStore) bool {
-	return len(h) > 0 && st.cluster.wall.reached(st.timers.At(h[0]).at)
-}
-
 func (h expiryHeap) swap(st *messageStore, i, j int) {
 	h[i], h[j] = h[j], h[i]
 	st.timers.At(h[i]).heapIndex, st.timers.At(h[j]).heapIndex = uint32(i+1), uint32(j+1)
@@ -195,7 +234,7 @@ func (h *expiryHeap) push(st *messageStore, t uint32) {
 // remove takes a timer out of the heap, if it is there.
 func (h *expiryHeap) remove(st *messageStore, t uint32) {
 	place := st.timers.At(t).heapIndex
-	if place == 0 {
+	if place == 0 || int(place) > len(*h) || (*h)[place-1] != t {
 		return
 	}
 	i, last := int(place-1), len(*h)-1

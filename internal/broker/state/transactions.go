@@ -117,6 +117,9 @@ func (tr *transactions) checkOperations(c *command.Commit, p *plan) string {
 	if refused := tr.admission.checkCommitMemory(c, p); refused != nil {
 		return p.rollBack(command.ReasonTooLarge, -1, refused)
 	}
+	if refused := tr.totals.checkDeadLetters(p.footprint.deadLetterWrites); refused != nil {
+		return p.rollBack(command.ReasonLimit, -1, refused)
+	}
 	// A transaction that stores nothing needs no capacity, so consumers can drain a full cluster.
 	if !stores {
 		return ""

@@ -167,7 +167,7 @@ func (tr *transactions) checkBranch(c *command.Branch, p *plan) checkResult {
 		}
 		for i := range p.branch.settles {
 			if s := &p.branch.settles[i]; s.Outcome == command.Rejected {
-				p.footprint.deadLetters += tr.admission.deadLetterPeak(tr.links.byID[s.link], s.ref, s.Reason)
+				tr.admission.addDeadLetter(&p.footprint, tr.links.byID[s.link], s.ref, s.Reason)
 			}
 		}
 	}

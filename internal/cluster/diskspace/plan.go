@@ -20,7 +20,7 @@ const (
 	tablesInHeadroom = 96
 	// A state is small if its size is below the headroom divided by smallStateShare.
 	smallStateShare = 12
-	// minCopySpace lets small prepared transactions commit on a full disk.
+	// minCopySpace lets small prepared transactions commit on a full disk. The state forwards nothing with so little.
 	minCopySpace = 1 << 20
 )
 
@@ -103,12 +103,12 @@ func (p Plan) logFloor() int64 {
 	return p.Headroom / 6
 }
 
-// copySpace is how many bytes the copies of sent messages may take before the next measurement. They may make the
+// copySpace is how many bytes the copies of messages may take before the next measurement. They may make the
 // disk full, less the eighth by which a reported limit may be too high. Near that level, workers still get half of what
-// is available above the log's floor.
+// is available above their floor.
 func (p Plan) copySpace(available int64) uint64 {
 	untilFull := available - p.Headroom/2
-	return uint64(max(minCopySpace, untilFull-untilFull/8, (available-p.logFloor())/2))
+	return uint64(max(minCopySpace, untilFull-untilFull/8, (available-p.workerFloor())/2))
 }
 
 // checkpointReserve is the space that is set aside, in addition to the headroom, for the checkpoint of a small state.

@@ -3,11 +3,15 @@ package faults
 import (
 	"crypto/rand"
 	"encoding/base64"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
 // Wildcards multiply a burst of commits to twice the size of the disks, faster than those are measured. The cluster
@@ -23,7 +27,7 @@ func TestCopiesForWildcardsCannotOverfillTheDisks(t *testing.T) {
 	wildcards := sc.subscribeToWildcards(topic, 20)
 	var open []*oncemq.Tx
 	for range 16 {
-		open = append(open, sc.beginWithLargeProperties(topic, messages))
+		open = append(open, sc.beginWithLargeProperties(topic, messages, oncemq.Message{}))
 	}
 
 	committed := 0
@@ -54,6 +58,77 @@ func TestCopiesForWildcardsCannotOverfillTheDisks(t *testing.T) {
 	sc.checkLogs()
 }
 
+// Twenty subscriptions forward a topic's backlog, which makes it larger than the disks. The broker stops in time, and
+// goes on as a consumer frees space.
+//
+// Row 50.
+func TestForwardsOfSubscriptionsWaitForDiskSpace(t *testing.T) {
+	testkit.LongOnly(t)
+	Need(t, "mount")
+	const subscriptions, messages = 20, 4000
+	for name, policy := range map[string]string{
+		"expiry":   "max-ttl=1s expiry-address=DLQ.t",
+		"eviction": "max-messages=1 when-full=dead-letter",
+	} {
+		t.Run(name, func(t *testing.T) {
+			sc := New(t, Options{Disks: NewTinyDisk(260 << 20)})
+			sc.ctx = t.Context()
+			s := sc.session(sc.urls(0))
+			for i := range subscriptions {
+				testkit.Must(t, sc.subscribe(s, "t", strconv.Itoa(i)).Close(sc.ctx))
+			}
+			for range messages / 400 {
+				testkit.Must(t, sc.beginWithLargeProperties("t", 400, oncemq.Message{}).Commit(sc.ctx))
+			}
+			cluster.CLI(t, sc.Leader().Admin, "", strings.Fields("policy set t "+policy)...)
+			sc.awaitFullButWritable()
+			sc.takeAll("DLQ.t", subscriptions*(messages-1), 100)
+			sc.checkLogs()
+		})
+	}
+}
+
+// Row 50.
+func TestScheduledCopiesWaitForDiskSpace(t *testing.T) {
+	testkit.LongOnly(t)
+	Need(t, "mount")
+	const topic, messages = "a.b.c.d.e", 4000
+	sc := New(t, Options{Disks: NewTinyDisk(260 << 20)})
+	sc.ctx = t.Context()
+	wildcards := sc.subscribeToWildcards(topic, 20)
+	scheduled := oncemq.Message{DeliveryDelay: time.Second, Annotations: map[string]any{forward.PublishWhenDue: true}}
+	testkit.Must(t, sc.beginWithLargeProperties(topic, messages, scheduled).Commit(sc.ctx))
+	sc.awaitFullButWritable()
+	for _, wildcard := range wildcards[1:] {
+		sc.purge(wildcard)
+	}
+	sc.Until(reclaimTime, "the remaining copies", func() bool {
+		q, _, err := sc.Leader().Queue(sc.ctx, wildcards[0])
+		return err == nil && q.Depth == messages
+	})
+	sc.checkLogs()
+}
+
+// awaitFullButWritable waits until the disks are full. No write may be waiting then.
+func (sc *Scenario) awaitFullButWritable() {
+	sc.Until(reclaimTime, "full disks", func() bool { return sc.awaitStatus(sc.Nodes[0]).Capacity.Cluster == "full" })
+	for _, n := range sc.Nodes {
+		capacity := sc.awaitStatus(n).Capacity
+		sc.tb.Logf("node %d has %d MiB free", n.ID, capacity.DiskFree>>20)
+		if capacity.Waiting {
+			sc.tb.Fatalf("a write of node %d is waiting for space", n.ID)
+		}
+	}
+}
+
+func (sc *Scenario) subscribe(s *oncemq.Session, topic, name string) *oncemq.Receiver {
+	receiver, err := s.NewReceiver(sc.ctx, "topic://"+topic, &oncemq.ReceiverOptions{
+		Subscription: &oncemq.Subscription{Name: name, Durable: true, Shared: true, Global: true},
+	})
+	testkit.Must(sc.tb, err)
+	return receiver
+}
+
 // subscribeToWildcards creates durable subscriptions to n wildcard names that match topic, and returns those names.
 func (sc *Scenario) subscribeToWildcards(topic string, n int) (wildcards []string) {
 	s := sc.session(sc.urls(0))
@@ -65,18 +140,14 @@ func (sc *Scenario) subscribeToWildcards(topic string, n int) (wildcards []strin
 			}
 		}
 		wildcard := strings.Join(words, ".")
-		receiver, err := s.NewReceiver(sc.ctx, "topic://"+wildcard, &oncemq.ReceiverOptions{
-			Subscription: &oncemq.Subscription{Name: wildcard, Durable: true, Shared: true, Global: true},
-		})
-		testkit.Must(sc.tb, err)
-		testkit.Must(sc.tb, receiver.Close(sc.ctx))
+		testkit.Must(sc.tb, sc.subscribe(s, wildcard, wildcard).Close(sc.ctx))
 		wildcards = append(wildcards, wildcard)
 	}
 	return wildcards
 }
 
-// beginWithLargeProperties returns an open transaction whose messages each have a random property of 4,000 bytes.
-func (sc *Scenario) beginWithLargeProperties(topic string, messages int) *oncemq.Tx {
+// beginWithLargeProperties returns an open transaction that sends m, each time with a random property of 4,000 bytes.
+func (sc *Scenario) beginWithLargeProperties(topic string, messages int, m oncemq.Message) *oncemq.Tx {
 	s := sc.session(sc.urls(0))
 	sender, err := s.NewSender(sc.ctx, "topic://"+topic, nil)
 	testkit.Must(sc.tb, err)
@@ -85,8 +156,8 @@ func (sc *Scenario) beginWithLargeProperties(topic string, messages int) *oncemq
 	noise := make([]byte, 3000)
 	for range messages {
 		_, _ = rand.Read(noise) // never fails
-		m := &oncemq.Message{Properties: map[string]any{"noise": base64.StdEncoding.EncodeToString(noise)}}
-		testkit.Must(sc.tb, tx.Send(sc.ctx, sender, m))
+		m.Properties = map[string]any{"noise": base64.StdEncoding.EncodeToString(noise)}
+		testkit.Must(sc.tb, tx.Send(sc.ctx, sender, &m))
 	}
 	return tx
 }

@@ -1,0 +1,126 @@
+package state
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// allowForwards has each node report space for that many more bytes of forwards.
+func (p *peer) allowForwards(bytes uint64) {
+	limit := p.m.totals.copied + copyReserve + bytes
+	for node := command.NodeID(1); node <= 3; node++ {
+		p.system(&command.NodeRoom{Node: node, CopyLimit: limit})
+	}
+}
+
+// withFullDisks returns a connection with three subscriptions to the topic t, on disks that can take no forward.
+func withFullDisks(t *testing.T, policy ...command.PolicyValue) *peer {
+	p := newBroker(t).connect(1, "p")
+	p.subscribeMany(3, 0)
+	p.policy("t", policy...)
+	p.allowForwards(0)
+	return p
+}
+
+func expiringNote() string { return string(withTTL([]byte(note("old")), 4, 1000)) }
+
+func TestScheduledMessagesWaitForDiskSpaceInOrder(t *testing.T) {
+	p := withFullDisks(t)
+	p.send("t", inASecond("1"), inASecond("22"))
+	p.allow(1, 10)
+	p.tick(1000)
+	p.send("t", inASecond("333"))
+	p.tick(1000)
+	p.wantDepth("t", 3, 0)
+	for i, text := range []string{"1", "22", "333"} {
+		before := p.m.addresses.byName["t"].bytes
+		p.allowForwards(1)
+		p.tick(0)
+		if got := p.m.addresses.byName["t"].bytes - before; got != uint64(len(inASecond(text))) {
+			t.Errorf("report %d has published %d bytes", i, got)
+		}
+	}
+}
+
+func TestScheduledMessageWaitsUntilAllItsCopiesFit(t *testing.T) {
+	p := withTenWildcards(t)
+	large := string(withSchedule([]byte(padded(300_000)), 1000))
+	p.send(fannedTopic, large, inASecond("small"))
+	p.allowForwards(100_000)
+	if got := p.trySend(fannedTopic, large); got != command.CondLimit {
+		t.Errorf("a message that does not fit got %q", got)
+	}
+	p.tick(1000)
+	p.wantDepth(fannedOut, 0, 0)
+	p.allowForwards(10 << 20)
+	p.tick(0)
+	p.wantDepth(fannedOut, 2, 0)
+}
+
+func TestExpiredMessageWaitsForDiskSpaceAndIsNotDelivered(t *testing.T) {
+	p := withFullDisks(t, text(command.ExpiryAddress, "expired"))
+	p.send("t", expiringNote(), note("new"))
+	p.tick(1000)
+	p.allow(1, 10)
+	p.settle(1, command.Accepted)
+	if p.one(command.EffectSettled).Pending {
+		t.Error("a receive without waiting would not return")
+	}
+	p.tick(1000)
+	p.wantDepth("expired", 0, 0)
+	p.wantDepth("t", 2, 0)
+
+	p.allowForwards(1 << 20)
+	p.tick(0)
+	p.wantDepth("expired", 3, 0)
+	p.wantDepth("t", 1, 1)
+}
+
+func TestExpiryFreesFullDisksOnceNothingIsForwarded(t *testing.T) {
+	p := withFullDisks(t, text(command.ExpiryAddress, "expired"))
+	p.send("t", expiringNote())
+	p.createAndSend("q", expiringNote())
+	p.tick(1000)
+	p.wantDepth("q", 0, 0)
+	p.wantDepth("t", 1, 0)
+	p.policy("t")
+	p.tick(0)
+	p.wantDepth("t", 0, 0)
+}
+
+func TestEvictionToDeadLettersWaitsForDiskSpace(t *testing.T) {
+	p := withFullDisks(t, number(command.MaxMessages, 1), number(command.WhenFull, command.FullDeadLetter))
+	p.send("t", note("a"), note("b"))
+	p.tick(1000)
+	p.wantDepth("t", 2, 0)
+	p.wantDepth("DLQ.t", 0, 0)
+	p.allowForwards(1 << 20)
+	p.tick(0)
+	p.wantDepth("DLQ.t", 3, 0)
+}
+
+func TestRejectionThatTheDisksCannotTakeIsNotConfirmed(t *testing.T) {
+	p := withFullDisks(t, number(command.MaxFailures, 1))
+	p.send("t", note("a"))
+	rejected := command.Disposition{Outcome: command.Rejected}
+	p.allow(1, 10)
+	refs := p.refs()
+	p.do(1, &command.Settle{Conn: p.id, Link: 1, Request: p.next(), Disposition: rejected, Refs: refs})
+	if lost := p.one(command.EffectSettled).Refs; !slices.Equal(lost, refs) {
+		t.Errorf("lost %v of %v", lost, refs)
+	}
+	settles := []command.TxSettle{{Link: 1, Ref: p.refs()[0], Settled: true, Disposition: rejected}}
+	wantOutcome(t, p.commit(command.Commit{Settles: settles}), command.TxRolledBack, command.ReasonLimit)
+	refs = p.refs()
+	p.wantDepth("DLQ.t", 0, 0)
+
+	// The last subscription moves the message, and makes no copy.
+	for link := uint32(2); link <= 3; link++ {
+		p.allow(link, 1)
+		p.settle(link, command.Accepted, p.refs()...)
+	}
+	p.settle(1, command.Rejected, refs...)
+	p.wantDepth("DLQ.t", 1, 0)
+}
