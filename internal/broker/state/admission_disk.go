@@ -12,14 +12,20 @@ func (am *admission) sharesMessage(s *subscription, mi uint32) bool {
 	return s.ofTopic() && am.store.messages.At(mi).delivery > 1
 }
 
-// mustKeep reports whether s cannot forward a message now.
+// mustKeep reports whether s cannot forward a message now, although a consumer needs that to go on.
 func (am *admission) mustKeep(s *subscription, mi uint32) bool {
-	return am.totals.forwardsWait() && am.sharesMessage(s, mi)
+	return am.totals.consumerAllowance() == 0 && am.sharesMessage(s, mi)
 }
 
-// timersForward reports whether the timers of a's messages may pass them on to other addresses.
-func (am *admission) timersForward(a *address) bool {
-	return a.isSchedule || am.policies.rulesOf(a).expiryAddress != ""
+// forwardsExpired reports whether a has an expiry address.
+func (am *admission) forwardsExpired(a *address) bool {
+	return am.policies.rulesOf(a).expiryAddress != ""
+}
+
+// timerForwards reports whether a timer in a may pass a message on. An alarm gets the same answer as the timers that it
+// stands for, because nodes page out different messages.
+func (am *admission) timerForwards(a *address, t *messageTimer) bool {
+	return a.isSchedule || (am.forwardsExpired(a) && t.isExpiry(am.store))
 }
 
 // wildcardWrites returns the bytes that a topic's wildcard targets write for a message with a head of that size.

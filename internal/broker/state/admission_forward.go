@@ -75,6 +75,9 @@ func (am *admission) forward(s *subscription, mi uint32, name, reason, descripti
 	if name == s.address.name {
 		am.store.forgetValue(mi) // otherwise the copy would compete with the original for its last-value key
 	}
+	if am.totals.forwardsWait() && am.sharesMessage(s, mi) {
+		am.totals.overdraw(in.writes())
+	}
 	am.admitFrom(s.address, am.addresses.queueNamed(name), &in)
 }
 
@@ -149,7 +152,7 @@ func (am *admission) evict(s *subscription, budget int) (used int) {
 		}
 		used += 1 + am.store.weightSteps(mi)
 		if am.policies.rulesOf(s.address).whenFull == command.FullDeadLetter {
-			if am.mustKeep(s, mi) {
+			if am.totals.forwardsWait() && am.sharesMessage(s, mi) {
 				break
 			}
 			am.totals.counters.DeadLettered++

@@ -34,9 +34,12 @@ func (am *admission) admitFrom(from, to *address, in *incoming) {
 		in.replaceHead(in.head.WithSender(""))
 	}
 	am.entry.memory.addForward(forwardPeak(from, len(in.rawHead), len(in.overlay)))
-	am.totals.countCopies(uint64(copyWrites + len(in.rawHead) + len(in.overlay)))
+	am.totals.countCopies(in.writes())
 	am.admit(to, in)
 }
+
+// writes returns the bytes that storing a copy of the message takes.
+func (in *incoming) writes() uint64 { return uint64(copyWrites + len(in.rawHead) + len(in.overlay)) }
 
 // replaceHead gives the message another head with the same priority, group and times.
 func (in *incoming) replaceHead(head []byte) {

@@ -125,6 +125,7 @@ func (m *Machine) beginEntry(index uint64, out Changes, effects []command.Effect
 	m.entry.autoIDs = 0
 	clear(m.entry.subscriptionIDs)
 	m.entry.jobsPending = m.Jobs() > 0
+	m.totals.renewOverdraft()
 	m.entry.memory = unlimitedMemory
 	if m.cluster.has(command.EntriesFitMemory) {
 		m.entry.memory = newEntryMemory(m.totals.capacity.budget, m.meter.memoryUsed())

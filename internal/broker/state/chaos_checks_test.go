@@ -57,8 +57,9 @@ func (c *chaos) checkDelivery(e command.Effect) {
 // refusedChangesNothing applies a single command. If it is refused, only the clock record and its node's record
 // may change. The exception is a numbered send, whose refusal is stored.
 func (c *chaos) refusedChangesNothing() {
+	hasWork := c.m.Next().Now(c.wall, c.uptime) || c.m.DispatchPending()
 	// Any entry sheds history on a tight disk, and stores whether its time is confirmed.
-	idle := !c.m.Next().Now(c.wall, c.uptime) && c.m.history.nextCut() == Never && !c.m.cluster.wall.unconfirmed
+	idle := !hasWork && c.m.history.nextCut() == Never && !c.m.cluster.wall.unconfirmed
 	node, x := c.command(c.peer())
 	c.logsPuts = true
 	c.propose(c.recordOf(node, x))
@@ -101,7 +102,7 @@ func (c *chaos) browses() {
 		want -= min(want, c.m.unreadDelays(c.m.delaysOf(a), s, at))
 	}
 	mayHaveExpired := c.m.store.nextExpiry() <= c.m.cluster.wall.now ||
-		c.m.totals.forwardsWait() && c.m.admission.timersForward(a)
+		c.m.totals.forwardsWait() && c.m.admission.forwardsExpired(a)
 	if got > want || got < want && s.filter == nil && !mayHaveExpired {
 		c.Fatalf("subscription %x shows %d messages, %d wait and %d are held", s.id, got, s.waiting(), s.inFlight)
 	}

@@ -175,7 +175,7 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 // blocks reports whether a chosen message has expired, and cannot leave s until the disks have space.
 func (dp *dispatcher) blocks(s *subscription, seq uint64) bool {
 	mi := dp.pager.find(s.address, seq)
-	return mi != 0 && dp.store.expired(mi) && dp.admission.mustKeep(s, mi) && dp.admission.timersForward(s.address)
+	return mi != 0 && dp.store.expired(mi) && dp.admission.mustKeep(s, mi) && dp.admission.forwardsExpired(s.address)
 }
 
 // setAside takes a chosen message out of the way if it has expired or is not due yet, and reports whether it did.

@@ -124,8 +124,7 @@ func (dp *dispatcher) runExpiries(limit int) {
 		slot, seq := t.position(dp.store)
 		before, deep := dp.entry.steps, dp.addresses.bySlot[slot].depth > deepBacklog
 		switch {
-		// This depends only on the address, so it does not matter which messages a node has paged out.
-		case dp.totals.forwardsWait() && t.subscription == 0 && dp.admission.timersForward(dp.addresses.bySlot[slot]):
+		case dp.totals.forwardsWait() && dp.admission.timerForwards(dp.addresses.bySlot[slot], t):
 			dp.store.stall(i)
 		// The timer stands for messages that are paged out of memory.
 		case t.alarm != 0:

@@ -68,6 +68,9 @@ func (m *Machine) flushClock() {
 	if m.totals.copied > 0 {
 		v = putUint(v, m.totals.copied)
 	}
+	if m.totals.overdraft > 0 { // it is a part of copied
+		v = putUint(v, m.totals.overdraft)
+	}
 	key := m.writer.key(keys.Clock)
 	m.writer.addToDigest(opPut, key, v)
 	m.writer.endDigest()

@@ -19,9 +19,66 @@ func (p *peer) allowForwards(bytes uint64) {
 func withFullDisks(t *testing.T, policy ...command.PolicyValue) *peer {
 	p := newBroker(t).connect(1, "p")
 	p.subscribeMany(3, 0)
-	p.policy("t", policy...)
 	p.allowForwards(0)
+	p.useUpOverdraft()
+	p.policy("t", policy...)
 	return p
+}
+
+// useUpOverdraft has two subscriptions of a topic of its own reject a large message.
+func (p *peer) useUpOverdraft() {
+	p.Helper()
+	p.subscribed(101, "large", "first", nil)
+	p.subscribed(102, "large", "second", nil)
+	p.send("large", padded(maxOverdraft))
+	for link := uint32(101); link <= 102; link++ {
+		p.allow(link, 1)
+		p.settle(link, command.Rejected, p.refs()...)
+	}
+	p.do(1, &command.QueuePurge{Request: 1, Name: "DLQ.large"})
+}
+
+func TestAFewBadMessagesDoNotStopTheSubscribersOfFullDisks(t *testing.T) {
+	p := withFullDisks(t, text(command.ExpiryAddress, "expired"))
+	p.allowForwards(1) // renews the overdraft
+	p.allowForwards(0)
+	p.send("t", expiringNote(), note("bad"))
+	p.tick(1000)
+	for link := uint32(1); link <= 3; link++ {
+		p.allow(link, 1)
+		rejection := command.TxSettle{Link: link, Ref: p.refs()[0], Disposition: command.Disposition{Outcome: command.Rejected}}
+		wantOutcome(t, p.commit(command.Commit{Settles: []command.TxSettle{rejection}}), command.TxCommitted, "")
+	}
+	p.wantDepth("expired", 3, 0)
+	p.wantDepth("DLQ.t", 3, 0)
+}
+
+func TestOnlyExpiriesWaitForDiskSpaceAlsoWhenPagedOut(t *testing.T) {
+	const n = 100
+	p := withFullDisks(t)
+	p.policy("#", number(command.RedeliveryDelay, 2000))
+	p.queues("q")
+	p.receiver(4, "q", 0)
+	links := []uint32{1, 4}
+	for i, address := range []string{"t", "q"} {
+		p.policy(address, text(command.ExpiryAddress, "expired"))
+		p.send(address, slices.Repeat([]string{note("fails")}, n)...)
+		p.failEach(links[i], n)
+	}
+	for range n {
+		p.send("q", expiringNote(), delayedFor(2000, 1)[0])
+	}
+	p.restartPagingTwin()
+	p.tick(2000)
+	p.wantDepth("expired", 0, 0)
+	for _, s := range []*subscription{p.m.addresses.byName["t"].subs[0], p.m.addresses.byName["q"].queue} {
+		if s.delayed.Len() != 0 {
+			t.Errorf("%d messages of %s are still delayed", s.delayed.Len(), s.address.name)
+		}
+	}
+	p.allowForwards(1 << 20)
+	p.tick(0)
+	p.wantDepth("expired", n, 0)
 }
 
 func expiringNote() string { return string(withTTL([]byte(note("old")), 4, 1000)) }

@@ -200,6 +200,9 @@ func (m *loader) clock(v *varint.Reader) {
 	if v.Len() > digestBytes {
 		m.totals.copied = v.Uint()
 	}
+	if v.Len() > digestBytes {
+		m.totals.overdraft = v.Uint()
+	}
 	m.writer.digest = v.BigEndian64()
 }
 

@@ -12,10 +12,10 @@ import (
 // wake handles the timer of an alarm.
 func (pg *pager) wake(t messageTimer) {
 	al := pg.store.alarms.At(t.alarm)
-	c, slot := al.chunk, al.subscription
+	c, slot, expires := al.chunk, al.subscription, al.expires
 	ch := pg.store.chunks.At(c)
 	place := al.events.Pop().Place
-	pg.store.setAlarm(pg.store.alarmOf(ch, slot, t.at))
+	pg.store.setAlarm(pg.store.alarmOf(ch, slot, t.at, expires))
 	if place != compact.Rest {
 		if pg.wanted(ch, slot, ch.seq(place)) {
 			pg.pageInDue(c, slot, ch.seq(place))
@@ -23,7 +23,7 @@ func (pg *pager) wake(t messageTimer) {
 		return
 	}
 	for seq := range ch.each(ch.present) {
-		if !pg.wanted(ch, slot, seq) {
+		if !pg.wanted(ch, slot, seq) || ch.awaitsExpiry(slot, seq) != expires {
 			continue
 		}
 		switch at := pg.storedTime(ch, slot, seq); {

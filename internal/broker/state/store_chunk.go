@@ -29,7 +29,7 @@ type chunk struct {
 	// The other fields describe only messages that are paged out.
 	overlays, moved, delayed places    // those with flagOverlay, flagMoved and flagDelayed
 	pagedBytes, pagedWeight  uint64    // their total size and weight
-	alarms                   [2]uint32 // their alarm in each heap of messageStore.expiries, or 0
+	alarms                   [4]uint32 // their alarms (see alarmOf), or 0
 	// arrived divides the chunk into ranges of arrivalRun numbers, and holds the second at which the first
 	// message of each range arrived.
 	arrived [chunkSize / arrivalRun]uint32

@@ -109,8 +109,9 @@ func (st *messageStore) pageInMessage(c uint32, seq uint64) uint32 {
 		if ch.pagedBytes != 0 || ch.pagedWeight != 0 {
 			panic(faultOf(a, seq, errors.New("it or one of its neighbours has changed")))
 		}
-		st.dropAlarm(&ch.alarms[0])
-		st.dropAlarm(&ch.alarms[1])
+		for i := range ch.alarms {
+			st.dropAlarm(&ch.alarms[i])
+		}
 	}
 	if a.topic {
 		msg.delivery = st.topicChunks.At(ch.topic).pending.Get(placeOf(seq))

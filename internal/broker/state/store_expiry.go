@@ -212,6 +212,14 @@ func (t *messageTimer) position(st *messageStore) (slot uint32, seq uint64) {
 	return msg.address, msg.seq
 }
 
+// isExpiry reports whether the timer expires a message, or is an alarm for such timers.
+func (t *messageTimer) isExpiry(st *messageStore) bool {
+	if t.alarm != 0 {
+		return st.alarms.At(t.alarm).expires
+	}
+	return t.subscription == 0 && st.messages.At(t.message).size&flagDelayed == 0
+}
+
 // subscriptionID returns the ID of the subscription whose back-off the timer ends, or 0 for a message's own timer.
 func (t *messageTimer) subscriptionID(st *messageStore) uint64 {
 	if t.subscription == 0 {

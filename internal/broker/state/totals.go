@@ -1,11 +1,6 @@
 package state
 
-import (
-	"cmp"
-	"math"
-
-	"github.com/oncemq/oncemq/internal/broker/command"
-)
+import "github.com/oncemq/oncemq/internal/broker/command"
 
 // Memory is not measured but computed from fixed costs, so that all nodes get the same figure and refuse the same
 // sends. The budget is the amount of state that the smallest node has memory for.
@@ -25,6 +20,7 @@ type totals struct {
 	filterBytes uint64   // memory cost of the selectors of links and subscriptions
 	groupsKnown int      // number of stored message groups in all subscriptions
 	copied      uint64   // bytes that copies and forwards have ever written to the store
+	overdraft   uint64   // bytes that subscriptions have copied since forwards began to wait
 	capacity    capacity // as of the end of the last entry
 	leftovers   leftoverTotals
 	// meter computes the memory in use, which depends on nearly all components. totals is below those
@@ -126,48 +122,6 @@ func (tt *totals) checkCapacity() *command.Refusal {
 			"or messages are consumed")
 	}
 	return tt.cluster.storedRefusal(command.CondLimit, textMemoryFull)
-}
-
-// copyReserve is the part of the allowance, in bytes, that forwards leave for sends. It is above the least allowance
-// that a node reports, so forwards stop at a disk that has no more.
-const copyReserve = 2 << 20
-
-// copyAllowance returns how many more bytes of copies the disks can take.
-func (tt *totals) copyAllowance() uint64 {
-	limit := cmp.Or(tt.capacity.copyLimit, math.MaxUint64)
-	return limit - min(limit, tt.copied)
-}
-
-// countCopies uses up that many bytes of the allowance.
-func (tt *totals) countCopies(writes uint64) {
-	if tt.cluster.has(command.CopiesFitDisks) {
-		tt.copied += writes
-	}
-}
-
-// forwardsWait reports whether the disks lack space for the copies that the broker makes by itself.
-func (tt *totals) forwardsWait() bool { return tt.copyAllowance() <= copyReserve }
-
-// checkDeadLetters refuses a transaction whose rejections would copy more bytes than the disks can take.
-func (tt *totals) checkDeadLetters(writes int64) *command.Refusal {
-	if writes == 0 || uint64(writes)+copyReserve <= tt.copyAllowance() {
-		return nil
-	}
-	// This text is stored, so it can change only with a feature level.
-	return refusal(command.CondLimit, "the disks cannot take the dead letters of the rejected messages now: "+
-		"consume or purge messages, or add disk space")
-}
-
-// checkCopies refuses a command whose copies would write more bytes than the disks can take. Their status alone would
-// come too late, because a small entry can write gigabytes.
-func (tt *totals) checkCopies(writes int64) *command.Refusal {
-	allowed := tt.copyAllowance()
-	if uint64(writes) <= allowed {
-		return nil
-	}
-	// This text is stored, so it can change only with a feature level.
-	return refusal(command.CondLimit, "the copies for wildcard subscriptions and routes need %d KiB, and the disks can "+
-		"take %d KiB now: send less at once, consume messages, or add disk space", (writes+1023)>>10, allowed>>10)
 }
 
 // checkFilter refuses a further selector if selectors are the main reason why memory is full. Otherwise a consumer is

@@ -109,9 +109,15 @@ func TestScheduledCopiesWaitForDiskSpace(t *testing.T) {
 	sc.checkLogs()
 }
 
-// awaitFullButWritable waits until the disks are full. No write may be waiting then.
+// awaitFullButWritable waits until the disks are full and the log is at rest. No write may be waiting then.
 func (sc *Scenario) awaitFullButWritable() {
 	sc.Until(reclaimTime, "full disks", func() bool { return sc.awaitStatus(sc.Nodes[0]).Capacity.Cluster == "full" })
+	var applied uint64
+	sc.Until(reclaimTime, "the copying to stop", func() bool {
+		before := applied
+		applied = sc.Nodes[0].Applied()
+		return applied == before
+	})
 	for _, n := range sc.Nodes {
 		capacity := sc.awaitStatus(n).Capacity
 		sc.tb.Logf("node %d has %d MiB free", n.ID, capacity.DiskFree>>20)
