@@ -61,6 +61,9 @@ func (bl *backlog) startBackoff(s *subscription, di uint32, ms int64) {
 		return
 	}
 	bl.deliveries.backOffUntil(s, di, at)
+	if bl.cluster.has(command.EntriesFitMemory) {
+		bl.store.rearm(d.message) // it may have expired while it was held, and found no space for a copy
+	}
 	// a message that no link holds counts against the limit again, and may cause an eviction
 	bl.subscriptions.requestDispatch(s)
 }

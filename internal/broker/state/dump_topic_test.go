@@ -264,6 +264,8 @@ func (m *Machine) verifyExpiries() error {
 			for _, s := range append([]*subscription{a.queue}, a.subs...) {
 				if di := m.deliveries.of(s, mi); di != 0 && (m.deliveries.records.At(di).link != 0 || s.deleting) || s.deleting {
 					held = true
+				} else if m.deliveries.backoffs[di] != 0 && m.store.expired(mi) {
+					return fmt.Errorf("message %x of %q has expired in a back-off, and has no timer", seq, a.name)
 				}
 			}
 			if !held {

@@ -46,7 +46,8 @@ func TestAFewBadMessagesDoNotStopTheSubscribersOfFullDisks(t *testing.T) {
 	p.tick(1000)
 	for link := uint32(1); link <= 3; link++ {
 		p.allow(link, 1)
-		rejection := command.TxSettle{Link: link, Ref: p.refs()[0], Disposition: command.Disposition{Outcome: command.Rejected}}
+		rejection := command.TxSettle{Link: link, Ref: p.refs()[0]}
+		rejection.Outcome = command.Rejected
 		wantOutcome(t, p.commit(command.Commit{Settles: []command.TxSettle{rejection}}), command.TxCommitted, "")
 	}
 	p.wantDepth("expired", 3, 0)
@@ -180,4 +181,25 @@ func TestRejectionThatTheDisksCannotTakeIsNotConfirmed(t *testing.T) {
 	}
 	p.settle(1, command.Rejected, refs...)
 	p.wantDepth("DLQ.t", 1, 0)
+}
+
+func TestExpiredMessageLeavesItsBackOffOnceTheDisksHaveSpace(t *testing.T) {
+	p := withFullDisks(t, text(command.ExpiryAddress, "expired"))
+	p.policy("#", number(command.RedeliveryDelay, hour))
+	p.allowForwards(1 << 20)
+	p.send("t", expiringNote())
+	p.allow(2, 1)
+	p.allow(1, 1)
+	refs := p.refs()
+	p.tick(1000) // the timer fires while two links hold the message
+	p.allowForwards(0)
+	p.send("large", padded(maxOverdraft))
+	p.settleNext(101, command.Disposition{Outcome: command.Rejected})
+
+	failed := command.Disposition{Outcome: command.Modified, Failed: true}
+	p.do(1, &command.Settle{Conn: p.id, Link: 1, Disposition: failed, Refs: refs})
+	p.wantDepth("expired", 1, 0)
+	p.allowForwards(1 << 20)
+	p.tick(0)
+	p.wantDepth("expired", 2, 0)
 }
