@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"net"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -39,6 +40,9 @@ func unpackAppServer(t *testing.T, name string) *appServer {
 	}
 	dir, db, c := t.TempDir(), newDatabase(t, "pgx"), cluster.Start(t, 3)
 	s := &appServer{t: t, cluster: c, db: db, env: []string{"JDBC_URL=" + jdbcURL(db)}, bean: dir + "/bank.jar"}
+	user := must(url.Parse(db.DSN)).User
+	password, _ := user.Password()
+	s.env = append(s.env, "JDBC_USER="+user.Username(), "JDBC_PASSWORD="+password)
 	for i, n := range c.Nodes {
 		host, port, err := net.SplitHostPort(n.AMQP)
 		check(err)
@@ -71,12 +75,32 @@ func (s *appServer) run(program string, args ...string) string {
 	return string(out)
 }
 
+// lockInPrepare makes the prepare of each payment wait for an advisory lock.
+const lockInPrepare = `
+CREATE FUNCTION await_lock() RETURNS trigger LANGUAGE plpgsql AS
+	'BEGIN PERFORM pg_advisory_lock_shared(1); PERFORM pg_advisory_unlock_shared(1); RETURN NULL; END';
+CREATE CONSTRAINT TRIGGER await_lock AFTER INSERT ON payments INITIALLY DEFERRED
+	FOR EACH ROW EXECUTE FUNCTION await_lock()`
+
+// killWorkerInPrepare sends payments, and leaves one prepared in the database. Only the server's recovery can end it.
+func (e *example) killWorkerInPrepare(payments int) {
+	lock := must(e.db.Begin())
+	must(lock.Exec("SELECT pg_advisory_xact_lock(1)"))
+	e.pay(payments)
+	e.until("a prepare waits", func() bool {
+		return e.db.count("pg_locks WHERE locktype = 'advisory' AND NOT granted") > 0
+	})
+	e.killWorker()
+	check(lock.Rollback())
+}
+
 // bookThroughKills starts the server. It then kills the nodes and the server in turn, each during a batch of payments.
 // The server logs the text started when it is up.
 func (s *appServer) bookThroughKills(command []string, started string) {
 	const batch = 100
 	rounds := testkit.ByNight(1, 5)
 	e := startExample(s.t, s.cluster, postgres(), s.db, command, s.env...)
+	must(e.db.Exec(lockInPrepare))
 	awaitStart := func(kills int) {
 		e.until("the server starts", func() bool {
 			return bytes.Count(must(os.ReadFile(e.worker.Log)), []byte(started)) > kills
@@ -89,9 +113,7 @@ func (s *appServer) bookThroughKills(command []string, started string) {
 			e.awaitBooked(e.sent - batch*9/10)
 			restart(n)
 		}
-		e.pay(batch)
-		e.awaitBooked(e.sent - batch*9/10)
-		e.killWorker()
+		e.killWorkerInPrepare(batch)
 		e.t.Logf("%d payments sent", e.sent)
 	}
 	awaitStart(rounds)
