@@ -358,6 +358,10 @@ func (n *Node) ready(ctx context.Context, err *error) bool {
 	if n.replica.Ready() != nil || !n.opts.formation.serves() {
 		return false
 	}
+	// The server starts to listen just after the replica is ready. With safety off, a follower's never does.
+	if !n.server.HasEpoch() && !n.replica.Status().SafetyOff {
+		return false
+	}
 	if n.opts.Config.Dev {
 		return true // no user is needed
 	}

@@ -438,6 +438,13 @@ func (s *Server) EpochBegun(epoch command.Epoch) {
 	}
 }
 
+// HasEpoch reports whether Run has begun, and the server has been told of a current epoch.
+func (s *Server) HasEpoch() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.node != nil && s.epoch != 0
+}
+
 // EpochEnded implements replica's Mailbox. The server closes all connections, and accepts none until the next
 // epoch.
 func (s *Server) EpochEnded(reason string) {
