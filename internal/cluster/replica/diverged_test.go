@@ -82,7 +82,12 @@ func TestQuietClusterFindsADivergedNodeWhichKeepsEvidence(t *testing.T) {
 
 func TestComparingDigestsLeavesAnIdleClusterIdle(t *testing.T) {
 	testdisk.InSimulatedTime(t, func(t *testing.T) {
-		c := newCluster(t, 3, realMachine)
+		c := newCluster(t, 3, func(o *Options) {
+			realMachine(o)
+			disk := &testdisk.SmallDisk{FS: o.FS} // changes in the real disk's free space would be logged
+			disk.Free.Store(900 << 20)
+			o.FS = disk
+		})
 		passDigestPeriod()
 		c.createQueueOn(1, "compared")
 		passDigestPeriod()

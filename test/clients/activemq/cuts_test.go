@@ -189,11 +189,12 @@ func (s *site) warnings() (n int) {
 // This test gives the figures for comparison, and shows that the cuts hit the weak spots of the protocol.
 func TestClassicMisleadsItsClientUnderTheSameCuts(t *testing.T) {
 	testkit.LongOnly(t)
+	const rounds = 7 // whether Classic doubles a transfer depends on timing
 	s := startClassic(t)
 	eachClient(t, func(t *testing.T, client string) {
 		a := s.start(t, client)
 		for _, kind := range []string{send, transfer} {
-			if found := a.cutEverywhere(inOrder, kind, fullRounds); found.FalseRollbacks == 0 || found.Doubled == 0 {
+			if found := a.cutEverywhere(inOrder, kind, rounds); found.FalseRollbacks == 0 || found.Doubled == 0 {
 				t.Errorf("%s: want false rollbacks and doubled jobs, found %+v", kind, found)
 			}
 		}
