@@ -82,13 +82,14 @@ CREATE FUNCTION await_lock() RETURNS trigger LANGUAGE plpgsql AS
 CREATE CONSTRAINT TRIGGER await_lock AFTER INSERT ON payments INITIALLY DEFERRED
 	FOR EACH ROW EXECUTE FUNCTION await_lock()`
 
-// killWorkerInPrepare sends payments, and leaves one prepared in the database. Only the server's recovery can end it.
+// killWorkerInPrepare sends payments, and leaves one prepared in the database. Only the worker's recovery can end it.
+// Without XA, the payment commits there instead.
 func (e *example) killWorkerInPrepare(payments int) {
 	lock := must(e.db.Begin())
 	must(lock.Exec("SELECT pg_advisory_xact_lock(1)"))
 	e.pay(payments)
 	e.until("a prepare waits", func() bool {
-		return e.db.count("pg_locks WHERE locktype = 'advisory' AND NOT granted") > 0
+		return e.db.count("pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'") > 0
 	})
 	e.killWorker()
 	check(lock.Rollback())

@@ -74,6 +74,7 @@ func TestExampleSpringArtemis(t *testing.T) {
 				"-cp", target + "/classes:" + target + "/lib/*", "example.bank.Bank",
 			}, "BROKER_NODES="+strings.ReplaceAll(c.URLs(), "amqp://", "tcp://"), "SPRING_DATASOURCE_URL="+jdbcURL(db),
 				"SPRING_PROFILES_ACTIVE="+profile, "NARAYANA_LOG_DIR="+t.TempDir())
+			must(e.db.Exec(lockInPrepare))
 			const batch = 100
 			rounds := testkit.ByNight(1, 5)
 			for range rounds {
@@ -82,9 +83,7 @@ func TestExampleSpringArtemis(t *testing.T) {
 					e.awaitBooked(e.sent - batch*9/10)
 					restart(n)
 				}
-				e.pay(batch)
-				e.awaitBooked(e.sent - batch*9/10)
-				e.killWorker()
+				e.killWorkerInPrepare(batch)
 			}
 			e.auditXA()
 			t.Logf("%d payments, each booked once with one receipt; kills: %d of nodes, %d of the application",
