@@ -78,11 +78,7 @@ func (n *Node) unready() error {
 	if err := f.waiting(); err != nil {
 		return err
 	}
-	err := n.replica.Ready()
-	if err == nil && !f.serves() {
-		err = errors.New("this node is comparing its cluster with those of the other members")
-	}
-	if err != nil {
+	if err := n.checkServing(); err != nil {
 		if fault := f.fault(); fault != "" {
 			return fmt.Errorf("%w; %s", err, fault)
 		}
@@ -90,6 +86,21 @@ func (n *Node) unready() error {
 	}
 	v := forming.Observe(n.replica)
 	return v.AwaitsVote(f.list())
+}
+
+// checkServing returns the reason why the node cannot serve yet, or nil. The ready line and /readyz both wait for it.
+func (n *Node) checkServing() error {
+	if err := n.replica.Ready(); err != nil {
+		return err
+	}
+	if !n.opts.formation.serves() {
+		return errors.New("this node is comparing its cluster with those of the other members")
+	}
+	// The server starts to listen just after the replica is ready. With safety off, a follower's never does.
+	if !n.server.HasEpoch() && !n.replica.Status().SafetyOff {
+		return errors.New("this node does not listen for clients yet")
+	}
+	return nil
 }
 
 // memberAlarms describes the settings of this node that do not fit its place in the cluster.

@@ -355,11 +355,7 @@ func (n *Node) announce(ctx context.Context, failed <-chan error) error {
 // ready reports whether the wait for readiness is over. If the node can never serve, it sets *err and returns
 // true.
 func (n *Node) ready(ctx context.Context, err *error) bool {
-	if n.replica.Ready() != nil || !n.opts.formation.serves() {
-		return false
-	}
-	// The server starts to listen just after the replica is ready. With safety off, a follower's never does.
-	if !n.server.HasEpoch() && !n.replica.Status().SafetyOff {
+	if n.checkServing() != nil {
 		return false
 	}
 	if n.opts.Config.Dev {

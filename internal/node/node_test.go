@@ -118,6 +118,26 @@ func (r *running) status(t *testing.T) (st admin.Status) {
 	return st
 }
 
+func TestNodeIsReadyOnlyOnceItsServerListens(t *testing.T) {
+	r := open(t, config.Serve{Node: 1, Data: t.TempDir(), PeerListen: "127.0.0.1:0", Peers: map[uint64]string{1: "127.0.0.1:0"}})
+	r.waitReady(t)
+	wantReady := func(want bool) {
+		t.Helper()
+		if got := r.ready(t.Context(), new(error)); got != want {
+			t.Errorf("the ready line is due: %t, want %t", got, want)
+		}
+		if err := r.unready(); (err == nil) != want {
+			t.Errorf("the check of /readyz gives %v, want ready: %t", err, want)
+		}
+	}
+
+	// As during a start, the replica has an epoch that the server does not know.
+	r.server.EpochEnded("test")
+	wantReady(false)
+	r.server.EpochBegun(r.replica.Status().Epoch)
+	wantReady(true)
+}
+
 func TestSingleNodeServesTheAdminAPI(t *testing.T) {
 	cfg := config.Serve{Node: 1, Data: t.TempDir(), PeerListen: "127.0.0.1:0", Peers: map[uint64]string{1: "127.0.0.1:0"}}
 	r := open(t, cfg)
