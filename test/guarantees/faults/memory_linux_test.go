@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 
@@ -32,6 +34,9 @@ func TestFullMemoryHoldsSendersBack(t *testing.T) {
 		for _, n := range sc.Nodes {
 			sc.Until(5*time.Minute, "senders to be held back", func() bool { return sc.status(n).Capacity.Memory != "ok" })
 		}
+		// The senders stop right at the threshold, so the workload could take the memory below it again.
+		release := occupyMemory(sc)
+		defer release()
 		for last := int64(-1); last != stored.Load(); sc.For(3 * time.Second) { // waits until earlier credit is used up
 			last = stored.Load()
 		}
@@ -52,6 +57,20 @@ func TestFullMemoryHoldsSendersBack(t *testing.T) {
 			sc.tb.Error("a send without memory for it was accepted")
 		}
 	})
+}
+
+// occupyMemory adds over 500 KiB to the state, as empty queues. release deletes them.
+func occupyMemory(sc *Scenario) (release func()) {
+	callForEach := func(method string) {
+		for q := range 400 {
+			path := fmt.Sprintf("/api/v1/queues/empty.%d", q)
+			if err := admin.Call(sc.ctx, sc.Nodes[0].Admin, method, path, nil, nil); err != nil {
+				sc.tb.Fatalf("%s %s: %v", method, path, err)
+			}
+		}
+	}
+	callForEach(http.MethodPut)
+	return func() { callForEach(http.MethodDelete) }
 }
 
 // Row 11.
@@ -77,7 +96,7 @@ func fillMemory(t *testing.T, enough func(sc *Scenario, stored *atomic.Int64)) {
 		for _, n := range sc.Nodes {
 			pids[n.ID] = n.PID()
 		}
-		ctx, cancel := context.WithCancel(sc.ctx)
+		ctx, cancel := context.WithTimeout(sc.ctx, 10*time.Minute) // without a deadline, a held send fails after 30 s
 		var stored atomic.Int64
 		var programs sync.WaitGroup
 		for i := range 2 {
