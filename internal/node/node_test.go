@@ -119,7 +119,8 @@ func (r *running) status(t *testing.T) (st admin.Status) {
 }
 
 func TestNodeIsReadyOnlyOnceItsServerListens(t *testing.T) {
-	r := open(t, config.Serve{Node: 1, Data: t.TempDir(), PeerListen: "127.0.0.1:0", Peers: map[uint64]string{1: "127.0.0.1:0"}})
+	peers := map[uint64]string{1: "127.0.0.1:0"}
+	r := open(t, config.Serve{Node: 1, Data: t.TempDir(), PeerListen: "127.0.0.1:0", Peers: peers})
 	r.waitReady(t)
 	wantReady := func(want bool) {
 		t.Helper()
