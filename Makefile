@@ -195,12 +195,12 @@ ARM     := $(if $(filter arm64 aarch64,$(shell uname -m)),,-exec qemu-aarch64-st
 AMD     := $(if $(filter x86_64 amd64,$(shell uname -m)),,-exec "qemu-x86_64-static -cpu max")
 
 record-replay-logs: ## Release: record the two replay logs of release VERSION
-	@test -n "$(VERSION)" || { echo "make record-replay-logs VERSION=v0.7.0"; exit 2; }
+	@test -n "$(VERSION)" || { echo "make record-replay-logs VERSION=v0.8.0"; exit 2; }
 	@test ! -e internal/broker/state/testdata/logs/$(VERSION).log.gz || { echo "$(VERSION) is recorded already"; exit 2; }
 	ONCEMQ_LONG=1 $(GO) test ./internal/broker/state -skip TestReleasedLogs -count=1 -timeout 0 -record testdata/logs/$(VERSION).log.gz -scenarios testdata/logs/$(VERSION)-scenarios.log.gz
 
 record-fixtures: ## Release: write the data fixtures of release VERSION with the binary of its COMMIT
-	@test -n "$(VERSION)" -a -n "$(COMMIT)" || { echo "make record-fixtures VERSION=v0.7.0 COMMIT=abc1234"; exit 2; }
+	@test -n "$(VERSION)" -a -n "$(COMMIT)" || { echo "make record-fixtures VERSION=v0.8.0 COMMIT=abc1234"; exit 2; }
 	cd test && $(GO) test ./release/fixtures -run TestGenerate -count=1 -version $(VERSION) -commit $(COMMIT)
 
 test-replay: setup-qemu test-nextlevel ## Tests of one subject: check that recorded logs give the same digests on amd64, amd64 v3 and arm64
@@ -247,7 +247,7 @@ bench-outbox-java: setup-databases setup-mysql build-jms ## Benchmarks: compare 
 bench-round-trips: build-jms setup-long-clients $(PROTON)/ready ## Benchmarks: count each client's round trips, and check docs/reference/costs.md
 	cd test && ONCEMQ_SETUP=1 $(GO) test -v -count=1 -run TestRoundTripsAreAsDocumented ./bench/distance -round-trip 200ms
 
-AGAINST ?= 55c2d196
+AGAINST ?= 5c1c05fa
 CPU     :=
 
 $(CACHE)/against/%:

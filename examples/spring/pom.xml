@@ -43,12 +43,12 @@
     <dependency>
       <groupId>io.github.oncemq</groupId>
       <artifactId>oncemq-jms</artifactId>
-      <version>0.7.0</version>
+      <version>0.8.0</version>
     </dependency>
     <dependency>
       <groupId>io.github.oncemq</groupId>
       <artifactId>oncemq-junit</artifactId>
-      <version>0.7.0</version>
+      <version>0.8.0</version>
       <scope>test</scope>
     </dependency>
   </dependencies>

@@ -15,14 +15,15 @@ const (
 	Level4 = 4 // v0.4.0: STOMP, bridges, standby sites, external users, and commits in one round trip
 	Level5 = 5 // v0.5.0: OpenWire, routes, indexed selectors, large transactions, and workers in a full cluster
 	Level6 = 6 // v0.6.0: history and replay, queues of an address, topic schedules, and limits on leftovers
-	Level7 = 7 // not released yet: every change of what an entry does belongs here
+	Level7 = 7 // v0.7.0: copies that fit memory and disks, timed digests, and bridges that await their target
+	Level8 = 8 // not released yet: every change of what an entry does belongs here
 
 	// ReleasedLevel is the highest level that is frozen: its behaviour and its stored bytes never change again.
-	ReleasedLevel = Level6
+	ReleasedLevel = Level7
 	// Level is the highest level that this binary knows. New clusters start at it.
 	Level = newestLevel + nextLevels
 
-	newestLevel = Level7
+	newestLevel = Level8
 )
 
 // MaxVersion is the longest version string in a command, in bytes.
@@ -59,7 +60,7 @@ func (s Setting) level() uint32 {
 	case s <= HistoryBytes:
 		return Level6
 	}
-	return Level7
+	return Level8
 }
 
 func level3If(usesNewField bool) uint32 {

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -39,7 +40,7 @@ func TestPythonInboxAndOutbox(t *testing.T) {
 func TestReleasedPythonTestsStillPass(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
-	for _, commit := range []string{withoutPlaces, withPlaces} {
+	for _, commit := range oldversions.Commits[slices.Index(oldversions.Commits, withoutPlaces):] {
 		t.Run(commit, func(t *testing.T) {
 			runPytest(t, "../../clients/python/released.py", oldversions.Tree(t, commit)+"/python/tests/database")
 		})
