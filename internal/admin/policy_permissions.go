@@ -87,6 +87,9 @@ func (c *policyChange) check(author *command.Permit) *missingPermission {
 	if c.changes(command.QueueOf) {
 		return &missingPermission{command.PermManage, toCluster, "queue-of decides what another address's consumers get"}
 	}
+	if c.changes(command.SubscriptionExpiry) && !author.Allows(command.PermDelete, c.pattern) {
+		return &missingPermission{command.PermDelete, c.pattern, "subscription-expiry deletes subscriptions"}
+	}
 	if command.PolicyWithinGrant.In(c.level) || !actsOnMessages(c.new) {
 		return nil
 	}

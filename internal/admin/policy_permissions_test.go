@@ -99,3 +99,15 @@ func assignments(t *testing.T, text string) Settings {
 	testkit.Must(t, err)
 	return s
 }
+
+func TestSubscriptionExpiryNeedsThePermissionToDelete(t *testing.T) {
+	for perms, want := range map[command.Permission]int{
+		command.AllPerms: http.StatusCreated, command.AllPerms &^ command.PermDelete: http.StatusForbidden,
+	} {
+		b := newBroker(t, command.Level8, command.Grant{Pattern: "sales.#", Perms: perms})
+		status, answer := b.request(http.MethodPut, Path("policies", "sales.#"), assignments(t, "subscription-expiry=7d"))
+		if status != want {
+			t.Errorf("with %v: %d %s", perms, status, answer)
+		}
+	}
+}

@@ -64,6 +64,8 @@ func alwaysWritten(code string) bool {
 		return true
 	case "transaction.unanswered": // the only trace of a possible duplicate, and one failover can cause many
 		return true
+	case "queue.subscription-expired": // the only trace of the deleted messages
+		return true
 	case "audit.refused", "audit.denied": // they need no permission, so anyone could fill the disk with them
 		return false
 	}

@@ -3,8 +3,12 @@ package command
 // MaxUnusedMillis limits Disposal.UnusedMillis to ten years.
 const MaxUnusedMillis = 10 * 365 * 24 * 60 * 60 * 1000
 
-// Disposal specifies when a queue or durable subscription is deleted, with its messages, for lack of consumers. Only
-// the command that creates it can give it one. The zero value means never, and any other needs feature level 5.
+// MinSubscriptionExpiry is the least value of SubscriptionExpiry other than 0, in ms. A smaller one has lost its unit.
+const MinSubscriptionExpiry = 1000
+
+// Disposal specifies when a queue or durable subscription is deleted, with its messages, for lack of consumers. It
+// gets one from the command that creates it, or from the policy setting SubscriptionExpiry. The zero value means never,
+// and any other needs feature level 5.
 type Disposal struct {
 	// WithLastConsumer deletes it once it has had a consumer and has none left.
 	WithLastConsumer bool
@@ -36,4 +40,12 @@ func (r *reader) disposal() (d Disposal) {
 		r.needed(!d.IsZero())
 	}
 	return d
+}
+
+// ExpiredSubscription describes a subscription that the policy setting SubscriptionExpiry has deleted.
+type ExpiredSubscription struct {
+	// ClientID is empty for a global subscription.
+	Topic, Name, User, ClientID string
+	// Messages counts those that were deleted with it, and UnusedMillis is the value of the setting.
+	Messages, UnusedMillis uint64
 }

@@ -104,6 +104,8 @@ const (
 	// EffectCheckPanicked is for the log of every node, so Node is 0. A bug has refused a command of the kind Count in
 	// the entry Number. Reason describes the panic, and Payload is its stack.
 	EffectCheckPanicked
+	// EffectSubscriptionExpired is for the log of every node too. Detail is *ExpiredSubscription.
+	EffectSubscriptionExpired
 )
 
 // Refusal is the reason why an operation was refused. It is shared, and must not be modified.

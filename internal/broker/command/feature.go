@@ -330,4 +330,8 @@ const (
 	// CopiesFitDisks lets a node report how many bytes of copies its disk can take. Sends beyond that are refused,
 	// and forwards wait.
 	CopiesFitDisks Feature = Level7
+
+	// DeathsAwaitSpace sets a topic's dead or expired message aside while the disks cannot take its copy; before,
+	// subscriptions have an overdraft, and then get such a message again or stop at it.
+	DeathsAwaitSpace Feature = Level8
 )

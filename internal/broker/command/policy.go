@@ -64,6 +64,9 @@ const (
 	History
 	// HistoryBytes limits the total size of those messages. It needs level 6.
 	HistoryBytes
+	// SubscriptionExpiry is the uptime in ms after which a durable subscription without a consumer is deleted. It needs
+	// level 8.
+	SubscriptionExpiry
 	settingEnd // one past the last
 )
 
@@ -186,6 +189,10 @@ var Settings = []SettingInfo{
 	{
 		HistoryBytes, "history-bytes", SettingNumber, maxCount, nil,
 		"maximum total size of the messages in the queue's history; 0 means no limit",
+	},
+	{
+		SubscriptionExpiry, "subscription-expiry", SettingNumber, maxDelay, nil,
+		"ms without a consumer after which a durable subscription is deleted with its messages; 0 means never",
 	},
 }
 

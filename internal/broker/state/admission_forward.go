@@ -34,12 +34,17 @@ func (a *address) defaultDeadLetters() string {
 }
 
 // deadLetter moves a message from s to the dead-letter queue. di is its delivery, which no link may hold.
-// description is the receiver's error text, if any. The address of s must not be its own dead-letter queue.
+// description is the receiver's error text, if any. The address of s must not be its own dead-letter queue. If the
+// disks cannot take the dead letter, the move happens later.
 func (am *admission) deadLetter(s *subscription, di uint32, reason, description string) {
 	if am.addresses.isOwnDLQ(s.address) {
 		panic("state: dead-lettering from a queue that is its own dead-letter queue")
 	}
 	mi := am.deliveries.records.At(di).message
+	if am.lacksSpace(s, mi) && am.cluster.has(command.DeathsAwaitSpace) {
+		am.postponeDeath(s, di, reason, description)
+		return
+	}
 	am.totals.counters.DeadLettered++
 	am.forward(s, mi, am.addresses.deadLetters(s.address), reason, description)
 	am.deliveries.drop(s, di)
@@ -75,7 +80,7 @@ func (am *admission) forward(s *subscription, mi uint32, name, reason, descripti
 	if name == s.address.name {
 		am.store.forgetValue(mi) // otherwise the copy would compete with the original for its last-value key
 	}
-	if am.totals.forwardsWait() && am.sharesMessage(s, mi) {
+	if am.lacksSpace(s, mi) && !am.cluster.has(command.DeathsAwaitSpace) {
 		am.totals.overdraw(in.writes())
 	}
 	am.admitFrom(s.address, am.addresses.queueNamed(name), &in)
@@ -152,7 +157,7 @@ func (am *admission) evict(s *subscription, budget int) (used int) {
 		}
 		used += 1 + am.store.weightSteps(mi)
 		if am.policies.rulesOf(s.address).whenFull == command.FullDeadLetter {
-			if am.totals.forwardsWait() && am.sharesMessage(s, mi) {
+			if am.lacksSpace(s, mi) {
 				break
 			}
 			am.totals.counters.DeadLettered++

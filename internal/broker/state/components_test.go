@@ -39,7 +39,7 @@ var uses = map[string]string{
 	"replays":       "",
 	"addresses":     "policies access routes branches",
 	"temporaries":   "access addresses",
-	"subscriptions": "access routes addresses",
+	"subscriptions": "policies access routes addresses",
 	"links":         "policies addresses subscriptions",
 	"store":         "policies access addresses subscriptions",
 	"deliveries":    "policies addresses subscriptions links store",
@@ -290,8 +290,8 @@ var assigners = map[string]map[string]string{
 	},
 	"subscription": {
 		"addresses": "address awakeAt id priorities",
-		"subscriptions": "address delayed deleting disposal ending filter groups id key lastLink needsDispatch " +
-			"options pause persistence pinUntilClose pinnedBy position priorities purgedReturns releasedBytes " +
+		"subscriptions": "address delayed deleting disposal ending expiry filter groups id key lastLink " +
+			"needsDispatch options pause persistence pinUntilClose pinnedBy position priorities purgedReturns releasedBytes " +
 			"remaining restricted returned slot",
 		"links":      "filtered links parkedLinks ready refs returning",
 		"deliveries": "delayed deliveries",
@@ -299,8 +299,8 @@ var assigners = map[string]map[string]string{
 			"staleReturns",
 		"dispatcher": "delayed heldBytes inFlight lastLink needsDispatch ready",
 		"jobs":       "delayed filtered inFlight priorities purgeGen purgedReturns restricted returned staleReturns",
-		"load": "address delayed deleting deliveries disposal ending filter groups heldBytes id inFlight key " +
-			"lastLink options pause persistence position priorities purgeGen purgedReturns ready releasedBytes " +
+		"load": "address delayed deleting deliveries disposal ending expiry filter groups heldBytes id inFlight " +
+			"key lastLink options pause persistence position priorities purgeGen purgedReturns ready releasedBytes " +
 			"remaining restricted returned",
 	},
 	"link": {

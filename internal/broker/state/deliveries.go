@@ -67,6 +67,7 @@ type delivery struct {
 	failures  uint32 // failures that count towards the redelivery limit
 	gen       uint32 // the subscription's purgeGen when it was returned or delayed
 	flags     uint8
+	death     pendingDeath // zero unless it is a dead letter that waits for disk space
 }
 
 const (

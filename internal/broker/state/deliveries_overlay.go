@@ -42,6 +42,20 @@ func (dl *deliveryTable) annotate(s *subscription, di uint32, annotations []byte
 	}
 }
 
+// noteLastError keeps the description of a failure in a delivery's overlay, unless it is empty.
+func (dl *deliveryTable) noteLastError(s *subscription, di uint32, description string) {
+	if description != "" {
+		var m msgcodec.MapBuilder
+		m.Text(annotationLastError, truncate(description, maxDescription))
+		dl.annotate(s, di, m.Bytes())
+	}
+}
+
+// lastError returns the last description of a failure that the overlay has, or "".
+func (dl *deliveryTable) lastError(s *subscription, mi uint32) string {
+	return string(msgcodec.Encoded(dl.overlayOf(s, mi)).Lookup(annotationLastError).Name())
+}
+
 // setOverlay replaces a delivery's own overlay. nil removes it.
 func (dl *deliveryTable) setOverlay(di uint32, overlay []byte) {
 	change := overlayWeight(overlay) - overlayWeight(dl.overlays[di]) // may wrap around, and then subtracts

@@ -47,6 +47,12 @@ func (dl *deliveryTable) flushDeliveries() {
 	d.deliveries, d.freed = d.deliveries[:0], d.freed[:0]
 }
 
+// The flags of a stored delivery record have the reason of its pending death in two bits.
+const (
+	storedDeathShift = 4
+	storedDeathMask  = 3 << storedDeathShift
+)
+
 func (dl *deliveryTable) encode(dst []byte, di uint32) []byte {
 	d := dl.records.At(di)
 	var link uint64
@@ -60,10 +66,14 @@ func (dl *deliveryTable) encode(dst []byte, di uint32) []byte {
 	dst = putUint(dst, uint64(d.count))
 	dst = putUint(dst, uint64(d.failures))
 	dst = putUint(dst, uint64(d.gen))
+	flags := d.flags&storedFlags | d.death.reason<<storedDeathShift
 	if t := dl.backoffs[di]; t != 0 {
-		dst = putInt(append(dst, d.flags&storedFlags|storedBackoff), dl.store.timers.At(t).at)
+		dst = putInt(append(dst, flags|storedBackoff), dl.store.timers.At(t).at)
 	} else {
-		dst = append(dst, d.flags&storedFlags)
+		dst = append(dst, flags)
+	}
+	if d.death.reason != 0 {
+		dst = append(dst, d.death.retries)
 	}
 	e := dl.excluded[di]
 	dst = putUint(dst, uint64(e.n))
@@ -92,6 +102,9 @@ func readDeliveryRecord(s *subscription, v *varint.Reader) deliveryRecord {
 	r.flags = flags&storedFlags | deliveryStored
 	if flags&storedBackoff != 0 {
 		r.backoff = v.Int()
+	}
+	if flags&storedDeathMask != 0 {
+		r.death = pendingDeath{reason: flags & storedDeathMask >> storedDeathShift, retries: v.Byte()}
 	}
 	r.excluded.n = uint32(min(v.Uint(), maxExcluded))
 	for i := range r.excluded.n {

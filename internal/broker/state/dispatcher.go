@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
@@ -153,7 +152,7 @@ func (dp *dispatcher) returnDelivery(l *link, di uint32, mode returnMode) {
 		dp.backlog.unref(s, mi)
 	case mayCopy && limit != 0 && uint64(d.failures) >= limit && !dp.addresses.isOwnDLQ(s.address):
 		dp.admission.deadLetter(s, di, reasonLimit, dp.lastError(s, d.message, mode))
-	case mayCopy && dp.store.expired(d.message):
+	case mayCopy && dp.store.expired(d.message) && !dp.admission.expiryWaits(s, d.message):
 		dp.admission.expireFor(s, d.message)
 		mi := d.message
 		dp.deliveries.drop(s, di)
@@ -169,7 +168,7 @@ func (dp *dispatcher) returnDelivery(l *link, di uint32, mode returnMode) {
 
 // requeue makes a message that no link holds wait again. If some link has settled it as undeliverable-here and
 // maxRestricted such messages are already waiting, it is dead-lettered instead, unless the queue is its own
-// dead-letter queue or the disks cannot take it.
+// dead-letter queue.
 func (dp *dispatcher) requeue(s *subscription, di uint32) {
 	overflows := dp.backlog.isRestricted(s, di) && len(s.restricted) >= maxRestricted
 	if overflows && !dp.addresses.isOwnDLQ(s.address) && !dp.mustKeep(s, di) {
@@ -177,11 +176,6 @@ func (dp *dispatcher) requeue(s *subscription, di uint32) {
 		return
 	}
 	dp.backlog.reinsert(s, di)
-}
-
-// mustKeep reports whether the disks cannot take a dead letter for a delivery of s now.
-func (dp *dispatcher) mustKeep(s *subscription, di uint32) bool {
-	return dp.admission.mustKeep(s, dp.deliveries.records.At(di).message)
 }
 
 // pruneExclusions drops the links that have ended from e, and reports whether there were any.
@@ -308,5 +302,5 @@ func (dp *dispatcher) lastError(s *subscription, mi uint32, mode returnMode) str
 	if mode.why != "" || !dp.cluster.has(command.DeathHasLastError) {
 		return mode.why
 	}
-	return string(msgcodec.Encoded(dp.deliveries.overlayOf(s, mi)).Lookup(annotationLastError).Name())
+	return dp.deliveries.lastError(s, mi)
 }

@@ -172,12 +172,6 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 	return used
 }
 
-// blocks reports whether a chosen message has expired, and cannot leave s until the disks have space.
-func (dp *dispatcher) blocks(s *subscription, seq uint64) bool {
-	mi := dp.pager.find(s.address, seq)
-	return mi != 0 && dp.store.expired(mi) && dp.admission.mustKeep(s, mi) && dp.admission.forwardsExpired(s.address)
-}
-
 // setAside takes a chosen message out of the way if it has expired or is not due yet, and reports whether it did.
 // steps is the further cost of a large one.
 func (dp *dispatcher) setAside(s *subscription, seq uint64) (steps int, done bool) {
@@ -189,6 +183,8 @@ func (dp *dispatcher) setAside(s *subscription, seq uint64) (steps int, done boo
 	switch {
 	case !dp.store.expired(mi):
 		dp.backlog.delayFor(s, mi)
+	case dp.admission.expiryWaits(s, mi):
+		dp.admission.postponeExpiry(s, seq, mi)
 	case dp.cluster.has(command.TimersTakeTurns):
 		dp.admission.expireIn(s, mi) // its timer reaches the other subscriptions
 	default:

@@ -37,8 +37,8 @@ type resultKey struct {
 const maxResults = 100_000
 
 // changeSettle settles deliveries outside a transaction. The reply lists as lost the deliveries that the link
-// no longer holds, unless they were already settled with the same result. It also lists a rejection that the disks
-// cannot take, whose message is delivered again. There is no reply if c.Request is 0.
+// no longer holds, unless they were already settled with the same result. At feature level 7, it also lists a rejection
+// that the disks cannot take, whose message is delivered again. There is no reply if c.Request is 0.
 func (dp *dispatcher) changeSettle(c *command.Settle, p *plan) {
 	l := p.link
 	var lost []command.DeliveryRef

@@ -82,6 +82,10 @@ func (dp *dispatcher) makeAvailable(s *subscription, mi uint32) bool {
 		dp.backlog.unref(s, mi)
 		return false
 	}
+	if d.death.reason != 0 {
+		dp.admission.retryDeath(s, di)
+		return d.flags&deliveryGone == 0
+	}
 	s.delayed.Remove(dp.store.messages.At(mi).seq)
 	d.flags &^= deliveryDelayed
 	dp.deliveries.forgetBackoff(di)

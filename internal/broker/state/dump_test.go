@@ -251,6 +251,9 @@ func (m *Machine) dumpQueues(p func(string, ...any)) {
 			if x := s.disposal; x != nil {
 				p("disposal of %x %+v at %d, next %d", s.id, x.Disposal, x.due, m.subscriptions.disposals.Next())
 			}
+			if x := s.expiry; x != nil {
+				p("expiry of %x %+v at %d, next %d", s.id, x.Disposal, x.due, m.subscriptions.disposals.Next())
+			}
 		}
 		if t := q.temporary; t != nil {
 			owner := command.ConnID(0)
@@ -353,6 +356,9 @@ func (m *Machine) dumpDelivery(p func(string, ...any), di uint32) {
 	p("    delivery link %x order %d told %d attempt %d count %d failures %d gen %d flags %d excluded %v remark %x",
 		link, d.order, d.announced, d.attempt, d.count,
 		d.failures, d.gen, d.flags&storedFlags, m.deliveries.excluded[di], m.deliveries.overlays[di])
+	if d.death.reason != 0 {
+		p("    pending death %+v", d.death)
+	}
 	if t := m.deliveries.backoffs[di]; t != 0 {
 		p("    back-off until %d", m.store.timers.At(t).at)
 	}

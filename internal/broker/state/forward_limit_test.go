@@ -1,10 +1,13 @@
 package state
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // allowForwards has each node report space for that many more bytes of forwards.
@@ -20,38 +23,8 @@ func withFullDisks(t *testing.T, policy ...command.PolicyValue) *peer {
 	p := newBroker(t).connect(1, "p")
 	p.subscribeMany(3, 0)
 	p.allowForwards(0)
-	p.useUpOverdraft()
 	p.policy("t", policy...)
 	return p
-}
-
-// useUpOverdraft has two subscriptions of a topic of its own reject a large message.
-func (p *peer) useUpOverdraft() {
-	p.Helper()
-	p.subscribed(101, "large", "first", nil)
-	p.subscribed(102, "large", "second", nil)
-	p.send("large", padded(maxOverdraft))
-	for link := uint32(101); link <= 102; link++ {
-		p.allow(link, 1)
-		p.settle(link, command.Rejected, p.refs()...)
-	}
-	p.do(1, &command.QueuePurge{Request: 1, Name: "DLQ.large"})
-}
-
-func TestAFewBadMessagesDoNotStopTheSubscribersOfFullDisks(t *testing.T) {
-	p := withFullDisks(t, text(command.ExpiryAddress, "expired"))
-	p.allowForwards(1) // renews the overdraft
-	p.allowForwards(0)
-	p.send("t", expiringNote(), note("bad"))
-	p.tick(1000)
-	for link := uint32(1); link <= 3; link++ {
-		p.allow(link, 1)
-		rejection := command.TxSettle{Link: link, Ref: p.refs()[0]}
-		rejection.Outcome = command.Rejected
-		wantOutcome(t, p.commit(command.Commit{Settles: []command.TxSettle{rejection}}), command.TxCommitted, "")
-	}
-	p.wantDepth("expired", 3, 0)
-	p.wantDepth("DLQ.t", 3, 0)
 }
 
 func TestOnlyExpiriesWaitForDiskSpaceAlsoWhenPagedOut(t *testing.T) {
@@ -117,25 +90,6 @@ func TestScheduledMessageWaitsUntilAllItsCopiesFit(t *testing.T) {
 	p.wantDepth(fannedOut, 2, 0)
 }
 
-func TestExpiredMessageWaitsForDiskSpaceAndIsNotDelivered(t *testing.T) {
-	p := withFullDisks(t, text(command.ExpiryAddress, "expired"))
-	p.send("t", expiringNote(), note("new"))
-	p.tick(1000)
-	p.allow(1, 10)
-	p.settle(1, command.Accepted)
-	if p.one(command.EffectSettled).Pending {
-		t.Error("a receive without waiting would not return")
-	}
-	p.tick(1000)
-	p.wantDepth("expired", 0, 0)
-	p.wantDepth("t", 2, 0)
-
-	p.allowForwards(1 << 20)
-	p.tick(0)
-	p.wantDepth("expired", 3, 0)
-	p.wantDepth("t", 1, 1)
-}
-
 func TestExpiryFreesFullDisksOnceNothingIsForwarded(t *testing.T) {
 	p := withFullDisks(t, text(command.ExpiryAddress, "expired"))
 	p.send("t", expiringNote())
@@ -159,47 +113,86 @@ func TestEvictionToDeadLettersWaitsForDiskSpace(t *testing.T) {
 	p.wantDepth("DLQ.t", 3, 0)
 }
 
-func TestRejectionThatTheDisksCannotTakeIsNotConfirmed(t *testing.T) {
-	p := withFullDisks(t, number(command.MaxFailures, 1))
-	p.send("t", note("a"))
-	rejected := command.Disposition{Outcome: command.Rejected}
-	p.allow(1, 10)
-	refs := p.refs()
-	p.do(1, &command.Settle{Conn: p.id, Link: 1, Request: p.next(), Disposition: rejected, Refs: refs})
-	if lost := p.one(command.EffectSettled).Refs; !slices.Equal(lost, refs) {
-		t.Errorf("lost %v of %v", lost, refs)
-	}
-	settles := []command.TxSettle{{Link: 1, Ref: p.refs()[0], Settled: true, Disposition: rejected}}
-	wantOutcome(t, p.commit(command.Commit{Settles: settles}), command.TxRolledBack, command.ReasonLimit)
-	refs = p.refs()
-	p.wantDepth("DLQ.t", 0, 0)
-
-	// The last subscription moves the message, and makes no copy.
-	for link := uint32(2); link <= 3; link++ {
-		p.allow(link, 1)
+func TestConsumersGetPastAnExpiredMessageThatWaitsForDiskSpace(t *testing.T) {
+	p := withFullDisks(t, text(command.ExpiryAddress, "expired"))
+	p.send("t", expiringNote(), note("new"))
+	p.allow(2, 1)
+	held := p.refs()
+	p.tick(1000)
+	p.settle(2, command.Released, held...)
+	for link := uint32(1); link <= 3; link++ {
+		p.allow(link, 10)
+		p.wantDelivered(note("new") + "/0")
 		p.settle(link, command.Accepted, p.refs()...)
 	}
-	p.settle(1, command.Rejected, refs...)
-	p.wantDepth("DLQ.t", 1, 0)
-}
+	p.tick(hour)
+	p.wantDepth("expired", 0, 0)
+	p.wantDepth("t", 1, 0)
 
-func TestExpiredMessageLeavesItsBackOffOnceTheDisksHaveSpace(t *testing.T) {
-	p := withFullDisks(t, text(command.ExpiryAddress, "expired"))
-	p.policy("#", number(command.RedeliveryDelay, hour))
-	p.allowForwards(1 << 20)
-	p.send("t", expiringNote())
-	p.allow(2, 1)
-	p.allow(1, 1)
-	refs := p.refs()
-	p.tick(1000) // the timer fires while two links hold the message
-	p.allowForwards(0)
-	p.send("large", padded(maxOverdraft))
-	p.settleNext(101, command.Disposition{Outcome: command.Rejected})
-
-	failed := command.Disposition{Outcome: command.Modified, Failed: true}
-	p.do(1, &command.Settle{Conn: p.id, Link: 1, Disposition: failed, Refs: refs})
-	p.wantDepth("expired", 1, 0)
 	p.allowForwards(1 << 20)
 	p.tick(0)
-	p.wantDepth("expired", 2, 0)
+	p.wantDepth("expired", 3, 0)
+	p.wantDepth("t", 0, 0)
+}
+
+func TestDeadLettersWaitForDiskSpaceAndAreNotDeliveredAgain(t *testing.T) {
+	rejected := command.Disposition{Outcome: command.Rejected, Reason: "malformed"}
+	p := withFullDisks(t, number(command.MaxFailures, 1))
+	p.send("t", note("bad"), note("good"))
+	p.settleNext(1, rejected)
+	p.settleNext(2, command.Disposition{Outcome: command.Modified, Failed: true})
+	p.allow(3, 1)
+	settles := []command.TxSettle{{Link: 3, Ref: p.refs()[0], Settled: true, Disposition: rejected}}
+	wantOutcome(t, p.commit(command.Commit{Settles: settles}), command.TxCommitted, "")
+	for link := uint32(1); link <= 3; link++ {
+		p.allow(link, 10)
+		p.wantDelivered(note("good") + "/0")
+		p.settle(link, command.Accepted, p.refs()...)
+	}
+	p.restartPagingTwin()
+	for range 2 * maxDeathRetries {
+		p.tick(lastDeathRetry)
+		p.wantDepth("t", 1, 0)
+	}
+	p.wantDepth("DLQ.t", 0, 0)
+
+	p.allowForwards(1 << 20)
+	p.tick(lastDeathRetry)
+	p.wantDepth("t", 0, 0)
+	p.receiver(4, "DLQ.t", 10)
+	var got []string
+	for _, e := range p.kind(command.EffectDeliver) {
+		deaths, _ := msgcodec.Encoded(e.Overlay).Lookup(forward.DeathAnnotation).List32()
+		death := deaths.NextEncoded()
+		got = append(got, fmt.Sprintf("%s %s %s",
+			death.Lookup("queue").Name(), death.Lookup("reason").Name(), death.Lookup("description").Name()))
+	}
+	slices.Sort(got)
+	want := []string{"t::0 rejected malformed", "t::1 max-failures ", "t::2 rejected malformed"}
+	if !slices.Equal(got, want) {
+		t.Errorf("the deaths are %q, want %q", got, want)
+	}
+}
+
+func TestLastSubscriptionMovesItsDeadLetterOnFullDisks(t *testing.T) {
+	p := withFullDisks(t)
+	p.send("t", note("bad"))
+	p.settleNext(1, command.Disposition{Outcome: command.Rejected})
+	p.settleNext(2, command.Disposition{Outcome: command.Accepted})
+	p.settleNext(3, command.Disposition{Outcome: command.Accepted})
+	p.tick(firstDeathRetry)
+	p.wantDepth("DLQ.t", 1, 0)
+	p.wantDepth("t", 0, 0)
+}
+
+func TestDeadLetterThatWaitsNeedsFewerAndFewerEntries(t *testing.T) {
+	p := withFullDisks(t)
+	p.send("t", note("bad"))
+	p.settleNext(1, command.Disposition{Outcome: command.Rejected})
+	for _, want := range []int64{1000, 2000, 4000, 8000, 16_000, 32_000, 64_000, 128_000, 256_000, 256_000} {
+		if got := p.m.Next().Wall - p.wall; got != want {
+			t.Fatalf("the next entry is due in %d ms, want %d", got, want)
+		}
+		p.tick(want)
+	}
 }

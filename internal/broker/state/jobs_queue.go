@@ -54,6 +54,7 @@ func (jb *jobs) removeAddress(a *address, notify func(c *conn, link uint32) bool
 	for _, sub := range a.subs {
 		jb.subscriptions.dropGroups(sub)
 		jb.subscriptions.dropDisposal(sub)
+		jb.subscriptions.dropExpiry(sub)
 		jb.subscriptions.pauseSubscription(sub, false)
 		jb.subscriptions.unlist(sub)
 		jb.subscriptions.unpin(sub)
@@ -235,10 +236,13 @@ func (jb *jobs) endAbandoned(limit int) {
 func (jb *jobs) runDisposals(limit int) {
 	for due := &jb.subscriptions.disposals; due.Next() <= jb.cluster.uptime && jb.entry.steps < limit; {
 		jb.entry.steps++
-		if s := due.Items[0].sub; s.isQueue() {
-			jb.removeAddress(s.address, func(*conn, uint32) bool { return true })
-		} else {
-			jb.subscriptions.end(s)
+		switch x := due.Items[0]; {
+		case x.sub.isQueue():
+			jb.removeAddress(x.sub.address, func(*conn, uint32) bool { return true })
+		case x.byPolicy:
+			jb.subscriptions.expire(x.sub)
+		default:
+			jb.subscriptions.end(x.sub)
 		}
 	}
 }

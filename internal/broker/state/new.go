@@ -85,8 +85,8 @@ func (m *Machine) addContents() {
 	}
 	m.subscriptions = &subscriptionTable{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, access: m.access, routes: m.routes,
-		addresses: m.addresses,
-		bySlot:    make([]*subscription, 1), byID: make(map[uint64]*subscription),
+		policies: m.policies, addresses: m.addresses,
+		bySlot: make([]*subscription, 1), byID: make(map[uint64]*subscription),
 		named: make(map[subscriptionKey]*subscription),
 	}
 	m.links = &linkTable{

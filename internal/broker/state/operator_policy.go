@@ -66,8 +66,8 @@ func (op *operator) changePolicyDelete(c *command.PolicyDelete, _ *plan) {
 }
 
 // applyPolicy brings everything up to date that depends on the policy with a pattern: cached rules, settle-timeouts,
-// throttling, auto-deletion, dispatch, eviction and duplicate IDs. held is true if some policy had when-full=hold
-// before the change.
+// throttling, auto-deletion, the expiry of subscriptions, dispatch, eviction and duplicate IDs. held is true if some
+// policy had when-full=hold before the change.
 func (op *operator) applyPolicy(pattern string, held bool) {
 	if !op.cluster.has(command.SettingsStayLocal) {
 		op.applyAllPolicies(held)
@@ -78,7 +78,11 @@ func (op *operator) applyPolicy(pattern string, held bool) {
 	reached := reachedBy(pattern, op.cluster.level.number, &op.addresses.order.all)
 	for _, a := range reached {
 		timeout, kept := a.rules.settleTimeout, a.rules.history
+		expiry := a.rules.subscriptionExpiry
 		op.jobs.changeRules(a)
+		if a.rules.subscriptionExpiry != expiry {
+			op.subscriptions.changeExpiries(a)
+		}
 		if kept == 0 && a.rules.history != 0 {
 			op.addresses.beginRecording(a)
 		}

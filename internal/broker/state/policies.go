@@ -71,6 +71,7 @@ type rules struct {
 	duplicates                 uint64 // how many duplicate IDs it remembers; 0 remembers none
 	duplicateRetention         uint64 // ms
 	settleTimeout              uint64 // ms
+	subscriptionExpiry         uint64 // ms
 	history, historyBytes      uint64 // ms for which records are kept, and their total size
 }
 
@@ -131,6 +132,8 @@ func (r *rules) set(v *command.PolicyValue) {
 		r.history = n
 	case command.HistoryBytes:
 		r.historyBytes = n
+	case command.SubscriptionExpiry:
+		r.subscriptionExpiry = n
 	case command.SendOnly:
 		r.sendOnly = n != 0
 	case command.QueueOf:
@@ -253,6 +256,8 @@ func checkValue(v *command.PolicyValue) *command.Refusal {
 		return refusal(command.CondNotAllowed, "%s must be at least 1", info.Name)
 	case v.Setting == command.History && v.Number > 0 && v.Number < 1000: // days were meant
 		return refusal(command.CondNotAllowed, "a history of %d ms is less than a second; add a unit, as in 7d", v.Number)
+	case v.Setting == command.SubscriptionExpiry && v.Number > 0 && v.Number < command.MinSubscriptionExpiry:
+		return refusal(command.CondNotAllowed, "%s of %d ms is less than a second; add a unit, as in 7d", info.Name, v.Number)
 	case len(v.Text) > command.MaxSettingText || !utf8.ValidString(v.Text):
 		return refusal(command.CondNotAllowed, "%s takes up to %d bytes of UTF-8", info.Name, command.MaxSettingText)
 	case v.Text == "" || info.Kind != command.SettingText || v.Setting == command.LastValueKey:

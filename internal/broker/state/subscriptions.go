@@ -18,6 +18,7 @@ type subscriptionTable struct {
 	entry     *entry
 	cluster   *clusterState
 	totals    *totals
+	policies  *policyTable
 	access    *accessControl
 	routes    *routeTable
 	addresses *addressTable
@@ -57,7 +58,8 @@ type subscription struct {
 	needsDispatch     bool
 	topicSubscription           // zero for a queue
 	pause             *pause    // nil unless this subscription itself is paused
-	disposal          *disposal // nil unless it is deleted for lack of consumers
+	disposal          *disposal // nil unless its creator has it deleted for lack of consumers
+	expiry            *disposal // nil unless a policy does so
 	id                uint64    // for a queue, the incarnation of its address
 	address           *address
 	priorities        []priorityState // parallel to address.nextSeq

@@ -135,6 +135,7 @@ func (sb *subscriptionTable) create(
 	sb.mark(s)
 	sb.markPosition(s)
 	sb.park(s)
+	sb.applyExpiry(s)
 	return s
 }
 
@@ -204,6 +205,7 @@ func (sb *subscriptionTable) deleteIfUnused(s *subscription) {
 	s.deleting, s.lastLink = true, 0
 	sb.pauseSubscription(s, false)
 	sb.dropDisposal(s)
+	sb.dropExpiry(s)
 	sb.dropGroups(s)
 	sb.entry.steps++
 	// Without messages, no job is needed.

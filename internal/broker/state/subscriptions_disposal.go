@@ -10,18 +10,25 @@ import (
 // for as long as its link exists, so also while it may resume, and while a transaction has one of its deliveries.
 // Uptime is the cluster's second clock, which pauses while the cluster is down.
 
-// disposal is the record of that request.
+// disposal is the record of that request, or of a policy's (subscriptions_expiry.go).
 type disposal struct {
 	persistence
 	command.Disposal
-	sub   *subscription
-	due   int64 // uptime in ms at which sub is deleted, or 0 if no deletion is scheduled
-	timer int   // index + 1 in subscriptionTable.disposals
+	sub      *subscription
+	byPolicy bool  // it is sub.expiry instead of sub.disposal
+	due      int64 // uptime in ms at which sub is deleted, or 0 if no deletion is scheduled
+	timer    int   // index + 1 in subscriptionTable.disposals
 }
 
-func (x *disposal) HeapKey(int) int64           { return x.due }
-func (x *disposal) HeapIndex(int) *int          { return &x.timer }
-func (x *disposal) Before(other *disposal) bool { return x.sub.id < other.sub.id }
+func (x *disposal) HeapKey(int) int64  { return x.due }
+func (x *disposal) HeapIndex(int) *int { return &x.timer }
+
+func (x *disposal) Before(other *disposal) bool {
+	if x.sub == other.sub {
+		return x.byPolicy && !other.byPolicy
+	}
+	return x.sub.id < other.sub.id
+}
 
 // addDisposal gives a disposal to a new queue or subscription, which has no link yet. It does nothing if d is zero.
 func (sb *subscriptionTable) addDisposal(s *subscription, d command.Disposal) {
@@ -44,6 +51,7 @@ func (sb *subscriptionTable) addDisposal(s *subscription, d command.Disposal) {
 
 // reviewDisposal is called when s has gained or lost a link.
 func (sb *subscriptionTable) reviewDisposal(s *subscription) {
+	sb.restartExpiry(s)
 	switch x := s.disposal; {
 	case x == nil:
 	case s.refs > 0:
@@ -75,7 +83,11 @@ func (sb *subscriptionTable) scheduleDisposal(x *disposal, due int64) {
 
 func (sb *subscriptionTable) flushDisposals() {
 	for _, x := range sb.dirty.disposals {
-		sb.writer.write(&x.persistence, sb.writer.idKey(keys.Disposal, x.sub.id), x.encode)
+		key := sb.writer.idKey(keys.Disposal, x.sub.id)
+		if x.byPolicy {
+			key = append(key, 1)
+		}
+		sb.writer.write(&x.persistence, key, x.encode)
 	}
 	sb.dirty.disposals = resetList(sb.dirty.disposals)
 }
@@ -94,7 +106,13 @@ func (m *loader) disposal(k, v *varint.Reader) error {
 		return missing("the queue or subscription")
 	}
 	d := command.Disposal{WithLastConsumer: v.Byte()&1 != 0, UnusedMillis: v.Uint()}
-	s.disposal = &disposal{persistence: persistence{stored: true}, Disposal: d, sub: s, due: v.Int()}
-	m.subscriptions.disposals.Update(s.disposal, false)
+	x := &disposal{persistence: persistence{stored: true}, Disposal: d, sub: s, due: v.Int()}
+	x.byPolicy = k.Len() > 0 && k.Byte() == 1
+	if x.byPolicy {
+		s.expiry = x
+	} else {
+		s.disposal = x
+	}
+	m.subscriptions.disposals.Update(x, false)
 	return nil
 }

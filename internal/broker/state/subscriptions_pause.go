@@ -19,30 +19,37 @@ type pause struct {
 
 // pauseAddress pauses or resumes a whole address.
 func (sb *subscriptionTable) pauseAddress(a *address, paused bool) {
-	if a.pause != nil && !paused {
+	if paused == (a.pause != nil) {
+		return
+	}
+	if !paused {
 		sb.requestDispatchAll(a)
 	}
 	a.pause = sb.updatePause(a.pause, a.inc, 0, paused)
+	for _, s := range a.subs {
+		sb.restartExpiry(s)
+	}
 }
 
 // pauseSubscription pauses or resumes one subscription of a topic. After resuming it, the caller must request
 // dispatch.
 func (sb *subscriptionTable) pauseSubscription(s *subscription, paused bool) {
+	if paused == (s.pause != nil) {
+		return
+	}
 	s.pause = sb.updatePause(s.pause, s.address.inc, s.id, paused)
+	sb.restartExpiry(s)
 }
 
-// updatePause creates or deletes a pause record as needed, and returns the record that replaces x. A nil record
-// means "not paused".
+// updatePause creates a pause record or deletes x, and returns the record that replaces x. A nil record means
+// "not paused".
 func (sb *subscriptionTable) updatePause(
 	x *pause, inc command.Incarnation, subscription uint64, paused bool,
 ) (next *pause) {
-	switch {
-	case paused == (x != nil):
-		return x
-	case paused:
+	if paused {
 		x = &pause{inc: inc, subscription: subscription}
 		next = x
-	default:
+	} else {
 		x.gone = true
 	}
 	markDirty(&sb.dirty.pauses, x, &x.persistence)

@@ -29,35 +29,6 @@ func (tt *totals) countCopies(writes uint64) {
 // forwardsWait reports whether the disks lack space for the copies that the broker makes by itself.
 func (tt *totals) forwardsWait() bool { return tt.copyAllowance() <= copyReserve }
 
-// maxOverdraft is how many bytes subscriptions may copy for their consumers while forwards wait. Without it, one bad
-// message would stop the consumers that can free the disks.
-const maxOverdraft = copyReserve
-
-// consumerAllowance returns how many more bytes subscriptions may copy for their consumers.
-func (tt *totals) consumerAllowance() uint64 {
-	return max(tt.copyAllowance(), copyReserve) - copyReserve + (maxOverdraft - tt.overdraft)
-}
-
-// overdraw counts a subscription's copy while forwards wait.
-func (tt *totals) overdraw(writes uint64) { tt.overdraft = min(maxOverdraft, tt.overdraft+writes) }
-
-// renewOverdraft makes the whole overdraft available again, if the disks have space.
-func (tt *totals) renewOverdraft() {
-	if !tt.forwardsWait() {
-		tt.overdraft = 0
-	}
-}
-
-// checkDeadLetters refuses a transaction whose rejections would copy more bytes than the disks can take.
-func (tt *totals) checkDeadLetters(writes int64) *command.Refusal {
-	if uint64(writes) <= tt.consumerAllowance() {
-		return nil
-	}
-	// This text is stored, so it can change only with a feature level.
-	return refusal(command.CondLimit, "the disks cannot take the dead letters of the rejected messages now: "+
-		"consume or purge messages, or add disk space")
-}
-
 // checkCopies refuses a command whose copies would write more bytes than the disks can take. Their status alone would
 // come too late, because a small entry can write gigabytes.
 func (tt *totals) checkCopies(writes int64) *command.Refusal {

@@ -37,6 +37,7 @@ func ActiveMQ(ctx context.Context, source Source, files []string) (*Result, erro
 	old.routes = old.readVirtualDestinations(broker)
 	old.access = readAuthorization(r, broker, users)
 	old.readPolicies(broker)
+	old.readOfflineTimeout(broker)
 	if err := old.findExpiredOrigins(); err != nil {
 		return nil, err
 	}
@@ -130,6 +131,8 @@ type classic struct {
 	entries []*policyEntry
 	// fallback applies to the destinations that no entry matches.
 	fallback *policyEntry
+	// offlineTimeout is the time after which Classic deletes an unused durable subscription, or nil if it never does.
+	offlineTimeout *element
 	// expiredFrom has the places where Classic kept the messages that now go to expiredQueue.
 	expiredFrom []place
 	witnesses   pattern.Index[witness]

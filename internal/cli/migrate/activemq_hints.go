@@ -49,7 +49,7 @@ var classicHints = append([]hint{
 	newHint(Unsupported, ".*[aA]dvisory.*", managedElsewhere),
 	newHint(Unsupported, "anonymous.*", `only a node with "dev" admits clients without a login`),
 	newHint(Unsupported, "persistent|deleteAllMessagesOnStartup", "every message is stored"),
-	newHint(Unsupported, "offlineDurableSubscriber.*", "a subscription stays until it is removed: see oncemq sub rm"),
+	newHint(Unneeded, "offlineDurableSubscriber.*", "only a timeout of 0 or more becomes subscription-expiry"),
 	newHint(Unsupported, "bean|ref|services|destinationFactory|regionBroker", "Java classes cannot be plugged in"),
 	newHint(Unsupported, "dispatchPolicy|strictOrderDispatch|useConsumerPriority|(time|consumers)BeforeDispatchStarts|"+
 		"destinationPerDurableSubscriber|rejectDurableConsumers|allowTempAutoCreationOnSend|maxUncommittedCount|"+

@@ -71,6 +71,17 @@ func (c *classic) readPolicies(broker *element) {
 	}
 }
 
+// readOfflineTimeout sets c.offlineTimeout. In Classic, -1 for either attribute turns the deletion off.
+func (c *classic) readOfflineTimeout(broker *element) {
+	timeout := broker.peek("offlineDurableSubscriberTimeout")
+	if !c.r.isCount(timeout) || c.r.optional(broker.peek("offlineDurableSubscriberTaskSchedule")) == "-1" {
+		return
+	}
+	c.offlineTimeout = broker.take(timeout.name)
+	c.r.note(Changed, timeout, "it became subscription-expiry, except for %s, whose subscriptions stand for consumer "+
+		"queues; the time does not count while the cluster is down", virtualTopics)
+}
+
 // isNeverChosen reports whether a name has other words after a >. Classic's policy map takes that > literally.
 func isNeverChosen(d destination) bool {
 	words := strings.Split(d.name, ".")
@@ -176,6 +187,9 @@ func (c *classic) policies(name string) (all []policy) {
 		p := policy{command.MaxFailures: {number: classicDeliveries}}
 		p.setFlag(command.Exclusive, x.exclusive, x.old.kind == admin.KindQueue && c.r.boolean(x.exclusive))
 		c.setDeadLetters(p, x)
+		if e := c.offlineTimeout; e != nil && !pattern.Match(virtualTopics, name) {
+			p.setSubscriptionExpiry(c.r, e, c.r.count(e))
+		}
 		if isDeadLetterQueue(name) {
 			p = p.forDeadLetters()
 		}

@@ -150,3 +150,23 @@ func FuzzActiveMQ(f *testing.F) {
 		}
 	})
 }
+
+func TestOfflineTimeoutSparesTheConsumerQueuesOfVirtualTopics(t *testing.T) {
+	t.Parallel()
+	const timeout = `offlineDurableSubscriberTimeout="86400000"`
+	for attributes, translated := range map[string]bool{
+		timeout: true, `offlineDurableSubscriberTimeout="-1"`: false,
+		timeout + ` offlineDurableSubscriberTaskSchedule="-1"`: false,
+	} {
+		r, err := translateClassic("<broker " + attributes + "/>")
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := valid(t, r)
+		for _, part := range []string{`'subscription-expiry':86400000`, `'VirtualTopic.#':{'subscription-expiry':0}`} {
+			if strings.Contains(got, part) != translated {
+				t.Errorf("%s, %s: got %s", attributes, part, got)
+			}
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -20,6 +21,9 @@ var (
 	}
 	autoDeleteSettings = []string{
 		"auto-delete-queues", "auto-delete-addresses", "auto-delete-jms-queues", "auto-delete-jms-topics",
+	}
+	expirySettings = []string{
+		"auto-delete-created-queues", "auto-delete-queues-message-count", "auto-delete-queues-delay",
 	}
 )
 
@@ -69,6 +73,7 @@ func (pr *policyReader) read(s inherited, queue *element) policy {
 	pr.readLimits(p, s)
 	pr.readRing(p, s, queue)
 	pr.readLastValue(p, s, queue)
+	pr.readSubscriptionExpiry(p, s)
 	pr.readSwitch(p, s, command.AutoCreate, autoCreateSettings)
 	pr.readSwitch(p, s, command.AutoDelete, autoDeleteSettings)
 	return p
@@ -217,6 +222,26 @@ func (pr *policyReader) readLastValue(p policy, s inherited, queue *element) {
 		p[command.LastValueKey] = value{text: pr.r.text(key), from: key}
 	case pr.r.boolean(flag):
 		p[command.LastValueKey] = value{text: "_AMQ_LVQ_NAME", from: flag}
+	}
+}
+
+// readSubscriptionExpiry translates the only combination with which Artemis deletes a durable subscription however many
+// messages it has. Without a delay, Artemis waits for its next scan, which gives no time to translate.
+func (pr *policyReader) readSubscriptionExpiry(p policy, s inherited) {
+	delay := s["auto-delete-queues-delay"]
+	deletes := strings.EqualFold(pr.r.optional(s["auto-delete-created-queues"]), "true")
+	withMessages := pr.r.optional(s["auto-delete-queues-message-count"]) == "-1"
+	if deletes && withMessages && pr.r.isCount(delay) && pr.r.count(delay) > 0 {
+		p.setSubscriptionExpiry(pr.r, delay, pr.r.count(delay))
+		pr.r.note(Changed, delay, "it became subscription-expiry, which deletes only durable subscriptions; "+
+			"a queue keeps its messages")
+		return
+	}
+	for _, name := range expirySettings {
+		if e := s[name]; e != nil {
+			kind, why := pr.names.explain(e)
+			pr.r.note(kind, e, "%s", why)
+		}
 	}
 }
 

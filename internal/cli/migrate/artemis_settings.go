@@ -14,7 +14,7 @@ import (
 const maxAlternatives = 256
 
 // translatedSettings has the children of an address setting that become part of a policy. Read only.
-var translatedSettings = slices.Concat(limitSettings, autoCreateSettings, autoDeleteSettings, []string{
+var translatedSettings = slices.Concat(limitSettings, autoCreateSettings, autoDeleteSettings, expirySettings, []string{
 	"max-delivery-attempts", "redelivery-delay", "redelivery-delay-multiplier", "max-redelivery-delay",
 	"redelivery-collision-avoidance-factor", "dead-letter-address", "auto-create-dead-letter-resources",
 	"expiry-address", "expiry-delay", "min-expiry-delay", "max-expiry-delay", "no-expiry", "id-cache-size",

@@ -283,3 +283,23 @@ func TestTheFinalCheckRefusesAWiderGrant(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestOnlySettingsThatDeleteMessagesBecomeSubscriptionExpiry(t *testing.T) {
+	t.Parallel()
+	created := tags("auto-delete-created-queues", "true")
+	anyCount := tags("auto-delete-queues-message-count", "-1")
+	delay := tags("auto-delete-queues-delay", "60000")
+	const kept = "a queue keeps its messages; auto-delete removes only"
+	checkExamples(t, map[string]example{
+		"all three": {
+			settings("a", created+anyCount+delay), `{'policies':{'a':{'subscription-expiry':60000}}}`, "only durable",
+		},
+		"only empty ones":        {settings("a", created+delay), `{}`, kept},
+		"only auto-created ones": {settings("a", anyCount+delay), `{}`, kept},
+		"no delay":               {settings("a", created+anyCount), `{}`, kept},
+		"an exception": {
+			settings("a.#", created+anyCount+delay, "a.b", tags("auto-delete-queues-message-count", "0")),
+			`{'policies':{'a.#':{'subscription-expiry':60000},'a.b':{'subscription-expiry':0}}}`, "",
+		},
+	})
+}

@@ -46,6 +46,14 @@ func (p policy) setNumber(r *report, s command.Setting, from *element, n int64) 
 	p[s] = value{number: uint64(n), from: from}
 }
 
+// setSubscriptionExpiry sets a time in ms, which it raises to the least that a policy accepts.
+func (p policy) setSubscriptionExpiry(r *report, from *element, ms int64) {
+	if ms < command.MinSubscriptionExpiry {
+		r.note(Changed, from, "subscription-expiry is at least a second")
+	}
+	p.setNumber(r, command.SubscriptionExpiry, from, max(ms, command.MinSubscriptionExpiry))
+}
+
 func (p policy) setFlag(s command.Setting, from *element, on bool) {
 	p[s] = (value{from: from})
 	if on {
@@ -100,7 +108,8 @@ func safer(a, b policy) policy {
 		}
 	}
 	prefer(func(s command.Setting) bool { return b.bound(s) > a.bound(s) },
-		command.MaxMessages, command.MaxBytes, command.MaxFailures, command.MaxTTL, command.MaxRedeliveryDelay)
+		command.MaxMessages, command.MaxBytes, command.MaxFailures, command.MaxTTL, command.MaxRedeliveryDelay,
+		command.SubscriptionExpiry)
 	prefer(func(s command.Setting) bool { return b.get(s).number > a.get(s).number }, command.WhenFull,
 		command.RedeliveryDelay, command.RedeliveryMultiplier, command.RedeliveryJitter, command.Exclusive)
 	prefer(func(s command.Setting) bool { return b.get(s).number < a.get(s).number },
@@ -130,7 +139,9 @@ func safer(a, b policy) policy {
 
 // keepsLess returns the name of a setting through which p removes or refuses a message that old keeps, or "".
 func (p policy) keepsLess(old policy) string {
-	for _, s := range []command.Setting{command.MaxMessages, command.MaxBytes, command.MaxFailures, command.MaxTTL} {
+	for _, s := range []command.Setting{
+		command.MaxMessages, command.MaxBytes, command.MaxFailures, command.MaxTTL, command.SubscriptionExpiry,
+	} {
 		if p.bound(s) < old.bound(s) {
 			return s.Info().Name
 		}

@@ -97,6 +97,12 @@ func (r *report) count(e *element) int64 {
 	return max(n, 0)
 }
 
+// isCount reports whether e has a whole number of at least 0. It records no fault.
+func (r *report) isCount(e *element) bool {
+	_, err := strconv.ParseUint(r.optional(e), 10, 63)
+	return err == nil
+}
+
 var sizeSyntax = regexp.MustCompile(`(?i)^(\d+|-1)\s*(?:([kmg])i?)?b?$`)
 
 // size is count for bytes. In Artemis, K, Kb and KiB all mean 1024.

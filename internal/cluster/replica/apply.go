@@ -324,6 +324,9 @@ func (a *applier) deliver(effects []command.Effect) {
 		if e.Kind == command.EffectCheckPanicked {
 			a.logCheckPanic(e)
 		}
+		if e.Kind == command.EffectSubscriptionExpired {
+			a.logExpiry(e.Detail.(*command.ExpiredSubscription))
+		}
 		if e.Node != a.node {
 			shared = shared || e.Kind == command.EffectSent || e.Kind == command.EffectDecided
 			continue

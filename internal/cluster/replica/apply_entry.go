@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
@@ -78,6 +79,17 @@ func (a *applier) logCheckPanic(e *command.Effect) {
 	a.bugsLogged[e.Count] = now
 	a.logger.Error("a request was refused because of a bug; please report it", "event", "node.bug", "entry", e.Number,
 		"feature level", a.level, "panic", e.Reason, "stack", string(e.Payload))
+}
+
+// logExpiry logs the deletion of an unused subscription. A node without an epoch is silent, because it may be applying
+// old entries again.
+func (a *applier) logExpiry(s *command.ExpiredSubscription) {
+	if a.epoch == 0 {
+		return
+	}
+	a.logger.Warn("a subscription without a consumer was deleted by subscription-expiry",
+		"event", "queue.subscription-expired", "topic", s.Topic, "subscription", s.Name, "user", s.User,
+		"client_id", s.ClientID, "messages", s.Messages, "after", time.Duration(s.UnusedMillis)*time.Millisecond)
 }
 
 // persistLevel records the state's feature level in the data directory, once the cluster is bootstrapped and
