@@ -2,10 +2,12 @@ package admin
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // Node is the node that the API serves. All methods are safe for concurrent use.
@@ -40,6 +42,10 @@ type Status struct {
 	PID          int    `json:"pid"`
 	Version      string `json:"version"`
 	Safety       string `json:"safety"` // on or off
+	// Name is this node's name. An older release leaves it out.
+	Name string `json:"name,omitempty"`
+	// MissingPeers lists the members that this node cannot reach. It needs no majority.
+	MissingPeers []MissingPeer `json:"missing_peers,omitempty"`
 	// Certificates are those that this node presents.
 	Certificates []Certificate `json:"certificates,omitempty"`
 	// Recovering describes the corruption in the node's directory while the node repairs it from its peers.
@@ -58,6 +64,26 @@ type Status struct {
 	// MemoryUsed and MemoryLimit are as in [Resources]. The API adds them; [Node.Status] does not.
 	MemoryUsed  uint64 `json:"memory_used_bytes,omitempty"`
 	MemoryLimit uint64 `json:"memory_limit_bytes,omitempty"`
+}
+
+// MissingPeer is a member that a node cannot reach.
+type MissingPeer struct {
+	Node uint64 `json:"node"`
+	Name string `json:"name"`
+	// Since is when the node lost it, or started without it, by the node's own clock.
+	Since time.Time `json:"since"`
+}
+
+// Missing describes s.MissingPeers in a sentence. It returns "" if there is none.
+func (s *Status) Missing() string {
+	if len(s.MissingPeers) == 0 {
+		return ""
+	}
+	var peers []string
+	for _, p := range s.MissingPeers {
+		peers = append(peers, Names{p.Node: p.Name}.Of(p.Node)+" since "+input.MomentText(p.Since))
+	}
+	return Names{s.Node: s.Name}.Of(s.Node) + " cannot reach " + strings.Join(peers, ", and ")
 }
 
 // Scrub reports on the background scan that reads the log and the state to detect corruption.

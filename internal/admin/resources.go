@@ -28,6 +28,8 @@ type Resources struct {
 	// Drained reports that the node refuses clients, and Behind that it has no leader, lags, or cannot write.
 	Drained bool `json:"drained,omitempty"`
 	Behind  bool `json:"behind,omitempty"`
+	// Connected has the IDs of the peers that the node is connected to and hears. It is nil for an older release.
+	Connected []uint64 `json:"connected,omitzero"`
 	// Setup is nil for a node of an older release.
 	Setup *Setup `json:"setup,omitempty"`
 	// Inspection is nil unless the request asks for it, and for a node of an older release.

@@ -31,6 +31,8 @@ type Inspection struct {
 	Pending []string `json:"pending,omitempty"`
 	// DataInMemory reports that the data directory is on tmpfs or ramfs.
 	DataInMemory bool `json:"data_in_memory,omitempty"`
+	// Chain has the certificates that the node presents to clients, in DER form. An older release leaves it out.
+	Chain [][]byte `json:"chain,omitempty"`
 	// CAs has the CA for clients that expires next, and the next and the last of each other setting and bridge.
 	CAs []TrustedCA `json:"cas,omitempty"`
 }

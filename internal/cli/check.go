@@ -38,7 +38,8 @@ func checkCommand() *cobra.Command {
 		cert, disk, productionCommand(),
 		checker(thisNode, "node", "Check that the node is running and has no alarms", diagnoseHealth),
 		checker(thisNode, "ready", "Check that the node is ready for clients; needs no API token", diagnoseHealth),
-		checker(anyNode, "cluster", "Check that all members are up, and that enough of them take clients", diagnoseHealth),
+		checker(anyNode, "cluster", "Check that all members are up and reach each other, and that enough take clients",
+			diagnoseHealth),
 		checker(anyNode, "standby", "Check that all standbys are up and less than 30 s behind", diagnoseHealth),
 		checker(anyNode, "probe", "Check that a message can be stored, read and removed, using the queue "+probeQueue,
 			checkProbe))

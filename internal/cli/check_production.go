@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/security/certs"
 )
 
 // productionCommand has the same default limits as the alerts in packaging/watch.
@@ -17,7 +19,9 @@ func productionCommand() *cobra.Command {
 	var p diagnose.Production
 	parts := strings.Join(diagnose.ProductionParts(), ", ")
 	c := checker(anyNode, "production", "Check that all nodes are set up for production\nIts parts are: "+parts+".",
-		func(c *call) admin.Finding { return p.Check(c.Context(), c.api) })
+		func(c *call) admin.Finding { return checkProduction(c, p) })
+	c.Flags().String("ca", "", "PEM `FILE` with the CAs that clients trust, which must accept every node "+
+		"(default: the context's, or one that accepts some node)")
 	c.Flags().DurationVar(&p.MaxBackupAge, "max-backup-age", 26*time.Hour,
 		"critical if the last good backup is older than `TIME`")
 	c.Flags().DurationVar(&p.MaxSync, "max-sync", 50*time.Millisecond,
@@ -33,4 +37,20 @@ func productionCommand() *cobra.Command {
 		return nil
 	}
 	return c
+}
+
+func checkProduction(c *call, p diagnose.Production) admin.Finding {
+	t, err := targetOf(c.Command)
+	if err != nil {
+		return diagnose.Failed(c.Name(), err)
+	}
+	trusted, err := certs.Client(cmp.Or(c.text("ca"), t["ca"]), "", "")
+	if err != nil {
+		return diagnose.Failed(c.Name(), err)
+	}
+	p.CAs = trusted.RootCAs
+	if c.api.TLS != nil {
+		p.AdminCAs = c.api.TLS.RootCAs
+	}
+	return p.Check(c.Context(), c.api)
 }

@@ -111,7 +111,7 @@ func byteSize(n uint64) string {
 func clusterStatus(c *call) error {
 	var cl admin.Cluster
 	if err := c.get(admin.Path("cluster"), &cl); err != nil {
-		return err
+		return c.withOwnView(err)
 	}
 	// The error is ignored: the members are worth showing without their resources, and an older node lacks the
 	// route.
@@ -130,7 +130,9 @@ func clusterStatus(c *call) error {
 		if c.text("output") == "name" {
 			return c.writeMembers(out, &cl, nil, "name")
 		}
-		fmt.Fprintf(out, "cluster %s, timeline %d, leader %d, feature level %d\n", cl.ID, cl.Timeline, cl.Leader, cl.Level)
+		names := cl.Names()
+		_, _ = fmt.Fprintf(out, "cluster %s, timeline %d, leader %d, feature level %d%s\n",
+			cl.ID, cl.Timeline, cl.Leader, cl.Level, names.Legend(cl.Leader))
 		if cl.Supported > cl.Level {
 			fmt.Fprintf(out, "every member supports feature level %d; \"oncemq cluster finalize\" enables it, "+
 				"after which you cannot downgrade\n", cl.Supported)
@@ -144,15 +146,20 @@ func clusterStatus(c *call) error {
 		if err := c.writeMembers(out, &cl, resources, columns); err != nil {
 			return err
 		}
+		if missing := status.Missing(); missing != "" {
+			_, _ = fmt.Fprintln(out, missing)
+		}
 		for _, alarm := range answer.Alarms {
-			_, _ = fmt.Fprintf(out, "node %d reports: %s\n", status.Node, alarm)
+			legend := names.Legend(status.Node)
+			_, _ = fmt.Fprintf(out, "node %d reports: %s%s\n", status.Node, strings.TrimSuffix(alarm, legend), legend)
 		}
 		for _, t := range cl.Tokens {
 			replace := ""
 			if t.Replace != 0 {
 				replace = fmt.Sprintf(" (replaces node %d)", t.Replace)
 			}
-			fmt.Fprintf(out, "unused join token%s, valid until %s\n", replace, input.MomentText(t.Expires))
+			_, _ = fmt.Fprintf(out, "unused join token%s, valid until %s%s\n",
+				replace, input.MomentText(t.Expires), names.Legend(t.Replace))
 		}
 		return nil
 	})
@@ -251,8 +258,10 @@ func removeMembers(c *cobra.Command, args []string) error {
 	if err := x.confirmRemaining(ids); err != nil {
 		return err
 	}
+	names := namesOf(c) // afterwards the members may be gone
 	if x.is("dry-run") {
-		return x.printResult(object{"leaving": ids, "dry_run": true}, "nodes %v would be removed from the cluster", ids)
+		return x.printResult(object{"leaving": ids, "dry_run": true}, "nodes %v would be removed from the cluster%s",
+			ids, names.Legend(ids...))
 	}
 	var answer struct {
 		Leaving []uint64 `json:"leaving"`
@@ -261,8 +270,8 @@ func removeMembers(c *cobra.Command, args []string) error {
 		&answer); err != nil {
 		return err
 	}
-	return printResult(c, answer, "removing nodes %v; \"oncemq cluster status\" lists them until they are gone",
-		answer.Leaving)
+	return printResult(c, answer, "removing nodes %v; \"oncemq cluster status\" lists them until they are gone%s",
+		answer.Leaving, names.Legend(answer.Leaving...))
 }
 
 // confirmRemaining warns, and asks on a terminal, if too few of the members that would remain are up to form a
@@ -278,7 +287,7 @@ func (c *call) confirmRemaining(removed []uint64) error {
 	}
 	c.PrintErrf("warning: the remaining members have no majority while these are down: %s; "+
 		"the removal cannot finish until they return or are replaced\n", strings.Join(down, ", "))
-	return c.confirm("Remove nodes %v permanently?", removed)
+	return c.confirm("Remove nodes %v%s permanently?", removed, cl.Names().Legend(removed...))
 }
 
 // downAfterRemoval returns the names of the remaining members that are down, and whether the others are too few for a
@@ -304,7 +313,7 @@ func moveLeader(c *cobra.Command, path string, body any) error {
 	if err := callAPI(c, http.MethodPost, path, body, &answer); err != nil {
 		return err
 	}
-	return printResult(c, answer, "node %d leads", answer.Leader)
+	return printNamed(c, answer, "node %d leads", answer.Leader)
 }
 
 func awaitQuorumCommand() *cobra.Command {
@@ -374,7 +383,7 @@ func drain(c *cobra.Command, over, timeout time.Duration) error {
 	if err != nil {
 		return err
 	}
-	return printResult(c, s, "node %d is drained, %d connections are left", s.Node, s.Connections)
+	return printNamed(c, s, "node %d is drained, %d connections are left", s.Node, s.Connections)
 }
 
 // awaitDrained drains the node, and waits until its clients and leadership have moved.
@@ -386,13 +395,13 @@ func awaitDrained(c *cobra.Command, over, timeout time.Duration) (s admin.NodeSe
 		select {
 		case <-time.After(pollEvery):
 		case <-late:
-			return s, fmt.Errorf("node %d still has %d connections after %s (leader: %v); it continues to drain",
+			return s, namedError(c, "node %d still has %d connections after %s (leader: %v); it continues to drain",
 				s.Node, s.Connections, over+timeout, s.Leads)
 		case <-c.Context().Done():
 			return s, c.Context().Err()
 		}
 		if err = callAPI(c, http.MethodGet, "/api/v1/node", nil, &s); err == nil && !s.Drained {
-			return s, fmt.Errorf("node %d was undrained in the meantime", s.Node)
+			return s, namedError(c, "node %d was undrained in the meantime", s.Node)
 		}
 	}
 	return s, err
@@ -427,7 +436,7 @@ func undrainCommand() *cobra.Command {
 			if err := callAPI(c, http.MethodPost, "/api/v1/node/revive", nil, &s); err != nil {
 				return err
 			}
-			return printResult(c, s, "node %d is open to clients", s.Node)
+			return printNamed(c, s, "node %d is open to clients", s.Node)
 		},
 	}
 }

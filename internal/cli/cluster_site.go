@@ -32,7 +32,8 @@ repeat the command. To call a switchover off, or to go back, name the other site
 			if err != nil {
 				return err
 			}
-			return c.printResult(cl, "the site %s is active, and node %d leads", cl.Site, cl.Leader)
+			return c.printResult(cl, "the site %s is active, and node %d leads%s",
+				cl.Site, cl.Leader, cl.Names().Legend(cl.Leader))
 		})
 	c.Flags().DurationVar(&timeout, "timeout", 10*time.Minute, "how long to wait")
 	return c

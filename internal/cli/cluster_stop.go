@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -40,7 +39,7 @@ func prepareStop(c *call, over, outage time.Duration) error {
 		case err != nil && admin.StatusOf(err) != http.StatusServiceUnavailable:
 			return err
 		case err == nil && !v.service.Drained:
-			return fmt.Errorf("node %d is not drained", v.service.Node)
+			return namedError(c.Command, "node %d is not drained", v.service.Node)
 		case err == nil && v.majorityStays():
 			return c.printResult(v.quorum, "%s", v.quorum.Why)
 		case err == nil && v.othersServe():

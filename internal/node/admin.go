@@ -78,13 +78,45 @@ func (a *adminNode) Status() admin.Status {
 	}
 	security := cmp.Or(a.security.Load(), &securityFindings{})
 	all = append(all, security.alarms...)
+	names := admin.Names(st.Names)
 	return admin.Status{
-		Node: uint64(st.Node), Leader: uint64(st.Leader), Role: st.Role, Term: st.Term, AppliedIndex: st.Applied,
+		Name:         cmp.Or(names[uint64(st.Node)], a.service.node.opts.Config.Name),
+		MissingPeers: missingPeers(&st),
+		Node:         uint64(st.Node), Leader: uint64(st.Leader), Role: st.Role, Term: st.Term, AppliedIndex: st.Applied,
 		PID: a.pid, Version: a.version, Safety: safety, Recovering: st.Recovering, Certificates: certificates,
-		LagMillis: st.Lag.Milliseconds(), Capacity: showCapacity(capacity), Alarms: all, Warnings: security.warnings,
+		LagMillis: st.Lag.Milliseconds(), Capacity: showCapacity(capacity), Warnings: security.warnings,
+		Alarms:     explained(names, all),
 		Scrub:      admin.Scrub{Passes: scrub.Passes, Bytes: scrub.Bytes, Corruption: scrub.Corruption},
-		PeerAlarms: append(slowPeers, tightPeers...),
+		PeerAlarms: explained(names, append(slowPeers, tightPeers...)),
 	}
+}
+
+// explained adds the names of nodes to the alarms, in place.
+func explained(names admin.Names, alarms []string) []string {
+	for i, alarm := range alarms {
+		alarms[i] = names.Explain(alarm)
+	}
+	return alarms
+}
+
+func missingPeers(st *replica.Status) (missing []admin.MissingPeer) {
+	for _, p := range st.Peers {
+		if node := uint64(p.Node); !p.Reachable {
+			missing = append(missing, admin.MissingPeer{Node: node, Name: st.Names[node], Since: p.MissingSince.UTC()})
+		}
+	}
+	return missing
+}
+
+// connectedPeers returns the IDs of the peers that a node reaches. The result is never nil.
+func connectedPeers(st replica.Status) []uint64 {
+	nodes := []uint64{}
+	for _, p := range st.Peers {
+		if p.Reachable {
+			nodes = append(nodes, uint64(p.Node))
+		}
+	}
+	return nodes
 }
 
 // Ready implements admin.Node. Low disk space or memory does not make the node unready, because consumers must
@@ -129,6 +161,7 @@ func (n *Node) resources() admin.Resources {
 		MemoryUsed: residentMemory(), MemoryLimit: uint64(PlanMemory(n.opts.Config.Sizes).Total),
 		Disk: capacity.Disk, DiskFree: capacity.DiskFree, DiskTotal: capacity.DiskTotal,
 		Drained: n.service.drained(), Behind: n.replica.Ready() != nil || capacity.Waiting, Setup: n.setup(),
+		Connected: connectedPeers(n.replica.Status()),
 	}
 }
 

@@ -50,6 +50,9 @@ func (n *Node) inspectFiles(ctx context.Context) (found admin.Inspection, err er
 		found.StartFaults = strings.Split(strings.ReplaceAll(err.Error(), config.ErrUsage.Error()+": ", ""), "\n")
 	}
 	found.DataInMemory = inMemory(n.opts.Config.Data)
+	if p.tls != nil {
+		found.Chain = p.tls.Chain()
+	}
 	found.CAs, err = n.trustedCAs(ctx)
 	return found, err
 }

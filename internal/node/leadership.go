@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
@@ -17,8 +18,6 @@ const (
 	handOverEvery = time.Second
 	// maxHandOverPause limits the pause between two of its attempts to hand over.
 	maxHandOverPause = 10 * time.Minute
-	// drainedTimeout limits its wait for the others to say whether they are drained too.
-	drainedTimeout = 3 * time.Second
 )
 
 // leadership implements admin.Leadership.
@@ -30,18 +29,12 @@ func (l *leadership) Transfer(ctx context.Context, to uint64) error {
 	before := r.Status().Leader
 	err := r.Transfer(ctx, command.NodeID(to))
 	if errors.Is(err, replica.ErrNotLeading) {
-		return fmt.Errorf("%w: %w", admin.ErrNotMoved, err)
+		return fmt.Errorf("%w: %s", admin.ErrNotMoved, admin.Names(r.Names()).Explain(err.Error()))
 	}
 	if err == nil {
 		l.node.opts.Logger.Info("leadership was moved", "event", "raft.handover", "from", before, "to", r.Status().Leader)
 	}
 	return err
-}
-
-// Quorum implements admin.Leadership.
-func (l *leadership) Quorum(context.Context) (admin.Quorum, error) {
-	st := l.node.replica.Status()
-	return admin.Quorum{MayStop: st.MayStop, Why: st.Stop}, nil
 }
 
 // handOver makes one attempt to move leadership to another node, if this node is the leader.
@@ -78,21 +71,16 @@ func (n *Node) avoidLeading(ctx context.Context) {
 // openVoters asks the other voters whether they are drained, and returns those that are not. It leaves out those
 // that do not answer in time.
 func (n *Node) openVoters(ctx context.Context) (open []uint64) {
-	ctx, cancel := context.WithTimeout(ctx, drainedTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*askTimeout)
 	defer cancel()
 	cluster, err := (&members{node: n}).Cluster(ctx)
 	if err != nil {
 		return nil
 	}
-	for _, voter := range cluster.OpenVoters(nil) {
-		if voter == cluster.Node {
-			continue
-		}
-		// An old release refuses the question, and then counts as open.
-		text, _ := n.replica.AskActivity(ctx, voter, admin.ResourcesList)
-		answers, _ := admin.DecodeResources(text)
-		if ctx.Err() == nil && !admin.IsDrained(answers, voter) {
-			open = append(open, voter)
+	others := slices.DeleteFunc(cluster.OpenVoters(nil), func(voter uint64) bool { return voter == cluster.Node })
+	for _, r := range n.askResources(ctx, others) {
+		if !r.Drained {
+			open = append(open, r.Node)
 		}
 	}
 	return open

@@ -16,14 +16,7 @@ type monitor struct {
 }
 
 // Connected implements admin.Monitor.
-func (m monitor) Connected() (nodes []uint64) {
-	for _, p := range m.replica.Status().Peers {
-		if p.Connected {
-			nodes = append(nodes, uint64(p.Node))
-		}
-	}
-	return nodes
-}
+func (m monitor) Connected() []uint64 { return connectedPeers(m.replica.Status()) }
 
 // recordSamples takes samples for the console's charts until ctx ends. It takes none while the replica is not
 // ready, because replaying the log would look like a burst of traffic.

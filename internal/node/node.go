@@ -150,6 +150,9 @@ func (n *Node) openReplica() (err error) {
 		Logger:    n.opts.Logger,
 		Listener:  n.peerTLS.listener, Security: n.peerTLS.security(), Joiner: joiner,
 	})
+	if err == nil {
+		n.opts.process.log.NameNodes(n.replica.Names)
+	}
 	joiner.replica = n.replica
 	n.users.replica = n.replica
 	n.users.logins.Replica = n.replica

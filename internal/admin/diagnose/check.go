@@ -66,9 +66,16 @@ func checkNode(ctx context.Context, from admin.Source, _ admin.Check) (admin.Fin
 		return finding(true, values{}, "%v", err), nil
 	}
 	st, err := get[admin.Status](ctx, from, admin.Path("status"))
-	return finding(len(st.Alarms) > 0 || st.Recovering != "", values{"alarms": float64(len(st.Alarms))},
+	f := finding(len(st.Alarms) > 0 || st.Recovering != "", values{"alarms": float64(len(st.Alarms))},
 		"node %d, %s, %s: %s", st.Node, st.Role, st.Version,
-		cmp.Or(st.Recovering, strings.Join(st.Alarms, "; "), "no alarm")), err
+		cmp.Or(st.Recovering, strings.Join(st.Alarms, "; "), "no alarm"))
+	if legend := (admin.Names{st.Node: st.Name}).Legend(st.Node); !strings.HasSuffix(f.Text, legend) {
+		f.Text += legend
+	}
+	if missing := st.Missing(); missing != "" {
+		f.Text += "; " + missing
+	}
+	return f, err
 }
 
 func checkCert(ctx context.Context, from admin.Source, check admin.Check) (admin.Finding, error) {
@@ -92,8 +99,9 @@ func checkDisk(ctx context.Context, from admin.Source, check admin.Check) (admin
 func checkCluster(ctx context.Context, from admin.Source, _ admin.Check) (admin.Finding, error) {
 	cluster, err := get[admin.Cluster](ctx, from, admin.Path("cluster"))
 	if err != nil {
-		return admin.Finding{}, err
+		return admin.Finding{}, withMissingPeers(ctx, from, err)
 	}
+	up, down := membersUp(&cluster, false)
 	answers, note, err := confirmUp(ctx, from, &cluster, false)
 	members, voting := len(cluster.Members), 0
 	for _, m := range cluster.Members {
@@ -114,8 +122,11 @@ func checkCluster(ctx context.Context, from admin.Source, _ admin.Check) (admin.
 	if err == nil && voting > members/2 {
 		note += suspensionNote(ctx, from)
 	}
-	return finding(voting < max(members, 1) || tooFew != "", measured,
-		"%d of %d members are up and voting, node %d leads%s", voting, members, cluster.Leader, note), err
+	broken, links := linksNote(&cluster, answers, up)
+	f := finding(voting < max(members, 1) || tooFew != "" || broken, measured,
+		"%d of %d members are up and voting, node %d leads%s%s%s", voting, members, cluster.Leader, note, links, down)
+	f.Text = cluster.Names().Explain(f.Text)
+	return f, err
 }
 
 const undrainAdvice = `run "oncemq cluster undrain" on the drained nodes`
@@ -167,6 +178,7 @@ func checkStandby(ctx context.Context, from admin.Source, _ admin.Check) (admin.
 	if err != nil {
 		return admin.Finding{}, err
 	}
+	up, down := membersUp(&cluster, true)
 	answers, note, err := confirmUp(ctx, from, &cluster, true)
 	standbys := 0
 	current := 0
@@ -194,9 +206,12 @@ func checkStandby(ctx context.Context, from admin.Source, _ admin.Check) (admin.
 	if drained == standbys {
 		note += "; no standby would take clients: " + undrainAdvice
 	}
-	return finding(current < standbys || drained == standbys, measured,
-		"%d of %d standbys are up and current; the largest lag is %.1fs, %d bytes%s",
-		current, standbys, worst.Seconds, worst.Bytes, note), err
+	broken, links := linksNote(&cluster, answers, up)
+	f := finding(current < standbys || drained == standbys || broken, measured,
+		"%d of %d standbys are up and current; the largest lag is %.1fs, %d bytes%s%s%s",
+		current, standbys, worst.Seconds, worst.Bytes, note, links, down)
+	f.Text = cluster.Names().Explain(f.Text)
+	return f, err
 }
 
 func checkQueue(ctx context.Context, from admin.Source, check admin.Check) (admin.Finding, error) {

@@ -58,3 +58,35 @@ func TestDrainsFailACheckIfItsStepWouldLeaveNoNodeForClients(t *testing.T) {
 		}
 	}
 }
+
+func TestClusterCheckSeesTheLinksBetweenOtherMembers(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		check, status, text string
+		plant               func(*reports)
+	}{
+		{"cluster", admin.CheckOK, "node 1 leads (node 1 is mq1)", func(*reports) {}},
+		{"cluster", admin.CheckCritical, "mq2 and mq3 cannot reach", func(r *reports) { r.nodes[1].Connected = []uint64{1} }},
+		{"cluster", admin.CheckCritical, "leads; mq3 is down", func(r *reports) { r.Members[2].Up = false }},
+		{"cluster", admin.CheckOK, "leads (", func(r *reports) { r.nodes[1].Connected = nil }},
+		{"cluster", admin.CheckOK, "not checked: an older release", func(r *reports) {
+			r.nodes[1].Connected = nil
+			r.nodes[2].Connected = nil
+		}},
+		{"standby", admin.CheckCritical, "mq2 and mq3 cannot reach", func(r *reports) {
+			for i := range r.Members[1:] {
+				r.Members[i+1].Role = admin.RoleStandby
+				r.Members[i+1].Lag = &admin.Lag{}
+			}
+			r.nodes[1].Connected = []uint64{1}
+		}},
+	} {
+		r := goodReports()
+		r.Leader = 1
+		c.plant(r)
+		f := Service{}.Check(t.Context(), reporter{reports: r}, admin.Check{Name: c.check})
+		if f.Status != c.status || !strings.Contains(f.Text, c.text) {
+			t.Errorf("%+v; want %s, %q", f, c.status, c.text)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package diagnose
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"fmt"
 	"net"
 	"net/http"
@@ -21,6 +22,8 @@ type Production struct {
 	MaxBackupAge, MaxSync time.Duration
 	// CertDays is how long every certificate must remain valid.
 	CertDays uint64
+	// CAs are those that clients trust, or nil if they are unknown. AdminCAs are those for the admin API, or nil.
+	CAs, AdminCAs *x509.CertPool
 	// Skip names the parts to leave out, from [ProductionParts].
 	Skip []string
 }
@@ -32,6 +35,8 @@ type survey struct {
 	answers []admin.Resources
 	nodes   []surveyedNode
 	silent  []string // the names of the members that have reported no setup
+	// unchecked has what each part that has run could not learn, by the part's name.
+	unchecked map[string][]string
 }
 
 type surveyedNode struct {
@@ -41,7 +46,11 @@ type surveyedNode struct {
 	memory uint64
 }
 
-const restartPart = "restart"
+const (
+	votersPart       = "voters"
+	certificatesPart = "certificates"
+	restartPart      = "restart"
+)
 
 // productionParts are in the order of the output. A part returns its faults, and what to print if it has none.
 var productionParts = []struct {
@@ -49,9 +58,9 @@ var productionParts = []struct {
 	asksNodes bool
 	run       func(*survey) (faults []string, otherwise string)
 }{
-	{"voters", false, (*survey).voters},
+	{votersPart, false, (*survey).voters},
 	{"addresses", true, (*survey).addresses},
-	{"certificates", true, (*survey).certificates},
+	{certificatesPart, true, (*survey).certificates},
 	{"security", true, (*survey).security},
 	{"clocks", true, (*survey).clocks},
 	{"memory", true, (*survey).memory},
@@ -73,7 +82,7 @@ func ProductionParts() (names []string) {
 func (p Production) Check(ctx context.Context, from admin.Source) admin.Finding {
 	cluster, err := get[admin.Cluster](ctx, from, admin.Path("cluster"))
 	if err != nil {
-		return Failed("production", err)
+		return Failed("production", withMissingPeers(ctx, from, err))
 	}
 	type page struct{ Resources []admin.Resources }
 	path := admin.Path("cluster", admin.ResourcesList)
@@ -88,7 +97,7 @@ func (p Production) Check(ctx context.Context, from admin.Source) admin.Finding 
 }
 
 func (p Production) survey(cluster admin.Cluster, answers []admin.Resources) *survey {
-	s := &survey{Production: p, cluster: cluster, answers: answers}
+	s := &survey{Production: p, cluster: cluster, answers: answers, unchecked: map[string][]string{}}
 	for i := range cluster.Members {
 		m := &cluster.Members[i]
 		m.Name = cmp.Or(m.Name, fmt.Sprint("node ", m.Node))
@@ -108,7 +117,7 @@ func (p Production) survey(cluster admin.Cluster, answers []admin.Resources) *su
 func (s *survey) judge() admin.Finding {
 	all := admin.Finding{Check: "production", Status: admin.CheckOK}
 	byStatus := map[string][]string{}
-	remark := ""
+	var unchecked []string
 	show := func(name, status string, texts ...string) {
 		for _, text := range texts {
 			all.Parts = append(all.Parts, admin.FindingPart{Check: name, Status: status, Text: text})
@@ -125,10 +134,10 @@ func (s *survey) judge() admin.Finding {
 			add(part.name, admin.CheckCritical, faults...)
 		case part.asksNodes && len(s.silent) > 0:
 			add(part.name, admin.CheckUnknown, "no report from "+strings.Join(s.silent, ", ")+": start or upgrade it")
-		case part.name == restartPart && len(s.untried()) > 0:
+		case len(s.unchecked[part.name]) > 0:
 			// This leaves the exit status alone, because scripts run the check between the steps of an upgrade.
-			remark = "; not checked: " + part.name
-			show(part.name, admin.CheckUnknown, s.untried()...)
+			unchecked = append(unchecked, part.name)
+			show(part.name, admin.CheckUnknown, s.unchecked[part.name]...)
 		default:
 			add(part.name, admin.CheckOK, otherwise)
 		}
@@ -143,7 +152,10 @@ func (s *survey) judge() admin.Finding {
 			all.Text += "; " + word + ": " + strings.Join(names, ", ")
 		}
 	}
-	all.Text += remark
+	if len(unchecked) > 0 {
+		slices.Reverse(unchecked) // scripts match "not checked: restart"
+		all.Text += "; not checked: " + strings.Join(unchecked, ", ")
+	}
 	if len(s.Skip) > 0 {
 		all.Text += "; skipped: " + strings.Join(s.Skip, ", ")
 	}
@@ -164,7 +176,13 @@ func (s *survey) voters() (faults []string, otherwise string) {
 		faults = append(faults, s.cluster.Forming)
 	}
 	if fault := tooManyDrained(&s.cluster, s.answers); fault != "" {
-		faults = append(faults, fault)
+		faults = append(faults, s.cluster.Names().Explain(fault))
+	}
+	for _, standbys := range []bool{false, true} {
+		up, _ := membersUp(&s.cluster, standbys)
+		broken, unchecked := checkLinks(&s.cluster, s.answers, up)
+		faults = append(faults, broken...)
+		s.unchecked[votersPart] = append(s.unchecked[votersPart], unchecked...)
 	}
 	if voters < 3 {
 		faults = append(faults, "with fewer than three voters, the loss of one stops the cluster: add nodes")
@@ -225,6 +243,9 @@ func (s *survey) certificates() (faults []string, otherwise string) {
 			faults = append(faults, fmt.Sprintf("%s advertises %s, which its certificate does not name: "+
 				"add that name to tls-cert, or correct advertise-tls", n.Name, n.UncertifiedHost))
 		}
+	}
+	if len(faults) == 0 { // an expired or missing certificate would be reported twice
+		faults, s.unchecked[certificatesPart] = s.checkChains()
 	}
 	otherwise = fmt.Sprintf("all are valid for at least %d more days", s.CertDays)
 	if doubts := s.doubtfulCAs(); len(doubts) > 0 {
@@ -333,6 +354,7 @@ func (s *survey) restart() (faults []string, otherwise string) {
 			faults = append(faults, "do not restart "+n.Name+": "+fault)
 		}
 	}
+	s.unchecked[restartPart] = s.untried()
 	return faults, "every node would start again with its present files"
 }
 

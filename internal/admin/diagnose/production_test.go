@@ -22,6 +22,7 @@ type reports struct {
 func goodReports() *reports {
 	r := &reports{Cluster: admin.Cluster{Level: command.Level, BackupAge: new(60.0)}}
 	end := time.Now().AddDate(1, 0, 0)
+	chain := selfSigned()
 	for id := uint64(1); id <= 3; id++ {
 		name := fmt.Sprint("mq", id)
 		r.Members = append(r.Members,
@@ -30,9 +31,10 @@ func goodReports() *reports {
 			MachineMemory: 2 << 30, SyncSeconds: 0.002,
 			Certificates: []admin.Certificate{{For: "nodes", Expires: end}, {For: "clients", Expires: end}},
 		}
-		r.Inspection = &admin.Inspection{CAs: []admin.TrustedCA{{For: "ldap-ca", Expires: end}}}
-		r.nodes = append(r.nodes,
-			admin.Resources{Node: id, MemoryLimit: 1536 << 20, Setup: r.Setup, Inspection: r.Inspection})
+		r.Inspection = &admin.Inspection{CAs: []admin.TrustedCA{{For: "ldap-ca", Expires: end}}, Chain: chain}
+		r.nodes = append(r.nodes, admin.Resources{
+			Node: id, MemoryLimit: 1536 << 20, Setup: r.Setup, Inspection: r.Inspection, Connected: []uint64{1, 2, 3},
+		})
 	}
 	return r
 }
@@ -50,6 +52,8 @@ func TestProductionCheckFindsEachMistakeAlone(t *testing.T) {
 		{"voters", "add nodes", func(r *reports) { r.Members = r.Members[:1] }},
 		{"voters", "add nodes", func(r *reports) { r.Members[2].Role = admin.RoleStandby }},
 		{"voters", "mq3 is down or behind", func(r *reports) { r.nodes[2].Behind = true }},
+		{"voters", "mq2 and mq3 cannot reach", func(r *reports) { r.nodes[2].Connected = []uint64{1} }},
+		{"certificates", "cannot connect to mq3", func(r *reports) { r.Chain = selfSigned() }},
 		{"addresses", "set advertise-tls", func(r *reports) { r.Unadvertised = []string{"advertise-tls"} }},
 		{"addresses", "set listen-tls", func(r *reports) { r.Members[2].AMQPS = "localhost:5671" }},
 		{"addresses", "mq1 and mq3 both", func(r *reports) { r.Members[2].AMQPS = r.Members[0].AMQPS }},

@@ -18,6 +18,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -76,6 +77,7 @@ func alwaysWritten(code string) bool {
 type Log struct {
 	out    slog.Handler
 	stream chan Event
+	names  atomic.Pointer[func() map[uint64]string]
 
 	mu      sync.Mutex
 	levels  Levels
@@ -231,6 +233,7 @@ func (h handler) WithAttrs(attrs []slog.Attr) slog.Handler {
 func (h handler) Handle(ctx context.Context, in slog.Record) error {
 	r := slog.NewRecord(in.Time, in.Level, in.Message, in.PC)
 	e := Event{Time: r.Time.UTC(), Level: r.Level.String(), Text: r.Message, Attributes: map[string]string{}}
+	var names []slog.Attr
 	add := func(a slog.Attr) bool {
 		text := a.Value.Resolve().String()
 		if a.Value.Kind() == slog.KindDuration {
@@ -242,12 +245,18 @@ func (h handler) Handle(ctx context.Context, in slog.Record) error {
 		} else {
 			e.Attributes[a.Key] = text
 		}
+		if name := h.log.nameFor(a); name != "" {
+			names = append(names, slog.String(a.Key+"_name", name))
+		}
 		return true
 	}
 	for _, a := range h.attrs {
 		add(a)
 	}
 	in.Attrs(add)
+	for _, a := range names { // at the end, where they disturb no script
+		add(a)
+	}
 	e.Code = cmp.Or(e.Code, "node.other")
 	write, audit := h.log.record(&r, e)
 	if audit != nil {

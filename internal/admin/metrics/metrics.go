@@ -6,6 +6,7 @@
 package metrics
 
 import (
+	"cmp"
 	"encoding/hex"
 	"net/http"
 	"runtime"
@@ -150,6 +151,9 @@ func (n *Node) collect(s series) {
 		"goversion", runtime.Version())
 	s.put("node_info", "Always 1; the labels give the node and cluster IDs.", 1, "node",
 		strconv.FormatUint(n.Status.Node, 10), "cluster", hex.EncodeToString(r.Cluster[:]))
+	names := admin.Names(r.Names)
+	s.put("node_name_info", "Always 1; the labels give the node's ID and name.", 1,
+		"node", strconv.FormatUint(n.Status.Node, 10), "name", cmp.Or(n.Status.Name, names.Of(n.Status.Node)))
 	for check, err := range n.Ready {
 		s.put("ready", "1 if the /readyz check passes.", zeroOrOne(err == nil), "check", check)
 	}
@@ -171,7 +175,9 @@ func (n *Node) collect(s series) {
 		r.Clock.Skew.Seconds())
 	for _, p := range r.Peers {
 		peer := strconv.FormatUint(uint64(p.Node), 10)
-		s.put("raft_peer_up", "1 if the peer is connected.", zeroOrOne(p.Connected), "peer", peer)
+		s.put("raft_peer_up", "1 if the peer is connected, and was heard in the last 5 s.", zeroOrOne(p.Reachable), "peer", peer)
+		s.put("peer_name_info", "Always 1; the labels give another member's ID and name.", 1,
+			"peer", peer, "peer_name", names.Of(uint64(p.Node)))
 		if r.Leader == r.Node {
 			s.put("raft_follower_lag_entries",
 				"Committed entries that the peer lacks; may overstate by about 0.1 s of entries. Leader only.",

@@ -286,7 +286,7 @@ func (a *applier) reportProgress() {
 	a.reportNodes()
 	p.epochs, p.capacities = a.epochs, a.capacities
 	if r := a.machine.MembersRevision(); r != a.revision {
-		a.revision, a.membership = r, &membership{all: a.machine.Members(), last: a.machine.LastNode()}
+		a.revision, a.membership = r, newMembership(a.machine.Members(), a.machine.LastNode())
 	}
 	if p.bootstrapped {
 		p.members = a.membership

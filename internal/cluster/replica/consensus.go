@@ -137,6 +137,7 @@ func (c *consensus) handle(e *event) {
 		c.notices.markEager(e.from, c.now)
 		c.leader.onRecords(e)
 	case evNote:
+		c.heardAt[e.from] = c.now
 		c.onNote(e)
 	case evPeerUp, evPeerLost, evPeerGone:
 		c.peerChanged(e)
@@ -348,6 +349,7 @@ func (c *consensus) peerChanged(e *event) {
 	switch e.kind {
 	case evPeerUp:
 		c.connected[e.from] = true
+		c.heardAt[e.from] = c.now
 		delete(c.liveness.refused, e.from)
 		if e.from == c.lead {
 			c.sender.restart(c.now)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"time"
 
 	"go.etcd.io/raft/v3"
 )
@@ -28,6 +29,7 @@ func (c *consensus) init(s *raftStorage, rng *rand.Rand, stream uint64) error {
 	c.guard = logGuard{&c.raftView, s.log.LastIndex, s.log.Term}
 	c.liveness = newLiveness()
 	c.connected = map[uint64]bool{}
+	c.heardAt = map[uint64]time.Duration{}
 	c.failover = failover{term: c.term, rng: rng}
 	c.storage = s
 	c.setConfig(s.conf)

@@ -28,8 +28,17 @@ const (
 // membership is the member list as of one applied entry, and the highest node ID assigned so far. It is
 // immutable, and its predicates accept a nil receiver.
 type membership struct {
-	all  []state.MemberInfo
-	last command.NodeID
+	all   []state.MemberInfo
+	last  command.NodeID
+	names map[uint64]string // by ID
+}
+
+func newMembership(all []state.MemberInfo, last command.NodeID) *membership {
+	m := &membership{all: all, last: last, names: map[uint64]string{}}
+	for i := range all {
+		m.names[uint64(all[i].ID)] = all[i].Name
+	}
+	return m
 }
 
 // removed reports whether a node was a member and no longer is. IDs are assigned in ascending order, so any ID

@@ -62,13 +62,23 @@ type Status struct {
 	Clock ClockStatus
 	// Peers describes the other nodes in the configuration, ordered by ID.
 	Peers []PeerStatus
+	// Names has the members' names by ID. It is empty until the state is loaded, and must not be modified.
+	Names map[uint64]string
 }
+
+// silentAfter is the time without a note after which a peer is unreachable. Every node sends one each second.
+const silentAfter = 5 * time.Second
 
 // PeerStatus describes another node as this node sees it.
 type PeerStatus struct {
 	Node command.NodeID
 	// Connected is set if both connections to the peer, for urgent and for bulk messages, are open.
 	Connected bool
+	// Reachable is set if the peer is connected, and has been heard within silentAfter. Behind a proxy, or to a frozen
+	// process, connections stay open although nothing arrives.
+	Reachable bool
+	// MissingSince is when this node found the peer unreachable, by its own clock. It is zero while it is reachable.
+	MissingSince time.Time
 	// Match is the highest index known to be on the peer's disk. Only the leader knows it.
 	Match uint64
 	// Role is the peer's role in Raft's configuration.
@@ -102,9 +112,17 @@ func (s *steps) publish() {
 	s.onlyStandbysLag.Store(c.leader.onlyStandbysLag())
 	status.MayStop, status.Stop = mayStop(&c.raftView, c.leader)
 	for _, other := range c.others {
-		status.Peers = append(status.Peers, PeerStatus{
+		p := PeerStatus{
 			Node: command.NodeID(other), Connected: c.connected[other], Role: c.config.Role(command.NodeID(other)),
-		})
+		}
+		p.Reachable = p.Connected && c.now-c.heardAt[other] < silentAfter
+		if !p.Reachable {
+			p.MissingSince = old.missingSince(p.Node, time.UnixMilli(c.wall))
+		}
+		status.Peers = append(status.Peers, p)
+	}
+	if members := c.progress.members; members != nil {
+		status.Names = members.names
 	}
 	if c.isLeader() {
 		c.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
@@ -117,6 +135,19 @@ func (s *steps) publish() {
 	}
 	s.status.Store(status)
 }
+
+// missingSince returns since when st has missed a peer, or now if it has not.
+func (st *Status) missingSince(node command.NodeID, now time.Time) time.Time {
+	for _, p := range st.Peers {
+		if p.Node == node && !p.Reachable {
+			return p.MissingSince
+		}
+	}
+	return now
+}
+
+// Names returns Status.Names. It takes no lock, so a logger may call it.
+func (s *steps) Names() map[uint64]string { return s.status.Load().Names }
 
 func roleName(role raft.StateType) string {
 	switch role {

@@ -38,9 +38,10 @@ type raftView struct {
 	health      healthWatch
 	capacity    capacityTracker
 
-	config    state.Configuration // the configuration that Raft is using
-	others    []uint64            // the other nodes in the configuration, ascending
-	connected map[uint64]bool     // true for the peers to which both streams are open
+	config    state.Configuration      // the configuration that Raft is using
+	others    []uint64                 // the other nodes in the configuration, ascending
+	connected map[uint64]bool          // true for the peers to which both streams are open
+	heardAt   map[uint64]time.Duration // when each peer last sent a note, or its streams opened
 	standbys  standbys
 
 	out output

@@ -161,6 +161,9 @@ func (l *Listener) Expires() time.Time { return l.pair.Load().current(time.Now()
 // ClientCAs returns the current CAs for client certificates. The caller must not change them.
 func (l *Listener) ClientCAs() CAs { return l.files.Load().current(time.Now()).cas }
 
+// Chain returns the current certificate and its chain, in DER form. The caller must not change them.
+func (l *Listener) Chain() [][]byte { return l.pair.Load().current(time.Now()).certificate.Certificate }
+
 // ValidFor reports whether the current certificate names a host.
 func (l *Listener) ValidFor(host string) bool {
 	leaf, err := x509.ParseCertificate(l.current(time.Now()).Certificates[0].Certificate[0])

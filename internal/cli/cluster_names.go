@@ -1,0 +1,48 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/admin"
+)
+
+// namesOf returns the members' names, which needs no majority. It returns none if the node does not tell them.
+func namesOf(c *cobra.Command) admin.Names {
+	var cl admin.Cluster
+	_ = callAPI(c, http.MethodGet, admin.Path("cluster")+"?stale=true", nil, &cl) // the IDs are enough for a result
+	return cl.Names()
+}
+
+// printNamed is printResult for a line that mentions nodes by their IDs.
+func printNamed(c *cobra.Command, v any, format string, args ...any) error {
+	return printResult(c, v, "%s", namesOf(c).Explain(fmt.Sprintf(format, args...)))
+}
+
+// namedError returns an error that mentions nodes by their IDs.
+func namedError(c *cobra.Command, format string, args ...any) error {
+	return errors.New(namesOf(c).Explain(fmt.Sprintf(format, args...)))
+}
+
+// withOwnView adds what the node itself knows to the error of a request that needed a majority.
+func (c *call) withOwnView(err error) error {
+	var status admin.Status
+	if admin.StatusOf(err) != http.StatusServiceUnavailable || c.get(admin.Path("status"), &status) != nil {
+		return err
+	}
+	var lines []string
+	if missing := status.Missing(); missing != "" {
+		lines = append(lines, missing+": start the missing nodes, or repair the network to them")
+	}
+	for _, alarm := range status.Alarms {
+		lines = append(lines, admin.Names{status.Node: status.Name}.Of(status.Node)+" reports: "+alarm)
+	}
+	if len(lines) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w\n%s", err, strings.Join(lines, "\n"))
+}
