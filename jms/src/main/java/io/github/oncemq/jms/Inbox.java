@@ -54,7 +54,7 @@ public final class Inbox {
 
     /** Creates the table if it is missing. Otherwise it needs no permission to create tables, and blocks no worker. */
     public void createTable(DataSource database) throws SQLException {
-        Table.inTransaction(database, tableName, table -> table.create("", DDL.get(table.dialect)));
+        Table.inTransaction(database, tableName, SilenceLimit.NONE, table -> table.create("", DDL.get(table.dialect)));
     }
 
     /** Returns the statements that create the table on "postgresql", "mysql" or "mariadb", without semicolons. */
@@ -101,7 +101,7 @@ public final class Inbox {
         long total = 0;
         int deleted;
         do {
-            deleted = Table.inTransaction(database, tableName,
+            deleted = Table.inTransaction(database, tableName, Table.SLOW_WORK_MILLIS,
                     table -> table.execute(DELETE_OLD.get(table.dialect), owner, before.toEpochMilli()));
             total += deleted;
         } while (deleted > 0);

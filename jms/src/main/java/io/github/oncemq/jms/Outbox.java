@@ -2,8 +2,11 @@ package io.github.oncemq.jms;
 
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Objects;
+import java.util.Set;
 import java.util.UUID;
 import javax.sql.DataSource;
 
@@ -50,7 +53,7 @@ public final class Outbox {
      * MySQL and MariaDB there is a second table, with the suffix _locks and 65,537 rows.
      */
     public void createTable(DataSource database) throws SQLException {
-        Table.inTransaction(database, tableName, table -> {
+        Table.inTransaction(database, tableName, SilenceLimit.NONE, table -> {
             if (table.isPostgres()) {
                 return table.create("", POSTGRES_TABLE);
             }
@@ -77,16 +80,44 @@ public final class Outbox {
      * @throws IllegalStateException if the connection is in auto-commit mode
      */
     public String add(Connection connection, OutboxMessage message) throws SQLException {
+        return addAll(connection, List.of(message)).get(0);
+    }
+
+    /**
+     * Like {@link #add} for each message in turn, and returns their duplicate IDs. It locks all their groups first, in
+     * an order that is the same for every caller. So transactions that end with this call do not deadlock over groups.
+     */
+    public List<String> addAll(Connection connection, List<OutboxMessage> messages) throws SQLException {
         Table table = new Table(connection, tableName);
-        String id = Identity.either(message.duplicateId, UUID.randomUUID().toString());
-        byte[] encoded = message.encode(id);
-        checkSize(table, encoded.length);
-        long order = OutboxLocks.keyOf(message.address + "\0" + Identity.either(message.group, id));
-        if (!message.group.isEmpty()) {
-            OutboxLocks.lockGroup(table, order); // before the insert assigns seq
+        List<NewRow> rows = new ArrayList<>();
+        Set<Long> groups = new HashSet<>();
+        for (OutboxMessage message : messages) {
+            NewRow row = new NewRow(message);
+            checkSize(table, row.encoded.length);
+            rows.add(row);
+            if (!message.group.isEmpty()) {
+                groups.add(row.order);
+            }
         }
-        table.execute("INSERT INTO {table} (order_key, message) VALUES (?, ?)", order, encoded);
-        return id;
+        OutboxLocks.lockGroups(table, groups); // before an insert assigns seq
+        List<String> ids = new ArrayList<>();
+        for (NewRow row : rows) {
+            table.execute("INSERT INTO {table} (order_key, message) VALUES (?, ?)", row.order, row.encoded);
+            ids.add(row.id);
+        }
+        return ids;
+    }
+
+    private static final class NewRow {
+        final String id;
+        final byte[] encoded;
+        final long order;
+
+        NewRow(OutboxMessage message) {
+            id = Identity.either(message.duplicateId, UUID.randomUUID().toString());
+            encoded = message.encode(id);
+            order = OutboxLocks.keyOf(message.address + "\0" + Identity.either(message.group, id));
+        }
     }
 
     private static void checkSize(Table table, int size) throws SQLException {
@@ -118,6 +149,6 @@ public final class Outbox {
 
     /** Reports on the table, from any process. It reads every row, so call it at the pace of a metrics scrape. */
     public OutboxStatus status(DataSource database) throws SQLException {
-        return Table.inTransaction(database, tableName, OutboxStatus::read);
+        return Table.inTransaction(database, tableName, Table.SLOW_WORK_MILLIS, OutboxStatus::read);
     }
 }

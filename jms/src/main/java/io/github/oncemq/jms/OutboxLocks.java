@@ -2,6 +2,10 @@ package io.github.oncemq.jms;
 
 import java.nio.charset.StandardCharsets;
 import java.sql.SQLException;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Set;
 
 /** The locks that the writers and relays of all languages share. Each lasts until the transaction ends. */
 final class OutboxLocks {
@@ -45,8 +49,16 @@ final class OutboxLocks {
         return hash >>> 1;
     }
 
-    /** Keeps other transactions from adding to a group. */
-    static void lockGroup(Table table, long key) throws SQLException {
+    /** Keeps other transactions from adding to some groups. It goes by their slots, which groups can share. */
+    static void lockGroups(Table table, Set<Long> keys) throws SQLException {
+        List<Long> sorted = new ArrayList<>(keys);
+        sorted.sort(Comparator.<Long>comparingLong(key -> key % SLOTS).thenComparingLong(key -> key));
+        for (long key : sorted) {
+            lockGroup(table, key);
+        }
+    }
+
+    private static void lockGroup(Table table, long key) throws SQLException {
         if (!table.isPostgres()) {
             table.execute(LOCK_SLOT, key % SLOTS);
             return;
@@ -59,11 +71,15 @@ final class OutboxLocks {
         }
     }
 
-    /** Makes relays take turns. On PostgreSQL it also rules out plans that read blocked rows. */
+    /**
+     * Makes relays take turns. On PostgreSQL it also rules out plans that read blocked rows, and ends the wait before
+     * the relay would give up its connection. That server would otherwise keep a waiting session for each attempt.
+     */
     static void lockRelay(Table table) throws SQLException {
         if (table.isPostgres()) {
-            table.execute("SELECT pg_advisory_xact_lock(?), set_config('enable_seqscan', 'off', true), "
-                    + "set_config('enable_bitmapscan', 'off', true)", RELAY ^ keyOf(table.name));
+            table.execute("SELECT pg_advisory_xact_lock(?) FROM (SELECT set_config('lock_timeout', ?, true), "
+                    + "set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true) "
+                    + "OFFSET 0) AS settings", RELAY ^ keyOf(table.name), OutboxRelay.SILENCE_MILLIS * 2 / 3 + "ms");
         } else {
             table.execute(LOCK_SLOT, RELAY);
         }

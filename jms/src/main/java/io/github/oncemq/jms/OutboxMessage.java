@@ -1,5 +1,9 @@
 package io.github.oncemq.jms;
 
+import java.io.ByteArrayOutputStream;
+import java.io.IOException;
+import java.io.ObjectOutputStream;
+import java.io.Serializable;
 import java.time.Duration;
 import java.util.Date;
 import java.util.LinkedHashMap;
@@ -69,8 +73,22 @@ public final class OutboxMessage {
         return body(new AmqpValue(new LinkedHashMap<>(entries)), AmqpMessageSupport.JMS_MAP_MESSAGE);
     }
 
+    /** Makes it an ObjectMessage, with the object as it is now. Only Java can read such a message. */
+    public OutboxMessage object(Serializable object) {
+        ByteArrayOutputStream bytes = new ByteArrayOutputStream();
+        try (ObjectOutputStream out = new ObjectOutputStream(bytes)) {
+            out.writeObject(object);
+        } catch (IOException e) {
+            throw new IllegalArgumentException("the object cannot be serialized: " + e, e);
+        }
+        body(new Data(new Binary(bytes.toByteArray())), AmqpMessageSupport.JMS_OBJECT_MESSAGE);
+        fields.setContentType(AmqpMessageSupport.SERIALIZED_JAVA_OBJECT_CONTENT_TYPE);
+        return this;
+    }
+
     private OutboxMessage body(Section section, byte type) {
         body = section;
+        fields.setContentType(null);
         annotations.put(AmqpMessageSupport.JMS_MSG_TYPE, type);
         return this;
     }

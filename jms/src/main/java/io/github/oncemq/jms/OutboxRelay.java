@@ -20,6 +20,9 @@ import org.slf4j.LoggerFactory;
  * {@link Outbox#status}. A message for a temporary address that is gone is logged and deleted.
  */
 public final class OutboxRelay implements AutoCloseable {
+    /** After this long without an answer, the relay takes a connection to the database for lost. */
+    static final int SILENCE_MILLIS = 30_000;
+
     private static final Logger LOG = LoggerFactory.getLogger(OutboxRelay.class);
     private static final long POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(250);
     private static final long ROUND_NANOS = TimeUnit.SECONDS.toNanos(1);
@@ -106,7 +109,7 @@ public final class OutboxRelay implements AutoCloseable {
     }
 
     private void continueRound() throws SQLException {
-        String next = Table.inTransaction(database, tableName, table -> OutboxBatches.nextBlocked(table, turn));
+        String next = inTransaction(table -> OutboxBatches.nextBlocked(table, turn));
         if (next.isEmpty() && turn.isEmpty() || resume.size() >= Courier.MAX_REMEMBERED) {
             resume.clear();
             courier.closures.clear();
@@ -165,12 +168,16 @@ public final class OutboxRelay implements AutoCloseable {
     /** Sends the blocked rows of an address that follow a seq, or new rows for "", and records their fates. */
     private List<OutboxRow> move(String address, long after) throws SQLException {
         courier.closures.remove(address);
-        return Table.inTransaction(database, tableName, table -> {
+        return inTransaction(table -> {
             OutboxLocks.lockRelay(table);
             List<OutboxRow> batch = OutboxBatches.read(table, address, after);
             courier.deliver(batch, address.isEmpty() ? OutboxBatches.MAX_ROWS : 1);
             OutboxBatches.settle(table, address, batch);
             return batch;
         });
+    }
+
+    private <R> R inTransaction(Table.Use<Table, R> work) throws SQLException {
+        return Table.inTransaction(database, tableName, SILENCE_MILLIS, work);
     }
 }

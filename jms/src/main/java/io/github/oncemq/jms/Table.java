@@ -17,6 +17,9 @@ final class Table {
         R apply(A argument) throws SQLException;
     }
 
+    /** The limit of silence for work that may read or change very many rows. */
+    static final int SLOW_WORK_MILLIS = 120_000;
+
     /** These names leave space for a suffix within PostgreSQL's 63 bytes. */
     private static final Pattern NAME = Pattern.compile("([a-z_][a-z0-9_]*\\.)?[a-z_][a-z0-9_]{0,49}");
 
@@ -43,9 +46,15 @@ final class Table {
         return name;
     }
 
-    /** Does some work in a transaction of its own, and commits unless that throws. */
-    static <R> R inTransaction(DataSource database, String name, Use<Table, R> work) throws SQLException {
-        try (Connection connection = database.getConnection()) {
+    /**
+     * Does some work in a transaction of its own, and commits unless that throws. The connection is closed if the
+     * server is silent for silenceMillis, as after a failover. A limit that the connection already has applies instead.
+     */
+    @SuppressWarnings("try") // the limit is only there to be closed
+    static <R> R inTransaction(DataSource database, String name, int silenceMillis, Use<Table, R> work)
+            throws SQLException {
+        try (Connection connection = database.getConnection();
+                SilenceLimit limit = new SilenceLimit(connection, silenceMillis)) {
             boolean autoCommit = connection.getAutoCommit(); // not every pool restores it
             connection.setAutoCommit(false);
             try {
@@ -145,7 +154,8 @@ final class Table {
         String state = String.valueOf(e.getSQLState());
         String advice;
         if (state.equals("42P01") || state.equals("42S02")) {
-            advice = " is missing: call createTable at start-up, or run the statements of ddl in a migration: ";
+            advice = " is missing: call createTable at start-up, run the statements of ddl in a migration, "
+                    + "or give the Spring Boot starter oncemq.jdbc.initialize-schema=always: ";
         } else if (state.equals("42703") || state.equals("42S22")) {
             advice = " lacks a column: if v0.5.0 has created it, upgrade it with today's Go or Python library: ";
         } else {

@@ -41,8 +41,8 @@ public final class OncemqCluster implements BeforeAllCallback, BeforeEachCallbac
     private final Ports ports = new Ports();
     private final List<OncemqNode> nodes = new ArrayList<>();
     private final Thread killer = new Thread(() -> nodes.forEach(OncemqNode::kill));
-    private String owner; // the class or test with which the nodes end; null while there are none
-    private Path directory;
+    private String owner; // the class or test with which the nodes end; null if there is none
+    private Path directory; // null while there are no nodes
 
     /** Chooses the ports of 1, 3 or 5 nodes. They start before the first test. */
     public OncemqCluster(int size) {
@@ -51,6 +51,39 @@ public final class OncemqCluster implements BeforeAllCallback, BeforeEachCallbac
         }
         for (int id = 1; id <= size; id++) {
             nodes.add(new OncemqNode(id, ports));
+        }
+    }
+
+    /**
+     * Starts empty nodes, and waits until they are ready. Only code that does not register the extension needs this.
+     * It must call {@link #stop}, even if this method throws.
+     */
+    public synchronized void start() throws IOException {
+        if (directory != null) {
+            throw new IllegalStateException("the cluster has started already");
+        }
+        directory = Files.createTempDirectory("oncemq-junit-");
+        Runtime.getRuntime().addShutdownHook(killer);
+        String peers = nodes.stream().map(OncemqNode::peer).collect(Collectors.joining(","));
+        for (OncemqNode node : nodes) {
+            node.configure(directory, peers);
+            node.start();
+        }
+        awaitReady();
+    }
+
+    /** Kills the nodes and deletes their data. It then throws IllegalStateException if one had exited by itself. */
+    public synchronized void stop() throws IOException {
+        if (directory == null) {
+            return;
+        }
+        try {
+            nodes.forEach(OncemqNode::checkNotFailed);
+        } finally {
+            nodes.forEach(OncemqNode::kill);
+            deleteData();
+            directory = null;
+            Runtime.getRuntime().removeShutdownHook(killer);
         }
     }
 
@@ -122,32 +155,17 @@ public final class OncemqCluster implements BeforeAllCallback, BeforeEachCallbac
 
     @Override
     public synchronized void beforeEach(ExtensionContext context) throws IOException {
-        if (owner != null) {
-            return;
+        if (directory == null) {
+            owner = context.getUniqueId();
+            start();
         }
-        directory = Files.createTempDirectory("oncemq-junit-");
-        owner = context.getUniqueId();
-        Runtime.getRuntime().addShutdownHook(killer);
-        String peers = nodes.stream().map(OncemqNode::peer).collect(Collectors.joining(","));
-        for (OncemqNode node : nodes) {
-            node.configure(directory, peers);
-            node.start();
-        }
-        awaitReady();
     }
 
     @Override
     public synchronized void afterEach(ExtensionContext context) throws IOException {
-        if (!context.getUniqueId().equals(owner)) {
-            return;
-        }
-        owner = null;
-        try {
-            nodes.forEach(OncemqNode::checkNotFailed);
-        } finally {
-            nodes.forEach(OncemqNode::kill);
-            Runtime.getRuntime().removeShutdownHook(killer);
-            deleteData();
+        if (context.getUniqueId().equals(owner)) {
+            owner = null;
+            stop();
         }
     }
 
