@@ -26,7 +26,7 @@
       <artifactId>postgresql</artifactId>
       <scope>runtime</scope>
     </dependency>
-    <!-- Only the profile "jta" needs these two. -->
+    <!-- Only the profile "jta" needs Narayana. -->
     <dependency>
       <groupId>dev.snowdrop</groupId>
       <artifactId>narayana-spring-boot-starter</artifactId>

@@ -3,11 +3,15 @@ package activemq
 import (
 	"flag"
 	"fmt"
+	"net/http"
+	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/clients"
 	"github.com/oncemq/oncemq/test/harness/cluster"
@@ -29,7 +33,8 @@ func startShop(t *testing.T, c *cluster.Cluster, more ...string) *clients.Progra
 	args := append([]string{"Shop"}, more...)
 	for _, property := range strings.Fields(page.In("properties")[0].Code) {
 		if name, _, isURL := strings.Cut(property, "failover:"); isURL {
-			property = name + failoverURL(c.Nodes[0].AMQP, c.Nodes[1].AMQP, c.Nodes[2].AMQP)
+			_, options, _ := strings.Cut(property, "randomize=false")
+			property = name + failoverURL(c.Nodes[0].AMQP, c.Nodes[1].AMQP, c.Nodes[2].AMQP) + options
 		}
 		args = append(args, "--"+property)
 	}
@@ -70,6 +75,62 @@ func TestSpringBootWithItsPoolHandlesEachOrderOnceUnderKills(t *testing.T) {
 	checkReceipts(t, c, sent, receipts())
 	t.Logf("%d orders; %d kills of nodes, %d of a program; the sender saw %d rollbacks",
 		sent, 6**springRounds, *springRounds, rollbacks)
+}
+
+func TestSpringListenerWithSeveralThreadsRepliesOnce(t *testing.T) {
+	testkit.LongOnly(t)
+	page, err := manual.Read("../../..", "docs/moving/activemq.md")
+	source, _ := os.ReadFile("../../harness/clients/src/boot/Listeners.java")
+	if err != nil || page.Code("java") != string(source) {
+		t.Fatalf("the manual's class differs from Listeners.java (%v)", err)
+	}
+	t.Run("activemq", func(t *testing.T) {
+		c := cluster.Start(t, 3)
+		startShop(t, c)
+		closeConnectionsAtWork(t, c)
+	})
+	t.Run("artemis", func(t *testing.T) {
+		c := cluster.Start(t, 3)
+		startShop(t, c, "--spring.artemis.pool.enabled=true",
+			"--spring.autoconfigure.exclude=org.springframework.boot.activemq.autoconfigure.ActiveMQAutoConfiguration",
+			"--spring.artemis.broker-url=("+strings.ReplaceAll(c.URLs(), "amqp://", "tcp://")+")?ha=true&failoverAttempts=-1"+
+				"&retryInterval=200&connectionTTL=5000&clientFailureCheckPeriod=1000&consumerWindowSize=0")
+		closeConnectionsAtWork(t, c)
+	})
+}
+
+// closeConnectionsAtWork sends batches of orders, and closes the listener's connection during each.
+func closeConnectionsAtWork(t *testing.T, c *cluster.Cluster) {
+	const batch, threads = 100, 8
+	ctx, node, rounds := t.Context(), c.Leader(), testkit.ByNight(10, 30)
+	session, err := c.Dial(c.URLs(), nil).OpenSession(ctx, nil)
+	c.Check(err)
+	orders, err := session.Sender(ctx, "orders")
+	c.Check(err)
+	for round := range rounds {
+		var listener admin.Connection
+		c.Await("each thread has a consumer", func() bool {
+			var list struct{ Connections []admin.Connection }
+			c.Check(admin.Call(ctx, node.Admin, http.MethodGet, "/api/v1/connections", nil, &list))
+			listener = slices.MaxFunc(list.Connections, func(a, b admin.Connection) int { return a.Consumers - b.Consumers })
+			return listener.Consumers == threads
+		})
+		for n := round * batch; n < (round+1)*batch; n++ {
+			_, err := orders.SendAsync(ctx, &oncemq.Message{ID: fmt.Sprint("ID:order-", n), Value: strconv.Itoa(n)})
+			c.Check(err)
+		}
+		c.Await("the threads are at work", func() bool {
+			q, _, _ := node.Queue(ctx, "receipts") // a failure counts as no progress
+			return int(q.Depth) > round*batch+threads
+		})
+		c.Check(admin.Call(ctx, node.Admin, http.MethodDelete, fmt.Sprint("/api/v1/connections/", listener.ID), nil, nil))
+		node.AwaitDepth("orders", 0)
+	}
+	receipts, _, err := node.Queue(ctx, "receipts")
+	c.Check(err)
+	checkReceipts(t, c, rounds*batch, int(receipts.Depth))
+	t.Logf("%d orders and %d receipts, with %d threads and %d closed connections",
+		rounds*batch, receipts.Depth, threads, rounds)
 }
 
 // checkReceipts reads the stored receipts, and fails unless each order has one. Spring gives a receipt the JMSMessageID

@@ -21,7 +21,6 @@ public class LocalPayments {
 
     /** Returns the receipt, which Spring sends in the JMS transaction that acknowledges the payment. */
     @JmsListener(destination = "payments")
-    @JmsListener(destination = "payments")
     @SendTo("receipts")
     @Transactional
     public String onPayment(Message payment) throws JMSException {
