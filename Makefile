@@ -68,7 +68,7 @@ demo: ## Start here: run 60 s of transactions under kill -9, and check the resul
 
 setup: setup-tests setup-databases ## Set-up: install everything that the tests and the linters need
 
-setup-tests: setup-unit setup-modules build-jms $(PROTON)/ready $(RHEA)/ready setup-tools setup-pgbouncer $(BIN)/promtool ## Set-up: install only what the tests need: Java, Python and Node.js clients, databases and tools
+setup-tests: setup-unit setup-modules build-jms jms/spring/test/target/ready $(PROTON)/ready $(RHEA)/ready setup-tools setup-pgbouncer $(BIN)/promtool ## Set-up: install only what the tests need: Java, Python and Node.js clients, databases and tools
 
 # The race detector needs a C compiler, and the examples of oncesql need a database.
 setup-unit: setup-compiler setup-postgres
@@ -118,20 +118,31 @@ setup-databases: setup-postgres setup-pgbouncer ## Set-up: install PostgreSQL an
 build-jms: test/harness/jms/target/ready ## Build and run: build the JMS layer and the Java programs of test/harness/jms
 
 test/harness/jms/target/ready: test/harness/jms/pom.xml $(wildcard jms/pom.xml jms/*/pom.xml) $(shell find test/harness/jms/src jms/src jms/junit/src -type f) | setup-java
-	cd jms && mvn -q -B package dependency:copy-dependencies
+	cd jms && mvn -q -B -pl jakarta,javax,junit package dependency:copy-dependencies
 	cd test/harness/jms && mvn -q -B package
 	touch $@
 
-build-spring: examples/spring/target/ready ## Build and run: build the Spring Boot example; installs the JMS layer in the local Maven repository
+STARTER_TESTS := jms/spring/test/target/ready
 
-examples/spring/target/ready: test/harness/jms/target/ready examples/spring/pom.xml $(shell find examples/spring/src -type f)
+build-spring: examples/spring/target/ready $(STARTER_TESTS) ## Build and run: install the Spring Boot starter in the local Maven repository, and build its tests and its example
+
+jms/spring/target/ready: test/harness/jms/target/ready $(shell find jms/spring/src -type f)
+	cd jms && mvn -q -B -pl spring -am install
+	touch $@
+
+$(STARTER_TESTS): jms/spring/target/ready jms/spring/test/pom.xml $(shell find jms/spring/test/src -type f)
+	rm -rf $(@D)
+	cd jms/spring/test && mvn -q -B -P boot3 test-compile dependency:copy-dependencies
+	cd jms/spring/test && mvn -q -B -P boot4 test-compile dependency:copy-dependencies
+	touch $@
+
+examples/spring/target/ready: jms/spring/target/ready examples/spring/pom.xml $(shell find examples/spring/src -type f)
 	rm -rf examples/spring/target
-	cd jms && mvn -q -B -pl jakarta,junit -am install
 	cd examples/spring && mvn -q -B compile dependency:copy-dependencies -DoutputDirectory=target/lib -DincludeScope=runtime
 	cd examples/spring && mvn -q -B dependency:copy-dependencies -DoutputDirectory=target/test-lib
 	touch $@
 
-demo-spring: build build-spring setup-postgres ## Build and run: run the Spring Boot example with a temporary node and database
+demo-spring: build examples/spring/target/ready setup-postgres ## Build and run: run the Spring Boot example with a temporary node and database
 	pg_virtualenv -t examples/spring/run.sh
 
 test-model: ## Faults and random tests: run HISTORIES against the reference model, and ISOLATIONS seeds of user isolation

@@ -31,6 +31,16 @@
     </plugins>
   </build>
   <profiles>
+    <!-- Spring needs Java 17. -->
+    <profile>
+      <id>spring</id>
+      <activation>
+        <jdk>[17,)</jdk>
+      </activation>
+      <modules>
+        <module>spring</module>
+      </modules>
+    </profile>
     <!-- "make dist" uses this. Older versions of the jar plugin ignore project.build.outputTimestamp. -->
     <profile>
       <id>release</id>

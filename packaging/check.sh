@@ -11,7 +11,7 @@ version=${version#v}
 binary=dist/oncemq_${version}_linux_$arch
 (cd dist && diff <(sort SHA256SUMS) <(sha256sum oncemq* | sort))
 "$binary" version | grep -F "oncemq v$version "
-for entry in oncemq-jms{,-javax}/OncemqConnectionFactory oncemq-junit/OncemqCluster; do
+for entry in oncemq-jms{,-javax}/OncemqConnectionFactory oncemq-junit/OncemqCluster oncemq-spring-boot-starter/Inbox; do
 	jar=${entry%/*} class=${entry#*/}
 	python3 -m zipfile --list "dist/$jar-$version.jar" | grep "$class.class" >/dev/null
 	python3 -m zipfile --list "dist/$jar-$version-sources.jar" | grep "$class.java" >/dev/null

@@ -68,10 +68,10 @@ jars() {
 	mkdir $work/jms
 	tar -C jms --exclude target -cf - . | tar -C $work/jms -xf -
 	sed -zi -E "s#(oncemq-jms-parent</artifactId>\s*<version>)$own#\1$number#" $work/jms/pom.xml $work/jms/*/pom.xml
-	for module in jakarta javax junit; do install -Dm644 LICENSE $work/jms/$module/src/main/resources/META-INF/LICENSE; done
+	for module in jakarta javax junit spring; do install -Dm644 LICENSE $work/jms/$module/src/main/resources/META-INF/LICENSE; done
 	mvn -q -B -f $work/jms/pom.xml -P release -Dproject.build.outputTimestamp="$SOURCE_DATE_EPOCH" package
 	cp $work/jms/pom.xml "dist/oncemq-jms-parent-$number.pom"
-	for module in jakarta/oncemq-jms javax/oncemq-jms-javax junit/oncemq-junit; do
+	for module in jakarta/oncemq-jms javax/oncemq-jms-javax junit/oncemq-junit spring/oncemq-spring-boot-starter; do
 		from=$work/jms/${module%/*} artifact=${module#*/}
 		cp "$from/pom.xml" "dist/$artifact-$number.pom"
 		cp "$from/target/$artifact.jar" "dist/$artifact-$number.jar"

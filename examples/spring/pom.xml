@@ -15,10 +15,6 @@
   <dependencies>
     <dependency>
       <groupId>org.springframework.boot</groupId>
-      <artifactId>spring-boot-starter-jms</artifactId>
-    </dependency>
-    <dependency>
-      <groupId>org.springframework.boot</groupId>
       <artifactId>spring-boot-starter-jdbc</artifactId>
     </dependency>
     <dependency>
@@ -31,10 +27,6 @@
       <artifactId>spring-boot-starter-webmvc</artifactId>
     </dependency>
     <dependency>
-      <groupId>org.messaginghub</groupId>
-      <artifactId>pooled-jms</artifactId>
-    </dependency>
-    <dependency>
       <groupId>org.springframework.boot</groupId>
       <artifactId>spring-boot-starter-test</artifactId>
       <scope>test</scope>
@@ -42,7 +34,7 @@
     <!-- These are not on Maven Central: run "mvn install" in jms/ first. -->
     <dependency>
       <groupId>io.github.oncemq</groupId>
-      <artifactId>oncemq-jms</artifactId>
+      <artifactId>oncemq-spring-boot-starter</artifactId>
       <version>0.8.0</version>
     </dependency>
     <dependency>

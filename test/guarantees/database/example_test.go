@@ -38,7 +38,14 @@ func startExample(
 	t *testing.T, c *cluster.Cluster, server *localcluster.Postgres, db database, args []string, env ...string,
 ) *example {
 	must(db.Exec(string(must(os.ReadFile("../../../examples/database/schema.sql")))))
-	e := &example{t: t, cluster: c, server: server, db: db}
+	e := startService(t, c, db, args, env...)
+	e.server = server
+	return e
+}
+
+// startService starts a program that creates its own tables.
+func startService(t *testing.T, c *cluster.Cluster, db database, args []string, env ...string) *example {
+	e := &example{t: t, cluster: c, db: db}
 	e.worker = &localcluster.Process{Args: args, Env: env, Log: t.TempDir() + "/log"}
 	check(e.worker.Start())
 	client := must(oncemq.Dial(t.Context(), c.URLs(), nil))
@@ -119,9 +126,12 @@ func (e *example) audit() {
 }
 
 // auditReceipts checks that each payment has one receipt.
-func (e *example) auditReceipts() {
+func (e *example) auditReceipts() { e.auditReplies("receipts") }
+
+// auditReplies checks that a queue has each number up to e.sent once.
+func (e *example) auditReplies(queue string) {
 	t := e.t
-	receipts, seen := must(e.session.NewReceiver(t.Context(), "receipts", nil)), map[any]int{}
+	receipts, seen := must(e.session.NewReceiver(t.Context(), queue, nil)), map[any]int{}
 	d, err := receipts.ReceiveNoWait(t.Context())
 	for ; err == nil; d, err = receipts.ReceiveNoWait(t.Context()) {
 		seen[d.Message.Value]++

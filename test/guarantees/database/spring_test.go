@@ -2,12 +2,11 @@ package database
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -18,23 +17,18 @@ import (
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
-	"github.com/oncemq/oncemq/test/harness/manual"
 )
 
-// startTLSCluster starts three nodes with TLS and the user bank. It returns them with their Qpid JMS URI.
-func startTLSCluster(t *testing.T) (*cluster.Cluster, string) {
+// startTLSCluster starts three nodes with TLS and the user bank. It also returns their URLs, and their CA's file.
+func startTLSCluster(t *testing.T) (c *cluster.Cluster, urls, caFile string) {
 	ca, addrs := certstest.New(t), must(localcluster.FreeAddrs(3))
 	cert, key := ca.Issue("server", "127.0.0.1")
-	c := cluster.StartWith(t, localcluster.Config{
+	c = cluster.StartWith(t, localcluster.Config{
 		Dir: t.TempDir(), Nodes: 3, Flags: []string{"--tls-cert", cert, "--tls-key", key},
 		Wrap: func(node int) []string { return []string{"env", "ONCEMQ_LISTEN_TLS=" + addrs[node-1]} },
 	})
 	addClient(t.Context(), c.Leader().Admin, "bank")
-	store := t.TempDir() + "/ca.p12"
-	must(exec.Command("keytool", "-importcert", "-noprompt", "-file", ca.File, "-keystore", store,
-		"-storepass", "changeit").Output())
-	return c, "failover:(amqps://" + strings.Join(addrs, ",amqps://") + ")" +
-		"?failover.nested.transport.trustStoreLocation=" + store + "&failover.nested.transport.trustStorePassword=changeit"
+	return c, "amqps://" + strings.Join(addrs, ",amqps://"), ca.File
 }
 
 const springExample = "../../../examples/spring"
@@ -48,14 +42,15 @@ type bank struct {
 func startBank(t *testing.T) bank {
 	cluster.NeedSetup(t, springExample+"/target/ready")
 	server, db := ownPostgres(t)
-	c, uri := startTLSCluster(t)
+	c, urls, ca := startTLSCluster(t)
 	address := must(localcluster.FreeAddrs(1))[0]
 	_, port, _ := strings.Cut(address, ":")
 	classes := springExample + "/target/classes:" + springExample + "/target/lib/*"
 	args := slices.Concat([]string{"java", "-Djava.io.tmpdir=" + t.TempDir()}, quickJVM,
 		[]string{"-Xmx128m", "-cp", classes, "example.bank.Bank"})
 	return bank{startExample(t, c, server, db, args, "SERVER_PORT="+port,
-		"BROKER_URI="+uri, "BROKER_USER=bank", "BROKER_PASSWORD=secret", "SPRING_DATASOURCE_URL="+jdbcURL(db)), address}
+		"ONCEMQ_SSL_BUNDLE=mq", "SPRING_SSL_BUNDLE_PEM_MQ_TRUSTSTORE_CERTIFICATE=file:"+ca,
+		"BROKER_URI="+urls, "BROKER_USER=bank", "BROKER_PASSWORD=secret", "SPRING_DATASOURCE_URL="+jdbcURL(db)), address}
 }
 
 // order places n orders. Like a customer, it repeats a request until that is confirmed.
@@ -63,11 +58,14 @@ func (b bank) order(n int) {
 	for range n {
 		b.sent++
 		url := fmt.Sprintf("http://%s/orders/%d?account=alice&amount=%[2]d", b.address, b.sent)
-		b.until("an order is confirmed", func() bool {
-			answer, err := http.DefaultClient.Do(must(http.NewRequestWithContext(b.t.Context(), http.MethodPut, url, nil)))
-			return err == nil && answer.Body.Close() == nil && answer.StatusCode == http.StatusOK
-		})
+		b.until("an order is confirmed", func() bool { return put(b.t.Context(), url) })
 	}
+}
+
+// put reports whether a PUT request succeeds.
+func put(ctx context.Context, url string) bool {
+	answer, err := http.DefaultClient.Do(must(http.NewRequestWithContext(ctx, http.MethodPut, url, nil)))
+	return err == nil && answer.Body.Close() == nil && answer.StatusCode == http.StatusOK
 }
 
 // outlastOutage kills the database while a listener is at work and further payments wait.
@@ -145,28 +143,5 @@ func TestSpringExamplePassesItsOwnTest(t *testing.T) {
 	project := t.TempDir()
 	check(os.CopyFS(project+"/src", os.DirFS(springExample+"/src")))
 	check(os.WriteFile(project+"/pom.xml", must(os.ReadFile(springExample+"/pom.xml")), 0o600))
-	mavenTest(t, project)
-}
-
-func TestMavenProjectOfThePageWorks(t *testing.T) {
-	testkit.LongOnly(t)
-	t.Parallel()
-	page, project := must(manual.Read("../../..", "docs/clients/java-databases.md")), t.TempDir()
-	files := map[string]string{
-		"pom.xml": page.Code("xml"),
-		"src/main/resources/application.properties": page.Code("properties"),
-	}
-	for _, block := range page.In("java") {
-		class := regexp.MustCompile(`(?m)^class (\w+)`).FindStringSubmatch(block.Code)[1]
-		folder := "src/main/java/shop/"
-		if strings.HasSuffix(class, "Test") {
-			folder = "src/test/java/shop/"
-		}
-		files[folder+class+".java"] = block.Code
-	}
-	for name, text := range files {
-		check(os.MkdirAll(filepath.Dir(project+"/"+name), 0o700))
-		check(os.WriteFile(project+"/"+name, []byte(text), 0o600))
-	}
 	mavenTest(t, project)
 }

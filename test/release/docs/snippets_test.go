@@ -116,6 +116,10 @@ func TestJavaSnippetsCompile(t *testing.T) {
 			if strings.HasPrefix(b.Code, "import ") || strings.HasPrefix(b.Code, "package ") {
 				continue // test/operations/guides and test/guarantees/database run whole programs
 			}
+			if strings.HasPrefix(b.Code, "@") { // an annotated method
+				methods = append(methods, b.Code)
+				continue
+			}
 			methods = append(methods, fmt.Sprintf("void snippet%d() throws Exception {\n%s}\n", len(methods), b.Code))
 		}
 	}
@@ -123,15 +127,18 @@ func TestJavaSnippetsCompile(t *testing.T) {
 		t.Fatal("the guides have no Java snippets")
 	}
 	const scope = "OncemqConnectionFactory factory; Session session; Message message; String password;\n" +
+		"javax.sql.DataSource database; Inbox inbox; Outbox outbox;\n" +
 		"org.springframework.messaging.simp.config.MessageBrokerRegistry registry; String user, reply;\n" +
 		"org.springframework.messaging.simp.SimpMessagingTemplate template;\n"
 	file := filepath.Join(t.TempDir(), "Snippets.java")
-	err := os.WriteFile(file, []byte(manual.JavaClass("Snippets", scope+strings.Join(methods, ""))), 0o600)
+	const imports = "import org.springframework.jms.annotation.*;\n" +
+		"import org.springframework.messaging.handler.annotation.*;\n"
+	err := os.WriteFile(file, []byte(imports+manual.JavaClass("Snippets", scope+strings.Join(methods, ""))), 0o600)
 	if err != nil {
 		t.Fatal(err)
 	}
 	javac := exec.CommandContext(t.Context(), "javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-encoding", "UTF-8",
-		"-cp", lib+"/*:"+root+"/.cache/clients/relay-4.2.0/*", file)
+		"-cp", lib+"/*:"+root+"/.cache/clients/relay-4.2.0/*:"+root+"/jms/spring/test/target/boot4/dependency/*", file)
 	if out, err := javac.CombinedOutput(); err != nil {
 		t.Fatalf("%v:\n%s", err, out)
 	}

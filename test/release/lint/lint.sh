@@ -154,9 +154,10 @@ lint_clients() {
   done
 }
 
-java=() clients=() spring=() artemis=() beans=() shell=() python=() typed=() javascript=() workflows=()
+java=() clients=() spring=() starter=() artemis=() beans=() shell=() python=() typed=() javascript=() workflows=()
 while read -r file; do
   case $file in
+    jms/spring/*.java) starter+=("$file") ;;
     examples/spring/*.java) spring+=("$file") ;;
     examples/spring-artemis/*.java) artemis+=("$file") ;;
     examples/appserver/*.java) beans+=("$file") ;;
@@ -177,6 +178,7 @@ lint_all_java() {
   ((${#java[@]} == 0)) ||
     lint_java 'jms/jakarta/target/classes:test/harness/jms/target/classes:test/harness/jms/target/lib/*' "${java[@]}"
   lint_clients "${clients[@]}"
+  ((${#starter[@]} == 0)) || lint_java 'jms/spring/test/target/boot3/dependency/*' "${starter[@]}"
   ((${#spring[@]} == 0)) || lint_java 'examples/spring/target/test-lib/*' "${spring[@]}"
   ((${#artemis[@]} == 0)) || lint_java 'examples/spring-artemis/target/lib/*' "${artemis[@]}"
   ((${#beans[@]} == 0)) || lint_java "$cache/clients/jakartaee/*" "${beans[@]}"

@@ -1,8 +1,6 @@
 package example.bank;
 
-import io.github.oncemq.jms.Outbox;
-import io.github.oncemq.jms.OutboxMessage;
-import java.sql.Connection;
+import io.github.oncemq.spring.OutboxTemplate;
 import java.util.List;
 import java.util.Map;
 import org.springframework.jdbc.core.JdbcTemplate;
@@ -17,9 +15,9 @@ import org.springframework.web.bind.annotation.RestController;
 @RestController
 public class Orders {
     private final JdbcTemplate jdbc;
-    private final Outbox outbox;
+    private final OutboxTemplate outbox;
 
-    Orders(JdbcTemplate jdbc, Outbox outbox) {
+    Orders(JdbcTemplate jdbc, OutboxTemplate outbox) {
         this.jdbc = jdbc;
         this.outbox = outbox;
     }
@@ -31,9 +29,8 @@ public class Orders {
         if (jdbc.update("INSERT INTO orders VALUES (?, ?, ?) ON CONFLICT DO NOTHING", id, account, amount) == 0) {
             return;
         }
-        OutboxMessage payment = OutboxMessage.to("payments").duplicateId("payment-" + id).group(account)
-                .property("id", id).property("account", account).property("amount", amount);
-        jdbc.execute((Connection connection) -> outbox.add(connection, payment));
+        outbox.send("payments", id, payment -> payment.duplicateId("payment-" + id).group(account)
+                .property("id", id).property("account", account).property("amount", amount));
     }
 
     /** Shows what has been booked. */

@@ -1,30 +1,35 @@
 package example.bank;
 
-import io.github.oncemq.jms.DatabaseRetry;
+import io.github.oncemq.spring.Inbox;
 import jakarta.jms.JMSException;
 import jakarta.jms.Message;
+import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jms.annotation.JmsListener;
+import org.springframework.messaging.handler.annotation.SendTo;
 import org.springframework.stereotype.Component;
 
-/** The broker's side of a payment. */
+/** Books payments, in four threads. */
 @Component
 class PaymentListener {
-    private final Ledger ledger;
+    private final JdbcTemplate jdbc;
 
-    PaymentListener(Ledger ledger) {
-        this.ledger = ledger;
+    PaymentListener(JdbcTemplate jdbc) {
+        this.jdbc = jdbc;
     }
 
     /**
-     * Runs inside a JMS transaction, which Spring commits when the method returns, and so after the database. An
-     * exception rolls it back, and the tenth rollback moves the message to DLQ.payments.
-     *
-     * <p>Each annotation is a container with one thread. After a failed commit, a container with more threads would
-     * close the sessions of the others while they work.
+     * Returns the receipt, which is committed together with the booking. An exception rolls both back, and the tenth
+     * moves the message to DLQ.payments.
      */
-    @JmsListener(destination = "payments")
-    @JmsListener(destination = "payments")
-    void onPayment(Message payment) throws JMSException {
-        DatabaseRetry.run(() -> ledger.book(payment));
+    @JmsListener(destination = "payments", concurrency = "4-4")
+    @Inbox("ledger")
+    @SendTo("receipts")
+    String onPayment(Message payment) throws JMSException {
+        String id = payment.getStringProperty("id");
+        String account = payment.getStringProperty("account");
+        long amount = payment.getLongProperty("amount");
+        jdbc.update("INSERT INTO payments VALUES (?, ?, ?, true)", id, account, amount);
+        jdbc.update("UPDATE accounts SET balance = balance + ? WHERE name = ?", amount, account);
+        return id;
     }
 }

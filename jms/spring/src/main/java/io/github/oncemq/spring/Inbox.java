@@ -1,0 +1,29 @@
+package io.github.oncemq.spring;
+
+import java.lang.annotation.Documented;
+import java.lang.annotation.ElementType;
+import java.lang.annotation.Retention;
+import java.lang.annotation.RetentionPolicy;
+import java.lang.annotation.Target;
+
+/**
+ * Makes the database work of a {@code @JmsListener} method happen once for each message. The method runs in a database
+ * transaction that also records the message, and is skipped for a repeat. Any exception rolls that transaction back.
+ *
+ * <p>While the database has trouble, the listener keeps its message and tries again. It tries five times after an
+ * optimistic-lock conflict. Any other exception counts towards a dead letter.
+ *
+ * <p>The method's return value goes through the outbox, as do sends on its Session argument. A send by JmsTemplate
+ * fails, because a crash could lose it: use {@link OutboxTemplate}. If the method has {@code @Transactional}, its
+ * isolation, time-out and transaction manager apply.
+ */
+@Target({ElementType.METHOD, ElementType.ANNOTATION_TYPE})
+@Retention(RetentionPolicy.RUNTIME)
+@Documented
+public @interface Inbox {
+    /**
+     * Returns the name under which the table has this listener's IDs. It may have placeholders. With a new name, the
+     * listener forgets what it has handled.
+     */
+    String value();
+}

@@ -1,0 +1,113 @@
+package io.github.oncemq.spring;
+
+import io.github.oncemq.jms.DatabaseRetry;
+import jakarta.jms.BytesMessage;
+import jakarta.jms.JMSException;
+import jakarta.jms.Message;
+import jakarta.jms.Session;
+import jakarta.jms.StreamMessage;
+import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.LockSupport;
+import org.springframework.dao.OptimisticLockingFailureException;
+import org.springframework.jms.connection.JmsResourceHolder;
+import org.springframework.jms.listener.AbstractMessageListenerContainer;
+import org.springframework.jms.listener.SessionAwareMessageListener;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
+
+/** Stands between a container and Spring's listener for an {@link Inbox} method, and repeats its transaction. */
+final class InboxListener implements SessionAwareMessageListener<Message> {
+    private static final int CONFLICT_TRIES = 5;
+    private static final long FIRST_PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
+    /** Spring does not translate it if the method flushes an EntityManager itself. JPA may be missing. */
+    private static final String JPA_CONFLICT = "jakarta.persistence.OptimisticLockException";
+    private static final int MAX_CAUSES = 32; // a chain of causes can be a circle
+
+    private final AbstractMessageListenerContainer container;
+    private final SessionAwareMessageListener<Message> listener;
+    private final InboxTransaction transaction;
+    private final OutboxTemplate outbox;
+
+    @SuppressWarnings("unchecked") // an annotated method's listener takes every kind of message
+    InboxListener(AbstractMessageListenerContainer container, InboxTransaction transaction, OutboxTemplate outbox) {
+        this.container = container;
+        listener = (SessionAwareMessageListener<Message>) container.getMessageListener();
+        this.transaction = transaction;
+        this.outbox = outbox;
+    }
+
+    /** Templates use the session that is bound to the thread, so this binds one that refuses to send. */
+    @Override
+    public void onMessage(Message message, Session session) throws JMSException {
+        Object key = container.getConnectionFactory();
+        Object bound = TransactionSynchronizationManager.unbindResourceIfPossible(key);
+        TransactionSynchronizationManager.bindResource(key, new JmsResourceHolder(withoutProducers(session)));
+        try {
+            retryConflicts(message);
+        } finally {
+            TransactionSynchronizationManager.unbindResource(key);
+            if (bound != null) {
+                TransactionSynchronizationManager.bindResource(key, bound);
+            }
+        }
+    }
+
+    private static Session withoutProducers(Session session) {
+        return Proxies.of(Session.class, session, call -> {
+            if (call.name().equals("createProducer")) {
+                throw new IllegalStateException("a crash could lose a message that a template sends from an @Inbox "
+                        + "method: send it through the outbox, with OutboxTemplate.send or as the return value");
+            }
+            return call.proceed();
+        });
+    }
+
+    private void retryConflicts(Message message) throws JMSException {
+        for (int tries = 1; true; tries++) {
+            try {
+                outlastDatabaseTrouble(message);
+                return;
+            } catch (RuntimeException e) {
+                if (tries == CONFLICT_TRIES || !isConflict(e)) {
+                    throw e;
+                }
+            }
+            LockSupport.parkNanos(ThreadLocalRandom.current().nextLong(FIRST_PAUSE_NANOS << (tries - 1)));
+        }
+    }
+
+    private static boolean isConflict(Throwable error) {
+        Throwable cause = error;
+        for (int depth = 0; cause != null && depth < MAX_CAUSES; depth++) {
+            if (cause instanceof OptimisticLockingFailureException || cause.getClass().getName().equals(JPA_CONFLICT)) {
+                return true;
+            }
+            cause = cause.getCause();
+        }
+        return false;
+    }
+
+    private void outlastDatabaseTrouble(Message message) throws JMSException {
+        AtomicInteger attempts = new AtomicInteger();
+        DatabaseRetry.run(() -> {
+            if (attempts.incrementAndGet() > 1 && !container.isRunning()) {
+                throw new IllegalStateException("the listener has stopped while it was waiting for the database");
+            }
+            transaction.run(message, () -> {
+                rewind(message);
+                outbox.noteHandled(message);
+                listener.onMessage(message, outbox.session);
+            });
+        });
+    }
+
+    /** An earlier attempt may have read the body. */
+    private static void rewind(Message message) throws JMSException {
+        if (message instanceof BytesMessage bytes) {
+            bytes.reset();
+        } else if (message instanceof StreamMessage stream) {
+            stream.reset();
+        }
+    }
+}

@@ -1,0 +1,57 @@
+package io.github.oncemq.spring;
+
+import io.github.oncemq.jms.DatabaseRetry;
+import jakarta.jms.JMSException;
+import jakarta.jms.Message;
+import java.sql.Connection;
+import javax.sql.DataSource;
+import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.transaction.PlatformTransactionManager;
+import org.springframework.transaction.TransactionDefinition;
+import org.springframework.transaction.TransactionStatus;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
+
+/** The database transaction in which a listener handles a message. Safe for use by several threads. */
+final class InboxTransaction {
+    private final JdbcTemplate jdbc;
+    private final PlatformTransactionManager manager;
+    private final TransactionDefinition definition;
+    private final io.github.oncemq.jms.Inbox inbox;
+
+    InboxTransaction(DataSource database, PlatformTransactionManager manager, TransactionDefinition definition,
+            io.github.oncemq.jms.Inbox inbox) {
+        jdbc = new JdbcTemplate(database);
+        this.manager = manager;
+        this.definition = definition;
+        this.inbox = inbox;
+    }
+
+    /** Commits the work together with the message's ID, unless the message is a repeat. */
+    void run(Message message, DatabaseRetry.Transaction<JMSException> work) throws JMSException {
+        TransactionStatus status = manager.getTransaction(definition);
+        try {
+            if (!TransactionSynchronizationManager.hasResource(jdbc.getDataSource())) {
+                throw new IllegalStateException("@Inbox needs the transaction manager of the primary DataSource, not "
+                        + manager.getClass().getSimpleName() + ": name it in @Transactional");
+            }
+            if (jdbc.execute((Connection connection) -> inbox.record(connection, message))) {
+                work.run();
+                // If the work has caught an SQL error, PostgreSQL would answer the commit with a silent rollback.
+                jdbc.execute("SELECT 1");
+            }
+        } catch (JMSException | RuntimeException | Error e) {
+            rollBack(status, e);
+            throw e;
+        }
+        manager.commit(status);
+    }
+
+    /** The first error decides whether the message is at fault, so a failed rollback must not replace it. */
+    private void rollBack(TransactionStatus status, Throwable cause) {
+        try {
+            manager.rollback(status);
+        } catch (RuntimeException e) {
+            cause.addSuppressed(e);
+        }
+    }
+}

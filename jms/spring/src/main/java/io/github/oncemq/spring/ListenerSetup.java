@@ -1,0 +1,132 @@
+package io.github.oncemq.spring;
+
+import jakarta.jms.ConnectionFactory;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import org.springframework.context.ApplicationContext;
+import org.springframework.context.ApplicationListener;
+import org.springframework.context.event.ContextClosedEvent;
+import org.springframework.core.InfrastructureProxy;
+import org.springframework.core.Ordered;
+import org.springframework.core.annotation.AnnotatedElementUtils;
+import org.springframework.jms.annotation.JmsListenerConfigurer;
+import org.springframework.jms.config.JmsListenerConfigUtils;
+import org.springframework.jms.config.JmsListenerContainerFactory;
+import org.springframework.jms.config.JmsListenerEndpoint;
+import org.springframework.jms.config.JmsListenerEndpointRegistrar;
+import org.springframework.jms.config.JmsListenerEndpointRegistry;
+import org.springframework.jms.config.MethodJmsListenerEndpoint;
+import org.springframework.jms.listener.AbstractMessageListenerContainer;
+import org.springframework.jms.listener.MessageListenerContainer;
+
+/**
+ * Sees each listener's container before it starts, whichever container factory has created it. It gives the container
+ * a connection of its own and its inbox, and shuts it down promptly if there is no broker.
+ */
+final class ListenerSetup implements JmsListenerConfigurer, Ordered, ApplicationListener<ContextClosedEvent> {
+    private final ApplicationContext context;
+    private final ListenerConnectionFactory connections;
+    private final List<AbstractMessageListenerContainer> containers = new CopyOnWriteArrayList<>();
+
+    ListenerSetup(ApplicationContext context, ListenerConnectionFactory connections) {
+        this.context = context;
+        this.connections = connections;
+    }
+
+    ListenerConnectionFactory connections() {
+        return connections;
+    }
+
+    /** Comes last, because the application's own configurers may choose another registry. */
+    @Override
+    public int getOrder() {
+        return LOWEST_PRECEDENCE;
+    }
+
+    @Override
+    public void configureJmsListeners(JmsListenerEndpointRegistrar registrar) {
+        JmsListenerEndpointRegistry registry = registrar.getEndpointRegistry();
+        if (registry == null) {
+            registry = context.getBean(
+                    JmsListenerConfigUtils.JMS_LISTENER_ENDPOINT_REGISTRY_BEAN_NAME, JmsListenerEndpointRegistry.class);
+        }
+        registrar.setEndpointRegistry(new Forwarder(registry));
+    }
+
+    private MessageListenerContainer adjust(MessageListenerContainer created, JmsListenerEndpoint endpoint) {
+        if (created instanceof AbstractMessageListenerContainer container && isOurs(container.getConnectionFactory())) {
+            container.setConnectionFactory(connections);
+            containers.add(container);
+        }
+        if (endpoint instanceof MethodJmsListenerEndpoint annotated
+                && AnnotatedElementUtils.hasAnnotation(annotated.getMostSpecificMethod(), Inbox.class)) {
+            if (!context.containsBean(OncemqDatabaseAutoConfiguration.INBOXES)) {
+                throw new IllegalStateException(annotated.getMostSpecificMethod() + " has @Inbox, which needs "
+                        + "spring-boot-starter-jdbc or JPA, and a single or primary DataSource");
+            }
+            context.getBean(Inboxes.class).install(annotated, (AbstractMessageListenerContainer) created);
+        }
+        return created;
+    }
+
+    private boolean isOurs(ConnectionFactory factory) {
+        Object wrapped = factory instanceof InfrastructureProxy proxy ? proxy.getWrappedObject() : factory;
+        return wrapped == connections.plain;
+    }
+
+    /**
+     * Spring would wait 30 s for a listener whose commit waits for the broker. Without a node, no listener has work
+     * that could still be committed, so this interrupts them.
+     */
+    @Override
+    public void onApplicationEvent(ContextClosedEvent event) {
+        if (event.getApplicationContext() != context) {
+            return;
+        }
+        connections.abandon();
+        if (connections.plain.hasConnection()) {
+            return;
+        }
+        List<CompletableFuture<Void>> shutdowns = new ArrayList<>();
+        for (AbstractMessageListenerContainer container : containers) {
+            shutdowns.add(CompletableFuture.runAsync(container::shutdown,
+                    task -> new Thread(task, "oncemq-shutdown").start()));
+        }
+        shutdowns.forEach(CompletableFuture::join);
+    }
+
+    /** Stands between Spring's registrar and the real registry, which keeps the containers. */
+    private final class Forwarder extends JmsListenerEndpointRegistry {
+        private final JmsListenerEndpointRegistry registry;
+
+        Forwarder(JmsListenerEndpointRegistry registry) {
+            this.registry = registry;
+        }
+
+        @Override
+        public void registerListenerContainer(
+                JmsListenerEndpoint endpoint, JmsListenerContainerFactory<?> factory, boolean startImmediately) {
+            JmsListenerContainerFactory<?> adjusting = each -> adjust(factory.createListenerContainer(each), each);
+            registry.registerListenerContainer(endpoint, adjusting, startImmediately);
+        }
+
+        @Override
+        public MessageListenerContainer getListenerContainer(String id) {
+            return registry.getListenerContainer(id);
+        }
+
+        @Override
+        public Set<String> getListenerContainerIds() {
+            return registry.getListenerContainerIds();
+        }
+
+        @Override
+        public Collection<MessageListenerContainer> getListenerContainers() {
+            return registry.getListenerContainers();
+        }
+    }
+}

@@ -1,0 +1,97 @@
+package io.github.oncemq.spring;
+
+import io.github.oncemq.jms.OncemqConnectionFactory;
+import io.github.oncemq.jms.Outbox;
+import io.micrometer.core.instrument.binder.MeterBinder;
+import io.micrometer.observation.ObservationRegistry;
+import java.sql.SQLException;
+import javax.sql.DataSource;
+import org.springframework.beans.factory.BeanFactory;
+import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.beans.factory.config.BeanPostProcessor;
+import org.springframework.boot.autoconfigure.AutoConfiguration;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnSingleCandidate;
+import org.springframework.boot.context.properties.bind.Binder;
+import org.springframework.boot.sql.init.dependency.DependsOnDatabaseInitialization;
+import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Configuration;
+import org.springframework.core.env.Environment;
+import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.jms.support.converter.MessageConverter;
+import org.springframework.jms.support.converter.SimpleMessageConverter;
+import org.springframework.jms.support.destination.DestinationResolver;
+import org.springframework.jms.support.destination.DynamicDestinationResolver;
+import org.springframework.transaction.ConfigurableTransactionManager;
+
+/** Provides the outbox and the inboxes, if the application has a database. */
+@AutoConfiguration(
+        after = OncemqAutoConfiguration.class,
+        afterName = {
+            "org.springframework.boot.autoconfigure.jdbc.DataSourceAutoConfiguration",
+            "org.springframework.boot.jdbc.autoconfigure.DataSourceAutoConfiguration",
+        })
+@ConditionalOnClass(JdbcTemplate.class)
+@ConditionalOnSingleCandidate(DataSource.class)
+public final class OncemqDatabaseAutoConfiguration {
+    static final String INBOXES = "oncemqInboxes";
+
+    /** The relay uses the application's own OncemqConnectionFactory, if that is a bean. */
+    @Bean
+    RelayRunner oncemqRelay(DataSource database, OncemqProperties properties, Broker broker,
+            ObjectProvider<OncemqConnectionFactory> factories) {
+        OncemqConnectionFactory factory = factories.getIfUnique(broker::newRelayFactory);
+        return new RelayRunner(database, properties.outbox(), factory);
+    }
+
+    /** Flyway goes first, because it refuses a schema that has unknown tables. */
+    @Bean
+    @DependsOnDatabaseInitialization
+    OutboxTransactions oncemqOutboxTransactions(DataSource database, OncemqProperties properties, RelayRunner relay)
+            throws SQLException {
+        Outbox outbox = new Outbox(properties.outbox().table());
+        if (properties.jdbc().initializeSchema() == OncemqProperties.SchemaMode.ALWAYS) {
+            outbox.createTable(database);
+            new io.github.oncemq.jms.Inbox("", properties.inbox().table()).createTable(database);
+        }
+        return new OutboxTransactions(database, outbox, relay::noteRows);
+    }
+
+    /** Boot would give a listener only to its own transaction manager, and not to one of the application. */
+    @Bean
+    static BeanPostProcessor oncemqTransactionManagerPostProcessor(ObjectProvider<OutboxTransactions> transactions) {
+        return new BeanPostProcessor() {
+            @Override
+            public Object postProcessBeforeInitialization(Object bean, String name) {
+                if (bean instanceof ConfigurableTransactionManager manager) {
+                    transactions.getObject().listenTo(manager);
+                }
+                return bean;
+            }
+        };
+    }
+
+    @Bean
+    OutboxTemplate oncemqOutbox(OutboxTransactions transactions, Environment environment,
+            ObjectProvider<MessageConverter> converter, ObjectProvider<DestinationResolver> resolver,
+            ObjectProvider<ObservationRegistry> observations) {
+        boolean toTopics = Binder.get(environment).bind("spring.jms.pub-sub-domain", Boolean.class).orElse(false);
+        return new OutboxTemplate(transactions, converter.getIfUnique(SimpleMessageConverter::new),
+                resolver.getIfUnique(DynamicDestinationResolver::new), toTopics,
+                observations.getIfUnique(() -> ObservationRegistry.NOOP));
+    }
+
+    @Bean(INBOXES)
+    Inboxes oncemqInboxes(DataSource database, OncemqProperties properties, OutboxTemplate outbox, BeanFactory beans) {
+        return new Inboxes(database, properties.inbox(), outbox, beans);
+    }
+
+    @Configuration(proxyBeanMethods = false)
+    @ConditionalOnClass(MeterBinder.class)
+    static class Metrics {
+        @Bean
+        OutboxMetrics oncemqOutboxMetrics(ObjectProvider<RelayRunner> relay) {
+            return new OutboxMetrics(() -> relay.getObject().status());
+        }
+    }
+}

@@ -1,0 +1,74 @@
+package io.github.oncemq.spring;
+
+import io.github.oncemq.jms.OutboxMessage;
+import jakarta.jms.BytesMessage;
+import jakarta.jms.Destination;
+import jakarta.jms.JMSException;
+import jakarta.jms.MapMessage;
+import jakarta.jms.Message;
+import jakarta.jms.MessageFormatException;
+import jakarta.jms.ObjectMessage;
+import jakarta.jms.Queue;
+import jakarta.jms.StreamMessage;
+import jakarta.jms.TemporaryTopic;
+import jakarta.jms.TextMessage;
+import jakarta.jms.Topic;
+import java.util.Collections;
+import java.util.Enumeration;
+import java.util.LinkedHashMap;
+import java.util.Map;
+
+/** Translates the messages and destinations of JMS for the outbox. */
+final class OutboxMessages {
+    static final String DUPLICATE_ID = "_AMQ_DUPL_ID";
+
+    private OutboxMessages() {}
+
+    static String addressOf(Destination destination) throws JMSException {
+        if (!(destination instanceof Topic topic)) {
+            return ((Queue) destination).getQueueName();
+        }
+        String name = topic.getTopicName();
+        return topic instanceof TemporaryTopic || name.contains("://") ? name : "topic://" + name;
+    }
+
+    /** Copies what a producer would send, except for the duplicate ID. */
+    static OutboxMessage copy(Message from, String address) throws JMSException {
+        OutboxMessage to = OutboxMessage.to(address);
+        copyBody(from, to);
+        for (Object key : Collections.list((Enumeration<?>) from.getPropertyNames())) {
+            String name = (String) key;
+            if (!name.startsWith("JMSX") && !name.startsWith("JMS_") && !name.equals(DUPLICATE_ID)) {
+                to.property(name, from.getObjectProperty(name));
+            }
+        }
+        to.group(from.getStringProperty("JMSXGroupID"));
+        to.type(from.getJMSType());
+        if (from.getJMSCorrelationID() != null) {
+            to.correlationId(from.getJMSCorrelationID());
+        }
+        if (from.getJMSReplyTo() != null) {
+            to.replyTo(addressOf(from.getJMSReplyTo()));
+        }
+        return to;
+    }
+
+    private static void copyBody(Message from, OutboxMessage to) throws JMSException {
+        if (from instanceof TextMessage text) {
+            to.text(text.getText());
+        } else if (from instanceof BytesMessage) {
+            byte[] bytes = from.getBody(byte[].class);
+            to.bytes(bytes == null ? new byte[0] : bytes);
+        } else if (from instanceof ObjectMessage object) {
+            to.object(object.getObject());
+        } else if (from instanceof MapMessage map) {
+            Map<String, Object> entries = new LinkedHashMap<>();
+            for (Object name : Collections.list((Enumeration<?>) map.getMapNames())) {
+                entries.put((String) name, map.getObject((String) name));
+            }
+            to.map(entries);
+        } else if (from instanceof StreamMessage) {
+            throw new MessageFormatException("the outbox takes no StreamMessage: send text, bytes, a map or an object");
+        }
+    }
+}

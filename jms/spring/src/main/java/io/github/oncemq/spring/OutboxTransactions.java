@@ -1,0 +1,137 @@
+package io.github.oncemq.spring;
+
+import io.github.oncemq.jms.Outbox;
+import io.github.oncemq.jms.OutboxMessage;
+import java.sql.Connection;
+import java.util.ArrayList;
+import java.util.IdentityHashMap;
+import java.util.List;
+import java.util.Map;
+import javax.sql.DataSource;
+import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.transaction.ConfigurableTransactionManager;
+import org.springframework.transaction.IllegalTransactionStateException;
+import org.springframework.transaction.TransactionExecution;
+import org.springframework.transaction.TransactionExecutionListener;
+import org.springframework.transaction.TransactionStatus;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
+
+/**
+ * Collects each transaction's messages, and writes them as its last step. The locks of their groups then come after
+ * those of all rows, including the ones that JPA writes late, and so cause no deadlock.
+ *
+ * <p>It listens to the transaction managers, because they call a listener after all synchronizations. A send from an
+ * event listener that runs before the commit is therefore included, and one after it is refused.
+ */
+final class OutboxTransactions {
+    private final DataSource database;
+    private final JdbcTemplate jdbc;
+    private final Outbox outbox;
+    private final Runnable afterWrite;
+
+    OutboxTransactions(DataSource database, Outbox outbox, Runnable afterWrite) {
+        this.database = database;
+        this.outbox = outbox;
+        this.afterWrite = afterWrite;
+        jdbc = new JdbcTemplate(database);
+    }
+
+    /** Returns the messages of the thread's transaction, or throws IllegalTransactionStateException with advice. */
+    Pending current() {
+        Pending pending = find();
+        boolean isActive = TransactionSynchronizationManager.isActualTransactionActive();
+        boolean hasDatabase = TransactionSynchronizationManager.hasResource(database);
+        if (pending == null ? isActive && hasDatabase : pending.isWritten) {
+            throw new IllegalTransactionStateException("the outbox cannot take this message, because the transaction "
+                    + "has ended: send before the commit, as from @TransactionalEventListener(phase = BEFORE_COMMIT)");
+        }
+        if (pending == null) {
+            throw new IllegalTransactionStateException("the outbox needs a transaction on the primary DataSource: "
+                    + "send from a @Transactional or @Inbox method, or use JmsTemplate if no data changes");
+        }
+        if (TransactionSynchronizationManager.isCurrentTransactionReadOnly()) {
+            throw new IllegalTransactionStateException(
+                    "the outbox cannot write in a read-only transaction: remove readOnly from @Transactional");
+        }
+        return pending;
+    }
+
+    private Pending find() {
+        if (TransactionSynchronizationManager.isSynchronizationActive()) {
+            for (TransactionSynchronization each : TransactionSynchronizationManager.getSynchronizations()) {
+                if (each instanceof Pending pending && pending.owner == this) {
+                    return pending;
+                }
+            }
+        }
+        return null;
+    }
+
+    /** Must be called before the manager's first transaction. */
+    void listenTo(ConfigurableTransactionManager manager) {
+        manager.addListener(new TransactionExecutionListener() {
+            @Override
+            public void afterBegin(TransactionExecution transaction, Throwable failure) {
+                if (failure == null && transaction.isNewTransaction()) {
+                    begin();
+                }
+            }
+
+            @Override
+            public void beforeCommit(TransactionExecution transaction) {
+                if (transaction.isNewTransaction()) {
+                    write(transaction);
+                }
+            }
+        });
+    }
+
+    private void begin() {
+        if (TransactionSynchronizationManager.hasResource(database)
+                && TransactionSynchronizationManager.isSynchronizationActive()) {
+            TransactionSynchronizationManager.registerSynchronization(new Pending(this));
+        }
+    }
+
+    /** An exception from here rolls the transaction back. */
+    private void write(TransactionExecution transaction) {
+        Pending pending = find();
+        if (pending == null) {
+            return;
+        }
+        if (!pending.messages.isEmpty() && transaction instanceof TransactionStatus status) {
+            status.flush(); // an entity's callback may send more
+        }
+        pending.isWritten = true;
+        if (!pending.messages.isEmpty()) {
+            jdbc.execute((Connection connection) -> outbox.addAll(connection, pending.messages));
+            afterWrite.run();
+        }
+    }
+
+    /** The messages of one transaction. Spring suspends and resumes it with that transaction. */
+    static final class Pending implements TransactionSynchronization {
+        final List<OutboxMessage> messages = new ArrayList<>();
+        /** The duplicate ID of the message that an inbox handles in this transaction, or null. */
+        Object handledId;
+
+        private final OutboxTransactions owner;
+        private final Map<Object, Integer> sizeAtSavepoint = new IdentityHashMap<>();
+        private boolean isWritten;
+
+        private Pending(OutboxTransactions owner) {
+            this.owner = owner;
+        }
+
+        @Override
+        public void savepoint(Object savepoint) {
+            sizeAtSavepoint.put(savepoint, messages.size());
+        }
+
+        @Override
+        public void savepointRollback(Object savepoint) {
+            messages.subList(sizeAtSavepoint.getOrDefault(savepoint, 0), messages.size()).clear();
+        }
+    }
+}

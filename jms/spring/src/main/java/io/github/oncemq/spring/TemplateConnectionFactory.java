@@ -1,0 +1,70 @@
+package io.github.oncemq.spring;
+
+import jakarta.jms.Connection;
+import jakarta.jms.JMSException;
+import jakarta.jms.Session;
+import java.time.Duration;
+import org.springframework.core.InfrastructureProxy;
+import org.springframework.jms.connection.CachingConnectionFactory;
+
+/**
+ * The application's ConnectionFactory: one shared connection, whose sessions are used again. Unlike its superclass, it
+ * never waits for the broker under a lock, and limits each wait. Boot gives listeners its target instead.
+ */
+final class TemplateConnectionFactory extends CachingConnectionFactory implements InfrastructureProxy {
+    /** How long a template waits for a failover. It then fails, and has sent nothing. */
+    private static final Duration SESSION_PATIENCE = Duration.ofSeconds(30);
+    /** A template has its session before it starts a connection. So only Boot's health check waits there. */
+    private static final Duration START_PATIENCE = Duration.ofSeconds(2);
+
+    private final ListenerConnectionFactory target;
+    private volatile LazyConnection shared;
+
+    TemplateConnectionFactory(ListenerConnectionFactory target) {
+        super(target);
+        this.target = target;
+        setCacheProducers(false); // KeptProducers does that
+        setExceptionListener(error -> logger.warn("The templates' connection reports an error", error));
+    }
+
+    @Override
+    protected Connection doCreateConnection() {
+        shared = new LazyConnection(target.plain,
+                new LazyConnection.Settings(target.keepsProducers, false, SESSION_PATIENCE, () -> false));
+        return shared.jms;
+    }
+
+    @Override
+    public Connection createConnection() throws JMSException {
+        return Proxies.of(Connection.class, super.createConnection(), call -> {
+            if (call.name().equals("start")) {
+                shared.await(START_PATIENCE);
+            }
+            return call.proceed();
+        });
+    }
+
+    /** A cached session would otherwise begin a send that waits until the outage ends. */
+    @Override
+    protected Session getSession(Connection connection, Integer mode) throws JMSException {
+        shared.await(SESSION_PATIENCE);
+        return super.getSession(connection, mode);
+    }
+
+    /**
+     * Replaces the connection only if it has failed for good. Boot also reports each listener's failed commit here,
+     * because this bean is an ExceptionListener. A reset would then fail sends that the broker may have stored.
+     */
+    @Override
+    public void onException(JMSException error) {
+        LazyConnection connection = shared;
+        if (connection != null && connection.hasFailed()) {
+            super.onException(error);
+        }
+    }
+
+    @Override
+    public Object getWrappedObject() {
+        return target.plain;
+    }
+}

@@ -1,0 +1,221 @@
+package io.github.oncemq.spring;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.github.oncemq.junit.OncemqCluster;
+import jakarta.jms.JMSException;
+import jakarta.jms.Message;
+import jakarta.jms.Session;
+import java.sql.Connection;
+import java.sql.DatabaseMetaData;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Locale;
+import java.util.UUID;
+import javax.sql.DataSource;
+import liquibase.integration.spring.SpringLiquibase;
+import org.flywaydb.core.Flyway;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
+import org.springframework.boot.test.context.runner.ApplicationContextRunner;
+import org.springframework.context.ApplicationContext;
+import org.springframework.core.io.DefaultResourceLoader;
+import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.jdbc.datasource.DriverManagerDataSource;
+import org.springframework.jms.annotation.JmsListener;
+import org.springframework.jms.core.JmsTemplate;
+import org.springframework.jms.support.converter.MessageConverter;
+import org.springframework.jms.support.converter.SimpleMessageConverter;
+import org.springframework.transaction.PlatformTransactionManager;
+import org.springframework.transaction.TransactionDefinition;
+import org.springframework.transaction.annotation.Propagation;
+import org.springframework.transaction.annotation.Transactional;
+import org.springframework.transaction.support.TransactionTemplate;
+
+/** Tests the tables and the settings, with plain JDBC. The variable SPRING_DATASOURCE_URL names the database. */
+class DatabaseSetupTest {
+    @RegisterExtension
+    static final OncemqCluster CLUSTER = new OncemqCluster(1);
+
+    private static final String URL = System.getenv("SPRING_DATASOURCE_URL");
+    private static final List<String> TABLES = List.of("oncemq_inbox", "oncemq_outbox", "oncemq_outbox_locks");
+
+    private final DataSource database = new DriverManagerDataSource(URL);
+    private final JdbcTemplate jdbc = new JdbcTemplate(database);
+    private final String queue = UUID.randomUUID().toString();
+    private final ApplicationContextRunner application = Applications.withDatabase(CLUSTER.uri())
+            .withPropertyValues("queue=" + queue, "oncemq.jdbc.initialize-schema=always");
+
+    /** A correct listener. */
+    static class Billing {
+        @JmsListener(destination = "${queue}")
+        @Inbox("billing")
+        void on(String text, Session session) throws JMSException {
+            session.createProducer(session.createQueue(text)).send(session.createTextMessage("billed"));
+        }
+    }
+
+    /** It would skip what Billing has handled. */
+    static class Namesake {
+        @JmsListener(destination = "${queue}")
+        @Inbox("billing")
+        void on(String text) {}
+    }
+
+    /** Its annotation would do nothing. */
+    static class NoListener {
+        @Inbox("billing")
+        void bill(String text) {}
+    }
+
+    /** It would commit without the message's ID. */
+    static class OwnTransaction {
+        @JmsListener(destination = "${queue}")
+        @Inbox("billing")
+        @Transactional(propagation = Propagation.REQUIRES_NEW)
+        public void on(String text) {}
+    }
+
+    @BeforeEach
+    void dropTables() {
+        TABLES.forEach(table -> jdbc.execute("DROP TABLE IF EXISTS " + table));
+    }
+
+    private static void send(ApplicationContext context, String queue, Object payload) {
+        context.getBean(TransactionTemplate.class)
+                .executeWithoutResult(status -> context.getBean(OutboxTemplate.class).send(queue, payload));
+    }
+
+    private static Object receive(ApplicationContext context, String queue) {
+        return context.getBean(JmsTemplate.class).receiveAndConvert(queue);
+    }
+
+    @Test
+    void wrongInboxStopsTheStart() {
+        application.withBean(NoListener.class).run(context ->
+                assertThat(context).getFailure().hasStackTraceContaining("the method that has @JmsListener"));
+        application.withBean(Billing.class).withBean(Namesake.class).run(context ->
+                assertThat(context).getFailure().hasStackTraceContaining("a name of its own"));
+        application.withBean(OwnTransaction.class).run(context ->
+                assertThat(context).getFailure().hasStackTraceContaining("without propagation"));
+        Applications.withJms(CLUSTER.uri()).withPropertyValues("queue=q").withBean(Billing.class).run(context ->
+                assertThat(context).getFailure().hasStackTraceContaining("primary DataSource"));
+    }
+
+    @Test
+    void relayOfTheNextStartSendsWhatWasLeft() {
+        application.withPropertyValues("oncemq.outbox.relay-enabled=false")
+                .run(context -> send(context, queue, "left"));
+        assertThat(CLUSTER.depth(queue)).isZero();
+        application.run(context -> assertThat(receive(context, queue)).isEqualTo("left"));
+    }
+
+    @Test
+    void relayStartsOnceALateMigrationHasCreatedTheTable() {
+        application.withPropertyValues("oncemq.jdbc.initialize-schema=never").run(context -> {
+            new io.github.oncemq.jms.Outbox().createTable(database);
+            send(context, queue, "late");
+            assertThat(receive(context, queue)).isEqualTo("late");
+        });
+    }
+
+    @Test
+    void outboxUsesTheApplicationsConverter() {
+        MessageConverter shouting = new SimpleMessageConverter() {
+            @Override
+            public Message toMessage(Object payload, Session session) throws JMSException {
+                return session.createTextMessage(payload.toString().toUpperCase(Locale.ROOT));
+            }
+        };
+        application.withBean(MessageConverter.class, () -> shouting).run(context -> {
+            send(context, queue, List.of("plums"));
+            assertThat(receive(context, queue)).isEqualTo("[PLUMS]");
+        });
+    }
+
+    @Test
+    void outboxDropsWhatANestedTransactionRollsBack() {
+        application.run(context -> {
+            OutboxTemplate outbox = context.getBean(OutboxTemplate.class);
+            TransactionTemplate nested = new TransactionTemplate(context.getBean(PlatformTransactionManager.class));
+            nested.setPropagationBehavior(TransactionDefinition.PROPAGATION_NESTED);
+            nested.executeWithoutResult(outer -> {
+                nested.executeWithoutResult(inner -> outbox.send(queue, "first", message -> message.group("g")));
+                nested.executeWithoutResult(inner -> {
+                    outbox.send(queue, "dropped", message -> message.group("g"));
+                    inner.setRollbackOnly();
+                });
+                outbox.send(queue, "last", message -> message.group("g"));
+            });
+            assertThat(List.of(receive(context, queue), receive(context, queue))).containsExactly("first", "last");
+        });
+    }
+
+    @Test
+    void onlyARetentionDeletesOldIds() throws SQLException {
+        new io.github.oncemq.jms.Inbox("billing").createTable(database);
+        jdbc.update("INSERT INTO oncemq_inbox VALUES ('billing', 'old', 1), ('billing', 'new', ?), ('other', 'old', 1)",
+                System.currentTimeMillis());
+        String known = "SELECT count(*) FROM oncemq_inbox WHERE id IN ('old', 'new')";
+        application.withBean(Billing.class).run(context -> {
+            send(context, queue, queue + ".bills");
+            assertThat(receive(context, queue + ".bills")).isEqualTo("billed");
+        });
+        assertThat(jdbc.queryForObject(known, Integer.class)).isEqualTo(3);
+        application.withBean(Billing.class).withPropertyValues("oncemq.inbox.retention=30")
+                .run(context -> Nodes.await(() -> jdbc.queryForObject(known, Integer.class) == 2));
+    }
+
+    @Test
+    @Tag("long")
+    void flywayAndLiquibaseCreateTheSameTablesAsTheProperty() throws Exception {
+        application.run(context -> assertThat(context).hasNotFailed());
+        List<String> wanted = describeTables();
+        String folder = "classpath:oncemq/db/" + URL.split(":")[1];
+        SpringLiquibase liquibase = new SpringLiquibase();
+        liquibase.setDataSource(database);
+        liquibase.setResourceLoader(new DefaultResourceLoader());
+        liquibase.setChangeLog(folder + "/R__oncemq.sql");
+
+        dropTables();
+        liquibase.afterPropertiesSet();
+        assertThat(describeTables()).isNotEmpty().isEqualTo(wanted);
+        for (boolean tablesExist : List.of(true, false)) {
+            if (!tablesExist) {
+                dropTables();
+            }
+            jdbc.execute("DROP TABLE IF EXISTS flyway_schema_history");
+            Flyway.configure().dataSource(database).locations(folder).baselineOnMigrate(true).load().migrate();
+            assertThat(describeTables()).isEqualTo(wanted);
+        }
+    }
+
+    private List<String> describeTables() {
+        return jdbc.execute((Connection connection) -> {
+            DatabaseMetaData catalogue = connection.getMetaData();
+            List<String> lines = new ArrayList<>();
+            for (String table : TABLES) {
+                describe(lines, catalogue.getColumns(connection.getCatalog(), null, table, null),
+                        "COLUMN_NAME", "TYPE_NAME", "COLUMN_SIZE", "IS_NULLABLE", "COLUMN_DEF", "IS_AUTOINCREMENT");
+                describe(lines, catalogue.getIndexInfo(connection.getCatalog(), null, table, false, true),
+                        "INDEX_NAME", "COLUMN_NAME", "NON_UNIQUE", "FILTER_CONDITION");
+            }
+            if (!URL.startsWith("jdbc:postgresql")) {
+                lines.add(jdbc.queryForObject("SELECT count(*) FROM oncemq_outbox_locks", String.class));
+            }
+            return lines;
+        });
+    }
+
+    private static void describe(List<String> lines, ResultSet rows, String... columns) throws SQLException {
+        while (rows.next()) {
+            for (String column : columns) {
+                lines.add(column + "=" + rows.getString(column));
+            }
+        }
+    }
+}

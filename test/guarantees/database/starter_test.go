@@ -1,0 +1,38 @@
+package database
+
+import (
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/cluster"
+)
+
+const starterTests = "../../../jms/spring/test/target"
+
+// runStarterTests runs the JUnit tests of the Spring Boot starter. The name boot is a profile of their POM.
+func runStarterTests(t *testing.T, boot string, db database) {
+	cluster.NeedSetup(t, starterTests+"/ready")
+	built, temporary := starterTests+"/"+boot, t.TempDir()
+	args := slices.Concat(quickJVM, []string{
+		"-Djava.io.tmpdir=" + temporary, "-cp", built + "/test-classes:" + built + "/dependency/*",
+		"org.junit.platform.console.ConsoleLauncher", "execute", "--fail-if-no-tests", "--disable-banner",
+		"--disable-ansi-colors", "--details=tree", "--scan-classpath", built + "/test-classes",
+	}, testkit.ByForm([]string{"--exclude-tag=long"}, nil))
+	t.Log(runJava(t, exec.Command("java", args...), "SPRING_DATASOURCE_URL="+db.forJava()))
+	want(t, "clusters that have left data", len(must(filepath.Glob(temporary+"/oncemq-*"))), 0)
+}
+
+func TestSpringBootStarterPassesItsOwnTests(t *testing.T) {
+	t.Parallel()
+	for _, boot := range []string{"boot3", "boot4"} {
+		for _, kind := range testkit.ByForm([]string{"pgx"}, []string{"pgx", "mysql"}) {
+			t.Run(boot+"/"+kind, func(t *testing.T) {
+				t.Parallel()
+				runStarterTests(t, boot, newDatabase(t, kind))
+			})
+		}
+	}
+}
