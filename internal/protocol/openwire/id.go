@@ -118,7 +118,7 @@ func (id *ProducerID) code(c *coder) {
 // MessageID identifies a message. Clients compare only Producer and Sequence, also to detect duplicate deliveries.
 // They return the whole ID in an acknowledgement.
 type MessageID struct {
-	// Text replaces the JMSMessageID that applications see. Version 9 lacks it.
+	// Text replaces the JMSMessageID that Java applications see. Version 9 lacks it.
 	Text     string
 	Producer ProducerID
 	Sequence int64

@@ -41,6 +41,8 @@ func (t *consumerTable) onAck(r *request, p *openwire.MessageAck) {
 		k.acknowledgeIn(t.c.txs.find(p.Transaction, k.session), p)
 	case consumes:
 		no = k.settle(p, accepted)
+	case p.Kind == openwire.AckPoison && k.isSuppression(p):
+		no = k.redeliverSuppressed(p)
 	case p.Kind == openwire.AckPoison:
 		no = k.settle(p, poisoned(p.PoisonCause))
 	case p.Kind == openwire.AckExpired:

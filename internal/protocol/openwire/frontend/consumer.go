@@ -56,7 +56,7 @@ type consumer struct {
 func (t *consumerTable) onAdd(r *request, p *openwire.ConsumerInfo) {
 	c := t.c
 	if isTemporaryAdvisory(p.Destination) {
-		c.temporaries.watch(p.ID, r.ok)
+		c.temporaries.watch(p.ID, r)
 		return
 	}
 	s, no := c.sessions.find(p.ID.Session)
@@ -183,8 +183,8 @@ func (k *consumer) forget() {
 func (t *consumerTable) remove(id openwire.ConsumerID, lastDelivered int64) {
 	if k := t.byID[linkOf(id)]; k != nil {
 		k.close(lastDelivered)
-	} else if id == t.c.temporaries.watcher {
-		t.c.temporaries.watcher = openwire.ConsumerID{}
+	} else {
+		t.c.temporaries.unwatch(id)
 	}
 }
 

@@ -3,6 +3,7 @@ package frontend
 import (
 	"encoding/binary"
 	"math"
+	"strings"
 
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/message/jms"
@@ -18,6 +19,8 @@ type outgoing struct {
 	// base is random, so that an acknowledgement that was meant for an earlier connection matches nothing.
 	base, count int64
 	groups      groupSet
+	// suppressed is set once the client has rejected a message because it has seen its ID.
+	suppressed bool
 
 	message  openwire.Message
 	dispatch openwire.MessageDispatch
@@ -46,7 +49,7 @@ func (k *consumer) Deliver(d *gateway.Delivery, stored []byte) (gateway.Transfer
 		c.temporaries.announce(m.ReplyTo, true)
 		m.ReplyTo = clientName(m.ReplyTo)
 	}
-	m.ID = c.deliveryID(m.ID.Text)
+	m.ID = c.deliveryID(m.ID.Text, !k.browser && !e.First)
 	m.Producer = m.ID.Producer
 	if m.GroupID != nil && !k.browser && !k.from.Kind.IsTopic() {
 		m.FirstOfGroup = c.outgoing.groups.begins(linkOf(k.id), m)
@@ -65,11 +68,11 @@ func (k *consumer) Deliver(d *gateway.Delivery, stored []byte) (gateway.Transfer
 	return written{}, nil
 }
 
-// deliveryID returns the ID for a delivery whose JMSMessageID is text. A client that fails over gets a new one for each
-// delivery, because it would make a dead letter of any message whose ID it has seen.
-func (c *conn) deliveryID(text string) openwire.MessageID {
+// deliveryID returns the ID for a delivery whose JMSMessageID is text. again means that a consumer may have had the
+// message before.
+func (c *conn) deliveryID(text string, again bool) openwire.MessageID {
 	id := c.outgoing.nextID()
-	if !c.failover.enabled || c.codec.Version < openwire.Version10 {
+	if !c.needsNewID(again) {
 		if original, ok := openwire.ParseMessageID(text); ok {
 			original.BrokerSequence = id.BrokerSequence
 			return original
@@ -77,6 +80,36 @@ func (c *conn) deliveryID(text string) openwire.MessageID {
 	}
 	id.Text = text
 	return id
+}
+
+// needsNewID reports whether a delivery must not have its sender's ID. A client that fails over rejects any message
+// whose ID it has seen. Java applications see the ID's text instead, so each of their deliveries gets a new ID. Those
+// in .NET and C++ see the ID itself, so it changes only if their client may remember it.
+func (c *conn) needsNewID(again bool) bool {
+	switch {
+	case !c.failover.enabled || c.codec.Version < openwire.Version10:
+		return false
+	case c.greeting.FromJava():
+		return true
+	}
+	return again && (c.reconnected || c.outgoing.suppressed)
+}
+
+// isSuppression reports whether the client has rejected a message only for an ID that a new delivery would replace.
+// That happens without a failover if an operator replays the message.
+func (k *consumer) isSuppression(p *openwire.MessageAck) bool {
+	c := k.c
+	return c.codec.Version >= openwire.Version10 && p.Last.Producer != c.outgoing.producer &&
+		p.PoisonCause != nil && strings.HasPrefix(p.PoisonCause.Text, "Suppressing duplicate delivery")
+}
+
+// redeliverSuppressed returns a message that the client has kept from its application, so that it gets a new ID.
+func (k *consumer) redeliverSuppressed(p *openwire.MessageAck) *gateway.Refusal {
+	k.c.outgoing.suppressed = true
+	if k.prefetch == 0 {
+		k.pull.wanted = true // the application still waits, and the client does not ask again
+	}
+	return k.settle(p, failed)
 }
 
 // exemptFromPrecheck keeps the client from making a dead letter of a message that it has not tried. Every failover

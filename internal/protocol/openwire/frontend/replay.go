@@ -31,10 +31,13 @@ func (r *replay) observe(p openwire.Command) {
 	if r.possible && r.endedBefore(p) {
 		r.possible = false
 	}
+	id := p.Head().CommandID
+	// A client's own heartbeats have no number, but the .NET client numbers its echoes of ours.
+	numbered := id != 0 || p.Type() != openwire.TypeKeepAliveInfo
 	if !r.possible && r.suspects == 0 {
 		r.seen = nil
-	} else if len(r.seen) < maxSeen && p.Type() != openwire.TypeKeepAliveInfo {
-		r.seen[p.Head().CommandID] = true
+	} else if len(r.seen) < maxSeen && numbered {
+		r.seen[id] = true
 	}
 }
 

@@ -119,7 +119,7 @@ func (c *peer) step(p openwire.Command) protocol.Step {
 func (c *peer) greet(host string) {
 	c.inbox = nil
 	c.next = c.protocol.Handshake(c.t.Context(), fakeLogin{})
-	c.step(&openwire.WireFormatInfo{Version: openwire.MaxVersion, Host: host, MaxInactivity: c.inactivity})
+	c.step(&openwire.WireFormatInfo{Version: c.codec.Version, Host: host, MaxInactivity: c.inactivity})
 	at := slices.IndexFunc(c.inbox, func(p openwire.Command) bool { return p.Type() == openwire.TypeWireFormatInfo })
 	c.early, c.inbox = c.inbox[:at], nil
 	c.wire = c.Connect(c.info.User)

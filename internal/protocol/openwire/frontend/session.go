@@ -93,6 +93,7 @@ func (t *sessionTable) remove(id int64, p *openwire.RemoveInfo) {
 	for _, k := range slices.Clone(s.consumers) {
 		k.close(p.LastDelivered)
 	}
+	t.c.temporaries.unwatchIn(id)
 	commandID := p.CommandID
 	t.closing[id] = true
 	s.sender.unfinished.whenDone(func() {

@@ -27,6 +27,8 @@ type temporaries struct {
 	own map[string]bool // by address
 	// watcher is the client's consumer of the advisories, or zero.
 	watcher openwire.ConsumerID
+	// listeners are the application's own consumers of them. They get every change, and nothing else.
+	listeners []openwire.ConsumerID
 	// announced has the addresses that the client has met, with true if it met them as a message's reply-to. unchecked
 	// lists them, oldest first.
 	announced map[string]bool
@@ -59,26 +61,53 @@ func (t *temporaries) deleteOwn() {
 	clear(t.own)
 }
 
-// watch starts the advisories, and then calls done. In a replay, other consumers may have got messages before.
-func (t *temporaries) watch(id openwire.ConsumerID, done func()) {
-	t.watcher = id
-	for _, d := range t.unchecked {
-		t.advise(d, false)
+// watch starts the advisories for a consumer, and then answers its request.
+func (t *temporaries) watch(id openwire.ConsumerID, r *request) {
+	switch {
+	case id.Session == connectionSession:
+		t.watcher = id
+		for _, d := range t.unchecked { // in a replay, other consumers may have got messages before
+			t.advise(d, false)
+		}
+	case len(t.listeners) >= maxSessions:
+		r.finish(tooMany(maxSessions, "consumers of advisories"))
+		return
+	default:
+		t.listeners = append(t.listeners, id)
 	}
-	t.c.gw.Catalog().WatchTemporaries(t.onChange, done)
+	t.c.gw.Catalog().WatchTemporaries(t.onChange, r.ok)
 }
 
-// onChange passes a change on. It does not withdraw a reply-to, so that a requester that has left does not fail its
-// responder's transaction.
+func (t *temporaries) unwatch(id openwire.ConsumerID) {
+	if id == t.watcher {
+		t.watcher = openwire.ConsumerID{}
+	}
+	t.listeners = slices.DeleteFunc(t.listeners, func(other openwire.ConsumerID) bool { return other == id })
+}
+
+// unwatchIn ends the listeners of a session.
+func (t *temporaries) unwatchIn(session int64) {
+	t.listeners = slices.DeleteFunc(t.listeners, func(id openwire.ConsumerID) bool { return id.Session == session })
+}
+
+// onChange passes a change on. It does not withdraw a reply-to from the watcher, so that a requester that has left does
+// not fail its responder's transaction.
 func (t *temporaries) onChange(address string, gone bool) {
-	if t.own[address] || t.announced[address] || t.unsent >= maxUnsentChanges {
+	if t.unsent >= maxUnsentChanges {
 		return
 	}
-	t.unsent++
 	d := openwire.Destination{Kind: jms.TemporaryQueue, Name: address}
 	if command.TemporaryRouting(address) == command.Multicast {
 		d.Kind = jms.TemporaryTopic
 	}
+	for _, id := range t.listeners {
+		t.unsent++
+		t.writeAdvisory(id, d, gone)
+	}
+	if t.own[address] || t.announced[address] {
+		return
+	}
+	t.unsent++
 	if gone {
 		delete(t.announced, address)
 	}
@@ -138,11 +167,14 @@ func (t *temporaries) query(d openwire.Destination, done func(exists bool)) {
 }
 
 func (t *temporaries) advise(d openwire.Destination, gone bool) {
-	if !t.watched() {
-		return
+	if t.watched() {
+		t.writeAdvisory(t.watcher, d, gone)
 	}
+}
+
+func (t *temporaries) writeAdvisory(to openwire.ConsumerID, d openwire.Destination, gone bool) {
 	topic := openwire.Destination{Kind: jms.Topic, Name: gateway.TemporaryAdvisory(routingOf(d))}
-	t.c.write(&openwire.MessageDispatch{Consumer: t.watcher, Destination: topic, Message: &openwire.Message{
+	t.c.write(&openwire.MessageDispatch{Consumer: to, Destination: topic, Message: &openwire.Message{
 		ID: t.c.outgoing.nextID(), Destination: topic,
 		Advisory: &openwire.DestinationInfo{Destination: clientName(d), Remove: gone},
 	}})

@@ -23,9 +23,12 @@ const (
 
 // brokerList returns the addresses for a client's next connection. Each has the token as the option wireFormat.host,
 // which is the only text that a client repeats in its greeting. The list is empty if it must not replace the client's.
+//
+// The clients for .NET and C++ get none. They cannot repeat the token. They would also give up their own addresses for
+// good, with the TLS options in them, even if they cannot reach ours.
 func (t *transport) brokerList(token command.LedgerToken) string {
 	topology := t.cfg.Cluster.Topology(t.socket)
-	if !topology.Complete {
+	if !topology.Complete || !t.greeting.FromJava() {
 		return ""
 	}
 	scheme := "tcp"

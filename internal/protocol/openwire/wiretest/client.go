@@ -4,6 +4,7 @@ package wiretest
 
 import (
 	"bytes"
+	"cmp"
 	"math"
 	"slices"
 	"strings"
@@ -58,7 +59,8 @@ func NewClient(name string) *Client {
 func (c *Client) Connect(url string) {
 	c.Disconnect()
 	_, token, _ := strings.Cut(url, "wireFormat.host=")
-	c.Greeting.Host, _, _ = strings.Cut(token, "&")
+	token, _, _ = strings.Cut(token, "&")
+	c.Greeting.Host = cmp.Or(token, "broker")
 	c.write(&c.Greeting)
 }
 
