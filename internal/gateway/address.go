@@ -123,7 +123,8 @@ type Source struct {
 	Address string
 	// Routing says whether the address must be a queue or a topic.
 	Routing command.Routing
-	// Queue, if set, names an existing subscription of the address, or the address itself if that is a queue.
+	// Queue, if set, names a subscription of the address, or the address itself if that is a queue. A consumer
+	// creates a missing subscription if the topic's policy has auto-create.
 	Queue string
 	// SubscriptionID, if not zero, names an existing subscription instead: see Catalog.QuerySubscription.
 	SubscriptionID uint64
@@ -131,12 +132,15 @@ type Source struct {
 	Browse bool
 }
 
-// existing reports whether the source names a queue or subscription that must already exist.
+// existing reports whether the source names a queue or subscription that the state only looks up.
 func (s Source) existing() bool { return s.Queue != "" || s.SubscriptionID != 0 }
 
 // CheckSource checks a source and the user's permission to read it. It returns the source as the broker understands it:
 // wildcards and events are topics, and Browse is cleared for a topic. Session.AddConsumer makes the same check.
 func (c *Conn) CheckSource(s Source) (Source, *Refusal) {
+	if plain, ok := s.withoutHints(); ok && !c.access.has(command.PermConsume, s.Address) {
+		s = plain // the user could not read an address of the whole name
+	}
 	name := s.Address
 	if strings.HasPrefix(name, command.EventsPrefix) {
 		s.Routing, name = command.Multicast, name[1:]

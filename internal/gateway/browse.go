@@ -148,6 +148,8 @@ func (b *browser) open(s *command.BrowseSlice) {
 		b.fail(refuse(command.CondNotFound, "there is no such topic"))
 	case b.k.ifMissing != nil:
 		b.fail(b.k.ifMissing)
+	case VirtualTopicOf(q.Queue) != "":
+		b.browseVirtual()
 	case c.access.mayCreate(q.Queue):
 		b.creating = true
 		c.records.add(&command.QueueCreate{
@@ -156,6 +158,18 @@ func (b *browser) open(s *command.BrowseSlice) {
 	default:
 		b.fail(refuse(command.CondNotFound, "there is no such queue, and the user may not create it"))
 	}
+}
+
+// browseVirtual turns to the subscription that stands for a virtual topic's queue. A new queue would hide it.
+func (b *browser) browseVirtual() {
+	q := &b.query
+	q.Reads = command.Subscription{Name: q.Queue, Existing: true}
+	q.Queue = VirtualTopicOf(q.Queue)
+	if r := b.k.c.access.check(command.PermBrowse, q.Queue); r != nil {
+		b.fail(r)
+		return
+	}
+	b.k.markDirty()
 }
 
 func (b *browser) onCreated(e *command.Effect) {

@@ -1,6 +1,10 @@
 package gateway
 
-import "github.com/oncemq/oncemq/internal/broker/command"
+import (
+	"cmp"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
 
 // consumerPhase is a stage in the life of a Consumer. It may skip a phase, but never goes back.
 type consumerPhase uint8
@@ -79,6 +83,8 @@ type Consumer struct {
 
 	// ifMissing is set if only another broker gives the source's name a meaning. See checkForeignSource.
 	ifMissing *Refusal
+	// fallback, if not nil, handles the state's answer that the source does not exist. See planFallback.
+	fallback func(notFound *Refusal)
 }
 
 // ConsumerOptions describe a consumer.
@@ -127,15 +133,22 @@ func (s *Session) AddConsumer(o ConsumerOptions, port ConsumerPort) (*Consumer, 
 	if r := s.checkConsumer(&o); r != nil {
 		return nil, r
 	}
-	c, from := s.c, o.Source
 	k := s.newConsumer(o.Name, port)
+	k.open(o)
+	return k, nil
+}
+
+// open asks the state for a source that has been checked.
+func (k *Consumer) open(o ConsumerOptions) {
+	c, s, from := k.c, k.s, o.Source
+	k.planFallback(o)
 	k.ifMissing = checkForeignSource(from)
 	if from.existing() {
 		o.Subscription.Name, o.Subscription.Existing = from.Queue, true
 	}
 	if from.Browse {
 		k.startBrowser(&o)
-		return k, nil
+		return
 	}
 	k.temporary = o.Temporary
 	k.presettled = o.Presettled
@@ -148,7 +161,7 @@ func (s *Session) AddConsumer(o ConsumerOptions, port ConsumerPort) (*Consumer, 
 		Presettled: o.Presettled, Resume: s.Resumable() && o.Resume, Unsettled: o.Unsettled,
 		Filter: o.Filter, Subscription: o.Subscription, SubscriptionID: from.SubscriptionID, NoTakeOver: o.NoTakeOver,
 		// A wildcard is only a way to subscribe, so it needs no create permission.
-		Create: !o.Temporary.wanted() && !from.isVirtualQueue() && k.ifMissing == nil &&
+		Create: !o.Temporary.wanted() && from.virtualTopic() == "" && k.ifMissing == nil &&
 			(command.IsWildcard(from.Address) || c.access.mayCreate(from.Address)),
 		Dynamic: s.temporaryKind(o.Temporary), Lifetime: o.Temporary.Lifetime,
 	}
@@ -171,7 +184,6 @@ func (s *Session) AddConsumer(o ConsumerOptions, port ConsumerPort) (*Consumer, 
 		k.claimAtOpen(*o.Bridge, &open)
 	}
 	k.propose(&open)
-	return k, nil
 }
 
 func (s *Session) checkConsumer(o *ConsumerOptions) (r *Refusal) {
@@ -220,17 +232,18 @@ func (k *Consumer) onOpened(e *command.Effect) {
 	if k.phase != consumerOpening {
 		return
 	}
+	fallback := k.fallback
+	k.fallback = nil
 	detail, ok := e.Detail.(*command.LinkOpened)
 	if e.Refusal != nil || !ok {
-		if k.drain.on {
-			k.stopDrain()
+		switch r := refusalOr(e, command.CondInternal, "the link can't be attached"); {
+		case r.Condition != command.CondNotFound:
+			k.refuse(r)
+		case fallback != nil:
+			fallback(r)
+		default:
+			k.refuse(cmp.Or(k.ifMissing, r))
 		}
-		k.forget()
-		r := refusalOr(e, command.CondInternal, "the link can't be attached")
-		if k.ifMissing != nil && r.Condition == command.CondNotFound {
-			r = k.ifMissing
-		}
-		k.port.Refused(r)
 		return
 	}
 	if k.ifMissing != nil {
@@ -251,6 +264,15 @@ func (k *Consumer) onOpened(e *command.Effect) {
 	k.accept(detail)
 }
 
+// refuse ends a consumer that is being opened.
+func (k *Consumer) refuse(r *Refusal) {
+	if k.drain.on {
+		k.stopDrain()
+	}
+	k.forget()
+	k.port.Refused(r)
+}
+
 func (k *Consumer) accept(detail *command.LinkOpened) {
 	k.phase = consumerOpen
 	k.reads = sourceKindOf(detail)
@@ -263,6 +285,9 @@ func (k *Consumer) accept(detail *command.LinkOpened) {
 
 // Port returns the port that the consumer was added with.
 func (k *Consumer) Port() ConsumerPort { return k.port }
+
+// Visits reports whether the consumer reads a queue or subscription by name, as in address::queue.
+func (k *Consumer) Visits() bool { return k.visitor }
 
 // Redelivered reports whether the state has dispatched a message to the consumer that had failed before.
 func (k *Consumer) Redelivered() bool { return k.redelivered }

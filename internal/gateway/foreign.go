@@ -77,10 +77,20 @@ func checkComposite(name string) *Refusal {
 	return nil
 }
 
-// isVirtualQueue reports whether ActiveMQ Classic fills a source from a virtual topic. A consumer must not create such
-// a queue, because nothing would fill it.
-func (s Source) isVirtualQueue() bool {
-	rest, ok := strings.CutPrefix(s.Address, "Consumer.")
+// VirtualTopicOf returns the topic from which ActiveMQ Classic fills a queue: VirtualTopic.X for
+// Consumer.NAME.VirtualTopic.X, and otherwise "". No consumer creates such a queue, because nothing would fill it.
+func VirtualTopicOf(queue string) string {
+	rest, ok := strings.CutPrefix(queue, "Consumer.")
 	_, topic, _ := strings.Cut(rest, ".")
-	return ok && s.Routing != command.Multicast && strings.HasPrefix(topic, "VirtualTopic.")
+	if !ok || !strings.HasPrefix(topic, "VirtualTopic.") {
+		return ""
+	}
+	return topic
+}
+
+func (s Source) virtualTopic() string {
+	if s.Routing == command.Multicast {
+		return ""
+	}
+	return VirtualTopicOf(s.Address)
 }

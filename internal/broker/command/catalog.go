@@ -141,6 +141,8 @@ type AddressInfo struct {
 	Own bool
 	// Creatable means that it is missing, and that its name and policy allow a client to create it.
 	Creatable bool
+	// AutoCreates means that it exists, and that its policy has auto-create.
+	AutoCreates bool
 	// MayCreate means that the user has the permission to create it. The gateway sets it.
 	MayCreate bool
 	// Hidden means that the user has no permission on the name. The gateway sets it, and clears all other fields.

@@ -1,8 +1,10 @@
 package frontend
 
 import (
+	"fmt"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
@@ -68,14 +70,16 @@ func TestQualifiedRefusals(t *testing.T) {
 	copying(browse)
 	browseNone := receiverAttach("b", "t::none")
 	copying(browseNone)
+	p.receiver(p.begin(), "plain", 0)
 	for _, tc := range []struct {
 		a    *amqp.Attach
 		want message.Symbol
 	}{
 		{receiverAttach("r", "t::sub"), amqp.ErrCondResourceLocked},
-		{receiverAttach("r", "t::none"), amqp.ErrCondNotFound},
-		{receiverAttach("r", "none::x"), amqp.ErrCondNotFound},
-		{receiverAttach("r", "topic://none::none"), amqp.ErrCondNotFound},
+		{receiverAttach("r", "t::plain"), amqp.ErrCondNotFound},
+		{receiverAttach("r", "plain::x"), amqp.ErrCondNotFound},
+		{receiverAttach("r", "queue://none::x"), amqp.ErrCondNotFound},
+		{receiverAttach("r", "q?consumer.prefetchSize=1&consumer.exclusive=true"), amqp.ErrCondNotImplemented},
 		{receiverAttach("r", "::x"), amqp.ErrCondInvalidField},
 		{receiverAttach("r", "t::"), amqp.ErrCondInvalidField},
 		{browse, amqp.ErrCondNotFound},
@@ -87,7 +91,7 @@ func TestQualifiedRefusals(t *testing.T) {
 			t.Errorf("%+v %+v: refused with %q, want %s", tc.a.Source, tc.a.Target, got, tc.want)
 		}
 	}
-	if n := len(r.log.Machine.Queues()); n != 2 {
+	if n := len(r.log.Machine.Queues()); n != 3 {
 		t.Fatalf("%d addresses", n)
 	}
 	relay := p.sender(p.begin(), "")
@@ -96,4 +100,99 @@ func TestQualifiedRefusals(t *testing.T) {
 	})
 	r.pump()
 	_ = wantRejected(t, d, amqp.ErrCondNotFound) // it has checked the condition
+}
+
+func TestConsumerOfAMissingSubscriptionCreatesIt(t *testing.T) {
+	for source, topic := range map[string]string{
+		"t::billing":                   "t",
+		"topic://t::t":                 "t",
+		"topic://prices.#::billing":    "prices.eu",
+		"t::a?consumer.prefetchSize=1": "t",
+		"queue://Consumer.a.VirtualTopic.X?consumer.prefetchSize=16": "VirtualTopic.X",
+		"queue://VirtualTopic.X::Consumer.a.VirtualTopic.X":          "VirtualTopic.X",
+	} {
+		t.Run(source, func(t *testing.T) {
+			r := newRig(t)
+			first, second := r.open("first"), r.open("second")
+			l := first.receiver(first.begin(), source, 0)
+			testkit.Must(t, l.Detach(true, nil))
+			first.sendText(first.sender(first.begin(), "topic://"+topic), "1", "2")
+			r.pump()
+			for want, p := range []*pair{first, second} { // they share it, and it has outlived its creator
+				p.receiver(p.begin(), source, 1)
+				r.pump()
+				p.want(fmt.Sprint(want + 1))
+			}
+		})
+	}
+}
+
+func TestEarlyCreditReachesANewSubscription(t *testing.T) {
+	r := newRig(t)
+	p := r.open("app")
+	a := receiverAttach("r", "t::new")
+	a.Properties = message.Map{{Key: amqp.PropSettlesAtCommit, Value: true}}
+	l, err := p.begin().Attach(*a)
+	testkit.Must(t, err)
+	l.SetCredit(1, false)
+	r.pump()
+	p.sendText(p.sender(p.begin(), "t"), "1")
+	r.pump()
+	p.want("1")
+}
+
+func TestNewSubscriptionKeepsTheSelectorOnlyOfATopicsConsumer(t *testing.T) {
+	for source, want := range map[string]string{"topic://t::s": "", "queue://t::s": "other"} {
+		r := newRig(t)
+		p := r.open("app")
+		to := p.sender(p.begin(), "topic://t")
+		p.receiver(p.begin(), source, 0, func(a *amqp.Attach) {
+			selector := &message.Described{Descriptor: amqp.FilterSelector, Value: "colour = 'red'"}
+			a.Name, a.Source.Filter = "red", message.Map{{Key: message.Symbol("s"), Value: selector}}
+		})
+		p.sendText(to, "other")
+		p.receiver(p.begin(), source, 1)
+		r.pump()
+		p.want(want)
+	}
+}
+
+func TestNewSubscriptionNeverReplacesAnother(t *testing.T) {
+	r := newRig(t)
+	p := r.open("app")
+	testkit.Must(t, p.receiver(p.begin(), "t::audit", 0).Detach(true, nil))
+	p.sendText(p.sender(p.begin(), "t"), "kept")
+	if got := p.refusal(receiverAttach("r", "other::audit")); got != amqp.ErrCondPreconditionFailed {
+		t.Fatalf("refused with %q", got)
+	}
+	p.receiver(p.begin(), "t::audit", 1)
+	r.pump()
+	p.want("kept")
+}
+
+func TestNewSubscriptionFollowsPoliciesAndPermissions(t *testing.T) {
+	r := newRigAsAlice(t, 0)
+	r.operate(&command.AccessPut{
+		Subject: command.Subject{Name: "alice"}, Revision: command.AnyRevision,
+		Access: command.Access{Grants: []command.Grant{
+			{Pattern: "open", Perms: command.PermConsume}, {Pattern: "missing", Perms: command.PermConsume},
+			{Pattern: "fixed.#", Perms: command.PermConsume | command.PermCreate},
+			{Pattern: "Consumer.#", Perms: command.PermConsume},
+		}},
+	})
+	r.operate(&command.PolicyPut{Pattern: "fixed.#", Values: []command.PolicyValue{{Setting: command.AutoCreate}}})
+	for _, topic := range []string{"open", "fixed.t", "secret"} {
+		r.operate(&command.QueueCreate{Name: topic, Routing: command.Multicast})
+	}
+	p := r.open("app")
+	for source, want := range map[string]message.Symbol{
+		"open::a": "", "open?consumer.prefetchSize=1": "",
+		"missing::b": amqp.ErrCondNotFound, "fixed.t::c": amqp.ErrCondNotFound, "fixed.missing::d": amqp.ErrCondNotFound,
+		"secret::e": amqp.ErrCondUnauthorizedAccess, "secret?consumer.prefetchSize=1": amqp.ErrCondUnauthorizedAccess,
+		"Consumer.a.VirtualTopic.X": amqp.ErrCondUnauthorizedAccess,
+	} {
+		if got := p.refusal(receiverAttach(source, source)); got != want {
+			t.Errorf("%s: refused with %q, want %q", source, got, want)
+		}
+	}
 }

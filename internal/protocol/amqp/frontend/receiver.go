@@ -24,7 +24,6 @@ type receiver struct {
 	temporary  gateway.Temporary
 	presettled bool
 	browses    bool
-	qualified  bool // the address names a subscription, as in address::queue
 	worksAhead bool // see amqp.PropWorksAhead
 	stale      staleWatch
 }
@@ -51,7 +50,7 @@ func attachReceiver(base link, a *amqp.Attach) *amqp.Error {
 	o.Subscription = subscriptionOf(a.Name, a.Source, k.filters.noLocal != nil)
 	o.Replace = c.quirks.replacesSubscriptions
 	if o.Source.Queue != "" {
-		k.qualified, k.filters.noLocal = true, nil
+		k.filters.noLocal = nil
 		o.Subscription = existingSubscription(o.Source.Queue, a.Source)
 	}
 	if k.browses = o.Source.Browse; !k.browses {

@@ -28,7 +28,7 @@ func (k *receiver) grantedSource(routing command.Routing, sub command.Subscripti
 	}
 	switch {
 	case source.DistributionMode == "":
-	case k.browses, routing == command.Multicast && !k.qualified:
+	case k.browses, routing == command.Multicast && !k.gw.Visits():
 		source.DistributionMode = amqp.DistributionCopy
 	default:
 		source.DistributionMode = amqp.DistributionMove

@@ -348,3 +348,20 @@ func TestConsumerReadsAQualifiedName(t *testing.T) {
 	c.must(c.consumer(queue("job::jobs"), 1))
 	c.expect("queued")
 }
+
+// MassTransit names its queues like this for Artemis, and deletes those of a temporary endpoint.
+func TestQualifiedNameCreatesAndDeletesItsSubscription(t *testing.T) {
+	c := newRig(t).dial()
+	billing := queue("VirtualTopic.Placed::Consumer.Billing.VirtualTopic.Placed")
+	publishWhileAway := func(deleted openwire.Destination) {
+		c.must(&openwire.RemoveInfo{Object: c.consumerID()})
+		c.must(c.message(topic("VirtualTopic.Placed"), "order"))
+		c.must(&openwire.DestinationInfo{Destination: deleted, Remove: true})
+		c.must(c.consumer(billing, 5))
+	}
+	c.must(c.consumer(billing, 5))
+	publishWhileAway(queue("Other::Consumer.Billing.VirtualTopic.Placed"))
+	c.expect("order")
+	publishWhileAway(billing)
+	c.expect("")
+}

@@ -104,12 +104,10 @@ func addressOf(d openwire.Destination, subscribing bool) (string, *gateway.Refus
 
 // virtualTopicOf returns the topic VirtualTopic.X for the queue Consumer.NAME.VirtualTopic.X, and otherwise "".
 func virtualTopicOf(d openwire.Destination) string {
-	rest, ok := strings.CutPrefix(d.Name, "Consumer.")
-	_, topic, _ := strings.Cut(rest, ".")
-	if !ok || d.Kind != jms.Queue || !strings.HasPrefix(topic, "VirtualTopic.") {
+	if d.Kind != jms.Queue {
 		return ""
 	}
-	return topic
+	return gateway.VirtualTopicOf(d.Name)
 }
 
 // route checks a destination and the permission to send to it.
@@ -165,11 +163,27 @@ func (c *conn) deleteAddress(r *request, d openwire.Destination, address string)
 		r.finish(no)
 	}
 	c.gw.Catalog().DeleteAddress(address, routingOf(d), func(no *gateway.Refusal) {
-		if missing(no) && virtualTopicOf(d) != "" {
-			c.gw.Catalog().DeleteSubscription(command.SubscriptionName{Name: d.Name, Durable: true}, finish)
+		topic, name, qualified := strings.Cut(address, "::")
+		switch {
+		case missing(no) && qualified && d.Kind == jms.Queue:
+			c.deleteSubscription(topic, name, finish)
+		case missing(no) && virtualTopicOf(d) != "":
+			c.deleteSubscription(virtualTopicOf(d), d.Name, finish)
+		default:
+			finish(no)
+		}
+	})
+}
+
+// deleteSubscription deletes the shared durable subscription that a client takes for a queue, if the topic has it.
+func (c *conn) deleteSubscription(topic, name string, done func(*gateway.Refusal)) {
+	subscription := command.SubscriptionName{Name: name, Durable: true}
+	c.gw.Catalog().QuerySubscription(subscription, func(info command.SubscriptionInfo, no *gateway.Refusal) {
+		if info.Topic != topic {
+			done(no)
 			return
 		}
-		finish(no)
+		c.gw.Catalog().DeleteSubscription(subscription, done)
 	})
 }
 
