@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"fmt"
+
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
@@ -135,6 +137,10 @@ func (s *Session) peerAttach(p *amqp.Attach) {
 		s.fail(amqp.ErrCondHandleInUse, "attach on a handle in use")
 		return
 	}
+	if limit := s.conn.cfg.MaxLinks; limit > 0 && s.conn.peerLinks >= limit {
+		s.conn.fail(amqp.ErrCondResourceLimitExceeded, fmt.Sprintf("a connection may have %d links: close some", limit))
+		return
+	}
 	key := linkName{p.Name, !p.Role}
 	l := s.attaching[key]
 	if l != nil {
@@ -147,6 +153,7 @@ func (s *Session) peerAttach(p *amqp.Attach) {
 		s.byPeer = make(map[uint32]*Link)
 	}
 	s.byPeer[p.Handle] = l
+	s.conn.peerLinks++
 	l.attachIn, l.peerHandle = p, p.Handle
 	refused := l.local && l.hasTerminus
 	if l.role == amqp.RoleSender {

@@ -25,6 +25,9 @@ type Config struct {
 	// ChannelMax and HandleMax are the highest channel and handle that the peer may use (default 255 each).
 	ChannelMax uint16
 	HandleMax  uint32
+	// MaxLinks limits the links that the peer has attached, in all sessions together. One more closes the
+	// connection. Zero means no limit besides those two.
+	MaxLinks int
 
 	// IdleTimeout is how long the peer may be silent before the connection is closed. Half of it is announced
 	// to the peer (2.4.5). Zero means no limit.

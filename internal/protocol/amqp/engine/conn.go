@@ -38,6 +38,7 @@ type Conn struct {
 	// byLocal and byPeer hold the sessions by our channel and by the peer's. A session is in byPeer from the
 	// peer's Begin to the peer's End. It stays in byLocal until both ends have sent End.
 	byLocal, byPeer []*Session
+	peerLinks       int // the entries of byPeer in all sessions
 
 	out          wire.Output // encoded frames that TakeOutput has not returned yet
 	lazyBytes    int         // length of the prefix of out that has only lazy dispositions

@@ -51,6 +51,7 @@ func (s *Session) peerDetach(p *amqp.Detach) {
 		return
 	}
 	delete(s.byPeer, p.Handle)
+	s.conn.peerLinks--
 	l.detachIn = true
 	closed := p.Closed || p.Error != nil
 	left := l.toBeForgotten(closed)

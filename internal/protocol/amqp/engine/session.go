@@ -114,6 +114,7 @@ func (s *Session) teardown() {
 	}
 	s.sent = nil
 	s.received = nil
+	s.conn.peerLinks -= len(s.byPeer)
 	s.byPeer = nil
 	s.attaching = nil
 	s.handles = nil

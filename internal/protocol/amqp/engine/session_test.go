@@ -340,3 +340,28 @@ func TestPeerWindowIsReported(t *testing.T) {
 		t.Fatalf("%d bytes held", s.pendingBytes)
 	}
 }
+
+func TestLinksOfAllSessionsShareOneLimit(t *testing.T) {
+	p, _ := begun(t, Config{Server: true, MaxLinks: 2})
+	attach := func(channel uint16, handle uint32) {
+		a := amqp.NewAttach("a", amqp.RoleSender)
+		a.Handle = handle
+		p.send(channel, a)
+	}
+	attach(0, 0)
+	attach(0, 1)
+	p.send(0, &amqp.Detach{Handle: 1, Closed: true})
+	attach(0, 2)
+	p.send(0, &amqp.End{})
+	for channel := range uint16(2) {
+		p.send(channel+1, amqp.NewBegin())
+		attach(channel+1, 0)
+	}
+	if p.c.Done() {
+		t.Fatal("links that have ended count against the limit")
+	}
+	attach(1, 1)
+	if !p.c.Done() {
+		t.Fatal("a third link was accepted")
+	}
+}

@@ -51,8 +51,16 @@ func (p *Protocol) Codec(gw *gateway.Conn) gateway.Codec {
 	return &conn{cfg: &p.cfg, gw: gw, names: make(map[linkKey]*engine.Link), eng: engine.New(engine.Config{
 		Server: true, IdleTimeout: p.cfg.IdleTimeout, MaxMessageSize: uint64(gw.MaxMessageSize()),
 		MaxUnsettled: gateway.MaxUnsettled, ExtraUnsettled: command.MaxTxOperations,
+		ChannelMax: maxSessions - 1, HandleMax: maxLinks - 1, MaxLinks: maxLinks,
 	})}
 }
+
+// The limits of one connection. rhea and go-amqp put all links on one session, and ignore its handle-max. A JMS pool
+// puts up to 500 sessions on one connection.
+const (
+	maxSessions = 2048
+	maxLinks    = 65_536
+)
 
 // conn is one AMQP connection. It implements gateway.Codec.
 type conn struct {

@@ -7,6 +7,9 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
+// bareDeleteOnClose is how Apache.NMS.AMQP writes the default lifetime policy, which should be a described list.
+const bareDeleteOnClose message.Symbol = "delete-on-close"
+
 // temporaryOf reads a dynamic terminus, and refuses one that is not supported or not permitted. The default is a queue
 // that is deleted when its link closes.
 func (c *conn) temporaryOf(
@@ -29,7 +32,7 @@ func (c *conn) temporaryOf(
 	}
 	if policy, ok := amqp.LifetimePolicyOf(properties); ok {
 		t.Lifetime = command.Lifetime(policy - amqp.DeleteOnClose)
-	} else if v, _ := properties.Lookup(string(amqp.PropLifetimePolicy)); v != nil {
+	} else if v, _ := properties.Lookup(string(amqp.PropLifetimePolicy)); v != nil && v != bareDeleteOnClose {
 		return t, refuse(amqp.ErrCondInvalidField,
 			"the dynamic node's lifetime-policy is not one of the four that AMQP defines")
 	}

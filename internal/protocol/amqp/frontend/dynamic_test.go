@@ -190,3 +190,16 @@ func TestPermissionsOfTemporaryQueues(t *testing.T) {
 		t.Fatalf("refused with %q", got)
 	}
 }
+
+// Apache.NMS.AMQP writes its lifetime policy as a symbol.
+func TestDefaultLifetimePolicyMayBeASymbol(t *testing.T) {
+	p := newRig(t).open("app")
+	for policy, want := range map[message.Symbol]message.Symbol{"delete-on-close": "", "never": amqp.ErrCondInvalidField} {
+		a := dynamicTarget(func(x *amqp.Target) {
+			x.DynamicNodeProperties = message.Map{{Key: amqp.PropLifetimePolicy, Value: policy}}
+		})
+		if got := p.refusal(a); got != want {
+			t.Errorf("%s: refused with %q, want %q", policy, got, want)
+		}
+	}
+}

@@ -187,7 +187,8 @@ type pair struct {
 // connect creates a connection whose client has not sent Open yet.
 func (r *rig) connect() *pair {
 	r.local++
-	p := &pair{r: r, cl: engine.New(engine.Config{MaxUnsettled: command.MaxTxOperations}), local: r.local}
+	limits := engine.Config{MaxUnsettled: command.MaxTxOperations, ChannelMax: maxSessions, HandleMax: maxLinks}
+	p := &pair{r: r, cl: engine.New(limits), local: r.local}
 	adapter := func(gw *gateway.Conn) gateway.Codec {
 		p.amqp = r.adapter(gw).(*conn)
 		return p.amqp

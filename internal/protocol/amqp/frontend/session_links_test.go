@@ -1,6 +1,7 @@
 package frontend
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -23,4 +24,18 @@ func TestLinksOfAnEndedSessionDoNotCountAgainstTheLimit(t *testing.T) {
 		testkit.Must(t, s.End(nil))
 		r.pump()
 	}
+}
+
+// rhea and go-amqp put all links on one session, and a JMS pool has up to 500 sessions on one connection.
+func TestConnectionHasRoomForTheLinksAndSessionsOfStockClients(t *testing.T) {
+	r := newRig(t)
+	p := r.open("app")
+	s := p.begin()
+	for i := range 1000 {
+		p.sender(s, fmt.Sprint("customer.", i)) // each of these fails the test if it is refused
+		p.begin()
+	}
+	p.sendText(p.sender(s, "q"), "last")
+	r.pump()
+	r.wantDepth("q", "1/0")
 }
