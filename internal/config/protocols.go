@@ -10,6 +10,7 @@ import (
 // ProtocolFlags choose the wire protocols of a node, as text.
 type ProtocolFlags struct {
 	Protocols, ListenOpenMQ, ListenCore, OpenMQLogin string
+	STOMPAsActiveMQ                                  bool
 }
 
 // Protocols is the validated form of ProtocolFlags. Its zero value serves every protocol on the usual listeners.
@@ -20,6 +21,8 @@ type Protocols struct {
 	ListenOpenMQ, ListenCore string
 	// OpenMQLogin is "basic" or "digest". Empty means that the client's version decides.
 	OpenMQLogin string
+	// STOMPAsActiveMQ makes the node mention ActiveMQ when it tells a STOMP client its name.
+	STOMPAsActiveMQ bool
 }
 
 // protocolNames are the allowed values of the setting "protocols".
@@ -39,11 +42,13 @@ func (f *ProtocolFlags) protocolSettings() []Setting {
 			"such as 127.0.0.1:61616 (default: none)"},
 		{"openmq-login", "auto", 0, &f.OpenMQLogin, "`METHOD` by which Open MQ clients log in: basic, digest, " +
 			"or auto, which chooses by the client's version"},
+		{"stomp-as-activemq", "false", Switch, &f.STOMPAsActiveMQ, "mention ActiveMQ in STOMP's header server, " +
+			"without which stomp-php drops durable subscriptions and prefetch sizes; it then asks for a prefetch of 1"},
 	}
 }
 
 func (s *Serve) parseProtocols(f ProtocolFlags) []error {
-	s.Protocols = Protocols{ListenOpenMQ: f.ListenOpenMQ, ListenCore: f.ListenCore}
+	s.Protocols = Protocols{ListenOpenMQ: f.ListenOpenMQ, ListenCore: f.ListenCore, STOMPAsActiveMQ: f.STOMPAsActiveMQ}
 	faults := s.Protocols.choose(f.Protocols)
 	switch login := strings.ToLower(f.OpenMQLogin); login {
 	case "", "auto":

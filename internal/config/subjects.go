@@ -16,7 +16,7 @@ var subjects = []struct{ title, names string }{
 	{"Node and cluster", "name data members cluster-secret-file admin-password-file peer-listen advertise-peer " +
 		"peer-hints bootstrap join-token-file node peers bridge-secrets"},
 	{"Listeners", "listen listen-tls advertise advertise-tls listen-ws listen-wss ws-origin listen-openmq listen-core " +
-		"protocols admin admin-tls proxy-networks"},
+		"protocols stomp-as-activemq admin admin-tls proxy-networks"},
 	{"TLS", "tls-"},
 	{"Logins", "sasl- openmq-login cleartext-networks"},
 	{"LDAP", "ldap- login-recheck"},

@@ -21,9 +21,56 @@ func TestMissingFeaturesOfActiveMQAreRefusedByName(t *testing.T) {
 		"only over OpenWire":    {"SUBSCRIBE", "destination:/queue/prices.>", "browser:true"},
 		"a topic with #":        {"SUBSCRIBE", "destination:/topic/*.prices.>"},
 		"options in a name":     {"SUBSCRIBE", "destination:/queue/q?consumer.exclusive=true"},
-		"there is no queue":     {"SUBSCRIBE", "destination:/queue/Consumer.A.VirtualTopic.X"},
+		"no such topic":     {"SUBSCRIBE", "destination:/queue/Consumer.A.VirtualTopic.X", "browser:true"},
 	} {
 		connect(t, b).refused(text, frame[0], frame[1:]...)
+	}
+}
+
+func TestEachQueueOfAVirtualTopicGetsEveryMessage(t *testing.T) {
+	b := gatewaytest.NewBroker(t, adapter)
+	first, second := connect(t, b), connect(t, b)
+	first.ok("SUBSCRIBE", "destination:/queue/Consumer.A.VirtualTopic.X")
+	second.ok("SUBSCRIBE", "destination:/queue/Consumer.B.VirtualTopic.X?consumer.prefetchSize=1")
+	first.ok("SEND", "destination:/topic/VirtualTopic.X", "=figs")
+	first.expect("figs")
+	second.expect("figs")
+	second.ok("DISCONNECT")
+	first.ok("SEND", "destination:/topic/VirtualTopic.X", "=dates")
+	browser := connect(t, b)
+	browser.ok("SUBSCRIBE", "destination:/queue/Consumer.B.VirtualTopic.X", "browser:true")
+	if got := browser.take(); len(got) != 2 || string(got[0].Body) != "dates" { // the second marks the end
+		t.Fatalf("the browser got %v", got)
+	}
+}
+
+// stomp-php looks for the word in any case, and tells Artemis by the header's start.
+func TestServerMentionsActiveMQOnlyIfAskedTo(t *testing.T) {
+	for want, cfg := range map[string]Config{
+		"OncemQ/1.2":                 {Version: "1.2"},
+		"OncemQ/1.2 (like ActiveMQ)": {Version: "1.2", AsActiveMQ: true},
+	} {
+		u := connect(t, gatewaytest.NewBroker(t, New(cfg).Codec))
+		if u.server != want {
+			t.Errorf("server is %q, want %q", u.server, want)
+		}
+	}
+}
+
+// These are the frames of stomp-php's class DurableSubscription, which repeats the client ID as the name for Classic.
+func TestDurableSubscriptionOfStompPHPLastsUntilItIsDeactivated(t *testing.T) {
+	b := gatewaytest.NewBroker(t, adapter)
+	durable := []string{toTopic, "id:s", "activemq.subscriptionName:shop", "durable-subscriber-name:s"}
+	for _, want := range []string{"", "figs", ""} {
+		u := connect(t, b, "client-id:shop")
+		u.ok("SUBSCRIBE", append(durable, "activemq.prefetchSize:1")...)
+		u.expect(want)
+		u.ok("UNSUBSCRIBE", toTopic, "id:s")
+		u.ok("SEND", toTopic, "=figs")
+		if want != "" {
+			u.ok("UNSUBSCRIBE", durable...)
+		}
+		u.ok("DISCONNECT")
 	}
 }
 

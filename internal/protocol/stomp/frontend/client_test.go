@@ -36,7 +36,7 @@ type client struct {
 	// answers are the frames other than MESSAGE, and messages those that nobody has taken yet.
 	answers, messages []*stomp.Frame
 	receipts          int
-	token             string
+	token, server     string
 	closed            bool
 }
 
@@ -57,7 +57,7 @@ func dial(w *gatewaytest.Wire, headers ...string) (*client, error) {
 	c.tell(frame("CONNECT", append(headers, "accept-version:1.2", "oncemq-token:true")...))
 	answer, err := c.answerTo("")
 	if err == nil {
-		c.token = answer.Get("oncemq-token")
+		c.token, c.server = answer.Get("oncemq-token"), answer.Get("server")
 	}
 	return c, err
 }

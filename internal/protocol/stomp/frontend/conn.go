@@ -168,7 +168,7 @@ func (c *conn) connected() {
 	c.opening, c.session = false, c.gw.NewSession(sessionPort{})
 	f := stomp.Frame{Command: "CONNECTED"}
 	f.Add("version", c.out.version.String())
-	f.Add("server", strings.TrimSuffix("OncemQ/"+c.cfg.Version, "/"))
+	f.Add("server", c.cfg.server())
 	f.Add("session", fmt.Sprint(c.gw.ID()))
 	f.Add("heart-beat", c.beats.header())
 	if c.wantsToken {

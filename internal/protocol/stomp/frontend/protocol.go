@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
@@ -21,8 +22,20 @@ const maxConnect = auth.MaxToken + 4<<10
 type Config struct {
 	// Version is the node's release, which CONNECTED reports.
 	Version string
+	// AsActiveMQ adds that word to the node's name in CONNECTED. stomp-php looks for it anywhere in the header, and
+	// leaves out the headers for durable subscriptions and prefetch otherwise.
+	AsActiveMQ bool
 	// Random fills a slice with random bytes (default crypto/rand). The simulator replaces it.
 	Random func(b []byte)
+}
+
+// server returns the header of that name in CONNECTED.
+func (cfg *Config) server() string {
+	name := strings.TrimSuffix("OncemQ/"+cfg.Version, "/")
+	if cfg.AsActiveMQ {
+		name += " (like ActiveMQ)"
+	}
+	return name
 }
 
 // Protocol is STOMP. It implements protocol.Framed.
