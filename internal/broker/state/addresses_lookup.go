@@ -67,6 +67,9 @@ func (ad *addressTable) checkAutoCreate(name string, routing command.Routing, cr
 	return nil
 }
 
+// autoCreates reports whether the policy of an existing address has auto-create.
+func (ad *addressTable) autoCreates(a *address) bool { return ad.policies.rulesOf(a).autoCreate }
+
 // missingAddress returns the detail for a refused SenderOpen, which tells the client whether the address could
 // be created. It is nil unless the address does not exist and the client did not ask to create it.
 func (ad *addressTable) missingAddress(c *command.SenderOpen) any {

@@ -138,7 +138,7 @@ func (cg *catalog) describeAddress(name string, c *conn) *command.AddressInfo {
 	q := a.info()
 	info := &command.AddressInfo{
 		Exists: true, Address: a.name, Routing: a.routing(), Temporary: a.owned(), Consumers: q.Links, Messages: q.Depth,
-		Own: a.owned() && a.temporary.owner == c, AutoCreates: cg.addresses.policies.rulesOf(a).autoCreate,
+		Own: a.owned() && a.temporary.owner == c, AutoCreates: cg.addresses.autoCreates(a),
 	}
 	for _, s := range a.subs[:min(len(a.subs), maxExamined)] {
 		if s.options.Named() && !s.ending && !s.deleting && s.key.principal == c.client.key.principal &&
