@@ -9,7 +9,8 @@ import (
 
 // A consumer can use a qualified name, address::queue. For a topic, the second half is the name of a
 // subscription. For a queue, it repeats the queue's name. This lets a client read a subscription that it did
-// not create. A qualified name never creates a subscription. It can also name another queue: see queueUnder.
+// not create. The state only looks the name up, and the gateway creates a missing subscription. The name can also
+// stand for another queue: see queueUnder.
 
 // separator joins the two halves of a qualified name. No address may contain it.
 const separator = "::"
