@@ -33,9 +33,9 @@ type WireFormatInfo struct {
 // Type returns TypeWireFormatInfo.
 func (*WireFormatInfo) Type() Type { return TypeWireFormatInfo }
 
-// FromJava reports whether the sender is ActiveMQ's Java client, from the version on that has the option
-// wireFormat.host. The clients for .NET and C++ name no host.
-func (p *WireFormatInfo) FromJava() bool { return p.Host != "" }
+// FromJava reports whether the sender is ActiveMQ's Java client, which does not always name a host. The clients for
+// .NET and C++ never do, and have another ProviderName or none.
+func (p *WireFormatInfo) FromJava() bool { return p.ProviderName == "ActiveMQ" || p.Host != "" }
 
 // UsesJakarta reports whether the sender is ActiveMQ's Java client 6 or later. That has no package javax.jms, and
 // translates such names only in version 12 of the protocol.

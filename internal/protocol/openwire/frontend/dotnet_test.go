@@ -44,6 +44,16 @@ func TestClientWithoutAHostKeepsItsOwnAddresses(t *testing.T) {
 	equal(t, c.brokers, "")
 }
 
+func TestJavaClientGetsAddressesEvenIfItNamesNoHost(t *testing.T) {
+	c := newRig(t).newPeer()
+	c.next = c.protocol.Handshake(t.Context(), fakeLogin{})
+	c.step(&openwire.WireFormatInfo{Version: openwire.MaxVersion, ProviderName: "ActiveMQ"})
+	c.wire = c.Connect(c.info.User)
+	c.logIn()
+	_, ok := parseToken(c.token())
+	equal(t, ok, true)
+}
+
 func TestDotNetClientSeesTheSendersMessageID(t *testing.T) {
 	r := newRig(t)
 	sender, crashed, c := r.dial(), r.dial(), r.dialDotNet()
