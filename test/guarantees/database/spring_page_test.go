@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -81,13 +80,15 @@ func startShop(t *testing.T, project string, db database) pageShop {
 	c, nodes, ca := startTLSCluster(t)
 	address := must(localcluster.FreeAddrs(1))[0]
 	host, port, _ := strings.Cut(address, ":")
-	args := slices.Concat([]string{"java", "-Djava.io.tmpdir=" + t.TempDir()}, quickJVM, []string{
-		"-Xmx256m", "-cp", project + "/target/classes:" + project + "/target/dependency/*", "shop.Shop",
+	// It has the optimizing compiler, without which each login's password hash takes many times as long.
+	args := []string{
+		"java", "-Djava.io.tmpdir=" + t.TempDir(), "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=4",
+		"-cp", project + "/target/classes:" + project + "/target/dependency/*", "shop.Shop",
 		"--server.address=" + host, "--server.port=" + port, "--spring.application.name=shop",
 		"--spring.datasource.url=" + db.forJava(),
 		"--oncemq.url=" + nodes, "--oncemq.user=bank", "--oncemq.password=secret",
 		"--oncemq.ssl.bundle=mq", "--spring.ssl.bundle.pem.mq.truststore.certificate=file:" + ca,
-	})
+	}
 	return pageShop{startService(t, c, db, args), address}
 }
 
@@ -137,6 +138,11 @@ func (s pageShop) closeListener() {
 func (s pageShop) keepLedger(server databaseServer, rounds, period int) {
 	for round := range rounds {
 		s.order(50)
+		s.until("the listener has reached the new orders", func() (reached bool) {
+			// This fails for connections from before a kill, as does the query below.
+			_ = s.db.QueryRow(fmt.Sprint("SELECT count(*) > ", s.sent-50, " FROM purchase WHERE bills > 0")).Scan(&reached)
+			return reached
+		})
 		s.closeListener()
 		s.order(50)
 		switch step := round % period; step {
@@ -150,7 +156,6 @@ func (s pageShop) keepLedger(server databaseServer, rounds, period int) {
 		}
 	}
 	s.until("all orders are billed, and the outbox is empty", func() (done bool) {
-		// This fails for connections from before a kill.
 		_ = s.db.QueryRow("SELECT NOT EXISTS (SELECT 1 FROM purchase WHERE bills = 0) " +
 			"AND NOT EXISTS (SELECT 1 FROM oncemq_outbox)").Scan(&done)
 		return done
@@ -168,10 +173,10 @@ func (s pageShop) keepLedger(server databaseServer, rounds, period int) {
 func TestShopOfThePageBillsEachOrderOnce(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
-	for _, boot := range []string{oldestBoot, newestBoot} {
+	for _, boot := range []string{newestBoot, oldestBoot} {
 		t.Run(boot, func(t *testing.T) {
 			server, db := ownPostgres(t)
-			startShop(t, writeShop(t, boot, postgresDriver), db).keepLedger(server, testkit.ByNight(15, 60), 15)
+			startShop(t, writeShop(t, boot, postgresDriver), db).keepLedger(server, testkit.ByNight(20, 60), 20)
 		})
 	}
 	t.Run("mysql", func(t *testing.T) {

@@ -43,11 +43,12 @@ public final class DatabaseRetry {
     /** The errors for which MySQL and MariaDB have only a general SQLSTATE. */
     private static final Set<Integer> TRANSIENT_NUMBERS = Set.of(
             1020, 1205, 1206, 1412, 1615, // changed row, lock time-out, full lock table, changed table
-            1036, 1290, 1836, // read-only
             3, 1021, 1024, 1026, 1030, 1114, 1180, 1598, 1712, 1932, // disk and storage engine
             1041, 1135, 1203, 1226, 1461, 1637, // resources
             1044, 1049, 1142, 1143, 1227, 1370, // permission, missing database
             3024, 3100, 3101, 3572, 4031); // statement time-out, group replication, NOWAIT, idle connection
+
+    private static final Set<Integer> READ_ONLY_NUMBERS = Set.of(1036, 1290, 1836);
 
     /** It has the state of a lost connection, but the same statement always fails. */
     private static final int PACKET_TOO_LARGE = 1153;
@@ -111,8 +112,18 @@ public final class DatabaseRetry {
         if ("42S22".equals(state) && NOT_A_NUMBER.matcher(String.valueOf(cause.getMessage())).find()) {
             return false;
         }
-        return TRANSIENT_NUMBERS.contains(cause.getErrorCode())
+        return isReadOnly(cause) || TRANSIENT_NUMBERS.contains(cause.getErrorCode())
                 || TRANSIENT_STATES.stream().anyMatch(state::startsWith);
+    }
+
+    /**
+     * Reports whether an error says that the database is read-only. After a failover, a pooled connection can still
+     * lead to the old server. Abort it then, so that the pool opens a new one.
+     */
+    public static boolean isReadOnly(Throwable error) {
+        SQLException cause = sqlCause(error);
+        return cause != null
+                && ("25006".equals(cause.getSQLState()) || READ_ONLY_NUMBERS.contains(cause.getErrorCode()));
     }
 
     /** Returns the first SQLException that has a state, or else the last, or else null. */

@@ -38,6 +38,10 @@ final class OutboxLocks {
             + "WHEN count(*) * 2 >= current_setting('max_locks_per_transaction')::bigint "
             + "* current_setting('max_connections')::int THEN true ELSE pg_try_advisory_xact_lock(?) END";
 
+    private static final String LOCK_RELAY = "SELECT (current_setting('transaction_read_only') = 'on')::int, "
+            + "pg_advisory_xact_lock(?) FROM (SELECT set_config('lock_timeout', ?, true), "
+            + "set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true) OFFSET 0) AS s";
+
     private OutboxLocks() {}
 
     /** Returns the 64-bit FNV-1a hash of a text, without its lowest bit. */
@@ -76,12 +80,13 @@ final class OutboxLocks {
      * the relay would give up its connection. That server would otherwise keep a waiting session for each attempt.
      */
     static void lockRelay(Table table) throws SQLException {
-        if (table.isPostgres()) {
-            table.execute("SELECT pg_advisory_xact_lock(?) FROM (SELECT set_config('lock_timeout', ?, true), "
-                    + "set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true) "
-                    + "OFFSET 0) AS settings", RELAY ^ keyOf(table.name), OutboxRelay.SILENCE_MILLIS * 2 / 3 + "ms");
-        } else {
+        if (!table.isPostgres()) {
             table.execute(LOCK_SLOT, RELAY);
+            return;
+        }
+        String wait = OutboxRelay.SILENCE_MILLIS * 2 / 3 + "ms";
+        if (table.number(LOCK_RELAY, RELAY ^ keyOf(table.name), wait) == 1) { // its table may stay empty for ever
+            throw new SQLException("the relay cannot work in a read-only transaction", "25006");
         }
     }
 }

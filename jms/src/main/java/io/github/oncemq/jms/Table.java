@@ -64,6 +64,9 @@ final class Table {
                 return result;
             } catch (SQLException | RuntimeException | Error e) {
                 try {
+                    if (DatabaseRetry.isReadOnly(e)) {
+                        connection.abort(Runnable::run); // the rollback fails, and so the pool drops the connection
+                    }
                     connection.rollback();
                     connection.setAutoCommit(autoCommit);
                 } catch (SQLException undoing) {

@@ -4,8 +4,10 @@ import io.github.oncemq.jms.DatabaseRetry;
 import jakarta.jms.JMSException;
 import jakarta.jms.Message;
 import java.sql.Connection;
+import java.sql.SQLException;
 import javax.sql.DataSource;
 import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.jdbc.datasource.DataSourceUtils;
 import org.springframework.transaction.PlatformTransactionManager;
 import org.springframework.transaction.TransactionDefinition;
 import org.springframework.transaction.TransactionStatus;
@@ -49,8 +51,20 @@ final class InboxTransaction {
     /** The first error decides whether the message is at fault, so a failed rollback must not replace it. */
     private void rollBack(TransactionStatus status, Throwable cause) {
         try {
+            if (DatabaseRetry.isReadOnly(cause)) {
+                dropConnection(cause);
+            }
             manager.rollback(status);
         } catch (RuntimeException e) {
+            cause.addSuppressed(e);
+        }
+    }
+
+    /** After a failover, it may lead to the old server. The rollback then fails, and so the pool replaces it. */
+    private void dropConnection(Throwable cause) {
+        try {
+            DataSourceUtils.getConnection(jdbc.getDataSource()).abort(Runnable::run);
+        } catch (SQLException e) {
             cause.addSuppressed(e);
         }
     }

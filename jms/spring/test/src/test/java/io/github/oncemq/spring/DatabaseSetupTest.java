@@ -1,6 +1,7 @@
 package io.github.oncemq.spring;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.catchThrowable;
 
 import io.github.oncemq.junit.OncemqCluster;
 import jakarta.jms.JMSException;
@@ -152,6 +153,31 @@ class DatabaseSetupTest {
                 outbox.send(queue, "last", message -> message.group("g"));
             });
             assertThat(List.of(receive(context, queue), receive(context, queue))).containsExactly("first", "last");
+        });
+    }
+
+    /** The pool's only connection behaves as if a failover had left it at the old server. */
+    private static void makePoolReadOnly(ApplicationContext context) {
+        context.getBean(JdbcTemplate.class).execute(URL.startsWith("jdbc:postgresql")
+                ? "SET default_transaction_read_only = on" : "SET SESSION TRANSACTION READ ONLY");
+    }
+
+    @Test
+    void inboxLeavesAReadOnlyConnection() {
+        application.withPropertyValues("spring.datasource.hikari.maximum-pool-size=1",
+                "oncemq.outbox.relay-enabled=false").withBean(Billing.class).run(context -> {
+                    makePoolReadOnly(context);
+                    context.getBean(JmsTemplate.class).convertAndSend(queue, "bills");
+                    Nodes.await(() -> jdbc.queryForObject("SELECT count(*) FROM oncemq_outbox", Integer.class) == 1);
+                });
+    }
+
+    @Test
+    void relayLeavesAReadOnlyConnectionWithoutAnyRow() {
+        application.withPropertyValues("spring.datasource.hikari.maximum-pool-size=1").run(context -> {
+            makePoolReadOnly(context);
+            Nodes.await(() -> catchThrowable(() -> send(context, queue, "plums")) == null);
+            assertThat(receive(context, queue)).isEqualTo("plums");
         });
     }
 
