@@ -16,6 +16,9 @@ type browser struct {
 	asked, waiting bool
 	// drain is the drain that the current query serves, and ended the drain that has reached the end of the queue.
 	drain, ended uint32
+	// mayBeEmpty is set for a virtual topic's queue that the user may create. If that has no subscription yet, the
+	// browser opens with empty set, and shows nothing.
+	mayBeEmpty, empty bool
 }
 
 func (k *Consumer) startBrowser(o *ConsumerOptions) {
@@ -49,6 +52,10 @@ func (b *browser) step() {
 	switch {
 	case b.asked || b.creating || k.drain.asked:
 		// An answer is on its way.
+	case b.empty:
+		if k.drain.on {
+			k.endDrain()
+		}
 	case k.phase == consumerOpening && !b.caughtUp:
 		b.catchUp()
 	case k.phase == consumerOpening:
@@ -163,6 +170,7 @@ func (b *browser) open(s *command.BrowseSlice) {
 // browseVirtual turns to the subscription that stands for a virtual topic's queue. A new queue would hide it.
 func (b *browser) browseVirtual() {
 	q := &b.query
+	b.mayBeEmpty = b.k.c.access.mayCreate(q.Queue)
 	q.Reads = command.Subscription{Name: q.Queue, Existing: true}
 	q.Queue = VirtualTopicOf(q.Queue)
 	if r := b.k.c.access.check(command.PermBrowse, q.Queue); r != nil {
@@ -187,6 +195,12 @@ func (b *browser) onCreated(e *command.Effect) {
 func (b *browser) fail(r *Refusal) {
 	if b.k.phase == consumerOpen {
 		b.k.fail(r)
+		return
+	}
+	if b.mayBeEmpty && r.Condition == command.CondNotFound {
+		b.empty = true
+		b.k.c.requests.due--
+		b.k.accept(&command.LinkOpened{Address: b.query.Reads.Name, Routing: command.Anycast})
 		return
 	}
 	b.k.end(true)

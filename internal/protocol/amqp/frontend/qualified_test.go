@@ -127,6 +127,23 @@ func TestConsumerOfAMissingSubscriptionCreatesIt(t *testing.T) {
 	}
 }
 
+func TestBrowserOfAVirtualQueueIsEmptyUntilItHasASubscription(t *testing.T) {
+	const queue = "Consumer.a.VirtualTopic.X"
+	r := newRig(t)
+	p := r.open("app")
+	early := p.receiver(p.begin(), queue, 0, copying, func(a *amqp.Attach) { a.Name = "early" })
+	early.SetCredit(5, true)
+	r.pump()
+	if credit, addresses := early.Credit(), len(r.log.Machine.Queues()); credit != 0 || addresses != 0 {
+		t.Fatalf("the drain has left credit %d, and there are %d addresses", credit, addresses)
+	}
+	testkit.Must(t, p.receiver(p.begin(), queue, 0).Detach(true, nil))
+	p.sendText(p.sender(p.begin(), "topic://VirtualTopic.X"), "1")
+	p.receiver(p.begin(), queue, 1, copying)
+	r.pump()
+	p.want("1")
+}
+
 func TestEarlyCreditReachesANewSubscription(t *testing.T) {
 	r := newRig(t)
 	p := r.open("app")

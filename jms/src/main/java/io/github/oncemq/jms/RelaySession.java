@@ -18,7 +18,7 @@ import org.apache.qpid.jms.provider.exceptions.ProviderResourceAllocationExcepti
  * a link for each address, because on a shared link one full address would stop all sends.
  */
 final class RelaySession {
-    /** The most addresses of one send. A session is worn with that many links, so it stays below the broker's 256. */
+    /** The most addresses of one send. A session is worn with that many links, because older nodes allow 256. */
     static final int MAX_LINKS = 120;
     static final String HELD_BACK = "the address or the broker is full, and holds its senders back";
 
