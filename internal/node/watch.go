@@ -102,8 +102,10 @@ func (n *Node) publish(ctx context.Context, e *events.Event) {
 	m := message.AppendHeader(nil, &message.Header{Priority: message.DefaultPriority, TTL: message.Some(uint32(eventTTL))})
 	m = message.AppendProperties(m, &message.Properties{To: topic, Subject: e.Code})
 	m = message.AppendApplicationProperties(m, message.Map{
-		{Key: "event", Value: e.Code}, {Key: "level", Value: e.Level}, {Key: "node", Value: int64(n.opts.Config.Node)},
-		{Key: "node_name", Value: admin.Names(n.replica.Names()).Of(uint64(n.opts.Config.Node))},
+		{Key: "event", Value: e.Code},
+		{Key: "level", Value: e.Level},
+		{Key: "node", Value: int64(n.opts.Config.Node)},
+		{Key: "node_name", Value: admin.Names(n.replica.Names()).Of(n.opts.Config.Node)},
 	})
 	// A failure is not logged, because that would create another event to publish.
 	_, _ = n.replica.Request(ctx, &command.Publish{Address: topic, Message: message.AppendAMQPValue(m, string(body))})

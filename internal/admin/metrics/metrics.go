@@ -175,7 +175,8 @@ func (n *Node) collect(s series) {
 		r.Clock.Skew.Seconds())
 	for _, p := range r.Peers {
 		peer := strconv.FormatUint(uint64(p.Node), 10)
-		s.put("raft_peer_up", "1 if the peer is connected, and was heard in the last 5 s.", zeroOrOne(p.Reachable), "peer", peer)
+		s.put("raft_peer_up", "1 if the peer is connected, and was heard in the last 5 s.", zeroOrOne(p.Reachable),
+			"peer", peer)
 		s.put("peer_name_info", "Always 1; the labels give another member's ID and name.", 1,
 			"peer", peer, "peer_name", names.Of(uint64(p.Node)))
 		if r.Leader == r.Node {
