@@ -288,8 +288,8 @@ $(BIN)/promtool $(BIN)/prometheus: # unpacked, because installing Debian's packa
 	mkdir -p $(BIN) && cd $(CACHE) && rm -f prometheus_*.deb && $(APT) download prometheus
 	dpkg-deb --fsys-tarfile $(CACHE)/prometheus_*.deb | tar -x -C $(BIN) --strip-components 3 ./usr/bin/$(@F)
 
-test-prometheus: $(BIN)/promtool $(BIN)/prometheus setup-helm ## Tests of one subject: run the dashboard's queries and the alerts in Prometheus while nodes go down
-	cd test && $(WITH) ONCEMQ_LONG=1 $(GO) test -v -count=1 ./operations/monitoring
+test-prometheus: $(BIN)/promtool $(BIN)/prometheus setup-helm ## Tests of one subject: run the dashboard's queries and the alerts in Prometheus, and drill the runbook
+	cd test && $(WITH) ONCEMQ_LONG=1 $(GO) test -v -count=1 -timeout 40m ./operations/monitoring
 
 generate-reference: ## Start here: regenerate docs/openapi.json and the tables in docs/reference
 	$(GO) test -count=1 ./internal/cli ./internal/admin ./internal/message/forward -run 'TestReference|TestOpenAPI' -rewrite

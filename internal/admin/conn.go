@@ -69,12 +69,7 @@ func (a *api) listConnections(w http.ResponseWriter, r *http.Request) {
 	for i := range found {
 		nodes[found[i].Node] = true
 	}
-	// If the members cannot be asked, the list only lacks the socket details, so the error is ignored.
-	parts, _, _ := a.askMembers(r.Context(), connectionsList, func(m *state.MemberInfo) bool { return nodes[m.ID] })
-	sockets := map[string]Socket{}
-	for _, x := range parts {
-		maps.Copy(sockets, x.Connections)
-	}
+	sockets := a.socketsAt(r.Context(), nodes)
 	writePage(w, r, "connections", "", showAll(found, func(c *state.ConnInfo) Connection {
 		id := showID(c.Conn)
 		return Connection{
@@ -82,6 +77,19 @@ func (a *api) listConnections(w http.ResponseWriter, r *http.Request) {
 			Protocol: c.Protocol.String(), Socket: sockets[id],
 		}
 	}))
+}
+
+// socketsAt returns the sockets of some nodes, by the ID of their connection. It omits those that cannot be asked.
+func (a *api) socketsAt(ctx context.Context, nodes map[command.NodeID]bool) map[string]Socket {
+	sockets := map[string]Socket{}
+	if len(nodes) == 0 {
+		return sockets
+	}
+	parts, _, _ := a.askMembers(ctx, connectionsList, func(m *state.MemberInfo) bool { return nodes[m.ID] })
+	for _, x := range parts {
+		maps.Copy(sockets, x.Connections)
+	}
+	return sockets
 }
 
 // closeConnection asks the connection's own node to close it, so that this node delivers nothing that another consumer

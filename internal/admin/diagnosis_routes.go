@@ -10,6 +10,7 @@ import (
 	"path"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/attention"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/input"
 )
@@ -17,6 +18,12 @@ import (
 func diagnosisOperations() []operation {
 	view, check := named(command.PermView), diagnosing(diagnosis.check)
 	return []operation{
+		op("listAttention", "GET /api/v1/attention",
+			"List what needs attention, the most urgent first; alarms need view on $cluster",
+			viewEach, listAttention, nil, listOf{AttentionList, attention.Concern{}}, ""),
+		op("listProblems", "GET /api/v1/queues/{name}/problems",
+			"List what stops the senders or messages of an address, with cures; stalls count from 10 s on",
+			view, listProblems, nil, listOf{"problems", attention.Concern{}}, ""),
 		op("explainQueue", "GET /api/v1/queues/{name}/why", "Explain why the messages of a queue or topic are waiting",
 			view, diagnosing(diagnosis.why), nil, Explanation{}, "kind"),
 		op("explainDeadLetters", "GET /api/v1/queues/{name}/dead-letters",

@@ -31,6 +31,8 @@ type Overview struct {
 	Totals  Totals       `json:"totals"`
 	// SuspendedRoutes names the suspended routes that the caller may see.
 	SuspendedRoutes []string `json:"suspended_routes,omitempty"`
+	// Attention counts the problems of queues and topics in the caller's list of what needs attention.
+	Attention int `json:"attention"`
 }
 
 // NodeHealth is a member, and whether it serves.
@@ -106,6 +108,13 @@ func showOverview(a *api, w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		o.SuspendedRoutes, err = Ask(ctx, a.Node.ReadStale, callerOf(r).suspendedRoutes)
 	}
+	var problems []state.Problem
+	if err == nil {
+		problems, err = Ask(ctx, a.Node.ReadStale, func(v *state.View) []state.Problem {
+			return v.Problems(a.now().UnixMilli())
+		})
+	}
+	o.Attention = len(callerOf(r).visibleProblems(problems, a.Monitor.StallTime()))
 	connected := a.Monitor.Connected()
 	for _, m := range cluster.Members {
 		reached := m.Node == o.Status.Node || slices.Contains(connected, m.Node)
@@ -158,6 +167,11 @@ func (o *Overview) assess(notReady error) (health, summary string) {
 		return HealthWarning, "This node has an alarm: " + strings.TrimSuffix(o.Status.Alarms[0], ".") + "."
 	case len(o.Status.PeerAlarms) > 0:
 		return HealthWarning, "Another node has an alarm: " + o.Status.PeerAlarms[0] + "."
+	case o.Attention == 1:
+		return HealthWarning, "The cluster serves clients, but a queue or topic needs attention."
+	case o.Attention > 1:
+		return HealthWarning, fmt.Sprintf("The cluster serves clients, but %d problems with queues or topics need attention.",
+			o.Attention)
 	case o.Status.Safety == "off":
 		return HealthWarning, "Safety is off: the cluster confirms messages before they are replicated, and can lose them."
 	case len(o.SuspendedRoutes) == 1:

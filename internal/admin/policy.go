@@ -24,6 +24,8 @@ type Policy struct {
 	Pattern  string    `json:"pattern"`
 	Settings Settings  `json:"settings"`
 	Changed  time.Time `json:"changed,omitzero"`
+	// Warnings are those of [PatternWarnings]. Only the answer to PUT has them.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Origin is a setting that applies to an address, with the pattern of the policy that sets it.
@@ -158,7 +160,7 @@ func parseSetting(info *command.SettingInfo, v any) (command.PolicyValue, error)
 }
 
 func showPolicy(p *state.PolicyInfo) (shown Policy, pattern string) {
-	return Policy{p.Pattern, ShowSettings(p.Values), apivalue.Time(p.Changed)}, p.Pattern
+	return Policy{Pattern: p.Pattern, Settings: ShowSettings(p.Values), Changed: apivalue.Time(p.Changed)}, p.Pattern
 }
 
 func (a *api) listPolicies(w http.ResponseWriter, r *http.Request) {
@@ -221,7 +223,9 @@ func (a *api) putPolicy(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if e, ok := a.changePolicy(w, r, &command.PolicyPut{Pattern: pattern, Values: values}); ok {
-		writeJSON(w, putStatus(e.Existed), Policy{Pattern: pattern, Settings: ShowSettings(values)})
+		writeJSON(w, putStatus(e.Existed), Policy{
+			Pattern: pattern, Settings: ShowSettings(values), Warnings: PatternWarnings(pattern),
+		})
 	}
 }
 

@@ -20,6 +20,8 @@ type Monitor interface {
 	// Rates returns the messages per second that an address stored and that were consumed from it, between the last
 	// two samples.
 	Rates(address string) (stored, consumed float64)
+	// StallTime is how long messages may make no progress before they need attention.
+	StallTime() time.Duration
 }
 
 // History is a series of samples for charts, the oldest first. A node takes none while it has no leader. The

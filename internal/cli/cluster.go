@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/attention"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
@@ -121,11 +122,16 @@ func clusterStatus(c *call) error {
 	if err := c.get(admin.Path("status"), &status); err != nil {
 		return err
 	}
+	problems, err := c.stoppedWork()
+	if err != nil {
+		return err
+	}
 	answer := struct {
 		admin.Cluster
-		Resources []admin.Resources `json:"resources,omitempty"`
-		Alarms    []string          `json:"alarms,omitempty"`
-	}{cl, resources, slices.Concat(status.Alarms, status.PeerAlarms)}
+		Resources []admin.Resources   `json:"resources,omitempty"`
+		Alarms    []string            `json:"alarms,omitempty"`
+		Attention []attention.Concern `json:"attention,omitempty"`
+	}{cl, resources, slices.Concat(status.Alarms, status.PeerAlarms), problems}
 	return show(c.Command, answer, func(out io.Writer) error {
 		if c.text("output") == "name" {
 			return c.writeMembers(out, &cl, nil, "name")
@@ -161,6 +167,7 @@ func clusterStatus(c *call) error {
 			_, _ = fmt.Fprintf(out, "unused join token%s, valid until %s%s\n",
 				replace, input.MomentText(t.Expires), names.Legend(t.Replace))
 		}
+		c.writeAttention(out, problems, 20)
 		return nil
 	})
 }

@@ -72,7 +72,11 @@ func putPolicy(c *call, put func(path string, s admin.Settings) error) error {
 	if err := put(admin.Path("policies", c.args[0]), s); err != nil {
 		return err
 	}
-	return c.printResult(admin.Policy{Pattern: c.args[0], Settings: s}, "policy %s was set", c.args[0])
+	policy := admin.Policy{Pattern: c.args[0], Settings: s, Warnings: admin.PatternWarnings(c.args[0])}
+	for _, warning := range policy.Warnings {
+		c.PrintErrln("warning:", warning)
+	}
+	return c.printResult(policy, "policy %s was set", c.args[0])
 }
 
 func setPolicy(c *call) error {

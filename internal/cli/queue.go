@@ -16,7 +16,7 @@ const (
 	queueColumns = "name depth in_flight consumers oldest_s paused | " +
 		"delayed bytes unsettled_s full stored delivered redelivered consumed"
 	topicColumns = "name subscriptions depth consumers oldest_s paused | " +
-		"in_flight bytes unsettled_s stored delivered consumed"
+		"in_flight bytes unsettled_s stored delivered consumed full"
 	historyColumns = "name records bytes oldest complete_since | retention_ms max_bytes"
 )
 

@@ -17,6 +17,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/statetest"
 	"github.com/oncemq/oncemq/internal/budget"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/server"
 )
 
@@ -50,12 +51,13 @@ func stateWithQuota() *state.View {
 		Bridge: command.Bridge{Name: "b", From: command.BridgeEnd{Address: "out"}, To: command.BridgeEnd{Address: "in"}},
 	})
 	n.Apply(&command.RoutePut{Route: command.Route{Name: "r", From: "out", To: "in"}})
+	n.Apply(&command.Publish{Address: "in", Message: message.AppendAMQPValue(nil, "unread")})
 	return &n.Machine.View
 }
 
 // metricsTables describes what a leader serves, split into the node's own metrics and those of the replicated state.
 func metricsTables(t *testing.T) string {
-	follower, leader := scrape(t, nil), scrape(t, metrics.Look(stateWithQuota(), time.Now()))
+	follower, leader := scrape(t, nil), scrape(t, metrics.Look(stateWithQuota(), time.Now(), 0))
 	put := regexp.MustCompile(`(?:\.put|\.by|histogram)\(\s*"(\w+)"`)
 	for _, m := range put.FindAllStringSubmatch(sourceText(t, "internal/admin/metrics"), -1) {
 		if !strings.Contains(leader, "# HELP oncemq_"+m[1]+" ") {

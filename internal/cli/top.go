@@ -108,8 +108,15 @@ func (r *rates) draw(c *call, columns int) error {
 	if err = cmp.Or(err, c.get(admin.Path("cluster"), &cl), c.get(admin.Path("status"), &st)); err != nil {
 		return err
 	}
+	problems, err := c.stoppedWork()
+	if err != nil {
+		return err
+	}
 	first := all[:min(uint64(len(all)), c.number("limit"))]
 	answer := object{"cluster": cl, "status": st, "prepared": len(prepared), "queues": first}
+	if len(problems) > 0 {
+		answer[admin.AttentionList] = problems
+	}
 	return show(c.Command, answer, func(out io.Writer) error {
 		if c.text("output") != "wide" && c.text("output") != "name" {
 			c.maxWidth = columns
@@ -128,6 +135,7 @@ func (r *rates) draw(c *call, columns int) error {
 		for _, alarm := range st.Alarms {
 			c.writeWrapped(out, " ", strings.Fields(alarm)...)
 		}
+		c.writeAttention(out, problems, 3)
 		fmt.Fprintln(out)
 		err := c.writeMembers(out, &cl, nil, "node name role state connections")
 		fmt.Fprintln(out)

@@ -173,6 +173,8 @@ func (f *ServeFlags) operationSettings() []Setting {
 			"metrics-queues", "1000", Reloads | Numeric, &f.MetricsQueues,
 			"`NUMBER` of queues, deepest first, that get their own series in /metrics",
 		},
+		{"stall-time", "", Reloads, &f.StallTime, "`TIME` for which a consumer may hold a message, or a backlog may " +
+			"wait, before it needs attention, 1s or more (default: 5m)"},
 		{"idle-timeout", "", 0, &f.IdleTimeout, "`TIME` after which a silent AMQP or Open MQ client, or any client " +
 			"whose host does not answer, is disconnected, " +
 			"1s to 24h; raise it for clients that block while they work (default: 40s)"},

@@ -14,7 +14,7 @@ import (
 // WatchFlags is the unparsed form of Watch. An empty value selects the default.
 type WatchFlags struct {
 	LogFormat, LogLevel, AuditLog, MetricsQueues string
-	PreparedTimeout                              time.Duration
+	PreparedTimeout, StallTime                   time.Duration
 }
 
 // Watch holds the settings for logs, metrics and the supervision of prepared transactions.
@@ -28,6 +28,8 @@ type Watch struct {
 	// PreparedTimeout is the time after which the leader rolls back a prepared transaction. 0 means never
 	// (C15).
 	PreparedTimeout time.Duration
+	// StallTime is how long messages may make no progress before they need attention.
+	StallTime time.Duration
 }
 
 // Components are the first words of event codes, such as raft in raft.leader.
@@ -40,6 +42,7 @@ func (w *Watch) parse(f WatchFlags) (faults []error) {
 	*w = Watch{
 		LogFormat: strings.ToLower(cmp.Or(f.LogFormat, "auto")), AuditLog: f.AuditLog,
 		LogLevels: map[string]slog.Level{}, PreparedTimeout: f.PreparedTimeout,
+		StallTime: cmp.Or(f.StallTime, 5*time.Minute),
 	}
 	if !slices.Contains([]string{"auto", "text", "json"}, w.LogFormat) {
 		faults = append(faults, Fault("log-format", f.LogFormat, "not a format", "text, json or auto"))
@@ -64,6 +67,9 @@ func (w *Watch) parse(f WatchFlags) (faults []error) {
 	w.MetricsQueues = int(min(queues, math.MaxInt))
 	if f.PreparedTimeout != 0 && f.PreparedTimeout < time.Second {
 		faults = append(faults, Fault("prepared-timeout", f.PreparedTimeout.String(), "too short", "1s or more, such as 24h"))
+	}
+	if w.StallTime < time.Second {
+		faults = append(faults, Fault("stall-time", f.StallTime.String(), "too short", "1s or more, such as 10m"))
 	}
 	return faults
 }

@@ -52,10 +52,12 @@ func pages() []operation {
 		page("listRoutes", 0, "routes?limit=5"),
 		page("listBridges", 0, "bridges?limit=5"),
 		page("explainQueue", 0, "queues/{stocked}/why"),
+		page("listProblems", 0, "queues/{stocked}/problems"),
 
 		// The answers of these depend on every object of some kinds.
 		page("listQueues by depth", addresses|subscriptions|consumers, "queues?limit=5&sort=-depth"),
 		page("listQueues that contain a text", addresses|subscriptions|consumers, "queues?limit=5&search=order"),
+		page("listAttention", addresses|subscriptions|consumers, "attention"),
 		page("getOverview", addresses|subscriptions|consumers|prepared, "overview"),
 
 		// These read their whole list, although they show only a page of it.
@@ -134,5 +136,6 @@ func (n adminNode) ClusterTime(time.Time) time.Time              { return time.U
 func (adminNode) Status() admin.Status                           { return admin.Status{Node: 1, Leader: 1} }
 func (adminNode) Ready() map[string]error                        { return nil }
 func (adminNode) Cluster(context.Context) (admin.Cluster, error) { return admin.Cluster{}, nil }
+func (adminNode) StallTime() time.Duration                       { return time.Minute }
 func (adminNode) Connected() []uint64                            { return nil }
 func (adminNode) Rates(string) (stored, consumed float64)        { return 0, 0 }

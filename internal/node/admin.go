@@ -208,7 +208,8 @@ func (n *Node) listenAdmin(connections int) (err error) {
 		Certificates: n.opts.process.tls, HasBridgeSecrets: func() bool { return n.opts.process.bridgeSecrets() != "" },
 		Routes: n.devRoutes(), Budget: n.budget, Lockout: n.users.lockout, RequestTogether: n.replica.RequestTogether,
 		Diagnoses: diagnose.Service{}, Codec: diagnose.Service{}, Tasks: tasks.Service{},
-		Monitor: monitor{&n.opts.process.samples, n.replica}, Console: console.Handler(), Logins: n.users.logins,
+		Monitor: monitor{&n.opts.process.samples, n.replica, &n.opts.process.watch},
+		Console: console.Handler(), Logins: n.users.logins,
 	})
 	return err
 }

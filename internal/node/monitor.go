@@ -2,18 +2,24 @@ package node
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/admin/samples"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/config"
 )
 
 // monitor implements admin.Monitor.
 type monitor struct {
 	*samples.Recorder
 	replica *replica.Replica
+	watch   *atomic.Pointer[config.Watch]
 }
+
+// StallTime implements admin.Monitor.
+func (m monitor) StallTime() time.Duration { return m.watch.Load().StallTime }
 
 // Connected implements admin.Monitor.
 func (m monitor) Connected() []uint64 { return connectedPeers(m.replica.Status()) }

@@ -45,7 +45,9 @@ func (n *Node) scrape(w http.ResponseWriter, r *http.Request, only *regexp.Regex
 	if n.leads() {
 		ctx, cancel := context.WithTimeout(r.Context(), watchEvery)
 		defer cancel()
-		look := func(v *state.View) *metrics.State { return metrics.Look(v, n.replica.ClusterTime(time.Now())) }
+		look := func(v *state.View) *metrics.State {
+			return metrics.Look(v, n.replica.ClusterTime(time.Now()), p.watch.Load().StallTime)
+		}
 		if replicated, _ = admin.Ask(ctx, n.replica.ReadStale, look); replicated != nil {
 			replicated.Choose(only, maxQueues)
 		}
@@ -59,6 +61,7 @@ func (n *Node) watch(ctx context.Context) {
 	defer tick.Stop()
 	var last *observation
 	var expiry expiryLog
+	full := fullLog{}
 	for {
 		select {
 		case e := <-n.opts.process.log.Stream():
@@ -66,6 +69,7 @@ func (n *Node) watch(ctx context.Context) {
 		case <-tick.C:
 			last = n.poll(ctx, last)
 			n.watchPolicies(ctx)
+			n.watchFull(ctx, full)
 			if l := n.opts.process.tls; l != nil {
 				expiry.report(n.opts.Logger, l.Expires().UTC(), time.Now())
 			}

@@ -1,4 +1,4 @@
-# Rules for Prometheus; the job is named oncemq. docs/operations/troubleshooting.md says what to do.
+# Rules for Prometheus; the job is named oncemq. docs/operations/runbook.md says what to do.
 # The labels namespace and service, which the Prometheus Operator adds, tell several clusters apart.
 groups:
   - name: oncemq
@@ -11,125 +11,258 @@ groups:
           or absent(up{job="oncemq"})
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "No node has a leader, so the cluster serves no clients."}
+        annotations:
+          summary: "No node has a leader, so the cluster serves no clients."
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqclusterdown
       - alert: OncemqNodeDown
         expr: up{job="oncemq"} == 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "A node is down. The cluster stops if it loses its majority."}
+        annotations:
+          summary: "{{ $labels.instance }} is down. The cluster stops if it loses its majority."
+          # A query finds the name, because a join would lose the alert of a node that has never been scraped.
+          description: &node >-
+            {{ $named := printf "oncemq_node_name_info{instance=%q, pod=%q, name!~'node [0-9]+'}"
+            $labels.instance $labels.pod -}}
+            The node is {{ with printf "%s or on () last_over_time(%s[1d])" $named $named
+            | query }}{{ first . | label "name" }}{{ else }}{{ $labels.instance }}{{ end }}.
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqnodedown
       - alert: OncemqNoLeader
         expr: oncemq_raft_has_leader == 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "A node cannot reach a majority."}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach a majority."
+          description: *node
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqnoleader
       - alert: OncemqPeerDown
         expr: oncemq_raft_peer_up == 0
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "Two nodes cannot reach each other."}
+        annotations:
+          summary: "Two nodes cannot reach each other."
+          description: &peer >-
+            {{ with printf "oncemq_node_name_info{instance=%q}" $labels.instance
+            | query }}{{ first . | label "name" }}{{ else }}{{ $labels.instance }}{{ end }} reports this about
+            {{ with printf "oncemq_peer_name_info{instance=%q, peer=%q}" $labels.instance $labels.peer
+            | query }}{{ first . | label "peer_name" }}{{ else }}node {{ $labels.peer }}{{ end }}.
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqpeerdown
       - alert: OncemqNodeDrained
         expr: oncemq_ready{check="service"} == 0 unless ignoring (check) oncemq_standby == 1
         for: 15m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} is drained, and takes no clients. Run oncemq cluster undrain on it."}
+        annotations:
+          summary: "{{ $labels.instance }} is drained, and takes no clients. Run oncemq cluster undrain on it."
+          description: *node
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqnodedrained
       - alert: OncemqClusterDrained
         expr: max by (job, namespace, service) (oncemq_ready{check="service"} unless ignoring (check) oncemq_standby == 1) == 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "All running nodes are drained, so none takes clients. Run oncemq cluster undrain on them."}
+        annotations:
+          summary: "All running nodes are drained, so none takes clients. Run oncemq cluster undrain on them."
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqclusterdrained
       - alert: OncemqNodeSlow
         expr: oncemq_node_slow == 1
         for: 1m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} is much slower than the other nodes. Check its disk and its CPU limit."}
+        annotations:
+          summary: "{{ $labels.instance }} is much slower than the other nodes. Check its disk and its CPU limit."
+          description: *node
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqnodeslow
       - alert: OncemqClockWrong
         expr: oncemq_clock_skew_seconds != 0
         for: 1m
         labels: {severity: warning}
-        annotations: {summary: "The clock of {{ $labels.instance }} differs from the other nodes'. Check NTP."}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} differs from the other nodes'. Check NTP."
+          description: *node
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqclockwrong
       - alert: OncemqStandbyBehind
         expr: oncemq_standby_lag_seconds >= 30
         for: 1m
         labels: {severity: warning}
-        annotations: {summary: "A standby is 30 s or more behind. Promoting it would lose that much."}
+        annotations:
+          summary: "A standby is 30 s or more behind. Promoting it would lose that much."
+          description: *peer
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqstandbybehind
       - alert: OncemqLeaderFlaps
         expr: increase(oncemq_raft_leader_changes_total[15m]) > 6
         for: 1m
         labels: {severity: warning}
-        annotations: {summary: "The leader changes often. See oncemq events."}
+        annotations:
+          summary: "The leader changes often. See oncemq events."
+          description: *node
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqleaderflaps
       - alert: OncemqSendersBlocked
         expr: oncemq_senders_blocked == 1
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "Disks or memory are full. oncemq status says what uses them. Free that, or add capacity."}
+        annotations:
+          summary: "Disks or memory are full. oncemq status says what uses them. Free that, or add capacity."
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqsendersblocked
       - alert: OncemqAlarm
         expr: oncemq_alarms > 0
         for: 2m
         labels: {severity: warning}
-        annotations: {summary: "A node has an alarm. See oncemq check node."}
+        annotations:
+          summary: "{{ $labels.instance }} has an alarm. See oncemq check node."
+          description: *node
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqalarm
       - alert: OncemqDiskLow
         expr: oncemq_disk_free_bytes / oncemq_disk_size_bytes < 0.15
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "Less than 15 % of a disk is free."}
+        annotations:
+          summary: "Less than 15 % of a disk is free."
+          description: *node
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqdisklow
       - alert: OncemqDiskSlow
         expr: rate(oncemq_wal_fsync_seconds_sum[5m]) / rate(oncemq_wal_fsync_seconds_count[5m]) > 0.05
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "An fsync takes more than 50 ms."}
+        annotations:
+          summary: "An fsync takes more than 50 ms."
+          description: *node
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqdiskslow
       - alert: OncemqNearItsLimit
         expr: max without (stage) (rate(oncemq_stage_busy_seconds_total[5m])) > 0.7
         for: 15m
         labels: {severity: warning}
-        annotations: {summary: "A serial stage of {{ $labels.instance }} is over 70 % busy. See Sizing, The highest rate."}
+        annotations:
+          summary: "A serial stage of {{ $labels.instance }} is over 70 % busy. See Sizing, The highest rate."
+          description: *node
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqnearitslimit
+      # Only the leader reports the next series. Ranges bridge a failover, and the moments in which a full queue has room.
+      - alert: OncemqQueueFull
+        expr: max without (instance, pod, reason) (max_over_time(oncemq_attention{reason="full"}[2m]))
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The {{ $labels.kind }} {{ $labels.queue }} is full, so its senders wait or are refused."
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqqueuefull
+      - alert: OncemqQueueNearlyFull
+        expr: >-
+          max without (instance, pod, reason) (max_over_time(oncemq_attention{reason=~"full|nearly-full"}[1m]))
+          unless on (job, namespace, service, queue) ALERTS{alertname="OncemqQueueFull", alertstate="firing"}
+        for: 6m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.kind }} {{ $labels.queue }} has used 80 % of its limit."
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqqueuenearlyfull
+      - alert: OncemqQueueHeldBack
+        expr: max without (instance, pod, reason) (max_over_time(oncemq_attention{reason="held-back"}[2m]))
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The senders to {{ $labels.queue }} wait, because disks or memory are short."
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqqueueheldback
+      - alert: OncemqQuotaReached
+        expr: max without (instance, pod, reason) (max_over_time(oncemq_attention{reason="quota"}[2m]))
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A user's sends to {{ $labels.queue }} are refused at its quota of stored bytes."
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqquotareached
+      - alert: OncemqConsumerHung
+        expr: max without (instance, pod, reason) (oncemq_stall_age_seconds{reason="hung"}) > 900
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            A consumer of {{ $labels.queue }}{{ with $labels.subscription }}::{{ . }}{{ end }} has held a message for 15 minutes.
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqconsumerhung
+      - alert: OncemqMessageLooping
+        expr: max without (instance, pod, reason) (max_over_time(oncemq_stall_age_seconds{reason="looping"}[2m])) > 900
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            A message in {{ $labels.queue }}{{ with $labels.subscription }}::{{ . }}{{ end }} is delivered again and again.
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqmessagelooping
+      # The second line is for a leader of an older release. A hung consumer has its own alert.
       - alert: OncemqQueueStuck
-        expr: max without (instance, pod) (oncemq_queue_oldest_message_age_seconds{queue!~"DLQ[.].*"}) > 900
+        expr: >-
+          max without (instance, pod, reason) (oncemq_stall_age_seconds{reason=~"unread|behind"}
+          or (oncemq_queue_oldest_message_age_seconds{queue!~"DLQ[.].*"} unless on (instance) oncemq_attention_entries))
+          > 900
+          unless on (job, namespace, service, queue) oncemq_stall_age_seconds{reason="hung"} > 900
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "A message has waited for 15 minutes. See oncemq queue why."}
+        annotations:
+          summary: >-
+            A message in {{ $labels.queue }}{{ with $labels.subscription }}::{{ . }}{{ end }} has waited for 15 minutes.
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqqueuestuck
       - alert: OncemqDeadLetters
         expr: delta((max without (instance, pod) (oncemq_messages_dead_lettered_total))[30m:1m]) > 0
         for: 1m
         labels: {severity: warning}
-        annotations: {summary: "There are new dead letters. See oncemq dlq ls."}
+        annotations:
+          summary: "There are new dead letters. See oncemq dlq ls."
+          description: >-
+            {{ $all := printf "oncemq_queue_messages{namespace=%q, service=%q, queue=~'DLQ[.].*', state='ready'}"
+            $labels.namespace $labels.service -}}
+            {{ range printf "topk(5, %s > 0 unless on (queue) %s <= on (queue) max by (queue) (%s offset 30m))"
+            $all $all $all | query }}{{ .Labels.queue }} has grown. {{ end }}
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqdeadletters
       - alert: OncemqTransactionInDoubt
         expr: max without (instance, pod) (oncemq_tx_oldest_prepared_age_seconds) > 300
         for: 1m
         labels: {severity: warning}
-        annotations: {summary: "A prepared transaction is waiting for its owner. See oncemq tx ls."}
+        annotations:
+          summary: "A prepared transaction is waiting for its owner. See oncemq tx ls."
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqtransactionindoubt
       - alert: OncemqBridgeStopped
         expr: max without (instance, pod, state) (oncemq_bridge_state{state!~"running|paused|done"}) == 1
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "A bridge moves no messages. See oncemq bridge why."}
+        annotations:
+          summary: "Bridge {{ $labels.bridge }} moves no messages. See oncemq bridge why."
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqbridgestopped
       - alert: OncemqRouteSuspended
         expr: max without (instance, pod) (oncemq_route_suspended) == 1
         for: 1m
         labels: {severity: warning}
-        annotations: {summary: "A route takes no messages, because its owner lacks a permission. See oncemq route ls."}
+        annotations:
+          summary: >-
+            Route {{ $labels.route }} takes no messages, because its owner lacks a permission. See oncemq route ls.
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqroutesuspended
       - alert: OncemqLoginSourceDown
         expr: oncemq_login_source_up == 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "External users may be unable to log in or fail over. See oncemq check node."}
+        annotations:
+          summary: "External users may be unable to log in or fail over. See oncemq check node."
+          description: *node
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqloginsourcedown
       - alert: OncemqCertificateEnds
         expr: oncemq_cert_expiry_timestamp_seconds - time() < 14 * 86400
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "A certificate expires within 14 days."}
+        annotations:
+          summary: "A certificate expires within 14 days."
+          description: *node
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqcertificateends
       - alert: OncemqHistoryDropped
         expr: delta((max without (instance, pod) (oncemq_history_dropped_total))[30m:1m]) > 0
         for: 1m
         labels: {severity: warning}
-        annotations: {summary: "History was dropped early, because {{ $labels.cause }} ran short. See oncemq queue info."}
+        annotations:
+          summary: "History was dropped early, because {{ $labels.cause }} ran short. See oncemq queue info."
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqhistorydropped
       # Only the leader reports the age. The range keeps a failover from ending the alert.
       - alert: OncemqBackupOld
         expr: min without (instance, pod) (last_over_time(oncemq_backup_age_seconds[15m])) > 26 * 3600
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "There is no good backup from the last 26 hours. See the log of its timer or job."}
+        annotations:
+          summary: "There is no good backup from the last 26 hours. See the log of its timer or job."
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqbackupold
       - alert: OncemqInsecure
         expr: oncemq_insecure == 1
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "Other machines can reach a listener without TLS, or safety is off."}
+        annotations:
+          summary: "Other machines can reach a listener without TLS, or safety is off."
+          description: *node
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqinsecure

@@ -24,6 +24,12 @@ tests:
       - {series: 'oncemq_stage_busy_seconds_total{stage="apply"}', values: 0+39x59 2346+45x30}
       - {series: 'oncemq_queue_oldest_message_age_seconds{queue="q"}', values: 5x59 901x30}
       - {series: 'oncemq_queue_oldest_message_age_seconds{queue="DLQ.q"}', values: 999x90}
+      - {series: 'oncemq_attention{queue="a", reason="full"}', values: _x60 1x30}
+      - {series: 'oncemq_attention{queue="b", reason="nearly-full"}', values: _x60 1x30}
+      - {series: 'oncemq_attention{queue="c", reason="held-back"}', values: _x60 1x30}
+      - {series: 'oncemq_attention{queue="d", reason="quota"}', values: _x60 1x30}
+      - {series: 'oncemq_stall_age_seconds{queue="e", reason="hung"}', values: 800x59 0+60x30}
+      - {series: 'oncemq_stall_age_seconds{queue="f", reason="looping"}', values: _x60 0+60x30}
       - {series: 'oncemq_messages_dead_lettered_total{instance="a"}', values: 3x40 stale}
       - {series: 'oncemq_messages_dead_lettered_total{instance="b"}', values: _x41 3x30 4x20}
       - {series: 'oncemq_tx_oldest_prepared_age_seconds', values: 0x59 0+60x30}
@@ -55,6 +61,12 @@ tests:
           - {labels: '{alertname="OncemqDiskLow"}', value: 1}
           - {labels: '{alertname="OncemqDiskSlow"}', value: 1}
           - {labels: '{alertname="OncemqNearItsLimit"}', value: 1}
+          - {labels: '{alertname="OncemqQueueFull"}', value: 1}
+          - {labels: '{alertname="OncemqQueueNearlyFull"}', value: 1}
+          - {labels: '{alertname="OncemqQueueHeldBack"}', value: 1}
+          - {labels: '{alertname="OncemqQuotaReached"}', value: 1}
+          - {labels: '{alertname="OncemqConsumerHung"}', value: 1}
+          - {labels: '{alertname="OncemqMessageLooping"}', value: 1}
           - {labels: '{alertname="OncemqQueueStuck"}', value: 1}
           - {labels: '{alertname="OncemqDeadLetters"}', value: 1}
           - {labels: '{alertname="OncemqTransactionInDoubt"}', value: 1}
@@ -97,3 +109,38 @@ tests:
       - expr: count by (service) (ALERTS{alertname="OncemqBackupOld"})
         eval_time: 31m
         exp_samples: [{labels: '{service="b"}', value: 1}]
+  # Work stops at minute 0. The leader moves at minute 3, and the queue "flaps" has room in every other minute.
+  - interval: 1m
+    input_series:
+      - {series: 'oncemq_attention_entries{instance="b"}', values: _x3 3x30}
+      - {series: 'oncemq_attention{queue="flaps", reason="full", instance="a"}', values: 1 stale 1 stale}
+      - {series: 'oncemq_attention{queue="flaps", reason="full", instance="b"}', values: _x4 1 stale 1 stale 1x30}
+      - {series: 'oncemq_stall_age_seconds{queue="hung", reason="hung", instance="b"}', values: _x3 181+60x30}
+      - {series: 'oncemq_stall_age_seconds{queue="hung", reason="behind", instance="b"}', values: _x3 181+60x30}
+      - {series: 'oncemq_stall_age_seconds{queue="unread", reason="unread", instance="b"}', values: _x3 181+60x30}
+      - {series: 'oncemq_queue_oldest_message_age_seconds{queue="paused", instance="b"}', values: _x3 9999x30}
+    promql_expr_test:
+      - expr: &queues count by (alertname, queue) (ALERTS{alertstate="firing", queue!=""})
+        eval_time: 5m
+        exp_samples: [&full {labels: '{alertname="OncemqQueueFull", queue="flaps"}', value: 1}]
+      - expr: *queues
+        eval_time: 16m
+        exp_samples: [*full, &hung {labels: '{alertname="OncemqConsumerHung", queue="hung"}', value: 1}]
+      - expr: *queues
+        eval_time: 20m
+        exp_samples: [*full, *hung, {labels: '{alertname="OncemqQueueStuck", queue="unread"}', value: 1}]
+  # An alert names a node that has long been down, and that did not know its name while it started.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="oncemq", instance="10.0.0.2:8162"}', values: 1x4 0x60}
+      - {series: 'oncemq_node_name_info{job="oncemq", instance="10.0.0.2:8162", name="node 2"}', values: 1 stale}
+      - {series: 'oncemq_node_name_info{job="oncemq", instance="10.0.0.2:8162", name="mq2"}', values: _ 1x3 stale}
+    alert_rule_test:
+      - alertname: OncemqNodeDown
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {job: oncemq, instance: "10.0.0.2:8162", severity: critical}
+            exp_annotations:
+              summary: 10.0.0.2:8162 is down. The cluster stops if it loses its majority.
+              description: The node is mq2.
+              runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqnodedown

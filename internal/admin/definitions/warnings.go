@@ -9,10 +9,15 @@ import (
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
 )
 
-// Warnings returns sentences about the routes that are suspended once the changes are made to have, and about what
-// stays of each user that they remove. An error is that of api.
+// Warnings returns sentences about the routes that are suspended once the changes are made to have, about policies
+// that match nothing, and about what stays of each user that they remove. An error is that of api.
 func Warnings(ctx context.Context, api admin.Client, have *File, changes []Change) ([]string, error) {
 	warnings := suspensions(have, changes)
+	for _, c := range changes {
+		if c.Kind == "policy" && c.Action != Remove {
+			warnings = append(warnings, admin.PatternWarnings(c.Name)...)
+		}
+	}
 	users := removedNames(changes, "user")
 	if len(users) == 0 {
 		return warnings, nil

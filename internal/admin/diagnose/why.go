@@ -4,8 +4,11 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"slices"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/attention"
 )
 
 // Why implements [admin.Diagnoses].
@@ -26,7 +29,12 @@ func (Service) Why(ctx context.Context, from admin.Source, kind, name string) (e
 	if err != nil {
 		return e, err
 	}
-	e.Reasons = append(reasonsOf(&q, consumers), routes...)
+	problems, err := problemsOf(ctx, from, &q)
+	if err != nil {
+		return e, err
+	}
+	e.Reasons = append(reasonsOf(&q, consumers, problems), routes...)
+	e.Reasons = append(e.Reasons, problemReasons(problems)...)
 	e.RouteNotes = notes
 	e.Settings, _, err = admin.List[admin.Origin](ctx, from, admin.Path("addresses", q.Name, "policy"), "settings", nil)
 	if err != nil {
@@ -39,9 +47,9 @@ func (Service) Why(ctx context.Context, from admin.Source, kind, name string) (e
 	return e, nil
 }
 
-// reasonsOf returns what keeps the messages of an address from being consumed.
-func reasonsOf(q *admin.Queue, consumers []admin.Consumer) []string {
-	const slow = 10 // seconds
+// reasonsOf returns what keeps the messages of an address from being consumed. It leaves out the slow consumers that
+// problems name.
+func reasonsOf(q *admin.Queue, consumers []admin.Consumer, problems []attention.Concern) []string {
 	reasons := []string{}
 	add := func(is bool, format string, args ...any) {
 		if is {
@@ -56,12 +64,13 @@ func reasonsOf(q *admin.Queue, consumers []admin.Consumer) []string {
 		}
 		away := k.Connection == "0"
 		add(away && k.Held > 0, "%d are reserved for a disconnected client, for up to 60 s", k.Held)
-		add(!away && k.Unsettled >= slow,
-			"client %q has left a delivery unsettled for %d s, and holds %d: oncemq conn close %s",
-			k.Client, k.Unsettled, k.Held, k.Connection)
+		slow := time.Duration(k.Unsettled)*time.Second >= admin.ExplainedAfter
+		named := slices.ContainsFunc(problems, func(p attention.Concern) bool { return p.Connection == k.Connection })
+		add(!away && slow && !named, "client %q has left a delivery unsettled for %d s, and holds %d",
+			k.Client, k.Unsettled, k.Held)
 	}
 	waits, topic := q.Depth > q.InFlight+q.Delayed && !q.Paused, q.Kind == admin.KindTopic
-	add(q.Paused, "it is paused: oncemq %s resume %s", q.Kind, q.Name)
+	add(q.Paused, "it is paused: %s", attention.Command(q.Kind+" resume", q.Name))
 	add(q.Full, "it is full, so sends are refused or held back")
 	add(q.Heaviest, "the cluster is short of memory or disk space, and %q uses the most: consume or purge it", q.Name)
 	add(q.HeldBack, "its senders are held back until it is consumed, or the cluster has room again")

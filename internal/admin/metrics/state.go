@@ -30,16 +30,19 @@ type State struct {
 	// backupAge is in seconds, and nil if the feature level records no backups.
 	backupAge *float64
 	history   state.HistoryTotals
+	problems  []state.Problem
+	stallTime time.Duration
 }
 
-// Look copies the figures out of a state machine. at is the cluster's time.
-func Look(v *state.View, at time.Time) *State {
+// Look copies the figures out of a state machine. at is the cluster's time, and stallTime the node's setting.
+func Look(v *state.View, at time.Time, stallTime time.Duration) *State {
 	now := at.UnixMilli()
 	return &State{
 		counters: v.Counters(), traffic: v.Traffic(), branches: v.Branches(), all: v.WatchAll(now),
 		quotas: quotasOf(v, now), bridges: v.Bridges(now), routes: v.Routes(), leftovers: v.Leftovers(now),
 		backupAge: backupAgeOf(v, now),
 		history:   v.HistoryTotals(),
+		problems:  v.Problems(now), stallTime: stallTime,
 	}
 }
 
@@ -117,6 +120,7 @@ func (x *State) collect(s series) {
 	s.put("history_memory_bytes", "Memory of all histories, which gives way to other uses.", float64(x.history.Memory))
 	s.by("history_dropped_total", "Records dropped before their time, by the resource that ran short.", "cause",
 		map[string]uint64{"disk": x.history.ShedForDisk, "memory": x.history.ShedForMemory})
+	x.collectProblems(s)
 	for i := range x.quotas {
 		x.quotas[i].collect(s)
 	}

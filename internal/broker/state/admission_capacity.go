@@ -62,16 +62,6 @@ func (am *admission) addDemand(d *demand, in *incoming) {
 	}
 }
 
-// refusing reports whether a has reached a limit and refuses further messages.
-func (am *admission) refusing(a *address) bool {
-	if !am.policies.limited(a) || !am.policies.refuses(a, true) {
-		return false
-	}
-	r := am.policies.rulesOf(a)
-	messages, bytes := am.addresses.usage(a)
-	return (r.maxMessages != 0 && messages >= r.maxMessages) || (r.maxBytes != 0 && bytes >= r.maxBytes)
-}
-
 // checkDemand returns why an address has no capacity for d, or nil if it has. credited is true if the sender
 // can be throttled by withholding credit. The policy when-full=hold then accepts these messages beyond the
 // limit, and gives the sender no further credit.
@@ -135,6 +125,7 @@ func (am *admission) checkSendLimits(
 		in.read(s.message, &am.cluster.wall)
 		am.addDemand(&d, &in)
 		if refused := am.checkDemand(&d, credited); refused != nil {
+			am.addresses.noteRefusal(&d, refused)
 			return markFull(refused, a)
 		}
 	}
@@ -225,6 +216,7 @@ func (am *admission) addDemands(ds *demands, a *address, target sendTarget, s se
 func (am *admission) checkDemands(p *plan, ds *demands, credited bool) *command.Refusal {
 	for _, d := range ds.all {
 		if refused := am.checkDemand(d, credited); refused != nil {
+			am.addresses.noteRefusal(d, refused)
 			return am.nameEntrance(refused, d)
 		}
 		if refused := am.checkRoutedDemand(p, d); refused != nil {

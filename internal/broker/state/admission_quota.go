@@ -117,9 +117,10 @@ func (am *admission) sendOverQuota(
 	s := spending{account: x}
 	s.send(am, a, m)
 	refused := x.bytesOverQuota(s.bytes)
-	if refused != nil && x.canOverdraw(s.bytes) && am.sendMayOverdraw(from, a) {
+	if refused == nil || (x.canOverdraw(s.bytes) && am.sendMayOverdraw(from, a)) {
 		return nil
 	}
+	am.addresses.noteQuotaRefusal(a, x, s.bytes)
 	return refused
 }
 
@@ -156,9 +157,10 @@ func (am *admission) commitOverQuota(c *command.Commit, p *plan) *command.Refusa
 		}
 	}
 	refused := x.bytesOverQuota(s.bytes)
-	if refused != nil && x.canOverdraw(s.bytes) && am.commitMayOverdraw(c, p) {
+	if refused == nil || (x.canOverdraw(s.bytes) && am.commitMayOverdraw(c, p)) {
 		return nil
 	}
+	am.addresses.noteQuotaRefusal(am.addresses.targetOf(&c.Sends[0]), x, s.bytes)
 	return refused
 }
 

@@ -91,6 +91,7 @@ func (dp *dispatcher) assign(l *link, mi uint32) uint32 {
 		l.oldestSince = dp.cluster.second()
 		dp.links.resetSettleTimer(l)
 	}
+	l.sub.lastDelivery = dp.cluster.second()
 	l.sub.inFlight++
 	l.sub.heldBytes += uint64(dp.store.messages.At(mi).size & sizeMask)
 	dp.deliveries.mark(di)

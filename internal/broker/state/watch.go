@@ -39,38 +39,53 @@ type Ages struct {
 
 // raiseAges raises the values in x to those of a subscription, if they are higher. delays is that of its address.
 func (v *View) raiseAges(x *Ages, s *subscription, delays delayIndex, now int64) {
-	// look uses the first message from seq on in the same chunk of sequence numbers. If that is paged out of
-	// memory, it uses the chunk's summary, so that monitoring reads nothing from disk.
-	look := func(seq uint64) {
-		c := v.store.chunk(s.address, seq>>chunkBits)
-		if c == 0 {
-			return
-		}
-		ch := v.store.chunks.At(c)
-		place := bits.TrailingZeros64(uint64(ch.present) &^ (1<<placeOf(seq) - 1))
-		if place == chunkSize {
-			return
-		}
-		second := ch.arrived[place/arrivalRun]
-		if mi := v.store.residentIn(ch, ch.seq(place)); mi != 0 {
-			second = v.store.messages.At(mi).arrival.second()
-		}
-		x.Waiting = max(x.Waiting, v.cluster.age(second, now))
+	returned, _ := v.returnedAge(s, now)
+	unread, _ := v.unreadAge(s, delays, now)
+	x.Waiting = max(x.Waiting, returned, unread)
+	for _, l := range s.links {
+		x.Unsettled = max(x.Unsettled, v.cluster.unsettledFor(l, now))
 	}
-	if seq, ok := s.returned.First(); ok {
-		look(seq)
+}
+
+// returnedAge returns the age of the first message that has come back to s, or whose delay has ended.
+func (v *View) returnedAge(s *subscription, now int64) (seconds uint64, ok bool) {
+	seq, ok := s.returned.First()
+	if !ok {
+		return 0, false
 	}
+	return v.ageAt(s.address, seq, now), true
+}
+
+// unreadAge returns the age of the oldest message that is due, and that s has not reached yet.
+func (v *View) unreadAge(s *subscription, delays delayIndex, now int64) (seconds uint64, ok bool) {
 	for at := range s.priorities {
 		if s.unreadIn(at) <= v.unreadDelays(delays, s, at) {
 			continue
 		}
 		if seq := delays.readyFrom(s.priorities[at].cursor); seq != 0 {
-			look(seq)
+			seconds, ok = max(seconds, v.ageAt(s.address, seq, now)), true
 		}
 	}
-	for _, l := range s.links {
-		x.Unsettled = max(x.Unsettled, v.cluster.unsettledFor(l, now))
+	return seconds, ok
+}
+
+// ageAt returns the age of the first message from seq on in the same chunk of sequence numbers, or 0. If that is paged
+// out of memory, it uses the chunk's summary, so that monitoring reads nothing from disk.
+func (v *View) ageAt(a *address, seq uint64, now int64) uint64 {
+	c := v.store.chunk(a, seq>>chunkBits)
+	if c == 0 {
+		return 0
 	}
+	ch := v.store.chunks.At(c)
+	place := bits.TrailingZeros64(uint64(ch.present) &^ (1<<placeOf(seq) - 1))
+	if place == chunkSize {
+		return 0
+	}
+	second := ch.arrived[place/arrivalRun]
+	if mi := v.store.residentIn(ch, ch.seq(place)); mi != 0 {
+		second = v.store.messages.At(mi).arrival.second()
+	}
+	return v.cluster.age(second, now)
 }
 
 // Watched describes a queue or topic and its activity.
@@ -81,7 +96,7 @@ type Watched struct {
 	// Full is true while its senders get no credit because it has reached a limit. Temporary is true if it
 	// belongs to a connection.
 	Paused, Full, Temporary bool
-	// Refusing is true if it has reached a limit and refuses sends instead of throttling them.
+	// Refusing is true if its limit, or that of a matching wildcard, refuses sends instead of throttling them.
 	Refusing bool
 	// HeldBack is true while its senders wait because the cluster is short of room. Heaviest is true if it uses the
 	// most of that room.
@@ -95,7 +110,7 @@ func (v *View) watch(a *address, now int64) Watched {
 		QueueInfo: v.describe(a, delays), Traffic: a.traffic, Paused: a.pause != nil, Full: a.throttled, Temporary: a.owned(),
 	}
 	w.History = v.historyWith(a.name, v.policies.rulesOf(a))
-	w.Refusing = v.admission.refusing(a)
+	w.Refusing = problemFinder{v, now}.refusesSends(a)
 	if short := v.survey.result; short != nil {
 		w.HeldBack = short.RoomAt(a.name) != command.CapacityOK
 		w.Heaviest = short.Heaviest == a.name

@@ -40,6 +40,7 @@ func fillLists(t *testing.T, c *cluster.Cluster) (transaction string) {
 		"msg send q later --delay 1h", "msg send from moved", "msg move from q",
 		"queue create out", "queue create in", "bridge add q --from out --to " + c.URLs() + "/in",
 		"route add q --from from --to t --copy",
+		"policy set full max-messages=1", "queue create full", "msg send full m",
 	} {
 		run(t, c, line)
 	}

@@ -72,7 +72,8 @@ func TestMetrics(t *testing.T) {
 	for _, name := range regexp.MustCompile(`oncemq_\w+`).FindAllString(rules+
 		string(must(os.ReadFile(root+"/packaging/watch/alerts.yaml"))), -1) {
 		if ofPeers := name == "oncemq_raft_peer_up" || name == "oncemq_raft_follower_lag_entries" ||
-			strings.HasPrefix(name, "oncemq_standby_lag_"); !ofPeers &&
+			name == "oncemq_peer_name_info" || strings.HasPrefix(name, "oncemq_standby_lag_"); !ofPeers &&
+			name != "oncemq_attention" && // a healthy node has none
 			!regexp.MustCompile("\n"+name+"[ {]").MatchString(all) {
 			t.Errorf("there is no %s", name)
 		}

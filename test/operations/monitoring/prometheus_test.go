@@ -86,7 +86,7 @@ func watchOutage(t *testing.T, chosen labels, bystanders []target) {
 		}
 	}
 	backUp(t, c) // every later leader must know of it, or an alert appears
-	p := startPrometheus(t, chosen, append(targetsOf(c, chosen), bystanders...))
+	p := startPrometheus(t, rulesFile, chosen, append(targetsOf(c, chosen), bystanders...))
 	p.await("all nodes up", picture{rest: anyValue, panels: map[string]string{
 		"Nodes with a leader": "3", "Nodes down": "0", "Messages": "1",
 	}})
@@ -146,8 +146,8 @@ type prometheus struct {
 	chosen    labels // the values of the dashboard's variables; a missing one is "All"
 }
 
-func startPrometheus(t *testing.T, chosen labels, targets []target) *prometheus {
-	rules, err := filepath.Abs("../../../packaging/watch/alerts.yaml")
+func startPrometheus(t *testing.T, rules string, chosen labels, targets []target) *prometheus {
+	rules, err := filepath.Abs(rules)
 	free, err2 := localcluster.FreeAddrs(1)
 	static, err3 := json.Marshal(targets)
 	dir := t.TempDir()

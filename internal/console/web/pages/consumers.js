@@ -1,10 +1,12 @@
 // The consumers of an address, and the subscriptions of a topic.
 
 import { change } from "../lib/api.js";
+import { loadReasons, reasonsOf } from "../lib/attention.js";
 import { command } from "../lib/command.js";
 import { count, duration } from "../lib/format.js";
 import { href } from "../lib/route.js";
 import { lacks, me } from "../lib/session.js";
+import { reasonBadge } from "../ui/attention.js";
 import { ask } from "../ui/dialog.js";
 import { list } from "../ui/list.js";
 import { badge, button, mono, muted, name } from "../ui/parts.js";
@@ -79,7 +81,8 @@ const subscriptionColumns = [
   {
     title: "Name", sort: "name",
     cell: (s) => [name(s.name || "unnamed", href(["queues", s.topic, "subscriptions", s.id])),
-      s.durable && badge("durable"), s.shared && badge("shared"), s.paused && badge("paused", "warning")],
+      s.durable && badge("durable"), s.shared && badge("shared"), s.paused && badge("paused", "warning"),
+      s.name && reasonsOf(s.topic, s.name).map(reasonBadge)],
   },
   { title: "User", sort: "user", minor: true, cell: (s) => name(s.user) },
   { title: "Selector", wraps: true, minor: true, cell: selectorOf },
@@ -93,7 +96,7 @@ const subscriptionColumns = [
 export function subscriptionList(topic) {
   return list({
     label: "subscriptions", path: ["subscriptions"], key: "subscriptions", where: [`topic=${topic}`], words: "sub ls",
-    columns: subscriptionColumns, sort: "name",
+    columns: subscriptionColumns, sort: "name", prepare: loadReasons,
     none: ["No subscriptions", "A topic without subscriptions stores nothing."],
   });
 }

@@ -1,4 +1,4 @@
-// The start page: health in one sentence, totals, charts, and the queues that need attention.
+// The start page: health in one sentence, what needs attention, totals, charts, and the largest backlogs.
 
 import { get } from "../lib/api.js";
 import { h } from "../lib/dom.js";
@@ -6,6 +6,7 @@ import { bytes, count, duration, number, rate } from "../lib/format.js";
 import { overview } from "../lib/health.js";
 import { region } from "../lib/live.js";
 import { href } from "../lib/route.js";
+import { attentionCard } from "../ui/attention.js";
 import { depthChart, sampleCharts, rateChart } from "../ui/samples.js";
 import { icon } from "../ui/icons.js";
 import { card, empty, heading, name, stats } from "../ui/parts.js";
@@ -66,10 +67,18 @@ async function deepest() {
   ], queues);
 }
 
+async function summary() {
+  const o = await overview();
+  const alarms = o.status.alarms.length + (o.status.peer_alarms?.length ?? 0);
+  // The list is current only with a majority, and the banner explains an outage.
+  const listed = o.health !== "critical" && o.attention + alarms > 0;
+  return [healthSentence(o), listed && await attentionCard(), totals(o)];
+}
+
 export function overviewPage() {
   return [
     heading("Overview"),
-    region(() => overview().then((o) => [healthSentence(o), totals(o)])),
+    region(summary),
     ...sampleCharts(["samples"], [rateChart, depthChart, transactionChart, deadLetterChart]),
     card("Largest backlogs", region(deepest), h("a", { href: href(["queues"], { sort: "-depth" }) }, "All queues")),
   ];

@@ -3,7 +3,7 @@
 import { change, get, request, unless } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { h } from "../lib/dom.js";
-import { count, lines, moment } from "../lib/format.js";
+import { count, lines, moment, sentence } from "../lib/format.js";
 import { lacks, me } from "../lib/session.js";
 import { ask } from "../ui/dialog.js";
 import { list } from "../ui/list.js";
@@ -84,7 +84,8 @@ async function askEdit(pattern) {
     run: async (v) => {
       const { settings, risk } = await preview(pattern ?? v.pattern, lines(v.settings));
       const run = () => change("PUT", ["policies", pattern ?? v.pattern], { body: settings, headers }).then(
-        () => "The policy was saved.",
+        (/** @type {API.Policy} */ saved) => ["The policy was saved.", ...(saved.warnings ?? []).map(sentence)]
+          .join(" "),
         (error) => {
           throw error.status === 412 && !old ? new Error("this pattern already has a policy: edit that one") : error;
         });

@@ -1,10 +1,12 @@
 // The list of queues and topics.
 
 import { change } from "../lib/api.js";
+import { loadReasons, reasonsOf } from "../lib/attention.js";
 import { command } from "../lib/command.js";
 import { bytes, duration, rate } from "../lib/format.js";
 import { go, href } from "../lib/route.js";
 import { lacks, me } from "../lib/session.js";
+import { reasonBadge } from "../ui/attention.js";
 import { ask } from "../ui/dialog.js";
 import { list } from "../ui/list.js";
 import { badge, button, heading, name } from "../ui/parts.js";
@@ -16,9 +18,15 @@ export function stateBadges(q) {
     q.paused && badge("paused", "warning"), q.full && badge("full", "critical")];
 }
 
+/** @param {API.Queue} q */
+function nameCell(q) {
+  const reasons = reasonsOf(q.name).filter((reason) => reason !== "full"); // stateBadges has that one
+  return [name(q.name, href(["queues", q.name])), stateBadges(q), reasons.map(reasonBadge)];
+}
+
 /** @type {import("../ui/table.js").Column<API.QueueRate>[]} */
 const columns = [
-  { title: "Name", sort: "name", cell: (q) => [name(q.name, href(["queues", q.name])), stateBadges(q)] },
+  { title: "Name", sort: "name", cell: nameCell },
   { title: "Messages", sort: "depth", numeric: true, cell: (q) => figure(q.depth) },
   { title: "In flight", sort: "in_flight", numeric: true, minor: true, cell: (q) => figure(q.in_flight) },
   { title: "Delayed", sort: "delayed", numeric: true, minor: true, cell: (q) => figure(q.delayed) },
@@ -58,7 +66,7 @@ export function queuesPage() {
       actions: button("Create", askCreate, { kind: "primary", lacks: lacks("create", me.any_permissions) }),
     }),
     list({
-      label: "queues", path: ["queue-rates"], key: "queues", columns, sort: "name",
+      label: "queues", path: ["queue-rates"], key: "queues", columns, sort: "name", prepare: loadReasons,
       usual: ["Queues and topics", [lasting]],
       filters: {
         Queues: [lasting, "kind=queue"], Topics: [lasting, "kind=topic"], "With messages": ["depth>0"],

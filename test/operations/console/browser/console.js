@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { after, afterEach, describe } from "node:test";
 import { actionTests } from "./actions.js";
+import { attentionTests } from "./attention.js";
 import { demoTests } from "./demo.js";
 import { deskTests } from "./desk.js";
 import { failureTests } from "./failures.js";
@@ -20,8 +21,8 @@ describe("console", () => {
   afterEach(() => assert.deepEqual(incidents.splice(0), []));
   after(() => browser.close());
   const all = [
-    loginTests, pageTests, lookupTests, deskTests, forwardingTests, twinTests, actionTests, drainTwinTests,
-    failureTests, demoTests,
+    loginTests, pageTests, lookupTests, attentionTests, deskTests, forwardingTests, twinTests, actionTests,
+    drainTwinTests, failureTests, demoTests,
   ];
   for (const tests of all) tests(page);
 });

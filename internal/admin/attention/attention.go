@@ -1,0 +1,219 @@
+// Package attention turns the problems that the state finds into the list of what needs an operator's attention. It
+// chooses the stalls that have lasted too long, and gives each problem a sentence and its cures.
+package attention
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/input"
+)
+
+// ReasonAlarm is the reason of a problem that stands for a node's alarm.
+const ReasonAlarm = "alarm"
+
+// Concern is one entry of the list.
+type Concern struct {
+	// Reason is full, held-back, quota, hung, looping, unread, behind, nearly-full or alarm.
+	Reason string `json:"reason"`
+	// Address is empty for an alarm. Subscription is the name of the stalled subscription, or of the one that keeps
+	// most of a topic's messages.
+	Address      string `json:"address"`
+	Subscription string `json:"subscription"`
+	// Age is how long messages have been stalled, in seconds. It is 0 for the other reasons.
+	Age uint64 `json:"age_s"`
+	// Connection is the ID of the connection that holds a stalled message, or empty.
+	Connection string `json:"connection"`
+	Text       string `json:"text"`
+	// Cures are alternatives, of which the first deletes least.
+	Cures []Cure `json:"cures"`
+}
+
+// Cure is a step that lets the work go on.
+type Cure struct {
+	Text string `json:"text"`
+	// Command is a line for a shell, or empty if the step lies outside the broker.
+	Command string `json:"command"`
+}
+
+// String returns the text, followed by the command.
+func (c Cure) String() string {
+	if c.Command == "" {
+		return c.Text
+	}
+	return c.Text + ": " + c.Command
+}
+
+// urgency orders the list.
+var urgency = []state.ProblemKind{
+	state.ProblemFull, state.ProblemHeldBack, state.ProblemQuota, state.ProblemHung, state.ProblemLooping,
+	state.ProblemUnread, state.ProblemBehind, state.ProblemNearlyFull,
+}
+
+// Select returns the problems that need attention, the most urgent first. For each queue or subscription, it keeps only
+// the first stall that has lasted for stallTime.
+func Select(all []state.Problem, stallTime time.Duration) (chosen []state.Problem) {
+	type reader struct {
+		address      string
+		subscription uint64
+	}
+	var last reader
+	for i := range all {
+		p := &all[i]
+		if p.Kind.IsStall() {
+			stalled := reader{p.Address, p.Holders[0].ID}
+			if stalled == last || time.Duration(p.Age)*time.Second < stallTime {
+				continue
+			}
+			last = stalled
+		}
+		chosen = append(chosen, *p)
+	}
+	slices.SortStableFunc(chosen, func(a, b state.Problem) int {
+		return cmp.Or(cmp.Compare(slices.Index(urgency, a.Kind), slices.Index(urgency, b.Kind)),
+			cmp.Compare(b.Age, a.Age), strings.Compare(a.Address, b.Address))
+	})
+	return chosen
+}
+
+// Program is what a connection's own node knows about its client. Either field may be empty.
+type Program struct {
+	// Name is what the program calls itself, and Address its host and port.
+	Name, Address string
+}
+
+// Describe explains a problem. program belongs to p.Consumer. stallTime is the settle-timeout that a cure may suggest.
+func Describe(p *state.Problem, program Program, stallTime time.Duration) Concern {
+	shown := Concern{Reason: string(p.Kind), Address: p.Address, Subscription: SubscriptionOf(p), Age: p.Age}
+	if p.Consumer != nil {
+		shown.Connection = connectionID(p.Consumer)
+	}
+	if p.Kind.IsStall() {
+		shown.Text, shown.Cures = describeStall(p, program), stallCures(p, stallTime)
+	} else {
+		shown.Text, shown.Cures = describeSenders(p)+describeHolders(p), senderCures(p)
+	}
+	return shown
+}
+
+// SubscriptionOf returns the value of [Concern.Subscription].
+func SubscriptionOf(p *state.Problem) string {
+	if len(p.Holders) == 0 {
+		return ""
+	}
+	return p.Holders[0].Name
+}
+
+func describeSenders(p *state.Problem) string {
+	address := fmt.Sprintf("%s %q", KindOf(p), p.Address)
+	switch {
+	case p.Kind == state.ProblemHeldBack:
+		return fmt.Sprintf("the senders to %s wait, because the cluster is short of memory or disk space", address)
+	case p.Kind == state.ProblemQuota:
+		return fmt.Sprintf("sends of user %q to %s are refused, because the user has stored %s and its quota is %s",
+			p.User, address, size(p.Fill.Bytes), size(p.Quota))
+	case p.Kind == state.ProblemNearlyFull:
+		return fmt.Sprintf("%s is nearly full, with %s", address, describeFill(&p.Fill))
+	case p.Holds:
+		return fmt.Sprintf("%s is full, with %s, so its senders wait", address, describeFill(&p.Fill))
+	}
+	return fmt.Sprintf("%s is full, with %s, so sends are refused", address, describeFill(&p.Fill))
+}
+
+func describeFill(f *state.Fill) string {
+	text := fmt.Sprintf("%s of %s", size(f.Bytes), size(f.MaxBytes))
+	if f.ManyMessages() || f.MaxBytes == 0 {
+		text = fmt.Sprintf("%d of %d messages", f.Messages, f.MaxMessages)
+	}
+	if f.NextMessages > 1 {
+		text += fmt.Sprintf(" and no room for a transaction of %d", f.NextMessages)
+	}
+	return text
+}
+
+// describeHolders names the subscriptions that fill a topic.
+func describeHolders(p *state.Problem) (text string) {
+	if !p.Topic {
+		return ""
+	}
+	for _, h := range p.Holders {
+		text += fmt.Sprintf("; %s keeps %s", subscription(&h), counted(h.Depth, "message"))
+		if h.Paused {
+			text += " and is paused"
+		} else if h.Consumers == 0 {
+			text += " and has no consumer"
+		}
+	}
+	return text
+}
+
+func describeStall(p *state.Problem, program Program) string {
+	h := &p.Holders[0]
+	source := fmt.Sprintf("%s %q", KindOf(p), p.Address)
+	if p.Topic {
+		source = subscription(h) + " of " + source
+	}
+	age := time.Duration(p.Age) * time.Second
+	switch {
+	case p.Kind == state.ProblemHung:
+		return fmt.Sprintf("%s has left a delivery unsettled for %d s, and holds %d from %s",
+			client(p.Consumer, program), p.Age, p.Consumer.Held, source)
+	case p.Kind == state.ProblemLooping:
+		return fmt.Sprintf("a message in %s has been delivered %d times in %v, now to %s",
+			source, p.Consumer.Attempts, age, client(p.Consumer, program))
+	case p.Kind == state.ProblemBehind:
+		return fmt.Sprintf("%s is %v behind, with %s waiting", source, age, counted(h.Waiting, "message"))
+	case h.Consumers == 0:
+		return fmt.Sprintf("%s has no consumer, and its backlog of %d has waited for %v", source, h.Waiting, age)
+	}
+	return fmt.Sprintf("no consumer of %s takes its backlog of %d, which has waited for %v", source, h.Waiting, age)
+}
+
+// client prefers the name that a program has given itself, because a client ID is often random.
+func client(c *state.StalledConsumer, program Program) string {
+	text := fmt.Sprintf("client %q", cmp.Or(program.Name, c.Conn.ContainerID))
+	if program.Address != "" {
+		text += " at " + program.Address
+	}
+	return text
+}
+
+func subscription(h *state.Holder) string {
+	if h.Name == "" {
+		return fmt.Sprintf("the unnamed subscription %x", h.ID)
+	}
+	return fmt.Sprintf("subscription %q", h.Name)
+}
+
+func connectionID(c *state.StalledConsumer) string { return fmt.Sprintf("%x", uint64(c.Conn.Conn)) }
+
+// KindOf returns "queue" or "topic".
+func KindOf(p *state.Problem) string {
+	if p.Topic {
+		return "topic"
+	}
+	return "queue"
+}
+
+func counted(n uint64, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+// size rounds down to the largest unit of which there are at least ten.
+func size(bytes uint64) string {
+	unit := uint64(1)
+	for bytes/unit >= 10<<10 {
+		unit <<= 10
+	}
+	if unit == 1 {
+		return counted(bytes, "byte")
+	}
+	return input.FormatSize(int64(bytes - bytes%unit))
+}

@@ -1,0 +1,37 @@
+package diagnose
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/attention"
+	"github.com/oncemq/oncemq/internal/broker/state"
+)
+
+// problemsOf returns what stops the senders or the messages of an address. An older node reports nothing.
+func problemsOf(ctx context.Context, from admin.Source, q *admin.Queue) ([]attention.Concern, error) {
+	all, _, err := admin.List[attention.Concern](ctx, from, admin.Path("queues", q.Name, "problems"), "problems", nil)
+	if admin.StatusOf(err) == http.StatusNotFound {
+		return nil, nil
+	}
+	// For a queue, reasonsOf says more exactly why its consumers leave messages waiting.
+	return slices.DeleteFunc(all, func(p attention.Concern) bool {
+		kind := state.ProblemKind(p.Reason)
+		return q.Kind == admin.KindQueue && (kind == state.ProblemUnread || kind == state.ProblemBehind)
+	}), err
+}
+
+// problemReasons returns the sentence of each problem, followed by those of its cures that are new.
+func problemReasons(problems []attention.Concern) (reasons []string) {
+	for _, p := range problems {
+		reasons = append(reasons, p.Text)
+		for _, cure := range p.Cures {
+			if !slices.Contains(reasons, cure.String()) {
+				reasons = append(reasons, cure.String())
+			}
+		}
+	}
+	return reasons
+}

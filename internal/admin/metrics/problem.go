@@ -1,0 +1,61 @@
+package metrics
+
+import (
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/admin/attention"
+	"github.com/oncemq/oncemq/internal/broker/state"
+)
+
+// maxListed limits the entries of the attention list that get a series.
+const maxListed = 1000
+
+// problemLabels identifies a series. Several subscriptions of a topic can have the same name.
+type problemLabels struct{ queue, kind, subscription, reason string }
+
+func (l problemLabels) pairs() []string {
+	return []string{"queue", l.queue, "kind", l.kind, "subscription", l.subscription, "reason", l.reason}
+}
+
+func labelsOf(p *state.Problem) problemLabels {
+	l := problemLabels{queue: p.Address, kind: attention.KindOf(p), reason: string(p.Kind)}
+	if p.Kind.IsStall() { // a full topic's largest subscription can change, which would restart its alert
+		l.subscription = strings.ToValidUTF8(attention.SubscriptionOf(p), "?")
+	}
+	return l
+}
+
+// collectProblems reports the attention list. It also reports the stalls of the listed and the chosen addresses from
+// their start, so that an alert can have its own time limit.
+func (x *State) collectProblems(s series) {
+	listed := attention.Select(x.problems, x.stallTime)
+	s.put("attention_entries", "Entries in the list of what needs attention, without alarms.", float64(len(listed)))
+	named := map[string]bool{}
+	for _, q := range x.chosen {
+		named[q.Name] = true
+	}
+	entries := map[problemLabels]bool{}
+	for i := range listed[:min(len(listed), maxListed)] {
+		entries[labelsOf(&listed[i])] = true
+		named[listed[i].Address] = true
+	}
+	for l := range entries {
+		s.put("attention", "1 for each of the first 1,000 entries that need attention, whatever metrics-queues is.",
+			1, l.pairs()...)
+	}
+	ages := map[problemLabels]uint64{}
+	for i := range x.problems {
+		p := &x.problems[i]
+		l := labelsOf(p)
+		if p.Kind.IsStall() && named[p.Address] {
+			if !entries[l] { // a topic may have very many subscriptions
+				l.subscription = ""
+			}
+			ages[l] = max(ages[l], p.Age)
+		}
+	}
+	for l, age := range ages {
+		s.put("stall_age_seconds", "How long messages have been hung, looping, unread or behind. A subscription is "+
+			"named once it needs attention.", float64(age), l.pairs()...)
+	}
+}

@@ -1,0 +1,29 @@
+package state
+
+import "github.com/oncemq/oncemq/internal/broker/command"
+
+// This file remembers refused sends for monitoring. Applying an entry never reads them.
+
+// unmetDemand is the last send or transaction that an address had no room for. It is not stored.
+type unmetDemand struct {
+	second          uint32 // a result of clusterState.second
+	messages, bytes uint64
+	// payer is the user whose quota of stored bytes refused it, or nil if the address's own limit did.
+	payer *account
+}
+
+// noteRefusal remembers that a limit of d's address has refused d.
+func (ad *addressTable) noteRefusal(d *demand, refused *command.Refusal) {
+	if refused.Condition == command.CondLimit {
+		d.address.refused = &unmetDemand{
+			second: ad.cluster.second(), messages: uint64(max(0, d.messages)), bytes: uint64(max(0, d.bytes)),
+		}
+	}
+}
+
+// noteQuotaRefusal remembers that a user's quota has refused to store so many bytes in a, which may be nil.
+func (ad *addressTable) noteQuotaRefusal(a *address, payer *account, bytes int64) {
+	if a != nil {
+		a.refused = &unmetDemand{second: ad.cluster.second(), bytes: uint64(bytes), payer: payer}
+	}
+}

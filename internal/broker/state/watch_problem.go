@@ -1,0 +1,292 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// This file decides where work has stopped. The console, the commands, the metrics and the events all use its result.
+
+// ProblemKind says what is wrong. Its values are part of the admin API and of the metrics.
+type ProblemKind string
+
+// These problems concern the senders of an address.
+const (
+	// ProblemFull means that a limit of the address refuses or holds its senders.
+	ProblemFull ProblemKind = "full"
+	// ProblemNearlyFull means that the address has used four fifths of such a limit.
+	ProblemNearlyFull ProblemKind = "nearly-full"
+	// ProblemHeldBack means that the cluster is short of memory or disk space, and that this backlog must shrink.
+	ProblemHeldBack ProblemKind = "held-back"
+	// ProblemQuota means that a sender is refused at its quota of stored bytes.
+	ProblemQuota ProblemKind = "quota"
+)
+
+// These problems are stalls of a queue or subscription. They are normal for a while, so each has an age.
+const (
+	// ProblemHung means that a consumer has not settled its oldest delivery.
+	ProblemHung ProblemKind = "hung"
+	// ProblemLooping means that a message is delivered again and again.
+	ProblemLooping ProblemKind = "looping"
+	// ProblemUnread means that messages wait, and that no consumer takes them.
+	ProblemUnread ProblemKind = "unread"
+	// ProblemBehind means that messages wait, although consumers may be at work.
+	ProblemBehind ProblemKind = "behind"
+)
+
+// IsStall reports whether a problem of this kind has an age.
+func (k ProblemKind) IsStall() bool {
+	return k == ProblemHung || k == ProblemLooping || k == ProblemUnread || k == ProblemBehind
+}
+
+const (
+	// loopingAttempts is the number of deliveries from which a message loops. It is twice the default of max-failures.
+	loopingAttempts = 20
+	// maxHolders limits Problem.Holders.
+	maxHolders = 3
+)
+
+// Problem is one reason why the senders or the messages of an address wait.
+type Problem struct {
+	Kind    ProblemKind
+	Address string
+	Topic   bool
+	// Fill is set for the problems of senders. Holds is true if they wait instead of being refused.
+	Fill  Fill
+	Holds bool
+	// Holders lists the queue itself, or the subscriptions that keep most of the topic's messages, the largest first.
+	// A stall has exactly one: its own.
+	Holders []Holder
+	// Age is the duration of a stall, in seconds.
+	Age uint64
+	// Consumer is set for ProblemHung and ProblemLooping.
+	Consumer *StalledConsumer
+	// User and Quota, in bytes, are set for ProblemQuota. Fill.NextBytes is then the size of the refused send.
+	User  string
+	Quota uint64
+}
+
+// Holder is a queue or a subscription, with the messages that it keeps.
+type Holder struct {
+	// ID and Name are zero for a queue. Name is also empty for a subscription that ends with its consumer.
+	ID   uint64
+	Name string
+	// Depth counts its messages, and Waiting those that are ready for delivery.
+	Depth, Waiting uint64
+	Consumers      int
+	// Paused is true if the subscription itself is paused.
+	Durable, Paused bool
+}
+
+// StalledConsumer is the consumer that holds a stalled message.
+type StalledConsumer struct {
+	Conn ConnInfo
+	// Held counts its unsettled deliveries. The oldest of them has been delivered Attempts times.
+	Held, Attempts uint32
+	// Resumes is true if it keeps its deliveries when it reconnects.
+	Resumes bool
+	// Fails is true if the returns of its oldest delivery have counted as failures.
+	Fails bool
+}
+
+// problemFinder examines the state at one moment. now is the wall-clock time in ms.
+type problemFinder struct {
+	*View
+	now int64
+}
+
+// Problems lists the problems of all addresses, including stalls of any age. It leaves out paused addresses and default
+// dead-letter queues. The problems of one address are adjacent, and a subscription's likeliest cause comes first.
+// now is as for Watch.
+func (v *View) Problems(now int64) (all []Problem) {
+	finder := problemFinder{v, now}
+	for a := range v.addresses.listed {
+		if a.pause == nil && !a.isDLQ {
+			all = finder.appendSenderProblems(all, a)
+			all = finder.appendStalls(all, a)
+		}
+	}
+	return all
+}
+
+// ProblemsOf is like Problems for one address, even a paused one. It adds the problems of senders at the addresses to
+// which wildcards and routes take its messages.
+func (v *View) ProblemsOf(name string, now int64) []Problem {
+	finder := problemFinder{v, now}
+	a := v.addresses.byName[name]
+	if a == nil {
+		return nil
+	}
+	all := finder.appendSenderProblems(nil, a)
+	for to := range v.addresses.destinations(a) {
+		if to != a {
+			all = finder.appendSenderProblems(all, to)
+		}
+	}
+	return finder.appendStalls(all, a)
+}
+
+// FullAddresses names the addresses for which Problems has a ProblemFull, at less cost.
+func (v *View) FullAddresses(now int64) (names []string) {
+	finder := problemFinder{v, now}
+	if len(v.policies.list) == 0 {
+		return nil
+	}
+	for a := range v.addresses.listed {
+		if a.pause == nil && !a.isDLQ && finder.isFull(a) {
+			names = append(names, a.name)
+		}
+	}
+	return names
+}
+
+func (v problemFinder) isFull(a *address) bool { return a.throttled || v.refusing(a) }
+
+func (v problemFinder) appendSenderProblems(all []Problem, a *address) []Problem {
+	p := Problem{Address: a.name, Topic: a.topic, Fill: v.fillOf(a), Holds: !v.policies.refuses(a, true)}
+	add := func(kind ProblemKind) {
+		p.Kind, p.Holders = kind, holdersOf(a)
+		all = append(all, p)
+	}
+	switch {
+	case v.isFull(a):
+		add(ProblemFull)
+	case p.Fill.high() && !v.policies.evicts(a):
+		add(ProblemNearlyFull)
+	}
+	// In a full cluster nearly all senders wait. Only the large backlogs are worth an operator's time.
+	if short := v.survey.result; short.RoomAt(a.name) != command.CapacityOK {
+		messages, bytes := v.addresses.usage(a)
+		allowed := v.admission.allowance()
+		if short.Heaviest == a.name || messages >= allowed.Messages || bytes >= allowed.Bytes {
+			add(ProblemHeldBack)
+		}
+	}
+	if last := v.lastRefusal(a); last.payer != nil && last.payer.bytesOverQuota(int64(last.bytes)) != nil {
+		p.User, p.Quota = last.payer.name, last.payer.quotas.StoredBytes
+		p.Fill = Fill{Bytes: last.payer.bytes + last.payer.preparedBytes, NextBytes: last.bytes}
+		add(ProblemQuota)
+	}
+	return all
+}
+
+func holderOf(s *subscription) Holder {
+	h := Holder{Waiting: s.waiting(), Consumers: s.attached(), Paused: s.pause != nil}
+	h.Depth = h.Waiting + s.inFlight + s.delayed.Len()
+	if s.ofTopic() {
+		h.ID = s.id
+		h.Name = s.options.Name
+		h.Durable = s.options.Durable
+	}
+	return h
+}
+
+// holdersOf leaves out the subscriptions that have less than half as many messages as the largest.
+func holdersOf(a *address) (all []Holder) {
+	if !a.topic {
+		return []Holder{holderOf(a.queue)}
+	}
+	for _, s := range a.subs {
+		if h := holderOf(s); !s.deleting && h.Depth > 0 {
+			all = append(all, h)
+		}
+	}
+	slices.SortFunc(all, func(x, y Holder) int { return cmp.Or(cmp.Compare(y.Depth, x.Depth), cmp.Compare(x.ID, y.ID)) })
+	n := 0
+	for n < min(len(all), maxHolders) && all[n].Depth > all[0].Depth/2 {
+		n++
+	}
+	return slices.Clone(all[:n])
+}
+
+// appendStalls leaves out temporary addresses, in which late replies are often left unread.
+func (v problemFinder) appendStalls(all []Problem, a *address) []Problem {
+	if a.depth == 0 || a.owned() {
+		return all
+	}
+	if !a.topic {
+		return v.appendStallsOf(all, a.queue, nil)
+	}
+	delays := v.delaysOf(a)
+	for _, s := range a.subs {
+		if !s.deleting {
+			all = v.appendStallsOf(all, s, delays)
+		}
+	}
+	return all
+}
+
+func (v problemFinder) appendStallsOf(all []Problem, s *subscription, delays delayIndex) []Problem {
+	if s.paused() {
+		return all
+	}
+	a := s.address
+	add := func(kind ProblemKind, age uint64, consumer *StalledConsumer) {
+		all = append(all, Problem{
+			Kind: kind, Address: a.name, Topic: a.topic, Holders: []Holder{holderOf(s)}, Age: age, Consumer: consumer,
+		})
+	}
+	hung, looping := v.stalledLinks(s)
+	if hung != nil {
+		add(ProblemHung, v.cluster.unsettledFor(hung, v.now), v.describeStalled(hung))
+	}
+	if looping != nil {
+		oldest := v.store.messages.At(v.deliveries.records.At(looping.first).message)
+		add(ProblemLooping, v.cluster.age(oldest.arrival.second(), v.now), v.describeStalled(looping))
+	}
+	if v.isMeantToWait(a) {
+		return all
+	}
+	fresh, anyFresh := v.unreadAge(s, delays, v.now)
+	returned, anyReturned := v.returnedAge(s, v.now)
+	switch oldest := max(fresh, returned); {
+	case !anyFresh && !anyReturned:
+	case s.selectsNothing() || (hung == nil && s.lastDelivery == 0):
+		add(ProblemUnread, oldest, nil)
+	case hung == nil:
+		// A message may be old only because it was delayed, so the last delivery counts too.
+		add(ProblemUnread, min(oldest, v.cluster.age(s.lastDelivery, v.now)), nil)
+	}
+	if anyFresh {
+		add(ProblemBehind, fresh, nil)
+	}
+	return all
+}
+
+// stalledLinks returns the consumer of s that has been silent for longest, and one whose oldest delivery loops. Each
+// may be nil.
+func (v problemFinder) stalledLinks(s *subscription) (hung, looping *link) {
+	for _, l := range s.links {
+		if l.conn == nil || l.first == 0 {
+			continue
+		}
+		if hung == nil || v.cluster.unsettledFor(l, v.now) > v.cluster.unsettledFor(hung, v.now) {
+			hung = l
+		}
+		if v.deliveries.records.At(l.first).attempt >= loopingAttempts {
+			looping = l
+		}
+	}
+	return hung, looping
+}
+
+func (v problemFinder) describeStalled(l *link) *StalledConsumer {
+	d := v.deliveries.records.At(l.first)
+	return &StalledConsumer{
+		Conn: l.conn.info(), Held: l.held, Attempts: d.attempt, Resumes: l.session != nil, Fails: d.failures > d.attempt/2,
+	}
+}
+
+// selectsNothing reports whether the consumers of s would take more messages, but only by their selectors.
+func (s *subscription) selectsNothing() bool {
+	unfiltered := func(l *link) bool { return l.filter == nil }
+	return !slices.ContainsFunc(s.links, unfiltered) && slices.ContainsFunc(s.links, (*link).ready)
+}
+
+// isMeantToWait reports whether a is a ring at its limit, or collects dead letters.
+func (v problemFinder) isMeantToWait(a *address) bool {
+	f := v.fillOf(a)
+	return (f.high() && v.policies.rulesOf(a).whenFull == command.FullRing) || v.policies.takesDeadLetters(a.name)
+}

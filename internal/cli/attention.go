@@ -1,0 +1,36 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/attention"
+)
+
+// stoppedWork returns what needs attention, without the alarms. An older node reports nothing.
+func (c *call) stoppedWork() ([]attention.Concern, error) {
+	all, _, err := admin.List[attention.Concern](c.Context(), c.api, admin.Path(admin.AttentionList), admin.AttentionList,
+		url.Values{"where": {"reason!=" + attention.ReasonAlarm}})
+	if admin.StatusOf(err) == http.StatusNotFound {
+		return nil, nil
+	}
+	return all, err
+}
+
+// writeAttention prints the first few problems.
+func (c *call) writeAttention(out io.Writer, all []attention.Concern, limit int) {
+	if len(all) == 0 {
+		return
+	}
+	for _, p := range all[:min(len(all), limit)] {
+		c.writeWrapped(out, " ", strings.Split("needs attention: "+p.Text, " ")...)
+	}
+	if len(all) > limit {
+		_, _ = fmt.Fprintf(out, "and %d more, which -o json lists\n", len(all)-limit)
+	}
+	_, _ = fmt.Fprintln(out, `"oncemq queue why NAME" and "oncemq topic why NAME" say what to do`)
+}

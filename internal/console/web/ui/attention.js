@@ -1,0 +1,34 @@
+// Shows what needs attention.
+
+import { problems } from "../lib/attention.js";
+import { h } from "../lib/dom.js";
+import { number, sentence } from "../lib/format.js";
+import { href } from "../lib/route.js";
+import { badge, card, muted, name } from "./parts.js";
+import { terminal } from "./terminal.js";
+
+/** The card shows this many problems. */
+const shown = 10;
+
+/** @param {string} reason */
+export function reasonBadge(reason) {
+  return badge(reason.replace("-", " "), ["full", "held-back", "quota"].includes(reason) ? "critical" : "warning");
+}
+
+/** @param {API.Cure} cure */
+const cureItem = (cure) => h("li", {}, sentence(cure.text), cure.command && terminal(cure.command));
+
+/** @param {API.Concern} p */
+function entry(p) {
+  return h("div", { class: "problem" },
+    h("div", { class: "row" }, p.address && name(p.address, href(["queues", p.address])), reasonBadge(p.reason)),
+    h("p", {}, sentence(p.text)),
+    p.cures.length > 0 && h("ul", {}, p.cures.map(cureItem)));
+}
+
+/** The card with the most urgent problems, or nothing if there is none. */
+export async function attentionCard() {
+  const { attention, total } = await problems(shown);
+  return total > 0 && card("Needs attention", attention.map(entry),
+    total > shown && muted(`the first ${shown} of ${number(total)}`));
+}
