@@ -167,7 +167,7 @@ func (s *openwireSession) outcome(err error) opResult {
 		return done
 	case !errors.Is(err, wiretest.ErrInDoubt):
 		return undone
-	case client.Greeting.Host == "":
+	case client.Greeting.Host == wiretest.PlainHost:
 		w.count("OpenWire: an unknown outcome")
 		return pending
 	}

@@ -55,12 +55,15 @@ func NewClient(name string) *Client {
 	}
 }
 
+// PlainHost is the host in the greeting of a client that has no token to show.
+const PlainHost = "broker"
+
 // Connect starts a new socket. url is one of Announced, whose token the client shows, or any other text.
 func (c *Client) Connect(url string) {
 	c.Disconnect()
 	_, token, _ := strings.Cut(url, "wireFormat.host=")
 	token, _, _ = strings.Cut(token, "&")
-	c.Greeting.Host = cmp.Or(token, "broker")
+	c.Greeting.Host = cmp.Or(token, PlainHost)
 	c.write(&c.Greeting)
 }
 
