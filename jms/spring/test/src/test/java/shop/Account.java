@@ -2,6 +2,8 @@ package shop;
 
 import jakarta.persistence.Entity;
 import jakarta.persistence.Id;
+import jakarta.persistence.PostUpdate;
+import jakarta.persistence.Transient;
 import jakarta.persistence.Version;
 
 /** A row that JPA writes late, and checks for conflicts. */
@@ -12,4 +14,13 @@ class Account {
     @Version
     int version;
     int balance;
+    @Transient
+    Runnable afterUpdate;
+
+    @PostUpdate
+    void updated() {
+        if (afterUpdate != null) {
+            afterUpdate.run();
+        }
+    }
 }

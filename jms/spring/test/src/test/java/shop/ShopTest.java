@@ -207,6 +207,16 @@ class ShopTest {
     }
 
     @Test
+    void outboxTakesASendFromAnEntitysCallback() {
+        openAccount();
+        inTransaction(() -> {
+            credit();
+            entities.find(Account.class, name).afterUpdate = () -> outbox.send(name, "updated");
+        });
+        assertOutboxHasSent(name, "updated");
+    }
+
+    @Test
     void outboxFollowsAnInnerTransaction(@Autowired PlatformTransactionManager manager) {
         TransactionTemplate inner = new TransactionTemplate(manager);
         inner.setPropagationBehavior(TransactionDefinition.PROPAGATION_REQUIRES_NEW);

@@ -96,7 +96,6 @@ final class InboxListener implements SessionAwareMessageListener<Message> {
             }
             transaction.run(message, () -> {
                 rewind(message);
-                outbox.noteHandled(message);
                 listener.onMessage(message, outbox.session);
             });
         });

@@ -5,6 +5,7 @@ import jakarta.jms.JMSException;
 import jakarta.jms.Message;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.util.concurrent.Semaphore;
 import javax.sql.DataSource;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DataSourceUtils;
@@ -19,17 +20,33 @@ final class InboxTransaction {
     private final PlatformTransactionManager manager;
     private final TransactionDefinition definition;
     private final io.github.oncemq.jms.Inbox inbox;
+    private final Semaphore turns;
 
     InboxTransaction(DataSource database, PlatformTransactionManager manager, TransactionDefinition definition,
-            io.github.oncemq.jms.Inbox inbox) {
+            io.github.oncemq.jms.Inbox inbox, Semaphore turns) {
         jdbc = new JdbcTemplate(database);
         this.manager = manager;
         this.definition = definition;
         this.inbox = inbox;
+        this.turns = turns;
     }
 
-    /** Commits the work together with the message's ID, unless the message is a repeat. */
+    /** Waits for a turn, and commits the work together with the message's ID, unless the message is a repeat. */
     void run(Message message, DatabaseRetry.Transaction<JMSException> work) throws JMSException {
+        try {
+            turns.acquire();
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new IllegalStateException("the listener was interrupted while it was waiting for the database", e);
+        }
+        try {
+            runNow(message, work);
+        } finally {
+            turns.release();
+        }
+    }
+
+    private void runNow(Message message, DatabaseRetry.Transaction<JMSException> work) throws JMSException {
         TransactionStatus status = manager.getTransaction(definition);
         try {
             if (!TransactionSynchronizationManager.hasResource(jdbc.getDataSource())) {

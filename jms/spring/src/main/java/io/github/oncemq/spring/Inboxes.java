@@ -9,6 +9,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Semaphore;
 import javax.sql.DataSource;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -37,6 +38,11 @@ final class Inboxes extends PeriodicTask {
     private final ConfigurableBeanFactory beans;
     private final Set<String> names = ConcurrentHashMap.newKeySet();
     private final Map<List<String>, Method> users = new ConcurrentHashMap<>(); // by the name and what they listen to
+    /**
+     * Keeps the inboxes together from taking the pool's last connection. If each of their methods needed a second one,
+     * as for REQUIRES_NEW or a table of IDs, they would otherwise wait for each other for ever.
+     */
+    private final Semaphore turns;
 
     Inboxes(DataSource database, OncemqProperties.InboxSettings settings, OutboxTemplate outbox, BeanFactory beans) {
         super("oncemq-inbox-cleaner", Duration.ofHours(1));
@@ -44,6 +50,7 @@ final class Inboxes extends PeriodicTask {
         this.settings = settings;
         this.outbox = outbox;
         this.beans = (ConfigurableBeanFactory) beans;
+        turns = new Semaphore(Math.max(1, PoolSize.of(database, beans) - 1), true);
     }
 
     /** Wraps the listener of a container that has not started. It throws IllegalStateException for a wrong set-up. */
@@ -60,7 +67,7 @@ final class Inboxes extends PeriodicTask {
             polling.setTransactionManager(null);
         }
         InboxTransaction transaction = new InboxTransaction(database, managerOf(attribute), attribute,
-                new io.github.oncemq.jms.Inbox(name, settings.table()));
+                new io.github.oncemq.jms.Inbox(name, settings.table()), turns);
         container.setMessageListener(new InboxListener(container, transaction, outbox));
     }
 
@@ -70,7 +77,7 @@ final class Inboxes extends PeriodicTask {
             throw new IllegalStateException(method + " has an @Inbox without a name");
         }
         String destination = container.getDestinationName();
-        boolean isTopic = container.isPubSubDomain() || destination.startsWith("topic://");
+        boolean isTopic = container.isPubSubDomain() || destination.startsWith(PrefixResolver.TOPIC);
         boolean isNamed = container.isSubscriptionDurable() || container.isSubscriptionShared();
         String selector = isTopic ? null : container.getMessageSelector(); // on a topic, two selectors can both match
         String subscription = isNamed ? container.getSubscriptionName() : null;

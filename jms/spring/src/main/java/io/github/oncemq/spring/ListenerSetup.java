@@ -22,10 +22,11 @@ import org.springframework.jms.config.JmsListenerEndpointRegistry;
 import org.springframework.jms.config.MethodJmsListenerEndpoint;
 import org.springframework.jms.listener.AbstractMessageListenerContainer;
 import org.springframework.jms.listener.MessageListenerContainer;
+import org.springframework.jms.listener.adapter.MessagingMessageListenerAdapter;
 
 /**
  * Sees each listener's container before it starts, whichever container factory has created it. It gives the container
- * a connection of its own and its inbox, and shuts it down promptly if there is no broker.
+ * a connection of its own, its headers and its inbox, and shuts it down promptly if there is no broker.
  */
 final class ListenerSetup implements JmsListenerConfigurer, Ordered, ApplicationListener<ContextClosedEvent> {
     private final ApplicationContext context;
@@ -58,7 +59,14 @@ final class ListenerSetup implements JmsListenerConfigurer, Ordered, Application
     }
 
     private MessageListenerContainer adjust(MessageListenerContainer created, JmsListenerEndpoint endpoint) {
-        if (created instanceof AbstractMessageListenerContainer container && isOurs(container.getConnectionFactory())) {
+        if (!(created instanceof AbstractMessageListenerContainer container)) {
+            return created;
+        }
+        if (container.getMessageListener() instanceof MessagingMessageListenerAdapter listener) {
+            listener.setHeaderMapper(new HeadersWithoutDuplicateId());
+        }
+        if (isOurs(container.getConnectionFactory())) {
+            checkClientId(container);
             container.setConnectionFactory(connections);
             containers.add(container);
         }
@@ -68,9 +76,19 @@ final class ListenerSetup implements JmsListenerConfigurer, Ordered, Application
                 throw new IllegalStateException(annotated.getMostSpecificMethod() + " has @Inbox, which needs "
                         + "spring-boot-starter-jdbc or JPA, and a single or primary DataSource");
             }
-            context.getBean(Inboxes.class).install(annotated, (AbstractMessageListenerContainer) created);
+            context.getBean(Inboxes.class).install(annotated, container);
         }
         return created;
+    }
+
+    /** The second listener would wait for ever, and its subscription would miss every message. */
+    private void checkClientId(AbstractMessageListenerContainer container) {
+        String id = container.getClientId();
+        if (id != null && container.isAutoStartup()
+                && containers.stream().anyMatch(other -> other.isAutoStartup() && id.equals(other.getClientId()))) {
+            throw new IllegalStateException("two listeners have the client ID \"" + id + "\", which only one "
+                    + "connection can use: remove it, and name each durable subscription as topic://TOPIC::NAME");
+        }
     }
 
     private boolean isOurs(ConnectionFactory factory) {

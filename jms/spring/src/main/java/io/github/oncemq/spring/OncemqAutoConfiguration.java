@@ -13,6 +13,7 @@ import org.springframework.context.ApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.core.env.Environment;
 import org.springframework.jms.connection.CachingConnectionFactory;
+import org.springframework.jms.support.destination.DestinationResolver;
 import org.springframework.util.StringUtils;
 
 /**
@@ -39,6 +40,12 @@ public final class OncemqAutoConfiguration {
     @ConditionalOnMissingBean
     OncemqConnectionDetails oncemqConnectionDetails(OncemqProperties properties, ObjectProvider<SslBundles> bundles) {
         return new PropertiesDetails(properties, bundles);
+    }
+
+    @Bean
+    @ConditionalOnMissingBean
+    DestinationResolver oncemqDestinationResolver() {
+        return new PrefixResolver();
     }
 
     @Bean

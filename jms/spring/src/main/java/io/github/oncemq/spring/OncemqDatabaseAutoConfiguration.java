@@ -21,7 +21,6 @@ import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jms.support.converter.MessageConverter;
 import org.springframework.jms.support.converter.SimpleMessageConverter;
 import org.springframework.jms.support.destination.DestinationResolver;
-import org.springframework.jms.support.destination.DynamicDestinationResolver;
 import org.springframework.transaction.ConfigurableTransactionManager;
 
 /** Provides the outbox and the inboxes, if the application has a database. */
@@ -77,7 +76,7 @@ public final class OncemqDatabaseAutoConfiguration {
             ObjectProvider<ObservationRegistry> observations) {
         boolean toTopics = Binder.get(environment).bind("spring.jms.pub-sub-domain", Boolean.class).orElse(false);
         return new OutboxTemplate(transactions, converter.getIfUnique(SimpleMessageConverter::new),
-                resolver.getIfUnique(DynamicDestinationResolver::new), toTopics,
+                resolver.getIfUnique(PrefixResolver::new), toTopics,
                 observations.getIfUnique(() -> ObservationRegistry.NOOP));
     }
 

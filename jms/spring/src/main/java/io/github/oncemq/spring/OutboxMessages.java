@@ -29,10 +29,13 @@ final class OutboxMessages {
             return ((Queue) destination).getQueueName();
         }
         String name = topic.getTopicName();
-        return topic instanceof TemporaryTopic || name.contains("://") ? name : "topic://" + name;
+        return topic instanceof TemporaryTopic || name.contains("://") ? name : PrefixResolver.TOPIC + name;
     }
 
-    /** Copies what a producer would send, except for the duplicate ID. */
+    /**
+     * Copies what a producer would send. A received message does not pass its duplicate ID on, because the broker and
+     * the inbox would skip a copy that is sent back to be tried later.
+     */
     static OutboxMessage copy(Message from, String address) throws JMSException {
         OutboxMessage to = OutboxMessage.to(address);
         copyBody(from, to);
@@ -41,6 +44,9 @@ final class OutboxMessages {
             if (!name.startsWith("JMSX") && !name.startsWith("JMS_") && !name.equals(DUPLICATE_ID)) {
                 to.property(name, from.getObjectProperty(name));
             }
+        }
+        if (from.getJMSMessageID() == null) {
+            to.duplicateId(from.getStringProperty(DUPLICATE_ID));
         }
         to.group(from.getStringProperty("JMSXGroupID"));
         to.type(from.getJMSType());

@@ -65,22 +65,10 @@ public class OutboxTemplate {
         }
     }
 
-    /**
-     * Notes the message that the current transaction handles. A copy of it does not inherit its duplicate ID, because
-     * the broker and the inbox would skip a copy that is sent back to be tried later.
-     */
-    void noteHandled(Message message) throws JMSException {
-        transactions.current().handledId = message.getObjectProperty(OutboxMessages.DUPLICATE_ID);
-    }
-
     private void add(Destination destination, Message original, Consumer<OutboxMessage> options) throws JMSException {
         OutboxTransactions.Pending pending = transactions.current();
         String address = OutboxMessages.addressOf(destination);
         OutboxMessage message = OutboxMessages.copy(original, address);
-        String id = original.getStringProperty(OutboxMessages.DUPLICATE_ID);
-        if (id != null && !id.equals(pending.handledId)) {
-            message.duplicateId(id);
-        }
         options.accept(message);
         // A tracer writes its context into the properties, where a listener's observation finds it.
         SenderContext<OutboxMessage> context = new SenderContext<>(OutboxMessage::property, Kind.PRODUCER);
@@ -88,6 +76,6 @@ public class OutboxTemplate {
         Observation.createNotStarted("oncemq.outbox.send", () -> context, observations)
                 .contextualName("outbox send")
                 .highCardinalityKeyValue("messaging.destination.name", address)
-                .observe(() -> pending.messages.add(message));
+                .observe(() -> pending.add(message));
     }
 }

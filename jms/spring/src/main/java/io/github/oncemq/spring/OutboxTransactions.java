@@ -42,7 +42,7 @@ final class OutboxTransactions {
         Pending pending = find();
         boolean isActive = TransactionSynchronizationManager.isActualTransactionActive();
         boolean hasDatabase = TransactionSynchronizationManager.hasResource(database);
-        if (pending == null ? isActive && hasDatabase : pending.isWritten) {
+        if (pending == null ? isActive && hasDatabase : pending.isCommitted) {
             throw new IllegalTransactionStateException("the outbox cannot take this message, because the transaction "
                     + "has ended: send before the commit, as from @TransactionalEventListener(phase = BEFORE_COMMIT)");
         }
@@ -60,7 +60,7 @@ final class OutboxTransactions {
     private Pending find() {
         if (TransactionSynchronizationManager.isSynchronizationActive()) {
             for (TransactionSynchronization each : TransactionSynchronizationManager.getSynchronizations()) {
-                if (each instanceof Pending pending && pending.owner == this) {
+                if (each instanceof Pending pending && pending.owner() == this) {
                     return pending;
                 }
             }
@@ -81,7 +81,7 @@ final class OutboxTransactions {
             @Override
             public void beforeCommit(TransactionExecution transaction) {
                 if (transaction.isNewTransaction()) {
-                    write(transaction);
+                    OutboxTransactions.this.beforeCommit(transaction);
                 }
             }
         });
@@ -90,38 +90,48 @@ final class OutboxTransactions {
     private void begin() {
         if (TransactionSynchronizationManager.hasResource(database)
                 && TransactionSynchronizationManager.isSynchronizationActive()) {
-            TransactionSynchronizationManager.registerSynchronization(new Pending(this));
+            TransactionSynchronizationManager.registerSynchronization(new Pending());
         }
     }
 
     /** An exception from here rolls the transaction back. */
-    private void write(TransactionExecution transaction) {
+    private void beforeCommit(TransactionExecution transaction) {
         Pending pending = find();
         if (pending == null) {
             return;
         }
         if (!pending.messages.isEmpty() && transaction instanceof TransactionStatus status) {
-            status.flush(); // an entity's callback may send more
+            status.flush();
         }
-        pending.isWritten = true;
+        pending.isCommitting = true;
         if (!pending.messages.isEmpty()) {
-            jdbc.execute((Connection connection) -> outbox.addAll(connection, pending.messages));
-            afterWrite.run();
+            write(pending.messages);
         }
     }
 
+    private void write(List<OutboxMessage> messages) {
+        jdbc.execute((Connection connection) -> outbox.addAll(connection, messages));
+        afterWrite.run();
+    }
+
     /** The messages of one transaction. Spring suspends and resumes it with that transaction. */
-    static final class Pending implements TransactionSynchronization {
-        final List<OutboxMessage> messages = new ArrayList<>();
-        /** The duplicate ID of the message that an inbox handles in this transaction, or null. */
-        Object handledId;
-
-        private final OutboxTransactions owner;
+    final class Pending implements TransactionSynchronization {
+        private final List<OutboxMessage> messages = new ArrayList<>();
         private final Map<Object, Integer> sizeAtSavepoint = new IdentityHashMap<>();
-        private boolean isWritten;
+        private boolean isCommitting;
+        private boolean isCommitted;
 
-        private Pending(OutboxTransactions owner) {
-            this.owner = owner;
+        /** An entity's callback can send during the commit's own flush, after which nothing else would write. */
+        void add(OutboxMessage message) {
+            if (isCommitting) {
+                write(List.of(message));
+            } else {
+                messages.add(message);
+            }
+        }
+
+        private OutboxTransactions owner() {
+            return OutboxTransactions.this;
         }
 
         @Override
@@ -132,6 +142,17 @@ final class OutboxTransactions {
         @Override
         public void savepointRollback(Object savepoint) {
             messages.subList(sizeAtSavepoint.getOrDefault(savepoint, 0), messages.size()).clear();
+        }
+
+        @Override
+        public void afterCommit() {
+            isCommitted = true;
+        }
+
+        /** It must learn of the commit before the application's own synchronizations, which may send. */
+        @Override
+        public int getOrder() {
+            return HIGHEST_PRECEDENCE;
         }
     }
 }

@@ -35,7 +35,9 @@ import org.springframework.jms.annotation.JmsListener;
 import org.springframework.jms.config.DefaultJmsListenerContainerFactory;
 import org.springframework.jms.connection.CachingConnectionFactory;
 import org.springframework.jms.core.JmsTemplate;
+import org.springframework.messaging.Message;
 import org.springframework.messaging.handler.annotation.SendTo;
+import org.springframework.messaging.support.MessageBuilder;
 import org.springframework.util.ClassUtils;
 
 /** Tests listeners, templates and the health check, without a database. */
@@ -213,6 +215,39 @@ class ConnectionTest {
             factory.setReceiveTimeout(200L);
             return factory;
         }
+    }
+
+    /** Two durable subscriptions, whose replies keep the headers of their message. */
+    static class Subscribers {
+        @JmsListener(destination = "topic://${queue}::billing", concurrency = "2-2")
+        @JmsListener(destination = "topic://${queue}::shipping")
+        @SendTo("${queue}.replies")
+        Message<String> on(Message<String> message) {
+            return MessageBuilder.fromMessage(message).build();
+        }
+    }
+
+    @Test
+    void subscriptionsOutlastTheServiceAndDoNotPassOnADuplicateId() {
+        application.withBean(Subscribers.class).run(context -> Nodes.await(() -> {
+            String subscriptions = Nodes.admin(CLUSTER, "GET", "/subscriptions", "");
+            return subscriptions.contains("billing") && subscriptions.contains("shipping");
+        }));
+        application.run(context -> context.getBean(JmsTemplate.class).convertAndSend("topic://" + queue, "plums",
+                message -> {
+                    message.setStringProperty("_AMQ_DUPL_ID", "from an outbox");
+                    return message;
+                }));
+        application.withBean(Subscribers.class).run(context -> {
+            Nodes.await(() -> CLUSTER.depth(queue) == 0);
+            assertThat(CLUSTER.depth(queue + ".replies")).isEqualTo(2);
+        });
+    }
+
+    @Test
+    void oneClientIdForTwoListenersStopsTheStart() {
+        application.withPropertyValues("spring.jms.client-id=shop").withBean(Subscribers.class).run(context ->
+                assertThat(context).getFailure().hasStackTraceContaining("topic://TOPIC::NAME"));
     }
 
     @Test

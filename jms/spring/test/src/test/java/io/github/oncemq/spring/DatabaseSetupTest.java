@@ -14,7 +14,10 @@ import java.sql.SQLException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
+import java.util.Set;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import javax.sql.DataSource;
 import liquibase.integration.spring.SpringLiquibase;
 import org.flywaydb.core.Flyway;
@@ -22,6 +25,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
+import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.context.ApplicationContext;
 import org.springframework.core.io.DefaultResourceLoader;
@@ -179,6 +183,39 @@ class DatabaseSetupTest {
             Nodes.await(() -> catchThrowable(() -> send(context, queue, "plums")) == null);
             assertThat(receive(context, queue)).isEqualTo("plums");
         });
+    }
+
+    /** It has as many threads as the default pool has connections, and its method needs a second one. */
+    static class Auditing {
+        final Set<Thread> atWork = ConcurrentHashMap.newKeySet();
+        final CompletableFuture<Void> mayGoOn = new CompletableFuture<>();
+        @Autowired
+        private DataSource pool;
+
+        @JmsListener(destination = "${queue}", concurrency = "10-10")
+        @Inbox("auditing")
+        void on(String text) throws SQLException {
+            atWork.add(Thread.currentThread());
+            mayGoOn.join();
+            pool.getConnection().close();
+        }
+    }
+
+    @Test
+    void inboxesLeaveThePoolsLastConnection() {
+        application.withPropertyValues("spring.datasource.hikari.connection-timeout=3600000",
+                "oncemq.url=" + CLUSTER.uri() + "?jms.prefetchPolicy.all=0").withBean(Auditing.class).run(context -> {
+                    Auditing auditing = context.getBean(Auditing.class);
+                    for (int i = 0; i < 10; i++) {
+                        context.getBean(JmsTemplate.class).convertAndSend(queue, "plums");
+                    }
+                    Nodes.await(() -> auditing.atWork.size() >= 9
+                            && Nodes.admin(CLUSTER, "GET", "/queues/" + queue, "").matches("(?s).*in_flight\": ?10.*"));
+                    context.getBean(DataSource.class).getConnection().close();
+                    assertThat(auditing.atWork).hasSize(9);
+                    auditing.mayGoOn.complete(null);
+                    Nodes.await(() -> CLUSTER.depth(queue) == 0);
+                });
     }
 
     @Test
