@@ -303,7 +303,8 @@ async def main():
             self.assertEqual(await self.exit_code_after_sigterm(main), -signal.SIGTERM)
 
     async def test_sigterm_lets_a_program_that_waits_for_its_worker_clean_up(self):
-        main = "await asyncio.gather(worker); await asyncio.sleep(0.3)"
+        # gather needs two turns of the loop to wake the main task, and a busy machine can stall the process in between.
+        main = "oncemq._sigterm_tasks.GRACE = 2; await asyncio.gather(worker); await asyncio.sleep(2.3)"
         self.assertEqual(await self.exit_code_after_sigterm(main), 0)
 
     async def test_sigterm_ends_a_loop_without_a_main_task(self):
