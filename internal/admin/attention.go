@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"context"
 	"net/http"
 	"slices"
 	"time"
@@ -24,7 +23,7 @@ func listAttention(a *api, w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	who := callerOf(r)
-	all := a.describeProblems(r.Context(), who.visibleProblems(found, a.Monitor.StallTime()))
+	all := a.describeProblems(r, who.visibleProblems(found, a.Monitor.StallTime()))
 	if who.canView(toCluster) {
 		status := a.Node.Status()
 		for _, alarm := range slices.Concat(status.Alarms, status.PeerAlarms) {
@@ -41,7 +40,7 @@ func listProblems(a *api, w http.ResponseWriter, r *http.Request) {
 	})
 	if ok {
 		chosen := callerOf(r).visibleProblems(found, min(ExplainedAfter, a.Monitor.StallTime()))
-		writePage(w, r, "problems", "", a.describeProblems(r.Context(), chosen))
+		writePage(w, r, "problems", "", a.describeProblems(r, chosen))
 	}
 }
 
@@ -49,19 +48,25 @@ func (c caller) visibleProblems(all []state.Problem, stallTime time.Duration) []
 	return slices.DeleteFunc(attention.Select(all, stallTime), func(p state.Problem) bool { return !c.canView(p.Address) })
 }
 
-// describeProblems asks the nodes of the stalled consumers for the names of those programs.
-func (a *api) describeProblems(ctx context.Context, all []state.Problem) []attention.Concern {
+// describeProblems asks the nodes of the stalled consumers for the names of those programs. Only a caller who may
+// list connections and users learns a client's network address, or whose quota is reached.
+func (a *api) describeProblems(r *http.Request, all []state.Problem) []attention.Concern {
+	seesCluster := callerOf(r).canView(toCluster)
 	nodes := map[command.NodeID]bool{}
 	for i := range all {
-		if c := all[i].Consumer; c != nil {
+		if c := all[i].Consumer; c != nil && c.Held > 0 {
 			nodes[c.Conn.Node] = true
 		}
 	}
-	sockets := a.socketsAt(ctx, nodes)
+	sockets := a.socketsAt(r.Context(), nodes)
 	return showAll(all, func(p *state.Problem) attention.Concern {
 		var s Socket
 		if p.Consumer != nil {
 			s = sockets[showID(p.Consumer.Conn.Conn)]
+		}
+		if !seesCluster {
+			s.Address = ""
+			p.User = ""
 		}
 		return attention.Describe(p, attention.Program{Name: s.Name, Address: s.Address}, a.Monitor.StallTime())
 	})

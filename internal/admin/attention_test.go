@@ -32,3 +32,27 @@ func TestAttentionNamesOnlyWhatTheCallerMayView(t *testing.T) {
 		}
 	}
 }
+
+func TestAttentionHidesAQuotaFromWhoMayNotViewTheCluster(t *testing.T) {
+	b := newBroker(t, command.Level, command.Grant{Pattern: "team.#", Perms: command.PermView})
+	b.api = Handler(Config{Node: brokerNode{broker: b}, Monitor: stallMonitor{}})
+	b.Now = time.Now().Add(time.Hour).UnixMilli() // the API reads the real clock, and forgets an old refusal
+	b.must(&command.QueueCreate{Name: "team.in"}, &command.UserPut{Rule: command.UserNew, Name: "neighbour"})
+	b.must(&command.AccessPut{
+		Subject: command.Subject{Name: "neighbour"}, Revision: command.AnyRevision,
+		Access: command.Access{
+			Roles: []string{command.RoleAdmin}, Limits: command.Limits{Quotas: command.Quotas{StoredBytes: 1500}},
+		},
+	})
+	opened := b.Apply(&command.ConnOpen{Local: 77, Principal: "neighbour", ContainerID: "c"})
+	for range 2 {
+		b.Apply(&command.Send{
+			Conn: opened[0].Detail.(*command.ConnOpened).Conn, Link: 99, Request: 1, Address: "team.in",
+			Message: message.AppendAMQPValue(nil, strings.Repeat("x", 1000)),
+		})
+	}
+	_, answer := b.request(http.MethodGet, "/api/v1/attention", nil)
+	if !strings.Contains(answer, "quota") || strings.Contains(answer, "neighbour") {
+		t.Errorf("the list is %s", answer)
+	}
+}

@@ -87,9 +87,10 @@ type Program struct {
 }
 
 // Describe explains a problem. program belongs to p.Consumer. stallTime is the settle-timeout that a cure may suggest.
+// If p.User is empty, the text about a quota gives neither the user nor any size.
 func Describe(p *state.Problem, program Program, stallTime time.Duration) Concern {
 	shown := Concern{Reason: string(p.Kind), Address: p.Address, Subscription: SubscriptionOf(p), Age: p.Age}
-	if p.Consumer != nil {
+	if p.Consumer != nil && p.Consumer.Held > 0 {
 		shown.Connection = connectionID(p.Consumer)
 	}
 	if p.Kind.IsStall() {
@@ -113,6 +114,8 @@ func describeSenders(p *state.Problem) string {
 	switch {
 	case p.Kind == state.ProblemHeldBack:
 		return fmt.Sprintf("the senders to %s wait, because the cluster is short of memory or disk space", address)
+	case p.Kind == state.ProblemQuota && p.User == "":
+		return fmt.Sprintf("sends to %s are refused, because a user has reached its quota of stored bytes", address)
 	case p.Kind == state.ProblemQuota:
 		return fmt.Sprintf("sends of user %q to %s are refused, because the user has stored %s and its quota is %s",
 			p.User, address, size(p.Fill.Bytes), size(p.Quota))
@@ -162,6 +165,9 @@ func describeStall(p *state.Problem, program Program) string {
 	case p.Kind == state.ProblemHung:
 		return fmt.Sprintf("%s has left a delivery unsettled for %d s, and holds %d from %s",
 			client(p.Consumer, program), p.Age, p.Consumer.Held, source)
+	case p.Kind == state.ProblemLooping && p.Consumer.Held == 0:
+		return fmt.Sprintf("a message in %s has been delivered %d times in %v, and waits for its next attempt",
+			source, p.Consumer.Attempts, age)
 	case p.Kind == state.ProblemLooping:
 		return fmt.Sprintf("a message in %s has been delivered %d times in %v, now to %s",
 			source, p.Consumer.Attempts, age, client(p.Consumer, program))

@@ -80,11 +80,13 @@ func (b *broker) allow(credit uint32) {
 
 // settle settles the oldest delivery, and asks for another.
 func (b *broker) settle(outcome command.DeliveryOutcome) {
+	b.settleAs(command.Disposition{Outcome: outcome})
+}
+
+func (b *broker) settleAs(how command.Disposition) {
 	d := b.held[0]
 	b.held = b.held[1:]
-	b.do(&command.Settle{
-		Conn: b.conn, Link: d.Link, Refs: []command.DeliveryRef{d.Ref}, Disposition: command.Disposition{Outcome: outcome},
-	})
+	b.do(&command.Settle{Conn: b.conn, Link: d.Link, Refs: []command.DeliveryRef{d.Ref}, Disposition: how})
 	b.allow(1)
 }
 
@@ -149,8 +151,38 @@ var situations = map[string]func(*broker){
 		sends := slices.Repeat([]command.TxSend{{Address: "q", Message: body(1)}}, 6)
 		b.do(&command.Commit{Conn: b.conn, Request: 1, Operations: -1, Counted: 6, Sends: sends})
 		b.want("full q")
+		b.pass(3 * time.Minute) // the alert would fire from here on
+		b.want()
+	},
+	"an empty queue is full while every message is too large": func(b *broker) {
+		b.policy("q", command.MaxBytes, 1000, command.FullRefuse)
+		b.do(&command.QueueCreate{Name: "q"})
+		b.send("q", 1, body(2000))
+		b.want("full q")
+	},
+	"a message that is undeliverable here is unread, although others flow": func(b *broker) {
+		b.consume(command.LinkOpen{Address: "q"}, 1)
+		b.send("q", 1, body(1))
+		b.settleAs(command.Disposition{Outcome: command.Modified, UndeliverableHere: true})
 		b.pass(time.Hour)
+		b.send("q", 1, body(1))
+		b.settle(command.Accepted)
 		b.want("unread q")
+	},
+	"a failing message loops also during its redelivery delay": func(b *broker) {
+		b.do(&command.PolicyPut{Pattern: "q", Values: []command.PolicyValue{
+			{Setting: command.MaxFailures}, {Setting: command.RedeliveryDelay, Number: 1000},
+		}})
+		b.consume(command.LinkOpen{Address: "q"}, 1)
+		b.send("q", 1, body(1))
+		for range 30 {
+			b.pass(time.Hour)
+			b.settleAs(command.Disposition{Outcome: command.Modified, Failed: true})
+		}
+		b.want("looping q")
+		b.pass(time.Hour)
+		b.settle(command.Accepted)
+		b.want()
 	},
 	"a full wildcard names its subscription, and fills its topics": func(b *broker) {
 		b.policy("#", command.MaxMessages, 3, command.FullHold)

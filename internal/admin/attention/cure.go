@@ -19,6 +19,9 @@ func senderCures(p *state.Problem) []Cure {
 	}
 	switch p.Kind {
 	case state.ProblemQuota:
+		if p.User == "" {
+			return append(cures, Cure{Text: "or ask an operator of the cluster to raise the quota"})
+		}
 		// The user's messages may be in other addresses, so purging this one may not help.
 		quota := "stored-bytes=" + doubledSize(max(p.Quota, p.Fill.Bytes+p.Fill.NextBytes))
 		return append(cures, Cure{"or raise the quota", Command("limit set", p.User, quota)})
@@ -100,7 +103,10 @@ func stallCures(p *state.Problem, stallTime time.Duration) []Cure {
 	case p.Kind == state.ProblemLooping:
 		return []Cure{{Text: "see that program's log: it releases the message, or its own sends are refused"}}
 	case p.Kind == state.ProblemUnread && h.Consumers > 0:
-		return []Cure{{Text: "check that its consumers still ask for messages, and that their selectors match"}}
+		return []Cure{
+			{Text: "check that its consumers still ask for messages, and that their selectors match"},
+			{Text: "or, if they have settled the messages as undeliverable-here, start another consumer"},
+		}
 	}
 	return append([]Cure{consumeCure(p, h)}, unsubscribeCures(p)...)
 }

@@ -83,6 +83,7 @@ func reasonsOf(q *admin.Queue, consumers []admin.Consumer, problems []attention.
 	add(waits && !topic && credit > 0 && unfiltered == 0,
 		"the consumers with credit have selectors that match no waiting message")
 	add(waits && !topic && unfiltered > 0,
-		"the waiting messages are assigned to a busy consumer: their group's, or the exclusive one")
+		"the waiting messages are assigned to a busy consumer: their group's, or the exclusive one; "+
+			"or its consumers have settled them as undeliverable-here, and only a new consumer gets them")
 	return reasons
 }

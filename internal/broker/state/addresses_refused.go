@@ -14,7 +14,7 @@ type unmetDemand struct {
 
 // noteRefusal remembers that a limit of d's address has refused d.
 func (ad *addressTable) noteRefusal(d *demand, refused *command.Refusal) {
-	if refused.Condition == command.CondLimit {
+	if refused.Condition == command.CondLimit || refused.Condition == command.CondTooLarge {
 		d.address.refused = &unmetDemand{
 			second: ad.cluster.second(), messages: uint64(max(0, d.messages)), bytes: uint64(max(0, d.bytes)),
 		}

@@ -297,7 +297,7 @@ var assigners = map[string]map[string]string{
 		"deliveries": "delayed deliveries",
 		"backlog": "delayed groups priorities purgedReturns releasedBytes remaining restricted returned " +
 			"staleReturns",
-		"dispatcher": "delayed heldBytes inFlight lastDelivery lastLink needsDispatch ready",
+		"dispatcher": "delayed heldBytes inFlight lastDelivery lastLink lastLoop needsDispatch ready",
 		"jobs":       "delayed filtered inFlight priorities purgeGen purgedReturns restricted returned staleReturns",
 		"load": "address delayed deleting deliveries disposal ending expiry filter groups heldBytes id inFlight " +
 			"key lastLink options pause persistence position priorities purgeGen purgedReturns ready releasedBytes " +

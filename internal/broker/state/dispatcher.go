@@ -92,6 +92,9 @@ func (dp *dispatcher) assign(l *link, mi uint32) uint32 {
 		dp.links.resetSettleTimer(l)
 	}
 	l.sub.lastDelivery = dp.cluster.second()
+	if d.attempt >= loopingAttempts {
+		l.sub.lastLoop = &loop{seq: dp.store.messages.At(mi).seq, attempts: d.attempt, failures: d.failures}
+	}
 	l.sub.inFlight++
 	l.sub.heldBytes += uint64(dp.store.messages.At(mi).size & sizeMask)
 	dp.deliveries.mark(di)

@@ -57,6 +57,7 @@ type subscription struct {
 	// needsDispatch is true while the subscription is in subscriptionTable.toDispatch.
 	needsDispatch     bool
 	lastDelivery      uint32    // clusterState.second of the last dispatch, or 0; only monitoring reads it
+	lastLoop          *loop     // nil unless a message has looped; only monitoring reads it
 	topicSubscription           // zero for a queue
 	pause             *pause    // nil unless this subscription itself is paused
 	disposal          *disposal // nil unless its creator has it deleted for lack of consumers

@@ -5,8 +5,9 @@ import "slices"
 // This file tells monitoring whether an address is full. That is more than having reached a limit: an address stays
 // below max-bytes while it refuses every message, and below max-messages while it refuses every transaction.
 
-// refusalMemory is the number of seconds for which a refused send counts as one that its sender may repeat.
-const refusalMemory = 5 * 60
+// refusalMemory is the number of seconds for which a refused send counts as one that its sender may repeat. It is
+// short enough that a single refusal fires no alert.
+const refusalMemory = 2 * 60
 
 // lastRefusal returns the send that a has refused recently, or the zero value.
 func (v problemFinder) lastRefusal(a *address) unmetDemand {

@@ -80,7 +80,8 @@ type Holder struct {
 	Durable, Paused bool
 }
 
-// StalledConsumer is the consumer that holds a stalled message.
+// StalledConsumer is the consumer that holds a stalled message. Conn and Held are zero for a message that loops, while
+// it waits for its next attempt.
 type StalledConsumer struct {
 	Conn ConnInfo
 	// Held counts its unsettled deliveries. The oldest of them has been delivered Attempts times.
@@ -89,6 +90,12 @@ type StalledConsumer struct {
 	Resumes bool
 	// Fails is true if the returns of its oldest delivery have counted as failures.
 	Fails bool
+}
+
+// loop is a message at its latest delivery, once it has had loopingAttempts.
+type loop struct {
+	seq                uint64
+	attempts, failures uint32
 }
 
 // problemFinder examines the state at one moment. now is the wall-clock time in ms.
@@ -235,9 +242,16 @@ func (v problemFinder) appendStallsOf(all []Problem, s *subscription, delays del
 	if looping != nil {
 		oldest := v.store.messages.At(v.deliveries.records.At(looping.first).message)
 		add(ProblemLooping, v.cluster.age(oldest.arrival.second(), v.now), v.describeStalled(looping))
+	} else if x := s.lastLoop; x != nil && s.delayed.Has(x.seq) { // with a redelivery delay, it is hardly ever held
+		add(ProblemLooping, v.ageAt(a, x.seq, v.now), &StalledConsumer{
+			Attempts: x.attempts, Fails: x.failures > x.attempts/2,
+		})
 	}
 	if v.isMeantToWait(a) {
 		return all
+	}
+	if len(s.restricted) > 0 && hung == nil { // its consumers have settled them as undeliverable-here
+		add(ProblemUnread, v.ageAt(a, s.restricted[0].seq, v.now), nil)
 	}
 	fresh, anyFresh := v.unreadAge(s, delays, v.now)
 	returned, anyReturned := v.returnedAge(s, v.now)
