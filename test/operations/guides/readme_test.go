@@ -64,9 +64,14 @@ func TestReadmeRuns(t *testing.T) {
 	enter(t)
 	readme := must(manual.Read(root, "README.md"))
 	for _, b := range readme.Blocks {
-		if !slices.Contains([]string{"sh", "text", "go"}, b.Language) {
+		if !slices.Contains([]string{"sh", "text", "go", "java"}, b.Language) {
 			t.Errorf("README.md:%d: no test runs a block of %q", b.Line, b.Language)
 		}
+	}
+	const starterTest = "jms/spring/test/src/test/java/io/github/oncemq/spring/ConnectionTest.java"
+	words := func(text string) string { return strings.Join(strings.Fields(text), " ") }
+	if !strings.Contains(words(fileText(root+"/"+starterTest)), words(readme.Code("java"))) {
+		t.Errorf("%s does not run the README's listener", starterTest)
 	}
 	check(os.WriteFile("worker.go", fmt.Appendf(nil, readmeProgram, readme.Code("go")), 0o600))
 	dir := must(os.Getwd())
@@ -133,8 +138,11 @@ func TestCommandsInTheGuidesExist(t *testing.T) {
 		}
 		for _, m := range invocation.FindAllStringSubmatch(strings.Join(texts, "\n"), -1) {
 			found++
-			if err := inManPages(strings.Fields(m[1])); err != nil {
-				t.Errorf("%s: oncemq%s: %v", page.Path, m[1], err)
+			for _, kind := range []string{"queue", "topic"} { // the runbook takes KIND from an alert's label
+				if err := inManPages(strings.Fields(strings.Replace(m[1], " KIND ", " "+kind+" ", 1))); err != nil {
+					t.Errorf("%s: oncemq%s: %v", page.Path, m[1], err)
+					break
+				}
 			}
 		}
 	}

@@ -217,6 +217,24 @@ class ConnectionTest {
         }
     }
 
+    /** The README's listener. */
+    static class Worker {
+        @JmsListener(destination = "orders", concurrency = "3")
+        @SendTo("receipts")
+        String pay(String order) {
+            return "paid: " + order;
+        }
+    }
+
+    @Test
+    void listenerOfTheReadmeAnswers() {
+        application.withBean(Worker.class).run(context -> {
+            JmsTemplate jms = context.getBean(JmsTemplate.class);
+            jms.convertAndSend("orders", "two pears");
+            assertThat(jms.receiveAndConvert("receipts")).isEqualTo("paid: two pears");
+        });
+    }
+
     /** Two durable subscriptions, whose replies keep the headers of their message. */
     static class Subscribers {
         @JmsListener(destination = "topic://${queue}::billing", concurrency = "2-2")
