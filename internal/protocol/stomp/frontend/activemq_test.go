@@ -21,7 +21,6 @@ func TestMissingFeaturesOfActiveMQAreRefusedByName(t *testing.T) {
 		"only over OpenWire":    {"SUBSCRIBE", "destination:/queue/prices.>", "browser:true"},
 		"a topic with #":        {"SUBSCRIBE", "destination:/topic/*.prices.>"},
 		"options in a name":     {"SUBSCRIBE", "destination:/queue/q?consumer.exclusive=true"},
-		"no such topic":     {"SUBSCRIBE", "destination:/queue/Consumer.A.VirtualTopic.X", "browser:true"},
 	} {
 		connect(t, b).refused(text, frame[0], frame[1:]...)
 	}
@@ -29,6 +28,11 @@ func TestMissingFeaturesOfActiveMQAreRefusedByName(t *testing.T) {
 
 func TestEachQueueOfAVirtualTopicGetsEveryMessage(t *testing.T) {
 	b := gatewaytest.NewBroker(t, adapter)
+	early := connect(t, b)
+	early.ok("SUBSCRIBE", "destination:/queue/Consumer.A.VirtualTopic.X", "browser:true")
+	if got := early.take(); len(got) != 1 { // it marks the end
+		t.Fatalf("before the first consumer, a browser got %v", got)
+	}
 	first, second := connect(t, b), connect(t, b)
 	first.ok("SUBSCRIBE", "destination:/queue/Consumer.A.VirtualTopic.X")
 	second.ok("SUBSCRIBE", "destination:/queue/Consumer.B.VirtualTopic.X?consumer.prefetchSize=1")
