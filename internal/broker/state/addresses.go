@@ -94,6 +94,7 @@ type address struct {
 	history   *history // nil unless the address is a history
 	traffic   Traffic
 	refused   *unmetDemand // nil if it has refused none; only monitoring reads it
+	lastLoop  *loop        // nil unless a message has looped; only monitoring reads it
 	gapEnd    int64        // see addresses_gap.go
 	deletedIn uint64       // index of the entry that deleted it, if its history was on then
 	// head and tail cache the chunks that were last read and last appended to. A chunk is a block of

@@ -277,7 +277,7 @@ var assigners = map[string]map[string]string{
 		"access":   "charged creator",
 		"addresses": "alert awake candidate deletedIn deleting gapEnd history inc isDLQ isSchedule liveSubs name " +
 			"nextSeq persistence position queue relieved routed schedule slot temporary throttled throttledAt topic " +
-			"refused traffic wildcard wildcardCache wildcardGen",
+			"lastLoop refused traffic wildcard wildcardCache wildcardGen",
 		"temporaries":   "temporary",
 		"subscriptions": "liveSubs noLocal parked pause subs temporary",
 		"links":         "allLinks",
@@ -297,7 +297,7 @@ var assigners = map[string]map[string]string{
 		"deliveries": "delayed deliveries",
 		"backlog": "delayed groups priorities purgedReturns releasedBytes remaining restricted returned " +
 			"staleReturns",
-		"dispatcher": "delayed heldBytes inFlight lastDelivery lastLink lastLoop needsDispatch ready",
+		"dispatcher": "delayed heldBytes inFlight lastDelivery lastLink needsDispatch ready",
 		"jobs":       "delayed filtered inFlight priorities purgeGen purgedReturns restricted returned staleReturns",
 		"load": "address delayed deleting deliveries disposal ending expiry filter groups heldBytes id inFlight " +
 			"key lastLink options pause persistence position priorities purgeGen purgedReturns ready releasedBytes " +

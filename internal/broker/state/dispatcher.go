@@ -93,7 +93,7 @@ func (dp *dispatcher) assign(l *link, mi uint32) uint32 {
 	}
 	l.sub.lastDelivery = dp.cluster.second()
 	if d.attempt >= loopingAttempts {
-		l.sub.lastLoop = &loop{seq: dp.store.messages.At(mi).seq, attempts: d.attempt, failures: d.failures}
+		dp.addresses.noteLoop(l.sub, dp.store.messages.At(mi).seq, d)
 	}
 	l.sub.inFlight++
 	l.sub.heldBytes += uint64(dp.store.messages.At(mi).size & sizeMask)

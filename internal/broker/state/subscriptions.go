@@ -56,8 +56,6 @@ type subscription struct {
 	position    persistence // bookkeeping of a second stored record, which holds lastLink and priorities
 	// needsDispatch is true while the subscription is in subscriptionTable.toDispatch.
 	needsDispatch     bool
-	lastDelivery      uint32    // clusterState.second of the last dispatch, or 0; only monitoring reads it
-	lastLoop          *loop     // nil unless a message has looped; only monitoring reads it
 	topicSubscription           // zero for a queue
 	pause             *pause    // nil unless this subscription itself is paused
 	disposal          *disposal // nil unless its creator has it deleted for lack of consumers
@@ -78,6 +76,7 @@ type subscription struct {
 	// oldest first.
 	purgedReturns []purgedSet
 	purgeGen      uint32  // incremented by each purge; a delivery returned in an earlier generation is purged
+	lastDelivery  uint32  // clusterState.second of the last dispatch, or 0; only monitoring reads it
 	links         []*link // links that have not ended, whether attached or waiting to resume; sorted by ID
 	ready         []*link // those of links that have credit and are not parked
 	filtered      []*link // those of links that have a selector and are not parked

@@ -92,12 +92,6 @@ type StalledConsumer struct {
 	Fails bool
 }
 
-// loop is a message at its latest delivery, once it has had loopingAttempts.
-type loop struct {
-	seq                uint64
-	attempts, failures uint32
-}
-
 // problemFinder examines the state at one moment. now is the wall-clock time in ms.
 type problemFinder struct {
 	*View
@@ -242,7 +236,8 @@ func (v problemFinder) appendStallsOf(all []Problem, s *subscription, delays del
 	if looping != nil {
 		oldest := v.store.messages.At(v.deliveries.records.At(looping.first).message)
 		add(ProblemLooping, v.cluster.age(oldest.arrival.second(), v.now), v.describeStalled(looping))
-	} else if x := s.lastLoop; x != nil && s.delayed.Has(x.seq) { // with a redelivery delay, it is hardly ever held
+	} else if x := a.lastLoop; x != nil && x.subscription == s.id && s.delayed.Has(x.seq) {
+		// With a redelivery delay, it is hardly ever held.
 		add(ProblemLooping, v.ageAt(a, x.seq, v.now), &StalledConsumer{
 			Attempts: x.attempts, Fails: x.failures > x.attempts/2,
 		})

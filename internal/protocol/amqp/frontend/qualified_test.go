@@ -132,7 +132,7 @@ func TestBrowserOfAVirtualQueueIsEmptyUntilItHasASubscription(t *testing.T) {
 	r := newRig(t)
 	p := r.open("app")
 	early := p.receiver(p.begin(), queue, 0, copying, func(a *amqp.Attach) { a.Name = "early" })
-	early.SetCredit(5, true)
+	testkit.Must(t, early.SetCredit(5, true))
 	r.pump()
 	if credit, addresses := early.Credit(), len(r.log.Machine.Queues()); credit != 0 || addresses != 0 {
 		t.Fatalf("the drain has left credit %d, and there are %d addresses", credit, addresses)
@@ -151,7 +151,7 @@ func TestEarlyCreditReachesANewSubscription(t *testing.T) {
 	a.Properties = message.Map{{Key: amqp.PropSettlesAtCommit, Value: true}}
 	l, err := p.begin().Attach(*a)
 	testkit.Must(t, err)
-	l.SetCredit(1, false)
+	testkit.Must(t, l.SetCredit(1, false))
 	r.pump()
 	p.sendText(p.sender(p.begin(), "t"), "1")
 	r.pump()
@@ -192,7 +192,8 @@ func TestNewSubscriptionFollowsPoliciesAndPermissions(t *testing.T) {
 	r.operate(&command.AccessPut{
 		Subject: command.Subject{Name: "alice"}, Revision: command.AnyRevision,
 		Access: command.Access{Grants: []command.Grant{
-			{Pattern: "open", Perms: command.PermConsume}, {Pattern: "missing", Perms: command.PermConsume},
+			{Pattern: "open", Perms: command.PermConsume},
+			{Pattern: "missing", Perms: command.PermConsume},
 			{Pattern: "fixed.#", Perms: command.PermConsume | command.PermCreate},
 			{Pattern: "Consumer.#", Perms: command.PermConsume},
 		}},

@@ -2,7 +2,7 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
-// This file remembers refused sends for monitoring. Applying an entry never reads them.
+// This file remembers refused sends and looping messages for monitoring. Applying an entry never reads them.
 
 // unmetDemand is the last send or transaction that an address had no room for. It is not stored.
 type unmetDemand struct {
@@ -26,4 +26,15 @@ func (ad *addressTable) noteQuotaRefusal(a *address, payer *account, bytes int64
 	if a != nil {
 		a.refused = &unmetDemand{second: ad.cluster.second(), bytes: uint64(bytes), payer: payer}
 	}
+}
+
+// loop is a message at its latest delivery, once it has had loopingAttempts. It is not stored.
+type loop struct {
+	subscription, seq  uint64
+	attempts, failures uint32
+}
+
+// noteLoop remembers that s delivers a message once more.
+func (ad *addressTable) noteLoop(s *subscription, seq uint64, d *delivery) {
+	s.address.lastLoop = &loop{subscription: s.id, seq: seq, attempts: d.attempt, failures: d.failures}
 }
