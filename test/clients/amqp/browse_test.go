@@ -247,7 +247,7 @@ func TestSubscriptionCanBeBrowsedAndConsumedByName(t *testing.T) {
 	l.detach(true)
 	missing := receiverAttach(topic + "::none")
 	copying(missing)
-	x.refused(missing, amqp.ErrCondNotFound)
+	_ = x.refused(missing, amqp.ErrCondNotFound) // it has checked the condition
 	p.begin().receiver(topic, onTopic(), durable("sub")).wantTexts("2")
 	p.close()
 	other.close()
