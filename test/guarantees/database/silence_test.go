@@ -21,7 +21,7 @@ func silenceOnce(t *testing.T, db database, text string) (through database, happ
 	carry := func(client net.Conn) {
 		defer func() { _ = client.Close() }()
 		server := must(net.Dial("tcp", target))
-		defer func() { _ = server.Close() }() // it may be closed already
+		defer func() { _ = server.Close() }()          // it may be closed already
 		go func() { _, _ = io.Copy(client, server) }() // it ends with either connection
 		buffer := make([]byte, 1<<16)
 		for n, err := client.Read(buffer); err == nil; n, err = client.Read(buffer) {
