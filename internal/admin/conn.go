@@ -58,6 +58,8 @@ type Consumer struct {
 	Credit    uint32 `json:"credit"`
 	Held      uint32 `json:"held"`
 	Unsettled uint64 `json:"unsettled_s"`
+	// Resumes is true if it keeps its unsettled messages when it reconnects.
+	Resumes bool `json:"resumes"`
 }
 
 func (a *api) listConnections(w http.ResponseWriter, r *http.Request) {
@@ -150,7 +152,7 @@ func showConsumer(l *state.LinkInfo) (shown Consumer, address string) {
 	return Consumer{
 		Address: l.Address, Link: l.Name, Connection: showID(l.Conn.Conn), User: l.Conn.Principal,
 		Client: l.Conn.ContainerID, Selector: text != "", SelectorText: text, Credit: l.Credit, Held: l.Held,
-		Unsettled: l.Unsettled,
+		Unsettled: l.Unsettled, Resumes: l.Resumes,
 	}, l.Address
 }
 

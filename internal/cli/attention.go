@@ -11,14 +11,15 @@ import (
 	"github.com/oncemq/oncemq/internal/admin/attention"
 )
 
-// stoppedWork returns what needs attention, without the alarms. An older node reports nothing.
-func (c *call) stoppedWork() ([]attention.Concern, error) {
+// stoppedWork returns what needs attention, without the alarms. An older node reports nothing. Another error is only a
+// warning, because the rest of a status is worth showing.
+func (c *call) stoppedWork() []attention.Concern {
 	all, _, err := admin.List[attention.Concern](c.Context(), c.api, admin.Path(admin.AttentionList), admin.AttentionList,
 		url.Values{"where": {"reason!=" + attention.ReasonAlarm}})
-	if admin.StatusOf(err) == http.StatusNotFound {
-		return nil, nil
+	if err != nil && admin.StatusOf(err) != http.StatusNotFound {
+		c.PrintErrln("warning: what needs attention is not checked:", err)
 	}
-	return all, err
+	return all
 }
 
 // writeAttention prints the first few problems.

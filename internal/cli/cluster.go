@@ -122,10 +122,7 @@ func clusterStatus(c *call) error {
 	if err := c.get(admin.Path("status"), &status); err != nil {
 		return err
 	}
-	problems, err := c.stoppedWork()
-	if err != nil {
-		return err
-	}
+	problems := c.stoppedWork()
 	answer := struct {
 		admin.Cluster
 		Resources []admin.Resources   `json:"resources,omitempty"`

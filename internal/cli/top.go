@@ -108,10 +108,7 @@ func (r *rates) draw(c *call, columns int) error {
 	if err = cmp.Or(err, c.get(admin.Path("cluster"), &cl), c.get(admin.Path("status"), &st)); err != nil {
 		return err
 	}
-	problems, err := c.stoppedWork()
-	if err != nil {
-		return err
-	}
+	problems := c.stoppedWork()
 	first := all[:min(uint64(len(all)), c.number("limit"))]
 	answer := object{"cluster": cl, "status": st, "prepared": len(prepared), "queues": first}
 	if len(problems) > 0 {

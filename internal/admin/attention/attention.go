@@ -94,7 +94,7 @@ func Describe(p *state.Problem, program Program, stallTime time.Duration) Concer
 		shown.Connection = connectionID(p.Consumer)
 	}
 	if p.Kind.IsStall() {
-		shown.Text, shown.Cures = describeStall(p, program), stallCures(p, stallTime)
+		shown.Text, shown.Cures = describeStall(p, program), stallCures(p, program, stallTime)
 	} else {
 		shown.Text, shown.Cures = describeSenders(p)+describeHolders(p), senderCures(p)
 	}

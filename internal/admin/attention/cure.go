@@ -93,11 +93,11 @@ func unsubscribeCures(p *state.Problem) (cures []Cure) {
 	return cures
 }
 
-func stallCures(p *state.Problem, stallTime time.Duration) []Cure {
+func stallCures(p *state.Problem, program Program, stallTime time.Duration) []Cure {
 	h := &p.Holders[0]
 	switch {
 	case p.Kind == state.ProblemHung:
-		return []Cure{{Text: "restart that program"}, takeBackCure(p, stallTime)}
+		return []Cure{{Text: "restart the " + client(p.Consumer, program)}, takeBackCure(p, stallTime)}
 	case p.Kind == state.ProblemLooping && p.Consumer.Fails:
 		return []Cure{{"move messages that keep failing to the dead-letter queue", update(p, "max-failures=10")}}
 	case p.Kind == state.ProblemLooping:

@@ -23,10 +23,13 @@ func problemsOf(ctx context.Context, from admin.Source, q *admin.Queue) ([]atten
 	}), err
 }
 
-// problemReasons returns the sentence of each problem, followed by those of its cures that are new.
+// problemReasons returns the sentence of each problem, followed by those of its cures that are new. It leaves out the
+// sentence about a queue's hung consumer, which would repeat that of reasonsOf.
 func problemReasons(problems []attention.Concern) (reasons []string) {
 	for _, p := range problems {
-		reasons = append(reasons, p.Text)
+		if state.ProblemKind(p.Reason) != state.ProblemHung || p.Subscription != "" {
+			reasons = append(reasons, p.Text)
+		}
 		for _, cure := range p.Cures {
 			if !slices.Contains(reasons, cure.String()) {
 				reasons = append(reasons, cure.String())

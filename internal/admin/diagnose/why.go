@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/url"
-	"slices"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
@@ -33,7 +32,7 @@ func (Service) Why(ctx context.Context, from admin.Source, kind, name string) (e
 	if err != nil {
 		return e, err
 	}
-	e.Reasons = append(reasonsOf(&q, consumers, problems), routes...)
+	e.Reasons = append(reasonsOf(&q, consumers), routes...)
 	e.Reasons = append(e.Reasons, problemReasons(problems)...)
 	e.RouteNotes = notes
 	e.Settings, _, err = admin.List[admin.Origin](ctx, from, admin.Path("addresses", q.Name, "policy"), "settings", nil)
@@ -47,9 +46,8 @@ func (Service) Why(ctx context.Context, from admin.Source, kind, name string) (e
 	return e, nil
 }
 
-// reasonsOf returns what keeps the messages of an address from being consumed. It leaves out the slow consumers that
-// problems name.
-func reasonsOf(q *admin.Queue, consumers []admin.Consumer, problems []attention.Concern) []string {
+// reasonsOf returns what keeps the messages of an address from being consumed.
+func reasonsOf(q *admin.Queue, consumers []admin.Consumer) []string {
 	reasons := []string{}
 	add := func(is bool, format string, args ...any) {
 		if is {
@@ -65,9 +63,12 @@ func reasonsOf(q *admin.Queue, consumers []admin.Consumer, problems []attention.
 		away := k.Connection == "0"
 		add(away && k.Held > 0, "%d are reserved for a disconnected client, for up to 60 s", k.Held)
 		slow := time.Duration(k.Unsettled)*time.Second >= admin.ExplainedAfter
-		named := slices.ContainsFunc(problems, func(p attention.Concern) bool { return p.Connection == k.Connection })
-		add(!away && slow && !named, "client %q has left a delivery unsettled for %d s, and holds %d",
-			k.Client, k.Unsettled, k.Held)
+		cure := ": " + attention.Command("conn close", k.Connection)
+		if k.Resumes {
+			cure = "" // the client would reconnect, and keep the messages
+		}
+		add(!away && slow, "client %q has left a delivery unsettled for %d s, and holds %d%s",
+			k.Client, k.Unsettled, k.Held, cure)
 	}
 	waits, topic := q.Depth > q.InFlight+q.Delayed && !q.Paused, q.Kind == admin.KindTopic
 	add(q.Paused, "it is paused: %s", attention.Command(q.Kind+" resume", q.Name))

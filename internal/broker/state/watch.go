@@ -220,6 +220,8 @@ type LinkInfo struct {
 	// Unsettled is as in Ages.
 	Credit, Held uint32
 	Unsettled    uint64
+	// Resumes is true if the link keeps its deliveries when its client reconnects.
+	Resumes bool
 }
 
 // Links describes the consumers that have not ended, by address and ID. now is as for Watch.
@@ -239,7 +241,7 @@ func (v *View) LinksOf(address string, now int64) (all []LinkInfo) {
 func (v *View) describeLink(l *link, now int64) LinkInfo {
 	x := LinkInfo{
 		Name: l.name, Address: l.sub.address.name, Selector: l.filter.info(), SubscriptionSelector: l.sub.filter.info(),
-		Credit: l.credit, Held: l.held, Unsettled: v.cluster.unsettledFor(l, now),
+		Credit: l.credit, Held: l.held, Unsettled: v.cluster.unsettledFor(l, now), Resumes: l.session != nil,
 	}
 	if l.conn != nil {
 		x.Conn = l.conn.info()

@@ -239,7 +239,7 @@ func (v problemFinder) appendStallsOf(all []Problem, s *subscription, delays del
 	} else if x := a.lastLoop; x != nil && x.subscription == s.id && s.delayed.Has(x.seq) {
 		// With a redelivery delay, it is hardly ever held.
 		add(ProblemLooping, v.ageAt(a, x.seq, v.now), &StalledConsumer{
-			Attempts: x.attempts, Fails: x.failures > x.attempts/2,
+			Attempts: x.attempts, Fails: mostlyFailed(x.failures, x.attempts),
 		})
 	}
 	if v.isMeantToWait(a) {
@@ -284,9 +284,12 @@ func (v problemFinder) stalledLinks(s *subscription) (hung, looping *link) {
 func (v problemFinder) describeStalled(l *link) *StalledConsumer {
 	d := v.deliveries.records.At(l.first)
 	return &StalledConsumer{
-		Conn: l.conn.info(), Held: l.held, Attempts: d.attempt, Resumes: l.session != nil, Fails: d.failures > d.attempt/2,
+		Conn: l.conn.info(), Held: l.held, Attempts: d.attempt, Resumes: l.session != nil,
+		Fails: mostlyFailed(d.failures, d.attempt),
 	}
 }
+
+func mostlyFailed(failures, attempts uint32) bool { return failures > attempts/2 }
 
 // selectsNothing reports whether the consumers of s would take more messages, but only by their selectors.
 func (s *subscription) selectsNothing() bool {
