@@ -130,6 +130,8 @@ type Source struct {
 	SubscriptionID uint64
 	// Browse asks for copies of a queue's messages. It means nothing for a topic.
 	Browse bool
+	// hinted means that the client's name ended in hints: see command.CutHints.
+	hinted bool
 }
 
 // existing reports whether the source names a queue or subscription that the state only looks up.

@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -11,24 +10,14 @@ import (
 // A consumer first asks for its source as it has named it. Only if the state finds nothing does the name get the
 // meaning that it has on another broker, so that meaning never hides a queue or a subscription.
 
-// hints are those of ActiveMQ Classic's options in a name that do not change which messages a consumer gets.
-var hints = []string{"consumer.prefetchSize", "consumer.dispatchAsync"}
-
-// withoutHints returns the source without the options at the end of its name. It reports false unless there are some,
-// and all are hints.
+// withoutHints returns the source without the hints at the end of its name, and reports whether there were some.
 func (s Source) withoutHints() (Source, bool) {
 	last := &s.Address
 	if s.Queue != "" {
 		last = &s.Queue
 	}
-	name, options, _ := strings.Cut(*last, "?")
-	for option := range strings.SplitSeq(options, "&") {
-		if key, _, _ := strings.Cut(option, "="); !slices.Contains(hints, key) {
-			return s, false
-		}
-	}
-	*last = name
-	return s, name != "" && !s.Browse
+	*last, s.hinted = command.CutHints(*last)
+	return s, s.hinted && !s.Browse
 }
 
 // planFallback decides what the consumer tries next if its source does not exist.
@@ -41,7 +30,8 @@ func (k *Consumer) planFallback(o ConsumerOptions) {
 		k.fallback = func(*Refusal) { k.reopen(o) }
 	case from.Queue != "":
 		k.fallback = func(notFound *Refusal) { k.checkSubscription(o, notFound) }
-	case from.virtualTopic() != "":
+	// Only MassTransit's form: without hints, a program may be waiting for a real queue, or for a sender to create it.
+	case from.hinted && from.virtualTopic() != "" && !strings.Contains(from.Address, ","):
 		o.Source = Source{Address: from.virtualTopic(), Queue: from.Address}
 		o.Subscription = command.Subscription{}
 		o.FilterText = "" // on Classic, the queue gets every message
@@ -64,6 +54,10 @@ func (k *Consumer) reopen(o ConsumerOptions) {
 // checkSubscription goes on to create the missing subscription of topic::name, if Artemis would create that queue.
 func (k *Consumer) checkSubscription(o ConsumerOptions, notFound *Refusal) {
 	from, catalog := o.Source, k.c.Catalog()
+	if r := checkForeignSource(Source{Address: from.Queue}); r != nil {
+		k.refuse(r)
+		return
+	}
 	var namesake *command.AddressInfo
 	catalog.ask(&command.AddressQuery{Name: from.Queue[:min(len(from.Queue), maxQueried)]}, nil, func(e *command.Effect) {
 		namesake, _ = e.Detail.(*command.AddressInfo) // answers come in order

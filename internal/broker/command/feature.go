@@ -334,4 +334,7 @@ const (
 	// DeathsAwaitSpace sets a topic's dead or expired message aside while the disks cannot take its copy; before,
 	// subscriptions have an overdraft, and then get such a message again or stop at it.
 	DeathsAwaitSpace Feature = Level8
+	// SendsIgnoreHints lets a send to a missing name with hints go to the address without them, if that exists; before,
+	// it creates an address of the whole name.
+	SendsIgnoreHints Feature = Level8
 )

@@ -38,6 +38,9 @@ func (ad *addressTable) sentTo(name string) *address {
 	if a := ad.byName[name]; a != nil {
 		return a
 	}
+	if a := ad.withoutHints(name); a != nil {
+		return a
+	}
 	first, second, _ := strings.Cut(name, separator)
 	a := ad.byName[first]
 	q := ad.otherQueue(a, second)
@@ -71,4 +74,27 @@ func (ad *addressTable) checkQualifiedSend(name string) *command.Refusal {
 		}
 	}
 	return nil
+}
+
+// withoutHints returns the address that a missing name with hints stands for, or nil. A consumer of that name reads
+// this address, so a new one would collect messages that nobody gets.
+func (ad *addressTable) withoutHints(name string) *address {
+	plain, hinted := command.CutHints(name)
+	if !hinted || ad.byName[name] != nil || !ad.cluster.has(command.SendsIgnoreHints) {
+		return nil
+	}
+	if command.IsTemporary(plain) || command.IsWildcard(plain) || !validName(plain) {
+		return nil
+	}
+	return ad.byName[plain]
+}
+
+// checkHintedSend checks the permission on the result of withoutHints. The gateway has checked only the whole name.
+func (ad *addressTable) checkHintedSend(name string, c *conn) *command.Refusal {
+	a := ad.withoutHints(name)
+	if a == nil || c.client.key.principal == command.Anonymous || ad.access.permitOf(c).Allows(command.PermSend, a.name) {
+		return nil
+	}
+	return refusal(command.CondUnauthorized, "%+.300q stands for %+q, on which the user lacks the send permission",
+		name, a.name)
 }

@@ -22,6 +22,9 @@ func (ep *endpoints) checkSenderOpen(c *command.SenderOpen, p *plan) checkResult
 	if refused := ep.addresses.checkQualifiedSend(c.Address); refused != nil {
 		return p.refuse(refused)
 	}
+	if refused := ep.addresses.checkHintedSend(c.Address, p.conn); refused != nil {
+		return p.refuse(refused)
+	}
 	target := c.Address
 	if a := ep.addresses.sentTo(target); a != nil {
 		target = a.name

@@ -45,6 +45,9 @@ func (sn *senderTable) checkSend(c *command.Send, p *plan) checkResult {
 	}
 	p.address, p.refusal = sn.addresses.resolveTarget(c.Target, c.Address, c.Routing, c.Create, len(c.Message))
 	if p.refusal == nil {
+		p.refusal = sn.addresses.checkHintedSend(c.Address, p.conn)
+	}
+	if p.refusal == nil {
 		p.single, p.refusal = sn.sentBy(p.conn, p.address, c.Message)
 	}
 	if p.refusal == nil {

@@ -101,6 +101,9 @@ func (tr *transactions) checkOperations(c *command.Commit, p *plan) string {
 	for i := range c.Sends {
 		s := &c.Sends[i]
 		_, refused := tr.addresses.resolveTarget(s.Target, s.Address, s.Routing, s.Create, len(s.Message))
+		if refused == nil {
+			refused = tr.addresses.checkHintedSend(s.Address, p.conn)
+		}
 		if refused != nil && !tr.addresses.dropsSend(s.Target, s.Address, s.Create) {
 			return p.rollBack(command.ReasonRefused, i, refused)
 		}

@@ -80,6 +80,10 @@ func TestQualifiedRefusals(t *testing.T) {
 		{receiverAttach("r", "plain::x"), amqp.ErrCondNotFound},
 		{receiverAttach("r", "queue://none::x"), amqp.ErrCondNotFound},
 		{receiverAttach("r", "q?consumer.prefetchSize=1&consumer.exclusive=true"), amqp.ErrCondNotImplemented},
+		{receiverAttach("r", "t::s?consumer.exclusive=true"), amqp.ErrCondNotImplemented},
+		{receiverAttach("r", "t::s,queue://q"), amqp.ErrCondNotImplemented},
+		{receiverAttach("r", "Consumer.a.VirtualTopic.X"), amqp.ErrCondNotFound},
+		{receiverAttach("r", "Consumer.a.VirtualTopic.X,Y?consumer.prefetchSize=1"), amqp.ErrCondNotFound},
 		{receiverAttach("r", "::x"), amqp.ErrCondInvalidField},
 		{receiverAttach("r", "t::"), amqp.ErrCondInvalidField},
 		{browse, amqp.ErrCondNotFound},
@@ -137,7 +141,7 @@ func TestBrowserOfAVirtualQueueIsEmptyUntilItHasASubscription(t *testing.T) {
 	if credit, addresses := early.Credit(), len(r.log.Machine.Queues()); credit != 0 || addresses != 0 {
 		t.Fatalf("the drain has left credit %d, and there are %d addresses", credit, addresses)
 	}
-	testkit.Must(t, p.receiver(p.begin(), queue, 0).Detach(true, nil))
+	testkit.Must(t, p.receiver(p.begin(), queue+"?consumer.prefetchSize=1", 0).Detach(true, nil))
 	p.sendText(p.sender(p.begin(), "topic://VirtualTopic.X"), "1")
 	p.receiver(p.begin(), queue, 1, copying)
 	r.pump()
@@ -207,10 +211,44 @@ func TestNewSubscriptionFollowsPoliciesAndPermissions(t *testing.T) {
 		"open::a": "", "open?consumer.prefetchSize=1": "",
 		"missing::b": amqp.ErrCondNotFound, "fixed.t::c": amqp.ErrCondNotFound, "fixed.missing::d": amqp.ErrCondNotFound,
 		"secret::e": amqp.ErrCondUnauthorizedAccess, "secret?consumer.prefetchSize=1": amqp.ErrCondUnauthorizedAccess,
-		"Consumer.a.VirtualTopic.X": amqp.ErrCondUnauthorizedAccess,
+		"Consumer.a.VirtualTopic.X?consumer.prefetchSize=1": amqp.ErrCondUnauthorizedAccess,
 	} {
 		if got := p.refusal(receiverAttach(source, source)); got != want {
 			t.Errorf("%s: refused with %q, want %q", source, got, want)
 		}
 	}
+}
+
+func TestSenderWithHintsReachesTheConsumerThatCameFirst(t *testing.T) {
+	const hinted = "jobs?consumer.prefetchSize=10"
+	r := newRig(t)
+	p := r.open("app")
+	p.receiver(p.begin(), hinted, 1)
+	p.sendText(p.sender(p.begin(), hinted), "1")
+	r.pump()
+	p.want("1")
+}
+
+func TestHintsGiveNoPermissionToSend(t *testing.T) {
+	const hinted = "secret?consumer.prefetchSize=1"
+	r := newRigAsAlice(t, 0)
+	r.operate(&command.AccessPut{
+		Subject: command.Subject{Name: "alice"}, Revision: command.AnyRevision,
+		Access: command.Access{Grants: []command.Grant{{Pattern: "*.*", Perms: command.PermSend | command.PermCreate}}},
+	})
+	r.operate(&command.QueueCreate{Name: "secret"})
+	p := r.open("app")
+	if got := p.refusal(senderAttach("s", hinted)); got != amqp.ErrCondUnauthorizedAccess {
+		t.Errorf("the sender is refused with %q", got)
+	}
+	s := p.begin()
+	relay, control := p.sender(s, ""), p.coordinator(s)
+	direct := p.send(relay, engine.Transfer{Payload: [][]byte{addressedTo(hinted, "x")}})
+	r.pump()
+	_ = wantRejected(t, direct, amqp.ErrCondUnauthorizedAccess) // it has checked the condition
+	id := control.declare()
+	p.relayIn(id, relay, hinted)
+	control.discharge(id, false)
+	r.pump()
+	r.wantDepth("secret", "0/0")
 }

@@ -20,6 +20,7 @@ func TestMissingFeaturesOfActiveMQAreRefusedByName(t *testing.T) {
 		"wildcard >":            {"SUBSCRIBE", "destination:/topic/prices.>"},
 		"only over OpenWire":    {"SUBSCRIBE", "destination:/queue/prices.>", "browser:true"},
 		"a topic with #":        {"SUBSCRIBE", "destination:/topic/*.prices.>"},
+		"there is no queue":     {"SUBSCRIBE", "destination:/queue/Consumer.A.VirtualTopic.X"},
 		"options in a name":     {"SUBSCRIBE", "destination:/queue/q?consumer.exclusive=true"},
 	} {
 		connect(t, b).refused(text, frame[0], frame[1:]...)
@@ -34,7 +35,7 @@ func TestEachQueueOfAVirtualTopicGetsEveryMessage(t *testing.T) {
 		t.Fatalf("before the first consumer, a browser got %v", got)
 	}
 	first, second := connect(t, b), connect(t, b)
-	first.ok("SUBSCRIBE", "destination:/queue/Consumer.A.VirtualTopic.X")
+	first.ok("SUBSCRIBE", "destination:/queue/Consumer.A.VirtualTopic.X?consumer.dispatchAsync=true")
 	second.ok("SUBSCRIBE", "destination:/queue/Consumer.B.VirtualTopic.X?consumer.prefetchSize=1")
 	first.ok("SEND", "destination:/topic/VirtualTopic.X", "=figs")
 	first.expect("figs")
@@ -101,6 +102,14 @@ func TestExistingQueueIsReadWhateverActiveMQMakesOfItsName(t *testing.T) {
 		u.expect("figs")
 		u.wantLogged(name)
 	}
+}
+
+func TestSendWithHintsReachesTheConsumerThatCameFirst(t *testing.T) {
+	const hinted = "destination:/queue/q?consumer.prefetchSize=1"
+	u := connect(t, gatewaytest.NewBroker(t, adapter))
+	u.ok("SUBSCRIBE", hinted)
+	u.ok("SEND", hinted, "=figs")
+	u.expect("figs")
 }
 
 func TestHeadersOfActiveMQPassIfTheyAreHonoured(t *testing.T) {
