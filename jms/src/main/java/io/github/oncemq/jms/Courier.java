@@ -1,6 +1,7 @@
 package io.github.oncemq.jms;
 
 import jakarta.jms.JMSRuntimeException;
+import java.sql.SQLException;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -46,11 +47,13 @@ final class Courier {
 
     /**
      * Gives each row a fate. It starts with that many rows at once, and doubles that while the broker takes them. After
-     * a refusal it goes on with single rows, to find the cause. It throws JMSRuntimeException if no row is to blame.
+     * a refusal it goes on with single rows, to find the cause. It throws JMSRuntimeException if no row is to blame,
+     * and SQLException if the relay has lost its turn.
      */
-    void deliver(List<OutboxRow> batch, int firstStep) {
+    void deliver(List<OutboxRow> batch, int firstStep, RelayTurn turn) throws SQLException {
         int step = firstStep;
         for (List<OutboxRow> rows = sendable(batch, step); !rows.isEmpty(); rows = sendable(batch, step)) {
+            turn.confirm();
             try {
                 broker.send(rows);
                 rows.forEach(row -> row.fate = OutboxRow.Fate.DONE);

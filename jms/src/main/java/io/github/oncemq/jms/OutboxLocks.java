@@ -40,6 +40,7 @@ final class OutboxLocks {
 
     private static final String LOCK_RELAY = "SELECT (current_setting('transaction_read_only') = 'on')::int, "
             + "pg_advisory_xact_lock(?) FROM (SELECT set_config('lock_timeout', ?, true), "
+            + "set_config('idle_in_transaction_session_timeout', ?, true), "
             + "set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true) OFFSET 0) AS s";
 
     private OutboxLocks() {}
@@ -76,16 +77,20 @@ final class OutboxLocks {
     }
 
     /**
-     * Makes relays take turns. On PostgreSQL it also rules out plans that read blocked rows, and ends the wait before
-     * the relay would give up its connection. That server would otherwise keep a waiting session for each attempt.
+     * Makes relays take turns, and lets the server end the session of one that falls silent. On PostgreSQL it also
+     * rules out plans that read blocked rows, and ends the wait before the relay would give up its connection. That
+     * server would otherwise keep a waiting session for each attempt.
      */
     static void lockRelay(Table table) throws SQLException {
         if (!table.isPostgres()) {
+            table.changeSession("SET @oncesql_wait = @@session.wait_timeout, SESSION wait_timeout = "
+                    + OutboxRelay.SILENCE_MILLIS / 1000, "SET SESSION wait_timeout = @oncesql_wait");
             table.execute(LOCK_SLOT, RELAY);
             return;
         }
         String wait = OutboxRelay.SILENCE_MILLIS * 2 / 3 + "ms";
-        if (table.number(LOCK_RELAY, RELAY ^ keyOf(table.name), wait) == 1) { // its table may stay empty for ever
+        String idle = OutboxRelay.SILENCE_MILLIS + "ms";
+        if (table.number(LOCK_RELAY, RELAY ^ keyOf(table.name), wait, idle) == 1) { // its table may stay empty for ever
             throw new SQLException("the relay cannot work in a read-only transaction", "25006");
         }
     }

@@ -7,6 +7,7 @@ import java.util.Deque;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import javax.sql.DataSource;
 import org.slf4j.Logger;
@@ -20,8 +21,9 @@ import org.slf4j.LoggerFactory;
  * {@link Outbox#status}. A message for a temporary address that is gone is logged and deleted.
  */
 public final class OutboxRelay implements AutoCloseable {
-    /** After this long without an answer, the relay takes a connection to the database for lost. */
+    /** After this long without an answer, the relay and the database each take the other for lost. */
     static final int SILENCE_MILLIS = 30_000;
+    static final long SILENCE_NANOS = TimeUnit.MILLISECONDS.toNanos(SILENCE_MILLIS);
 
     private static final Logger LOG = LoggerFactory.getLogger(OutboxRelay.class);
     private static final long POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(250);
@@ -35,6 +37,8 @@ public final class OutboxRelay implements AutoCloseable {
     private final RelayConnection broker;
     private final Courier courier;
     private final Thread thread = new Thread(this::run, "oncemq-outbox-relay");
+    private final ScheduledThreadPoolExecutor timer =
+            new ScheduledThreadPoolExecutor(1, work -> new Thread(work, "oncemq-outbox-timer"));
     private volatile boolean closed;
 
     // The relay marks a row that cannot go. It retries such rows in rounds, with one batch for each address.
@@ -49,6 +53,7 @@ public final class OutboxRelay implements AutoCloseable {
         this.tableName = tableName;
         broker = new RelayConnection(factory);
         courier = new Courier(broker);
+        timer.setRemoveOnCancelPolicy(true);
     }
 
     void start() {
@@ -75,6 +80,7 @@ public final class OutboxRelay implements AutoCloseable {
         } catch (InterruptedException e) {
             LOG.debug("The relay of {} stops", tableName);
         } finally {
+            timer.shutdownNow();
             broker.close();
         }
     }
@@ -169,9 +175,12 @@ public final class OutboxRelay implements AutoCloseable {
     private List<OutboxRow> move(String address, long after) throws SQLException {
         courier.closures.remove(address);
         return inTransaction(table -> {
+            long lockedAt = System.nanoTime();
             OutboxLocks.lockRelay(table);
             List<OutboxRow> batch = OutboxBatches.read(table, address, after);
-            courier.deliver(batch, address.isEmpty() ? OutboxBatches.MAX_ROWS : 1);
+            try (RelayTurn held = new RelayTurn(table, lockedAt, timer)) {
+                courier.deliver(batch, address.isEmpty() ? OutboxBatches.MAX_ROWS : 1, held);
+            }
             OutboxBatches.settle(table, address, batch);
             return batch;
         });

@@ -26,6 +26,7 @@ final class Table {
     final String name;
     final Dialect dialect;
     private final Connection connection;
+    private String undo; // see changeSession
 
     /** Joins the connection's transaction. */
     Table(Connection connection, String name) throws SQLException {
@@ -57,9 +58,12 @@ final class Table {
                 SilenceLimit limit = new SilenceLimit(connection, silenceMillis)) {
             boolean autoCommit = connection.getAutoCommit(); // not every pool restores it
             connection.setAutoCommit(false);
+            Table table = null;
             try {
-                R result = work.apply(new Table(connection, name));
+                table = new Table(connection, name);
+                R result = work.apply(table);
                 connection.commit();
+                table.restoreSession();
                 connection.setAutoCommit(autoCommit);
                 return result;
             } catch (SQLException | RuntimeException | Error e) {
@@ -68,12 +72,34 @@ final class Table {
                         connection.abort(Runnable::run); // the rollback fails, and so the pool drops the connection
                     }
                     connection.rollback();
+                    if (table != null) {
+                        table.restoreSession();
+                    }
                     connection.setAutoCommit(autoCommit);
                 } catch (SQLException undoing) {
                     e.addSuppressed(undoing);
                 }
                 throw e;
             }
+        }
+    }
+
+    /** Runs a statement that outlasts the transaction, and another after its end. Only for {@link #inTransaction}. */
+    void changeSession(String change, String undoing) throws SQLException {
+        execute(change);
+        undo = undoing;
+    }
+
+    private void restoreSession() throws SQLException {
+        if (undo == null) {
+            return;
+        }
+        try {
+            execute(undo);
+            undo = null;
+        } catch (SQLException e) {
+            connection.abort(Runnable::run); // the pool must not lend it out with the setting
+            throw e;
         }
     }
 

@@ -1,0 +1,57 @@
+package io.github.oncemq.jms;
+
+import java.sql.SQLException;
+import java.util.concurrent.Future;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * The time in which a relay holds its lock and talks to the broker. The database ends a silent relay's session, so that
+ * another can take over. A turn therefore shows signs of life, and finds out if it has lost the lock.
+ */
+final class RelayTurn implements AutoCloseable {
+    private static final long PING_NANOS = TimeUnit.SECONDS.toNanos(5);
+
+    private final Table table;
+    private final Future<?> pings;
+    // When the last answered statement was sent. The answer may be much older than its arrival, as in a thawed process.
+    private long confirmedAt;
+    private SQLException lost;
+    private boolean closed;
+
+    /** lockedAt is a System.nanoTime from before the relay asked for the lock. Leave the table alone until close. */
+    RelayTurn(Table table, long lockedAt, ScheduledExecutorService timer) {
+        this.table = table;
+        confirmedAt = lockedAt;
+        pings = timer.scheduleWithFixedDelay(this::ping, PING_NANOS, PING_NANOS, TimeUnit.NANOSECONDS);
+    }
+
+    /** Returns if the relay still holds its lock. */
+    synchronized void confirm() throws SQLException {
+        while (lost == null && System.nanoTime() - confirmedAt > OutboxRelay.SILENCE_NANOS / 2) {
+            ping();
+        }
+        if (lost != null) {
+            throw lost;
+        }
+    }
+
+    private synchronized void ping() {
+        if (closed || lost != null) {
+            return;
+        }
+        long sentAt = System.nanoTime();
+        try {
+            table.number("SELECT 1");
+            confirmedAt = sentAt;
+        } catch (SQLException e) {
+            lost = e;
+        }
+    }
+
+    @Override
+    public synchronized void close() {
+        closed = true;
+        pings.cancel(false);
+    }
+}
