@@ -96,7 +96,10 @@ type Failover struct {
 }
 
 // Client is a connection to a cluster that fails over between nodes. It is safe for concurrent use.
-type Client struct{ d *driver }
+type Client struct {
+	d       *driver
+	senders *sharedSenders
+}
 
 // ClientID returns the AMQP container ID in use.
 func (c *Client) ClientID() string { return c.d.cfg.ClientID }

@@ -123,5 +123,5 @@ func newClient(c Config, addrs []string, web bool, dialTLS func() (*tls.Config, 
 	d.wg.Add(2)
 	go d.run()
 	go d.events()
-	return &Client{d: d}
+	return &Client{d: d, senders: new(sharedSenders)}
 }

@@ -9,14 +9,13 @@
 //
 //	c, err := oncemq.Dial(ctx, "amqp://mq1:5672,mq2:5672,mq3:5672", nil)
 //	s, err := c.OpenSession(ctx, nil)
-//	out, err := s.NewSender(ctx, "receipts", nil)
 //	in, err := s.NewReceiver(ctx, "orders", nil)
 //	d, err := in.Receive(ctx)
 //	err = s.InTx(ctx, func(tx *oncemq.Tx) error {
 //		if err := tx.Accept(d); err != nil {
 //			return err
 //		}
-//		return tx.Send(ctx, out, oncemq.NewMessage([]byte("done")))
+//		return tx.SendTo(ctx, "receipts", oncemq.NewMessage([]byte("done")))
 //	})
 //
 // # Contexts
@@ -35,6 +34,7 @@
 //
 // # Where to start
 //
+//   - [Client.Send] sends one message, and [Tx.SendTo] does so in a transaction.
 //   - [Consume] and [Reply] run a pool of workers that process each message, or answer each request, in a transaction.
 //     [Requester] sends requests and waits for their replies.
 //   - A [Receiver] reads from a queue or from a [Subscription] to a topic. [ReceiverOptions] adds a selector, browsing

@@ -140,6 +140,9 @@ func (m *Message) receivedID() (id string, uses *received.Uses, checked bool) {
 // encodeFor is encode for a send, in the transaction with the ID tx unless that is nil. A received message gets another
 // ID if the broker or an inbox could mistake it for a repeat. Call undo if the message turns out not to be stored.
 func (m *Message) encodeFor(to *Sender, tx any) (payload []byte, undo received.Undo, err error) {
+	if m == nil {
+		return nil, nil, errNilMessage
+	}
 	id, uses, checked := m.receivedID()
 	if uses == nil || m.encoded != nil {
 		payload, err = m.encode()

@@ -51,10 +51,12 @@ func (m *Message) check() error {
 // millis converts a positive duration to milliseconds, rounding up.
 func millis(d time.Duration) int64 { return int64((d-1)/time.Millisecond) + 1 }
 
+var errNilMessage = errors.New("oncemq: the message is nil")
+
 // encode returns the encoded sections of m.
 func (m *Message) encode() ([]byte, error) {
 	if m == nil {
-		return nil, errors.New("oncemq: the message is nil")
+		return nil, errNilMessage
 	}
 	if m.encoded != nil {
 		return bytes.Clone(m.encoded), nil // the send takes ownership of the result

@@ -164,7 +164,7 @@ func (s *Session) replyTo(ctx context.Context, address string) (*Sender, error) 
 	if address == "" {
 		return nil, nil
 	}
-	out, err := s.replySender(ctx, address)
+	out, err := s.boundedSender(ctx, address)
 	if refusal, ok := errors.AsType[*Error](err); ok && refusal.missing() {
 		return nil, nil
 	}

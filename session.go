@@ -36,7 +36,7 @@ type Session struct {
 	d     *driver
 	inner *client.Session
 
-	senders, replies map[string]*Sender // caches for Session.Sender and for replySender
+	senders, bounded map[string]*Sender // caches for Session.Sender and for boundedSender
 	worker           bool               // it belongs to a worker of Consume
 	// lastBlameless is the latest blameless error since a message was last received, or nil.
 	lastBlameless atomic.Pointer[blamelessError]

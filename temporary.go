@@ -33,29 +33,29 @@ func waitsInVain(err error) bool {
 	return errors.Is(err, ErrTemporaryGone) && !errors.Is(err, ErrRolledBack)
 }
 
-// maxReplyTo is how many senders to reply addresses a session keeps.
-const maxReplyTo = 100
+// maxCachedSenders is how many senders a session keeps for replies and Tx.SendTo, and a client for Client.Send.
+const maxCachedSenders = 100
 
-// replySender returns a sender to an address that may be used only once.
-func (s *Session) replySender(ctx context.Context, address string) (*Sender, error) {
+// boundedSender returns a sender to an address that may be used only once.
+func (s *Session) boundedSender(ctx context.Context, address string) (*Sender, error) {
 	s.d.do(func() {
-		if _, known := s.replies[address]; known || len(s.replies) < maxReplyTo {
+		if _, known := s.bounded[address]; known || len(s.bounded) < maxCachedSenders {
 			return
 		}
-		for other, out := range s.replies {
+		for other, out := range s.bounded {
 			out.inner.Close() // no need to wait for the detach
-			delete(s.replies, other)
+			delete(s.bounded, other)
 			return
 		}
 	})
-	return s.cachedSender(ctx, &s.replies, address)
+	return s.cachedSender(ctx, &s.bounded, address)
 }
 
 // sendTo is send for a message whose To field is address.
 func (tx *Tx) sendTo(ctx context.Context, to *Sender, address string, payload []byte) (err error) {
 	// On the anonymous relay, only the commit would find that the address is refused, and would do so at every attempt.
 	if to.s == tx.s && to.Address() == "" && (isTemporary(address) || (tx.job != nil && tx.job.repliesTo(address))) {
-		if to, err = tx.s.replySender(ctx, address); err != nil {
+		if to, err = tx.s.boundedSender(ctx, address); err != nil {
 			return err
 		}
 	}

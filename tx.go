@@ -54,7 +54,7 @@ func (tx *Tx) Send(ctx context.Context, to *Sender, m *Message) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if tx.job != nil {
+	if tx.job != nil && m != nil {
 		m = tx.job.d.noteTxSend(to, m)
 	}
 	payload, undo, err := m.encodeFor(to, tx.ID())

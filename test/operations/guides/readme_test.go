@@ -111,7 +111,7 @@ func wording(output string) string {
 // traceWording removes the times and the random IDs from a trace. It also removes the indentation, which depends on
 // the time zone.
 func traceWording(trace string) string {
-	varying := regexp.MustCompile(`\d{4}-\d\d-\d\d \S+|[0-9a-f]{16,}`)
+	varying := regexp.MustCompile(`\d{4}-\d\d-\d\d \S+|[0-9a-f]{16,}|ID:[A-Z2-7]{26}`)
 	return strings.Join(strings.Fields(varying.ReplaceAllString(trace, "")), " ")
 }
 
