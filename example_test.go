@@ -33,7 +33,7 @@ func shop(orders ...string) (cluster *oncetest.Cluster, c *oncemq.Client, s *onc
 	}))
 	s = must(c.OpenSession(ctx, nil))
 	for _, order := range orders {
-		check(must(s.Sender(ctx, "orders")).Send(ctx, oncemq.NewText(order)))
+		check(c.Send(ctx, "orders", oncemq.NewText(order)))
 	}
 	return cluster, c, s, func() { check(errors.Join(c.Close(ctx), cluster.Close())) }
 }
@@ -107,7 +107,7 @@ func ExampleConsume() {
 			if !d.Redelivered() {
 				return errors.New("not now")
 			}
-			return tx.Send(ctx, must(tx.Session().Sender(ctx, "receipts")), d.Message)
+			return tx.SendTo(ctx, "receipts", d.Message)
 		})
 	}()
 	fmt.Println(must(must(s.NewReceiver(ctx, "receipts", nil)).Receive(ctx)).Message.Value)
