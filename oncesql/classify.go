@@ -24,8 +24,9 @@ import (
 // It returns any other error unchanged, such as a violated constraint or an invalid value. The same goes for
 // nil, and for an error that is already marked by oncemq.RetryLater or oncemq.Reject.
 //
-// Classify treats io.ErrUnexpectedEOF as a lost connection, so do not pass it the errors of a message decoder.
-// [InTx] and the types of this package classify errors themselves, and can tell the two apart.
+// Classify treats io.ErrUnexpectedEOF as a lost connection, so pass it only the error of a statement or a commit, and
+// not that of a whole handler, whose decoder may return the same. [InTx], oncepgx.Handle and the types of this package
+// classify errors themselves, and can tell the two apart.
 func Classify(err error) error {
 	return classify(err, errors.Is(err, io.ErrUnexpectedEOF))
 }
@@ -232,4 +233,4 @@ func (c errorCode) missingOrForbidden() bool {
 	return c.state == "42P01" || c.state == "42501" || slices.Contains([]int64{1044, 1109, 1142, 1146}, c.number)
 }
 
-func (c errorCode) readOnly() bool { return c.state == "25006" || c.number == 1290 }
+func (c errorCode) readOnly() bool { return c.state == "25006" || c.number == 1290 || c.number == 1836 }

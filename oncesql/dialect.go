@@ -41,7 +41,7 @@ func (d dialect) literal(s string) string {
 	case postgres:
 		return fmt.Sprintf("convert_from(decode('%x', 'hex'), pg_client_encoding())", s)
 	case mysql:
-		return fmt.Sprintf("x'%x'", s)
+		return fmt.Sprintf("_utf8mb4 x'%x'", s)
 	default:
 		return "'" + strings.ReplaceAll(s, "'", "''") + "'"
 	}
@@ -59,8 +59,10 @@ type table struct {
 	dialect
 	database   Database
 	name       string
-	qualifier  string   // precedes name in statements
 	statements sync.Map // expanded statements, by template
+
+	home       string                // on MySQL, the database that precedes name in statements, or empty
+	lastScoped atomic.Pointer[table] // the latest result of in
 }
 
 func newTable(database Database, name string) *table {
@@ -107,7 +109,7 @@ func (t *table) sql(template string) string {
 		return s.(string)
 	}
 	s := placeholders[t.dialect].Replace(template)
-	s = strings.NewReplacer("{table}", t.qualifier+t.name, "{index}", strings.ReplaceAll(t.name, ".", "_")).Replace(s)
+	s = strings.NewReplacer("{table}", t.qualifiedName(), "{index}", strings.ReplaceAll(t.name, ".", "_")).Replace(s)
 	for n := 1; t.dialect == postgres && strings.Contains(s, "?"); n++ {
 		s = strings.Replace(s, "?", "$"+strconv.Itoa(n), 1)
 	}
@@ -182,7 +184,12 @@ func oneNumber(n *int64) []any { return []any{n} }
 
 // discard closes a connection instead of returning it to its pool, which ends any work in progress on it. It
 // does nothing if the connection has already been returned.
-func discard(conn *sql.Conn) { _ = conn.Raw(func(any) error { return driver.ErrBadConn }) }
+func discard(conn *sql.Conn) {
+	_ = conn.Raw(func(driverConn any) error {
+		closePgx(driverConn) // database/sql would only return it to a pgxpool
+		return driver.ErrBadConn
+	})
+}
 
 // cleanupContext returns a context that ends 5 s after ctx. It is for work that must be tried even after ctx
 // has ended, so that nothing stays locked.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/client/received"
+	"github.com/oncemq/oncemq/oncesql/internal/otherdb"
 )
 
 // ErrNoID is returned by Handle for a message that has no ID by which to detect a repeat. Handle has dead-lettered the
@@ -90,15 +91,13 @@ func (b *Inbox) Handle(ctx context.Context, d *oncemq.Delivery, fn func(context.
 
 // once commits fn's work together with the entry of d, unless that is already stored.
 func (b *Inbox) once(ctx context.Context, d *oncemq.Delivery, fn func(context.Context, *sql.Tx) error) error {
-	t, err := b.table(ctx, b.DB)
+	db := otherdb.Or(ctx, b.DB)
+	t, err := b.table(ctx, db)
 	if err != nil {
 		return err
 	}
 	e, uses := b.entryOf(t, d)
-	if e.rights, err = b.rightsOn(ctx, t, b.DB); err != nil {
-		return oncemq.RetryLater(err)
-	}
-	a := attempt{entry: e, db: b.DB, uses: uses, inHandler: received.InHandler(d)}
+	a := attempt{entry: e, inbox: b, db: db, uses: uses, inHandler: received.InHandler(d)}
 	return a.run(ctx, fn)
 }
 

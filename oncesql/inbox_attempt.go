@@ -16,6 +16,7 @@ import (
 // replaces the marker. If that is still there, the rows and all of the work are committed together.
 type attempt struct {
 	*entry
+	inbox     *Inbox
 	db        *sql.DB
 	uses      *received.Uses
 	tx        *transaction
@@ -26,13 +27,16 @@ type attempt struct {
 func (a *attempt) run(ctx context.Context, fn func(context.Context, *sql.Tx) error) (err error) {
 	call := a.uses.CountInboxCall(nil) // tells apart the calls of Handle for one delivery, as for two databases
 	a.job = a.uses.NewWork(a.consumer, a.id, call)
-	if a.rights == allRights {
-		a.handledAt = newMarker()
-	}
 	if a.tx, err = begin(ctx, a.db, a.dialect); err != nil {
 		return err
 	}
 	defer a.tx.rollback(ctx)
+	if a.rights, err = a.inbox.rightsOn(ctx, a.table, a.tx); err != nil {
+		return a.failClaim(err)
+	}
+	if a.rights == allRights {
+		a.handledAt = newMarker()
+	}
 	switch fresh, err := a.claim(ctx, a.tx, nil); {
 	case errors.Is(err, errObsolete):
 		return oncemq.RetryLater(a.afterwards(ctx, a.recordObsolete))

@@ -30,8 +30,9 @@ type entry struct {
 	job          *received.Work // empty if the ID is not that of a delivery
 	handledAt    int64          // of the rows that it adds: a marker, or the time
 
-	scope scope    // on PostgreSQL, as it was before the work
-	owed  []string // see openWork
+	addedID bool     // the ID row is this message's
+	scope   scope    // on PostgreSQL, as it was before the work
+	owed    []string // see openWork
 }
 
 // The clauses that lock what a query reads. MariaDB needs a lock to read what was committed after its snapshot.
@@ -55,6 +56,7 @@ func (e *entry) claim(ctx context.Context, q querier, more []sideRow) (fresh boo
 	}
 	rows := slices.Concat(e.placeRows(), e.openingRows(), more)
 	fresh, added, err := e.addID(ctx, q, rows)
+	e.addedID = fresh
 	if err == nil && !fresh {
 		if fresh, err = e.claimUsedID(ctx, q); fresh {
 			added, err = e.addRows(ctx, q, rows...)

@@ -104,18 +104,18 @@ func (e *entry) insertValues(rows []sideRow) string {
 	return e.sql(insertInto) + "VALUES " + e.tuples(rows)
 }
 
-func (e *entry) idTuple() string { return tuple(key(e.consumer), key(e.id), e.handledAt) }
+func (e *entry) idTuple() string { return e.tuple(key(e.consumer), key(e.id), e.handledAt) }
 
 func (e *entry) tuples(rows []sideRow) string {
 	var tuples []string
 	for _, row := range rows {
-		tuples = append(tuples, tuple(placesOf(e.consumer), row.id, row.handledAt))
+		tuples = append(tuples, e.tuple(placesOf(e.consumer), row.id, row.handledAt))
 	}
 	return strings.Join(tuples, ", ")
 }
 
-func tuple(consumer, id string, handledAt int64) string {
-	return fmt.Sprintf("(%s, %s, %d)", postgres.literal(consumer), postgres.literal(id), handledAt)
+func (d dialect) tuple(consumer, id string, handledAt int64) string {
+	return fmt.Sprintf("(%s, %s, %d)", d.literal(consumer), d.literal(id), handledAt)
 }
 
 // scope is the settings by which PostgreSQL finds a table and allows its use. An inbox's function may change them.

@@ -5,11 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"time"
 )
 
-// This file writes an entry's rows. inbox_postgres.go does the same in fewer round trips.
+// This file writes an entry's rows. inbox_postgres.go and inbox_mysql.go do the same in fewer round trips.
 
 const (
 	idRow     = " WHERE consumer = ? AND id = ?"
@@ -37,6 +36,17 @@ type rowSet map[string]bool
 func (e *entry) addID(ctx context.Context, q querier, rows []sideRow) (isNew bool, added rowSet, err error) {
 	if e.addsAtOnce(rows) {
 		return e.addIDAtOnce(ctx, q, rows)
+	}
+	if e.dialect == mysql && len(rows) > 0 {
+		if isNew, err = e.addNewID(ctx, q, rows[0]); err != nil {
+			return false, nil, err
+		}
+	}
+	if isNew {
+		if added, err = e.addRows(ctx, q, rows[1:]...); err == nil {
+			added[rows[0].id] = true
+		}
+		return true, added, err
 	}
 	if n, err := e.exec(ctx, q, insertRow, key(e.consumer), key(e.id), e.handledAt); n == 0 {
 		return false, nil, err
@@ -68,11 +78,10 @@ func (e *entry) noteScope(ctx context.Context, q querier) (err error) {
 	switch {
 	case e.dialect == postgres && e.scope == scope{}:
 		err = q.QueryRowContext(ctx, "SELECT "+scopeColumns).Scan(&e.scope.role, &e.scope.searchPath)
-	case e.dialect == mysql && e.schema() == "":
+	case e.dialect == mysql && e.schema() == "" && e.home == "":
 		var database string
 		err = q.QueryRowContext(ctx, "SELECT DATABASE()").Scan(&database)
-		e.table = newTable(e.database, e.name)
-		e.qualifier = "`" + strings.ReplaceAll(database, "`", "``") + "`."
+		e.table = e.in(database)
 	}
 	return e.wrap(err)
 }
@@ -85,6 +94,18 @@ func (e *entry) finish(ctx context.Context, q querier, rows []sideRow) error {
 	if e.dialect == postgres {
 		return e.finishAtOnce(ctx, q, rows)
 	}
+	unmark := e.unmarkEach
+	if e.dialect == mysql {
+		unmark = e.unmarkAtOnce
+	}
+	if err := unmark(ctx, q); err != nil {
+		return err
+	}
+	_, err := e.addRows(ctx, q, rows...)
+	return err
+}
+
+func (e *entry) unmarkEach(ctx context.Context, q querier) error {
 	const unmark = updateRow + " AND handled_at = ?"
 	now := time.Now().UnixMilli()
 	if _, err := e.exec(ctx, q, unmark, now, key(e.consumer), key(e.id), e.handledAt); err != nil {
@@ -98,8 +119,7 @@ func (e *entry) finish(ctx context.Context, q querier, rows []sideRow) error {
 			return errNoMarker
 		}
 	}
-	_, err := e.addRows(ctx, q, rows...)
-	return err
+	return nil
 }
 
 // markedRows returns the side rows that have the marker. The ID row has it too, unless another message has added that.

@@ -17,7 +17,7 @@ const (
 const escalateAt = 500
 
 // lock locks a key until tx ends. SQLite needs no lock, because it has only one writer at a time.
-func (t *table) lock(ctx context.Context, tx *sql.Tx, key int64) (err error) {
+func (t *table) lock(ctx context.Context, tx querier, key int64) (err error) {
 	switch t.dialect {
 	case postgres:
 		_, err = t.exec(ctx, tx, "SELECT pg_advisory_xact_lock(?)", t.advisory(key))

@@ -49,6 +49,9 @@ type relay struct {
 // GroupID; see Status. Blocked rows do not slow down those for other addresses. A message for a temporary address that
 // is gone is logged and deleted.
 //
+// A relay waits up to 30 s for an answer of PostgreSQL, MySQL or MariaDB, and replaces silent and read-only connections.
+// If it is frozen or cut off for 30 s, the server frees its lock, and it sends no more of that batch.
+//
 // With PostgreSQL and the pgx driver, Relay keeps one of DB's connections to wait with LISTEN. Otherwise, and behind a
 // pooler in transaction mode, it polls.
 func (o *Outbox) Relay(ctx context.Context, c *oncemq.Client) error {
@@ -89,16 +92,16 @@ func (r *relay) nextRound() time.Time { return time.Now().Add(min(4*r.poll(), ti
 
 // pass moves one batch of new rows, and then blocked rows if it is their turn. It reports whether more may be ready.
 func (r *relay) pass(ctx context.Context) (busy bool, err error) {
-	t, err := r.table(ctx, r.DB)
-	if err != nil {
-		return false, err
-	}
-	r.courier.renew(ctx)
 	if !r.marks {
-		if r.marks, err = t.canMark(ctx, r.DB); err != nil {
-			return false, t.wrap(err)
+		waiting := r.warnIfSlow(errNoConnection)
+		r.marks, err = firstAnswer(ctx, r.canMark, nil)
+		waiting.Stop()
+		if err != nil {
+			return false, err
 		}
 	}
+	t := r.lazy.found.Load()
+	r.courier.renew(ctx)
 	if !r.marks {
 		return r.sweep(ctx, t)
 	}
@@ -120,9 +123,21 @@ func (r *relay) pass(ctx context.Context) (busy bool, err error) {
 	return len(batch) > 0 || len(r.flowing) > 0, err
 }
 
+// canMark also finds the table's dialect.
+func (r *relay) canMark(ctx context.Context) (bool, error) {
+	t, err := r.table(ctx, r.DB)
+	if err != nil {
+		return false, err
+	}
+	marks, err := t.canMark(ctx, r.DB)
+	return marks, t.wrap(err)
+}
+
 // continueRound retries the next address that has blocked rows.
 func (r *relay) continueRound(ctx context.Context, t *table) error {
-	next, err := t.nextBlocked(ctx, r.DB, r.turn)
+	limited, cancel := context.WithTimeout(ctx, silenceLimit)
+	defer cancel()
+	next, err := t.nextBlocked(limited, r.DB, r.turn)
 	if err != nil {
 		return err
 	}
@@ -231,27 +246,31 @@ func (r *relay) move(ctx context.Context, t *table, s selection) (batch []*row, 
 	if s.address != "" {
 		step = 1
 	}
-	send := func(q querier) error {
-		if batch, more, err = t.readBatch(ctx, q, s); err != nil {
-			return t.wrap(err)
-		}
-		return r.courier.deliver(ctx, batch, step)
+	read := func(ctx context.Context, q querier) (err error) {
+		batch, more, err = t.readBatch(ctx, q, s)
+		return t.wrap(err)
 	}
-	settle := func(tx *sql.Tx) error { return t.wrap(t.settleBatch(ctx, tx, s, batch)) }
+	settle := func(ctx context.Context, q querier) error { return t.wrap(t.settleBatch(ctx, q, s, batch)) }
 	if t.dialect == sqlite { // a transaction would lock out all writers while the relay waits for the broker
-		if err = send(r.DB); err == nil && len(batch) > 0 {
-			err = inTx(ctx, r.DB, settle)
+		if err := read(ctx, r.DB); err != nil || len(batch) == 0 {
+			return nil, more, err
 		}
-		return batch, more, err
+		if err := r.courier.deliver(ctx, batch, step, func() error { return nil }); err != nil {
+			return nil, false, err
+		}
+		return batch, more, inTx(ctx, r.DB, func(tx *sql.Tx) error { return settle(ctx, tx) })
 	}
-	err = inTx(ctx, r.DB, func(tx *sql.Tx) error {
-		if err := t.lockRelay(ctx, tx); err != nil {
+	err = r.withLease(ctx, t, func(l *lease) error {
+		if err := l.do(ctx, read); err != nil || len(batch) == 0 {
 			return err
 		}
-		if err := send(tx); err != nil {
+		deliver := func(held context.Context) error {
+			return r.courier.deliver(held, batch, step, func() error { return l.confirm(ctx) })
+		}
+		if err := l.keepDuring(ctx, deliver); err != nil {
 			return err
 		}
-		return settle(tx)
+		return l.do(ctx, settle)
 	})
 	return batch, more, err
 }

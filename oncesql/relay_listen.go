@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"reflect"
 	"strings"
@@ -68,7 +69,7 @@ func (r *relay) hearsNotifications(ctx context.Context, conn *sql.Conn) (support
 	if _, err := conn.ExecContext(ctx, "LISTEN "+channel); err != nil {
 		return false, err
 	}
-	if _, err := r.DB.ExecContext(ctx, "NOTIFY "+channel); err != nil {
+	if sent, err := r.notify(ctx, channel); !sent {
 		return false, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, echoTimeout)
@@ -78,6 +79,32 @@ func (r *relay) hearsNotifications(ctx context.Context, conn *sql.Conn) (support
 		return false, nil
 	}
 	return err == nil, err
+}
+
+// notify needs a second connection. Behind a sql.DB may be a pool that has only one, which Stats does not show.
+func (r *relay) notify(ctx context.Context, channel string) (sent bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, echoTimeout)
+	defer cancel()
+	if _, err = r.DB.ExecContext(ctx, "NOTIFY "+channel); err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		r.warn("the outbox relay stops listening, and polls", errOnlyConnection)
+		return false, nil
+	}
+	return err == nil, err
+}
+
+var errOnlyConnection = errors.New("LISTEN has taken the pool's only free connection: " +
+	"allow the pool more connections, or set PollOnly")
+
+// closePgx closes a connection of pgx, without waiting for the server. It does nothing for another driver.
+func closePgx(driverConn any) {
+	if traced, ok := driverConn.(interface{ Raw() driver.Conn }); ok { // otelsql's
+		driverConn = traced.Raw()
+	}
+	if conn := pgxConn(driverConn); conn.IsValid() {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		conn.MethodByName("Close").Call([]reflect.Value{reflect.ValueOf(ctx)})
+	}
 }
 
 // pgxConn returns the *pgx.Conn of a driver's connection, or the zero Value for another driver. It uses reflection, so

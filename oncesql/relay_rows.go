@@ -2,10 +2,10 @@ package oncesql
 
 import (
 	"context"
-	"database/sql"
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // The limits of one batch. It has at most batchRows rows, and takes no more once it has batchBytes.
@@ -44,14 +44,26 @@ type selection struct {
 	unmarked bool
 }
 
-// lockRelay makes relays take turns until tx ends. On PostgreSQL it also rules out plans that read blocked rows.
-func (t *table) lockRelay(ctx context.Context, tx *sql.Tx) error {
+// lockRelaySQL also rules out plans that read blocked rows, and limits how long the server waits for the relay. While
+// it sends a large batch, only tcp_user_timeout applies, which exists since PostgreSQL 12.
+const lockRelaySQL = `SELECT current_setting('transaction_read_only') = 'on', pg_advisory_xact_lock(?)::text,
+	concat(set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true),
+		set_config('idle_in_transaction_session_timeout', ms, true),
+		CASE WHEN current_setting('tcp_user_timeout', true) IS NOT NULL THEN set_config('tcp_user_timeout', ms, true) END)
+FROM CAST(? AS text) AS ms`
+
+// lockRelay makes relays take turns until tx ends.
+func (t *table) lockRelay(ctx context.Context, tx querier) error {
 	if t.dialect != postgres {
 		return t.lock(ctx, tx, relayKey)
 	}
-	_, err := t.exec(ctx, tx, "SELECT pg_advisory_xact_lock(?), set_config('enable_seqscan', 'off', true), "+
-		"set_config('enable_bitmapscan', 'off', true)", t.advisory(relayKey))
-	return err
+	var readOnly bool
+	limit := strconv.FormatInt(silenceLimit.Milliseconds(), 10)
+	err := tx.QueryRowContext(ctx, t.sql(lockRelaySQL), t.advisory(relayKey), limit).Scan(&readOnly, new(any), new(any))
+	if readOnly { // it could send rows but not delete them, and a standby's lock keeps nobody out
+		err = errReadOnly
+	}
+	return t.wrap(err)
 }
 
 // query returns the statement that lists the rows of s, and its arguments. A single statement sees each row together
@@ -134,17 +146,40 @@ func (t *table) settleBatch(ctx context.Context, q querier, s selection, batch [
 			return err
 		}
 	}
-	size := batchRows
-	if t.dialect == mysql { // a list can cause a table scan, which waits for uncommitted rows
-		size = 1
+	if len(sent) == 0 {
+		return nil
 	}
-	for some := range slices.Chunk(sent, size) {
-		if _, err := q.ExecContext(ctx, t.sql("DELETE FROM {table} WHERE seq IN ")+seqList(some)); err != nil {
+	if t.dialect == mysql {
+		return t.deleteByKey(ctx, q, sent)
+	}
+	_, err := q.ExecContext(ctx, t.sql(deleteList)+seqList(sent))
+	return err
+}
+
+const deleteList = "DELETE FROM {table} WHERE seq IN "
+
+// deleteByKey looks up each row. With a list, even after FORCE INDEX, MariaDB may scan the table, and so wait for
+// uncommitted rows.
+func (t *table) deleteByKey(ctx context.Context, q querier, rows []*row) error {
+	const join = "DELETE {table} FROM (%s) AS sent STRAIGHT_JOIN {table} {by seq} WHERE seq = sent.n"
+	var selects []string
+	for _, x := range rows {
+		selects = append(selects, fmt.Sprintf("SELECT %d AS n", x.seq))
+	}
+	_, err := q.ExecContext(ctx, fmt.Sprintf(t.outboxSQL(join), strings.Join(selects, " UNION ALL ")))
+	if code, _ := codeOf(err); code.number != mysqlUnsafeUpdate {
+		return err
+	}
+	for one := range slices.Chunk(rows, 1) {
+		if _, err := q.ExecContext(ctx, t.sql(deleteList)+seqList(one)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
+
+// mysqlUnsafeUpdate is how a session with sql_safe_updates refuses that join.
+const mysqlUnsafeUpdate = 1175
 
 // seqList formats the seq of at least one row as an SQL list.
 func seqList(rows []*row) string {

@@ -45,8 +45,8 @@ type closure struct {
 }
 
 // deliver gives each row of the batch a fate. It starts with step rows at once, and doubles that while the broker takes
-// them. After a refusal it goes on with single rows, to find the cause.
-func (c *courier) deliver(ctx context.Context, batch []*row, step int) error {
+// them. After a refusal it goes on with single rows, to find the cause. It stops when mayGoOn returns an error.
+func (c *courier) deliver(ctx context.Context, batch []*row, step int, mayGoOn func() error) error {
 	for _, x := range batch {
 		var err error
 		if x.address, err = addressOf(x.encoded); err != nil {
@@ -58,7 +58,7 @@ func (c *courier) deliver(ctx context.Context, batch []*row, step int) error {
 			return err
 		}
 		rows = rows[:min(step, len(rows))]
-		switch err := c.send(ctx, rows); {
+		switch err := c.send(ctx, rows, mayGoOn); {
 		case err == nil:
 			for _, x := range rows {
 				x.fate = done
@@ -129,8 +129,11 @@ func (c *courier) judge(x *row, err error) {
 }
 
 // send stores all of the rows or none. With pipelined sends, a later one could be stored after an earlier is refused.
-func (c *courier) send(ctx context.Context, rows []*row) error {
+func (c *courier) send(ctx context.Context, rows []*row, mayGoOn func() error) error {
 	if len(rows) == 1 { // outside a transaction, a refusal comes with its condition
+		if err := mayGoOn(); err != nil {
+			return err
+		}
 		var receipt *oncemq.Receipt
 		err := c.offer(ctx, rows[0], func(ctx context.Context, to *oncemq.Sender, m *oncemq.Message) (err error) {
 			receipt, err = to.SendAsync(ctx, m)
@@ -147,7 +150,7 @@ func (c *courier) send(ctx context.Context, rows []*row) error {
 				return err
 			}
 		}
-		return nil
+		return mayGoOn()
 	})
 }
 

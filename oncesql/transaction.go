@@ -77,6 +77,7 @@ type transaction struct {
 	dialect dialect
 	conn    *sql.Conn // nil after the end, and if the application began the transaction
 	hook    hook
+	cancel  context.CancelFunc // ends the context of Tx
 
 	endsBefore endCounts // from before the function
 	seen       ending
@@ -86,17 +87,32 @@ type transaction struct {
 
 // begin starts a transaction. The caller must call rollback, also after commit.
 func begin(ctx context.Context, db *sql.DB, d dialect) (*transaction, error) {
-	conn, err := db.Conn(ctx)
+	if d == sqlite { // BEGIN may wait for a lock
+		return beginWithin(ctx, ctx, db, d)
+	}
+	return firstAnswer(ctx, func(limited context.Context) (*transaction, error) { return beginWithin(ctx, limited, db, d) },
+		func(tx *transaction) { tx.rollback(ctx) })
+}
+
+// beginWithin gives up when limited ends. Once begun, the transaction lasts as long as ctx.
+func beginWithin(ctx, limited context.Context, db *sql.DB, d dialect) (*transaction, error) {
+	conn, err := db.Conn(limited)
 	if err != nil {
 		return nil, markEnvironmental(ctx, fmt.Errorf("oncesql: connecting to the database: %w", err))
 	}
-	tx := &transaction{dialect: d, conn: conn, hook: hook{dialect: d}}
+	lasting, cancel := context.WithCancel(ctx)
+	tx := &transaction{dialect: d, conn: conn, hook: hook{dialect: d}, cancel: cancel}
+	stop := context.AfterFunc(limited, cancel)
 	if err = tx.hook.install(conn); err == nil && d == mysql {
 		// A deadlock ends the transaction. With autocommit on, each later statement would commit by itself.
-		_, err = conn.ExecContext(ctx, "SET @oncesql_autocommit = @@autocommit, autocommit = 0")
+		_, err = conn.ExecContext(lasting, "SET @oncesql_autocommit = @@autocommit, autocommit = 0")
 	}
 	if err == nil {
-		tx.Tx, err = conn.BeginTx(ctx, nil)
+		tx.Tx, err = conn.BeginTx(lasting, nil)
+	}
+	if !stop() && err == nil {
+		tx.rollback(ctx)
+		err = limited.Err()
 	}
 	if err != nil {
 		tx.release(ctx, false)
@@ -136,6 +152,8 @@ func (tx *transaction) call(ctx context.Context, fn func(context.Context, *sql.T
 
 // fail rolls back, and classifies the error of the function.
 func (tx *transaction) fail(ctx context.Context, cause error) error {
+	code, _ := codeOf(cause)
+	tx.spoiled = code.readOnly() // a new connection may reach the new primary
 	if disconnected := tx.rollback(ctx); ctx.Err() == nil {
 		return classify(cause, disconnected && !errors.Is(cause, ErrRowsOpen)) // open rows can fail the rollback too
 	}
@@ -258,6 +276,7 @@ func (tx *transaction) release(ctx context.Context, clean bool) {
 	if conn == nil {
 		return
 	}
+	defer tx.cancel()
 	tx.hook.remove(conn)
 	switch {
 	case tx.spoiled:

@@ -35,6 +35,7 @@ type cell struct {
 	table       string    // the inbox's, or empty for the default
 	outbox      string    // the outbox's table, or empty for the default
 	tenantDB    *database // another database with bookings, or nil
+	noPrimary   string    // see command
 	concurrency int
 	policies    []string
 	workers     []running
@@ -88,6 +89,7 @@ func (c *cell) start(from, subscription string) {
 		Worker: newName(), Library: c.way.library, Database: c.way.database, DSN: c.site.dsn(c.way),
 		Nodes: c.URLs(), From: from, Subscription: subscription, Inbox: c.name, Concurrency: c.concurrency,
 		CreateTable: c.site.bare, Table: c.table, Outbox: c.outbox, Victim: c.driver.isVictim,
+		NoPrimary: c.noPrimary,
 	}
 	c.driver.start(w)
 	c.workers = append(c.workers, running{w, c.driver})

@@ -6,11 +6,13 @@ package database
 import (
 	"context"
 	"database/sql"
+	sqldriver "database/sql/driver"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"strings"
 	"sync"
 	"syscall"
@@ -18,6 +20,7 @@ import (
 
 	"github.com/XSAM/otelsql"
 	_ "github.com/go-sql-driver/mysql"
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/jackc/pgx/v5/stdlib"
 	_ "modernc.org/sqlite"
@@ -34,6 +37,9 @@ type command struct {
 	Nodes, From, Subscription, Inbox string
 	Concurrency                      int
 	CreateTable, Victim              bool
+	// NoPrimary is empty, or the path of a file. While that exists, the program's own connect adds a byte to it and
+	// fails. With a path, the pool has its default settings.
+	NoPrimary string
 }
 
 // report says that a worker has ended.
@@ -94,15 +100,47 @@ func (w *goWorker) open(ctx context.Context, dsn string) (*sql.DB, error) {
 	if name, traced := strings.CutSuffix(w.Library, "+otel"); traced {
 		return otelsql.Open(name, dsn)
 	}
-	if w.Library != "pgx/pgxpool" {
-		return sql.Open(w.Library, dsn)
+	if !strings.HasPrefix(w.Library, "pgx/") {
+		plain, err := sql.Open(w.Library, dsn)
+		if err != nil || w.NoPrimary == "" {
+			return plain, err
+		}
+		connector, err := plain.Driver().(sqldriver.DriverContext).OpenConnector(dsn)
+		return sql.OpenDB(ownConnector{connector, w}), errors.Join(err, plain.Close())
 	}
-	pool, err := pgxpool.New(ctx, dsn)
+	config, err := pgxpool.ParseConfig(dsn)
+	if err != nil {
+		return nil, err
+	}
+	config.BeforeConnect = func(context.Context, *pgx.ConnConfig) error { return w.findPrimary() }
+	pool, err := pgxpool.NewWithConfig(ctx, config)
 	if err != nil {
 		return nil, err
 	}
 	context.AfterFunc(ctx, pool.Close)
 	return stdlib.OpenDBFromPool(pool), nil
+}
+
+// ownConnector is a program's own way to connect.
+type ownConnector struct {
+	sqldriver.Connector
+	worker *goWorker
+}
+
+func (c ownConnector) Connect(ctx context.Context) (sqldriver.Conn, error) {
+	if err := c.worker.findPrimary(); err != nil {
+		return nil, err
+	}
+	return c.Connector.Connect(ctx)
+}
+
+func (w *goWorker) findPrimary() error {
+	file, err := os.OpenFile(w.NoPrimary, os.O_WRONLY|os.O_APPEND, 0)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	_, err = file.WriteString(".")
+	return errors.Join(errors.New("no primary is elected yet"), err, file.Close())
 }
 
 func (w *goWorker) run(ctx context.Context) error {
@@ -111,7 +149,9 @@ func (w *goWorker) run(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = db.Close() }()
-	db.SetMaxOpenConns(2)
+	if w.NoPrimary == "" {
+		db.SetMaxOpenConns(2)
+	}
 	w.inbox.DB = db
 	w.inbox.Consumer = w.Inbox
 	w.inbox.Table = w.Table

@@ -67,7 +67,7 @@ func driverCommand(t *testing.T, commit string, w way) *exec.Cmd {
 
 func goDriverSource() string {
 	source := string(must(os.ReadFile("driver_test.go")))
-	source = strings.Replace(source, "package database", `package main; import "os"`, 1)
+	source = strings.Replace(source, "package database", "package main", 1)
 	return source + "func main() { drive(os.Stdin, os.Stdout) }\n"
 }
 

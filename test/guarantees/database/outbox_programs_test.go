@@ -47,10 +47,20 @@ func (s outboxSite) start(kind string) outboxProgram {
 	if kind == "go" {
 		return s.goProgram(20 * time.Millisecond)
 	}
-	if kind == "java" {
-		return s.startProcess(javaCommand(s.TB, "oncemq.OutboxDriver", s.b.URLs(), s.db.forJava(), s.table))
+	return s.startProcess(s.command(kind))
+}
+
+// command returns a program as a process. The kinds "go" and "pgxpool" can only relay.
+func (s outboxSite) command(kind string) *exec.Cmd {
+	switch kind {
+	case "go":
+		return s.goRelayCommand(s.db.source.Driver)
+	case "pgxpool":
+		return s.goRelayCommand("pgx/pgxpool")
+	case "java":
+		return javaCommand(s.TB, "oncemq.OutboxDriver", s.b.URLs(), s.db.forJava(), s.table)
 	}
-	return s.startProcess(s.pythonCommand(kind))
+	return s.pythonCommand(kind)
 }
 
 func (s outboxSite) pythonCommand(kind string) *exec.Cmd {
@@ -84,7 +94,7 @@ func releasedGoOutbox(commit string) string {
 type outboxProcess func(words ...any) string
 
 func (s outboxSite) startProcess(cmd *exec.Cmd) outboxProcess {
-	cmd.Stderr = s.Output()
+	cmd.Stderr = cmp.Or(cmd.Stderr, s.Output())
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	in, out := must(cmd.StdinPipe()), bufio.NewReader(must(cmd.StdoutPipe()))
 	check(cmd.Start())

@@ -77,7 +77,9 @@ func TestOutboxKeepsCommitOrder(t *testing.T) {
 // here, so it must be woken by a notification.
 func TestOutboxSkipsNoLateRow(t *testing.T) {
 	t.Parallel()
-	for driver, poll := range map[string]time.Duration{"pgx": time.Hour, "mysql": 20 * time.Millisecond} {
+	const often = 20 * time.Millisecond
+	polls := map[string]time.Duration{"pgx": time.Hour, "mysql": often, "mysql8": often, "mysql9": often}
+	for driver, poll := range polls {
 		t.Run(driver, func(t *testing.T) {
 			t.Parallel()
 			db, b := newDatabase(t, driver), newBroker(t)

@@ -1,0 +1,152 @@
+package oncesql
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+)
+
+const (
+	// confirmEvery is how long a relay trusts its lock after it has sent a statement that the database answered.
+	confirmEvery = silenceLimit / 3
+	// warnOfWaitAfter is how long a relay waits for a connection or its lock before it logs that.
+	warnOfWaitAfter = 10 * time.Second
+)
+
+var (
+	errReadOnly     = errors.New("the connection is read-only, and is closed")
+	errNoConnection = errors.New("the pool has no free connection, or the database does not answer")
+	errLockedOut    = errors.New("another relay has the lock and may be frozen, or the database does not answer")
+)
+
+// lease is the transaction in which a relay has the table's lock. The server ends it after silenceLimit without a
+// statement, so that a frozen or cut-off relay cannot keep the others out.
+//
+// It is no sql.Tx, because go-sql-driver's Commit and Rollback take no context.
+type lease struct {
+	conn    *sql.Conn
+	dialect dialect
+
+	mu sync.Mutex
+	// confirmed is when the latest answered statement was sent. A process that thaws may find an old answer.
+	confirmed time.Time
+}
+
+// The statements around a lease. MySQL and MariaDB have no setting that ends with the transaction.
+var (
+	beginLease = [...][]string{postgres: {"BEGIN"}, mysql: {
+		fmt.Sprintf("SET @oncesql_wait = @@session.wait_timeout, SESSION wait_timeout = %.0f", silenceLimit.Seconds()),
+		"START TRANSACTION",
+	}}
+	afterLease = [...][]string{postgres: nil, mysql: {"SET SESSION wait_timeout = @oncesql_wait"}}
+)
+
+// withLease calls fn while no other relay can, and commits unless that fails.
+func (r *relay) withLease(ctx context.Context, t *table, fn func(*lease) error) error {
+	waiting := r.warnIfSlow(errNoConnection)
+	l, err := firstAnswer(ctx, func(ctx context.Context) (*lease, error) { return newLease(ctx, r.DB, t.dialect) },
+		func(l *lease) { _ = l.end(ctx, "ROLLBACK") })
+	waiting.Stop()
+	if err != nil {
+		return fmt.Errorf("oncesql: beginning a database transaction: %w", err)
+	}
+	waiting = r.warnIfSlow(errLockedOut)
+	err = l.do(ctx, t.lockRelay)
+	waiting.Stop()
+	if err == nil {
+		err = fn(l)
+	}
+	if err == nil {
+		return t.wrap(l.end(ctx, "COMMIT"))
+	}
+	if code, _ := codeOf(err); code.readOnly() || errors.Is(err, errReadOnly) {
+		discard(l.conn)
+	}
+	_ = l.end(ctx, "ROLLBACK") // if that fails, the connection is closed
+	return err
+}
+
+func (r *relay) warnIfSlow(cause error) *time.Timer {
+	return time.AfterFunc(warnOfWaitAfter, func() { r.warn("the outbox relay is waiting", cause) })
+}
+
+func newLease(ctx context.Context, db *sql.DB, d dialect) (*lease, error) {
+	conn, err := db.Conn(ctx)
+	if err != nil {
+		return nil, err
+	}
+	l := &lease{conn: conn, dialect: d}
+	return l, l.exec(ctx, beginLease[d]...)
+}
+
+// end returns the connection to its pool as it was before, or closes it.
+func (l *lease) end(ctx context.Context, how string) error {
+	defer func() { _ = l.conn.Close() }()
+	return l.do(ctx, func(ctx context.Context, _ querier) error {
+		return l.exec(ctx, append([]string{how}, afterLease[l.dialect]...)...)
+	})
+}
+
+// exec closes the connection if a statement fails.
+func (l *lease) exec(ctx context.Context, statements ...string) error {
+	for _, statement := range statements {
+		if _, err := l.conn.ExecContext(ctx, statement); err != nil {
+			discard(l.conn)
+			return err
+		}
+	}
+	return nil
+}
+
+// do calls step, which must run a statement, and gives it silenceLimit.
+func (l *lease) do(ctx context.Context, step func(context.Context, querier) error) error {
+	sent := time.Now()
+	limited, cancel := context.WithTimeout(ctx, silenceLimit)
+	defer cancel()
+	err := step(limited, l.conn)
+	if err == nil {
+		l.confirmed = sent
+	} else if limited.Err() != nil {
+		discard(l.conn)
+		return fmt.Errorf("oncesql: the database has not answered within %v: %w", silenceLimit, err)
+	}
+	return err
+}
+
+// confirm returns nil if the relay still has the lock. It asks the database unless that has answered lately. It is safe
+// for concurrent use.
+func (l *lease) confirm(ctx context.Context) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	ping := func(ctx context.Context, _ querier) error { return l.exec(ctx, "SELECT 1") }
+	// Only the wall clock counts the time in which the machine was suspended.
+	for max(time.Since(l.confirmed), time.Since(l.confirmed.Round(0))) > confirmEvery {
+		if err := l.do(ctx, ping); err != nil {
+			return fmt.Errorf("oncesql: the relay may have lost its lock, and stops its batch: %w", err)
+		}
+	}
+	return nil
+}
+
+// keepDuring keeps the lease while work waits for the broker. If the lease is lost, work's context ends.
+func (l *lease) keepDuring(ctx context.Context, work func(context.Context) error) error {
+	held, lose := context.WithCancelCause(ctx)
+	var keeper sync.WaitGroup
+	defer keeper.Wait()
+	defer lose(nil)
+	keeper.Go(func() {
+		for pause(held, confirmEvery/2, nil) == nil {
+			if err := l.confirm(ctx); err != nil {
+				lose(err)
+			}
+		}
+	})
+	err := work(held)
+	if held.Err() != nil {
+		return context.Cause(held)
+	}
+	return err
+}

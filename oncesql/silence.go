@@ -1,0 +1,54 @@
+package oncesql
+
+import (
+	"context"
+	"time"
+)
+
+const (
+	// silenceLimit is how long a relay waits for the database, and the database for a relay that has the lock.
+	silenceLimit = 30 * time.Second
+	// nextTryAfter is how long a pool's connection may take to answer before another is tried as well.
+	nextTryAfter = 5 * time.Second
+)
+
+// firstAnswer returns the first result of try, which takes a connection from a pool and must wait for no lock. drop
+// gets the other values, unless it is nil.
+//
+// After a failover, any number of the pool's connections may be silent. That looks like a slow connect or a busy pool,
+// so one short limit would stop correct programs. Instead the tries overlap, and the later ones get more time.
+func firstAnswer[T any](ctx context.Context, try func(context.Context) (T, error), drop func(T)) (T, error) {
+	type answer struct {
+		value T
+		err   error
+	}
+	open, decide := context.WithCancel(ctx)
+	defer decide()
+	answers := make(chan answer)
+	ask := func(limit time.Duration) {
+		limited, cancel := context.WithTimeout(open, limit)
+		defer cancel()
+		value, err := try(limited)
+		if err != nil && limited.Err() != nil {
+			return
+		}
+		select {
+		case answers <- answer{value, err}:
+		case <-open.Done():
+			if err == nil && drop != nil {
+				drop(value)
+			}
+		}
+	}
+	for began := time.Now(); ; {
+		wait := min(nextTryAfter+time.Since(began)/10, silenceLimit)
+		go ask(wait * (silenceLimit / nextTryAfter))
+		select {
+		case first := <-answers:
+			return first.value, first.err
+		case <-ctx.Done():
+			return *new(T), ctx.Err()
+		case <-time.After(wait):
+		}
+	}
+}

@@ -1,0 +1,224 @@
+package database
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"hash/fnv"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/oncesql"
+)
+
+// In relayFailovers, each relay is a process with the default settings of its pool.
+var relayFailovers = []struct {
+	name, promise string
+	play          func(*relayCell)
+}{
+	{"read-only", "Old connections lead to a server that is now read-only.", relayLeavesReadOnlyConnections},
+	{"silent", "Connections fall silent while the table is empty, and new ones work.", relayLeavesSilentConnections},
+	{"silent-locked", "They do so while the relay has its lock, and the server keeps that session.", relayIsCutOff},
+	{"frozen", "Another relay takes over from a frozen one, which stops its batch when it thaws.", relayIsFrozen},
+	{"locked-out", "A relay warns if the lock is never freed, as by a frozen relay of an earlier release.", relayIsLockedOut},
+	{"no-primary", "The program's own connect, which has worked, fails for a while.", relayWaitsForItsConnect},
+}
+
+// failoverRelays has kinds of outboxSite.command, each on a database.
+var failoverRelays = []way{
+	{"go", "postgres"},
+	{"pgxpool", "postgres"},
+	{"go", "mariadb"},
+	{"go", "mysql8"},
+}
+
+// relayFailoverLack returns why a relay cannot play one of relayFailovers, or "" if it can.
+func relayFailoverLack(row string, w way) string {
+	if row == "read-only" && mysqld[w.database] != "" {
+		return "The test changes a server's settings only on MariaDB."
+	}
+	return ""
+}
+
+func TestRelaysGoOnAfterAFailover(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	b, servers := newBrokerFor(t, time.Hour), newOutageServers(t)
+	var cells sync.WaitGroup
+	for _, w := range failoverRelays {
+		for _, row := range relayFailovers {
+			goRun(&cells, t, w.String()+"/"+row.name, func(t *testing.T) {
+				t.Log(row.promise)
+				if reason := relayFailoverLack(row.name, w); reason != "" {
+					t.Skip(reason)
+				}
+				c := newRelayCell(t, b, servers.newSite(t, w.database, row.name), w.library)
+				row.play(c)
+				c.goesOn()
+				want(t, "messages", b.depth(c.queue), c.added)
+				c.wantInOrder(c.queue, c.added)
+			})
+		}
+	}
+	cells.Wait()
+}
+
+// relayCell is one of relayFailovers with one kind of relay. The test itself adds the rows, past the network.
+type relayCell struct {
+	outboxSite
+	outage      *outageSite
+	kind, queue string
+	added       int
+}
+
+func newRelayCell(t *testing.T, b *broker, s *outageSite, kind string) *relayCell {
+	own := *b
+	own.session = must(b.client.OpenSession(b.ctx, nil))
+	c := &relayCell{outboxSite: outboxSite{t, &own, s.db, "oncemq_outbox"}, outage: s, kind: kind}
+	c.queue = "relayed-" + newName()
+	c.goProgram(0).create()
+	return c
+}
+
+// relayProcess is a program that runs a relay.
+type relayProcess struct {
+	*os.Process
+	log string // the file with its standard error
+}
+
+func (c *relayCell) startRelay() relayProcess {
+	log := must(os.Create(filepath.Join(c.TempDir(), "log")))
+	c.Cleanup(func() { check(log.Close()) })
+	cmd := c.command(c.kind)
+	cmd.Env = append(cmd.Environ(), noPrimaryVariable+"="+c.outage.noPrimary)
+	cmd.Stderr = io.MultiWriter(log, c.Output())
+	c.startProcess(cmd).relay()
+	return relayProcess{cmd.Process, log.Name()}
+}
+
+// noPrimaryVariable gives an outbox program the path of outageSite.noPrimary, and asks for a pool's default settings.
+const noPrimaryVariable = "ONCEMQ_TEST_NO_PRIMARY"
+
+func (p relayProcess) hasLogged(pattern string) func() bool {
+	return func() bool { return regexp.MustCompile(pattern).Match(must(os.ReadFile(p.log))) }
+}
+
+// freeze returns when all threads of the process have stopped.
+func (p relayProcess) freeze() {
+	check(p.Signal(syscall.SIGSTOP))
+	until("the relay has stopped", func() bool {
+		for _, thread := range must(filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", p.Pid))) {
+			if stat, err := os.ReadFile(thread); err == nil && !strings.Contains(string(stat), ") T ") {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+func (c *relayCell) addRows() {
+	const rows = 20
+	c.goProgram(0).add(c.queue, "g", c.added, rows)
+	c.added += rows
+}
+
+func (c *relayCell) awaitEmpty() {
+	c.Helper()
+	inTime(c, "the table is empty", func() bool { return c.db.count(c.table) == 0 })
+}
+
+func (c *relayCell) goesOn() {
+	c.Helper()
+	c.addRows()
+	c.awaitEmpty()
+}
+
+// whileLocked adds rows, and calls act when the database has read them for a relay, which has not seen them yet.
+func (c *relayCell) whileLocked(act func()) {
+	happened := c.outage.network.beforeAnswer(c.queue, act)
+	c.addRows()
+	inTime(c, "a relay has read the rows", happened)
+}
+
+func relayLeavesReadOnlyConnections(c *relayCell) {
+	c.outage.setReadOnly(true)
+	c.addRows()
+	inTime(c, "the relay logs the cause", c.startRelay().hasLogged(`(?i)read.only`))
+	c.outage.setReadOnly(false)
+}
+
+func relayLeavesSilentConnections(c *relayCell) {
+	c.startRelay()
+	c.goesOn()
+	c.outage.network.silence()
+}
+
+func relayIsCutOff(c *relayCell) {
+	c.startRelay()
+	c.goesOn()
+	c.whileLocked(c.outage.network.silence)
+}
+
+func relayIsFrozen(c *relayCell) {
+	c.b.setPolicy(c.queue, map[string]any{"duplicate-ids": 1}) // so that the broker stores a batch that comes again
+	frozen := c.startRelay()
+	c.goesOn()
+	c.whileLocked(frozen.freeze)
+	other := c.startRelay()
+	c.awaitEmpty()
+	check(other.Kill())
+	check(frozen.Signal(syscall.SIGCONT))
+}
+
+func relayIsLockedOut(c *relayCell) {
+	p := c.startRelay()
+	c.goesOn()
+	c.db.SetMaxOpenConns(2)
+	holder := must(c.db.Begin())
+	defer func() { check(holder.Rollback()) }()
+	if c.db.source.Driver == "pgx" { // docs/format/sql.md describes both locks
+		hash := fnv.New64a()
+		must(io.WriteString(hash, c.table))
+		must(holder.Exec("SELECT pg_advisory_xact_lock($1)", ^int64(hash.Sum64()>>1)))
+	} else {
+		must(holder.Exec("INSERT INTO " + c.table + "_locks VALUES (-1) ON DUPLICATE KEY UPDATE slot = slot"))
+	}
+	c.addRows()
+	inTime(c, "the relay warns", p.hasLogged(`(?i)\block\b`))
+}
+
+func relayWaitsForItsConnect(c *relayCell) {
+	c.startRelay()
+	c.goesOn()
+	c.outage.losePrimary(c.addRows)
+}
+
+// relayVariable makes the test binary run as a Go program with a relay: BROKER LIBRARY DSN TABLE.
+const relayVariable = "ONCEMQ_TEST_RELAY"
+
+func (s outboxSite) goRelayCommand(library string) *exec.Cmd {
+	cmd := exec.Command(must(os.Executable()), s.b.URLs(), library, s.db.DSN, s.table)
+	cmd.Env = append(os.Environ(), relayVariable+"=1")
+	return cmd
+}
+
+// runGoRelay takes any line for the command "relay".
+func runGoRelay(nodes, library, dsn, table string) {
+	ctx := context.Background()
+	w := &goWorker{command: command{Library: library, NoPrimary: os.Getenv(noPrimaryVariable)}}
+	outbox := &oncesql.Outbox{DB: must(w.open(ctx, dsn)), Table: table}
+	client := must(oncemq.Dial(ctx, nodes, &oncemq.Config{Failover: patient}))
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); fmt.Println("done") {
+		go func() { check(outbox.Relay(ctx, client)) }()
+	}
+}

@@ -1,0 +1,204 @@
+package database
+
+import (
+	"net/url"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/oncesql"
+	"github.com/oncemq/oncemq/test/harness/cluster"
+)
+
+// These rows of the table have a test of their own, because they wait for time limits. Their pools have the default
+// settings, and any failure would make a dead letter. failover_relays_test.go has those of the relays.
+var inboxFailovers = []struct {
+	name, promise string
+	play          func(*cell, *outageSite)
+}{
+	{"read-only", "Old connections lead to a server that is now read-only.", leavesReadOnlyConnections},
+	{"silent", "Idle connections fall silent, while new ones work.", leavesSilentConnections},
+	{"no-primary", "The program's own connect, which has worked, fails for a while.", waitsForItsConnect},
+}
+
+// failoverWays has each pool, and each kind of driver without one.
+var failoverWays = []way{
+	{"pgx", "postgres"},
+	{"pgx/pgxpool", "postgres"},
+	{"mysql", "mariadb"},
+}
+
+// failoverLack returns why a way cannot play one of inboxFailovers, or "" if it can.
+func failoverLack(_ string, _ way) string { return "" }
+
+func TestInboxesGoOnAfterAFailover(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	b, drivers, servers := newBrokerFor(t, time.Hour), newDrivers(t, *release), newOutageServers(t)
+	var cells sync.WaitGroup
+	var starting sync.Mutex
+	driverOf := func(w way) *driver {
+		starting.Lock()
+		defer starting.Unlock()
+		return drivers.of(w)
+	}
+	for _, w := range failoverWays {
+		for _, row := range inboxFailovers {
+			goRun(&cells, t, w.String()+"/"+row.name, func(t *testing.T) {
+				t.Log(row.promise)
+				needs(t, w)
+				if reason := failoverLack(row.name, w); reason != "" {
+					t.Skip(reason)
+				}
+				s := servers.newSite(t, w.database, row.name)
+				createBookings(s.db)
+				check((&oncesql.Inbox{DB: s.db.DB}).CreateTable(b.ctx))
+				c := newCell(t, b, &site{db: s.db}, driverOf(w), w)
+				c.concurrency = 4
+				c.noPrimary = s.noPrimary
+				c.limitFailures(1)
+				row.play(c, s)
+				c.finish()
+			})
+		}
+	}
+	cells.Wait()
+}
+
+// goRun runs a subtest at once, whatever -parallel says.
+func goRun(group *sync.WaitGroup, t *testing.T, name string, test func(*testing.T)) {
+	group.Go(func() { t.Run(name, test) })
+}
+
+// fillPool books payments that need several connections at once.
+func (c *cell) fillPool() {
+	pause := "run SELECT pg_sleep(0.3)"
+	if c.way.isMySQLOrMariaDB() {
+		pause = "run DO SLEEP(0.3)"
+	}
+	for range 2 * c.concurrency {
+		c.send(c.name, c.owe(attempt{pause, "book"}))
+	}
+	c.awaitIdle()
+}
+
+func (c *cell) awaitIdle() {
+	c.settle()
+	c.await("the queue is empty", func() bool { return c.depth(c.name) == 0 })
+}
+
+// goesOn sends a payment for each worker, which must be booked soon.
+func (c *cell) goesOn() {
+	for range c.concurrency {
+		c.send(c.name, c.owe(books))
+	}
+	inTime(c.t, "the payments are booked", func() bool { return len(c.booked()) >= len(c.owed) || c.dead() > 0 })
+}
+
+// recoveryLimit is "about a minute" on a busy machine.
+const recoveryLimit = 90 * time.Second
+
+func inTime(t testing.TB, what string, holds func() bool) {
+	t.Helper()
+	began := time.Now()
+	comesTrue(func() bool { return holds() || time.Since(began) > recoveryLimit })
+	if !holds() {
+		t.Fatalf("after %v, still waiting until %s", recoveryLimit, what)
+	}
+	t.Logf("%s after %v", what, time.Since(began).Round(time.Second))
+}
+
+func leavesReadOnlyConnections(c *cell, s *outageSite) {
+	s.setReadOnly(true)
+	c.start(c.name, "")
+	refused := s.network.beforeAnswer("25006", func() {}) // the SQLSTATE
+	c.send(c.name, c.owe(books))
+	c.await("the database refuses a write", refused)
+	s.setReadOnly(false)
+	c.goesOn()
+}
+
+func leavesSilentConnections(c *cell, s *outageSite) {
+	c.start(c.name, "")
+	c.fillPool()
+	s.network.silence()
+	defer s.network.cutSilent()
+	c.goesOn()
+}
+
+func waitsForItsConnect(c *cell, s *outageSite) {
+	c.start(c.name, "")
+	c.fillPool()
+	s.losePrimary(func() { c.send(c.name, c.owe(books)) })
+	c.goesOn()
+}
+
+// outageServers are the database servers of a test with many cells at once.
+type outageServers struct {
+	postgres func() *localcluster.Postgres
+}
+
+func newOutageServers(t *testing.T) outageServers {
+	cluster.NeedSetup(t, "/usr/lib/postgresql")
+	return outageServers{sync.OnceValue(func() *localcluster.Postgres {
+		p := startPostgres("max_connections=600")
+		t.Cleanup(func() { check(p.Close()) })
+		return p
+	})}
+}
+
+// outageSite is a database of one cell, which its programs reach through a network.
+type outageSite struct {
+	t       *testing.T
+	db      database
+	network *network
+	// noPrimary is the path of a file. While that exists, a driver's own connect adds a byte to it, and fails.
+	noPrimary string
+}
+
+func (servers outageServers) newSite(t *testing.T, kind, row string) *outageSite {
+	var db database
+	switch name := newName(); {
+	case kind == "postgres":
+		server := servers.postgres().URL
+		createDatabase(source{"pgx", server}, name)
+		db = openDatabase(t, source{"pgx", strings.Replace(server, "/postgres?", "/"+name+"?", 1)})
+	case kind == "mariadb" && row == "read-only": // the setting is for the whole server
+		server, stop := startMariaDB()
+		t.Cleanup(func() { check(stop()) })
+		createDatabase(source{"mysql", server}, name)
+		db = openDatabase(t, source{"mysql", server + name})
+	case kind == "mariadb":
+		db = newDatabase(t, "mysql")
+	default:
+		db = newDatabase(t, kind)
+	}
+	db.SetMaxOpenConns(1) // the test's connection keeps its settings
+	s := &outageSite{t: t, noPrimary: t.TempDir() + "/no-primary"}
+	s.network, s.db = newNetwork(t, db)
+	return s
+}
+
+// setReadOnly decides whether later connections can write.
+func (s *outageSite) setReadOnly(on bool) {
+	value := map[bool]string{true: "on", false: "off"}[on]
+	if s.db.source.Driver == "mysql" {
+		must(s.db.Exec("SET GLOBAL tx_read_only = " + value))
+		return
+	}
+	name := must(url.Parse(s.db.DSN)).Path[1:]
+	must(s.db.Exec("ALTER DATABASE " + name + " SET default_transaction_read_only = " + value))
+}
+
+// losePrimary closes all connections, calls addWork, and returns when the program has failed to connect three times.
+func (s *outageSite) losePrimary(addWork func()) {
+	check(os.WriteFile(s.noPrimary, nil, 0o600))
+	s.network.cut()
+	addWork()
+	inTime(s.t, "the program's connect has failed three times", func() bool { return must(os.Stat(s.noPrimary)).Size() >= 3 })
+	check(os.Remove(s.noPrimary))
+}

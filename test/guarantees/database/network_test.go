@@ -1,0 +1,132 @@
+package database
+
+import (
+	"bytes"
+	"encoding/hex"
+	"net"
+	"net/url"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/go-sql-driver/mysql"
+)
+
+// network is a proxy between programs and a database, on which connections fail. It is safe for concurrent use.
+type network struct {
+	mu    sync.Mutex
+	wires []*wire
+	text  string // see beforeAnswer
+	act   func()
+}
+
+// wire is one connection. If it is silent, it loses all data, and neither end learns that the other has closed.
+type wire struct {
+	client, server net.Conn
+	silent         atomic.Bool
+}
+
+// newNetwork also returns the database with a DSN that leads through the network. Its pool still goes past that.
+func newNetwork(t *testing.T, db database) (*network, database) {
+	var front net.Listener
+	var target string
+	if db.source.Driver == "pgx" {
+		front = must(net.Listen("tcp", "127.0.0.1:0"))
+		target = must(url.Parse(db.DSN)).Host
+	} else {
+		dir := must(os.MkdirTemp("", "oncemq-proxy-")) // the test's own folder has too long a name for a socket
+		t.Cleanup(func() { check(os.RemoveAll(dir)) })
+		front = must(net.Listen("unix", dir+"/socket"))
+		target = must(mysql.ParseDSN(db.DSN)).Addr
+	}
+	n := &network{}
+	t.Cleanup(func() {
+		check(front.Close())
+		n.cut()
+	})
+	go func() {
+		for client, err := front.Accept(); err == nil; client, err = front.Accept() {
+			n.connect(&wire{client: client, server: must(net.Dial(front.Addr().Network(), target))})
+		}
+	}()
+	db.DSN = strings.Replace(db.DSN, target, front.Addr().String(), 1)
+	return n, db
+}
+
+func (n *network) connect(w *wire) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.wires = append(n.wires, w)
+	go w.carry(w.client, w.server, func([]byte) {})
+	go w.carry(w.server, w.client, n.inspect)
+}
+
+func (w *wire) carry(from, to net.Conn, inspect func([]byte)) {
+	buffer := make([]byte, 1<<16)
+	for size, err := from.Read(buffer); err == nil; size, err = from.Read(buffer) {
+		inspect(buffer[:size])
+		if !w.silent.Load() {
+			_, _ = to.Write(buffer[:size]) // if that end has gone, the other direction notices
+		}
+	}
+	if !w.silent.Load() {
+		w.close()
+	}
+}
+
+func (w *wire) close() {
+	_ = w.client.Close() // either may be closed already
+	_ = w.server.Close()
+}
+
+// beforeAnswer calls act before the next answer that contains the text, as it is or in hexadecimal, goes to its client.
+// The result reports whether act has returned.
+func (n *network) beforeAnswer(text string, act func()) (happened func() bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	var done atomic.Bool
+	n.text = text
+	n.act = func() {
+		act()
+		done.Store(true)
+	}
+	return done.Load
+}
+
+func (n *network) inspect(answer []byte) {
+	n.mu.Lock()
+	act, text := n.act, []byte(n.text)
+	found := act != nil && (bytes.Contains(answer, text) || bytes.Contains(answer, hex.AppendEncode(nil, text)))
+	if found {
+		n.act = nil
+	}
+	n.mu.Unlock()
+	if found {
+		act()
+	}
+}
+
+// silence makes the present connections silent. The server keeps their sessions, and new connections work.
+func (n *network) silence() { n.each(func(w *wire) { w.silent.Store(true) }) }
+
+// cut closes the present connections.
+func (n *network) cut() { n.each((*wire).close) }
+
+// cutSilent closes the silent connections, as the kernel does in the end.
+func (n *network) cutSilent() {
+	n.each(func(w *wire) {
+		if w.silent.Load() {
+			w.close()
+		}
+	})
+}
+
+func (n *network) each(do func(*wire)) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, w := range n.wires {
+		do(w)
+	}
+}
