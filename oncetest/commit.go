@@ -35,6 +35,7 @@ func (t *commitTraps) newFilter() faultproxy.Filter {
 // commitFilter follows the frames of one client connection, to find a commit and the reply to it.
 type commitFilter struct {
 	traps          *commitTraps
+	first          byte              // the connection's first byte, which is "A" only for AMQP
 	partial        [2][]byte         // the start of an incomplete frame, by direction
 	clientChannels map[uint16]uint16 // the client's channel for each of the node's
 
@@ -44,10 +45,16 @@ type commitFilter struct {
 	delivery uint32
 }
 
-// Pass forwards whole frames, up to one that a trap drops.
+// Pass forwards whole frames, up to one that a trap drops. Another protocol, such as STOMP, passes unread.
 func (x *commitFilter) Pass(d faultproxy.Direction, b []byte) (forward []byte, cut bool) {
 	x.traps.mu.Lock()
 	defer x.traps.mu.Unlock()
+	if x.first == 0 && len(b) > 0 {
+		x.first = b[0]
+	}
+	if x.first != 'A' {
+		return b, false
+	}
 	pending, end := append(x.partial[d], b...), 0
 	for len(pending)-end >= amqp.EmptyFrameSize {
 		size, _ := amqp.FrameSize(pending[end:], amqp.FrameLimits{})

@@ -202,7 +202,13 @@ export class Client {
     }
   }
 
-  /** Makes every consume return, including later ones, once its running handlers have finished and are committed. */
+  /** @internal Runs a loop that ends as consume does, and that close waits for. */
+  serve(loop: (pool: Pool, stopping: Deadline) => Promise<void>, signal?: AbortSignal): Promise<void> {
+    return this.#run(() =>
+      new Deadline(Infinity, signal, this.#stopping).during((stopping) => loop(this.#pool, stopping)));
+  }
+
+  /** Makes every consume and relay return, including later ones, once its running work is finished and committed. */
   stop(): void {
     this.#stopping.pass("the client has stopped");
   }

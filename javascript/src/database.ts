@@ -1,4 +1,4 @@
-// What an inbox needs of pg, and the connection that it lends to its function. pg and its types are optional.
+// What this package needs of pg, and the connection that an inbox lends to its function. pg and its types are optional.
 /* eslint-disable @typescript-eslint/no-explicit-any -- as in the types of pg */
 import { BadHandler } from "./errors.js";
 
@@ -36,13 +36,13 @@ interface QueryResult<Row> {
 
 type Callback<Row> = (error: Error, result: QueryResult<Row>) => void;
 
-interface PoolClient extends Database {
+export interface PoolClient extends Database {
   on(event: "error", listener: () => void): unknown;
   off(event: "error", listener: () => void): unknown;
   release(destroy: boolean): void;
 }
 
-/** What an inbox needs of a pg.Pool. */
+/** What an inbox or a relay needs of a pg.Pool. */
 export interface DatabasePool extends Database {
   readonly totalCount: number;
   connect(): Promise<PoolClient>;

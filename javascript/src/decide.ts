@@ -24,6 +24,8 @@ export interface Sending {
   to: string;
   /** The note of the row of an inbox whose function runs. */
   working?: string;
+  /** The notes of the rows that the program has recorded in its own transactions. */
+  recorded?: string[];
   /** Whether id is a duplicate ID, which the broker checks. */
   checked?: boolean;
   /** The number of earlier messages with this ID and address in the same transaction. */
@@ -39,7 +41,7 @@ export interface Sending {
  * Reject for a loose part that the broker would skip. All languages share the examples in testdata/identity.json.
  */
 export function decide(sending: Sending): { id: string; notes: string[] } {
-  const { id, place, to, working = "", checked, part = 0, loose, kept } = sending;
+  const { id, place, to, working = "", recorded = [], checked, part = 0, loose, kept } = sending;
   const { first, here, position, notes } = place;
   const goesBack = includes(place, to);
   if (loose && checked && !goesBack) {
@@ -48,7 +50,9 @@ export function decide(sending: Sending): { id: string; notes: string[] } {
   }
   if (loose) return { id: "", notes };
   const suffix = suffixOf(id, place);
-  if (kept || (goesBack && part === 0)) return { id, notes: withNotes(notes, working, suffixNote(id, here) + suffix) };
+  if (kept || (goesBack && part === 0)) {
+    return { id, notes: withNotes(notes, ...recorded, working, suffixNote(id, here) + suffix) };
+  }
   if (working) {
     // This is new work. It must get the same ID after any client has postponed the message, so neither the position nor
     // a retry queue counts.

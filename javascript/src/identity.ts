@@ -25,7 +25,7 @@ export function idOf(message: Message): string {
 }
 
 /** Returns the ID that the broker checks. One that is no string is among the properties. */
-function checkedId(message: Message): string {
+export function checkedId(message: Message): string {
   return message.duplicateId || idText(message.properties?.[DUPLICATE_ID] as MessageId | undefined);
 }
 
@@ -69,8 +69,8 @@ export class Parts {
     const out = { message, to: address, trail: origin?.trail };
     const rebuilt = !origin && message.duplicateId ? this.consumed.get(message.duplicateId) : undefined;
     if (rebuilt) {
-      const { id, working } = rebuilt;
-      out.trail = { notes: decide({ id, place: rebuilt, to: address, working, kept: true }).notes };
+      const { id, working, recorded } = rebuilt;
+      out.trail = { notes: decide({ id, place: rebuilt, to: address, working, recorded, kept: true }).notes };
     }
     if (!origin || !keepsId(message, origin)) return this.encode(out);
     const { sentTo, first, here } = origin;
@@ -81,11 +81,12 @@ export class Parts {
 
   /** Returns what differs in a message that goes on under the ID that it was received with. */
   #onward(to: string, message: Message, origin: Origin, ownId?: string): Partial<Outgoing> {
-    const { working, lineage } = origin;
+    const { working, recorded, lineage } = origin;
     const checked = checkedId(message) !== "";
     const id = ownId || checkedId(message) || inboxId(message);
     const part = ownId ? 0 : this.#number(nameOf(to), message, origin);
-    const onward = decide({ id, place: origin, to, working, checked, part, loose: part === undefined, kept: !!ownId });
+    const loose = part === undefined;
+    const onward = decide({ id, place: origin, to, working, recorded, checked, part, loose, kept: !!ownId });
     const trail = { ...origin.trail, notes: onward.notes };
     if (onward.id === id) return { trail };
     if (onward.id && lineage) {

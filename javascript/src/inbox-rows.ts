@@ -3,13 +3,13 @@
 // A message has two rows. Its ID row has the consumer's name and the ID, and is the lock of that ID. Its place row,
 // under another consumer, says where the message came from, and so tells apart the messages that share an ID.
 // docs/format describes all kinds of row.
-import type { Database } from "./database.js";
 import { Reject } from "./errors.js";
 import { digest, hashName, ONWARD } from "./decide.js";
 import { idOf, inboxId } from "./identity.js";
 import { Lineage } from "./lineage.js";
 import { type Message, ORIGIN } from "./message.js";
 import type { Origin } from "./origin.js";
+import type { Query } from "./sql-query.js";
 
 /** From here on, handled_at marks work of Go or Python that was committed in part. */
 const UNFINISHED = 1n << 62n;
@@ -51,7 +51,7 @@ export class Entry {
   readonly #placeRow: [string, string];
 
   /** It throws Reject if the message has no ID. */
-  constructor(readonly db: Database, readonly table: string, consumer: string, message: Message) {
+  constructor(readonly query: Query, readonly table: string, consumer: string, message: Message) {
     if (!message[ORIGIN]) throw new TypeError("an inbox takes only received messages");
     if (!idOf(message)) throw new Reject("the message has neither a duplicate ID nor an ID: its sender must set one");
     this.origin = message[ORIGIN];
@@ -128,9 +128,9 @@ export class Entry {
 
   /** Unlike a query, an insert waits for a transaction that is adding the row. */
   async #has(row: string[]): Promise<boolean> {
-    await this.db.query("SAVEPOINT oncemq_probe");
+    await this.query("SAVEPOINT oncemq_probe");
     const isNew = await this.#insert(row);
-    await this.db.query("ROLLBACK TO SAVEPOINT oncemq_probe");
+    await this.query("ROLLBACK TO SAVEPOINT oncemq_probe");
     return !isNew;
   }
 
@@ -165,16 +165,16 @@ export class Entry {
 
   async #insert(row: string[], at = Date.now()): Promise<boolean> {
     const insert = `INSERT INTO ${this.table} (consumer, id, handled_at) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`;
-    return (await this.db.query(insert, [...row, at])).rowCount === 1;
+    return (await this.query(`${insert} RETURNING 1`, [...row, at])).length === 1;
   }
 
   async #touch(row: string[]): Promise<void> {
-    await this.db.query(`UPDATE ${this.table} SET handled_at = $3 ${ROW}`, [...row, Date.now()]);
+    await this.query(`UPDATE ${this.table} SET handled_at = $1 WHERE consumer = $2 AND id = $3`, [Date.now(), ...row]);
   }
 
-  async #select(condition: string, values: string[]): Promise<Row[]> {
+  #select(condition: string, values: string[]): Promise<Row[]> {
     // As text, because programs often tell pg to round a BIGINT to a number.
-    return (await this.db.query(`SELECT id, handled_at::text AS at FROM ${this.table} ${condition}`, values)).rows;
+    return this.query(`SELECT id, handled_at::text AS at FROM ${this.table} ${condition}`, values);
   }
 
   #rowsBelow(prefix: string): Promise<Row[]> {

@@ -3,8 +3,12 @@ import { type Database, type DatabasePool, guarded, type InboxConnection } from 
 import { BadHandler, checkOptions, checkResult, describe, Reject, RetryLater } from "./errors.js";
 import { consumerKeys, Entry } from "./inbox-rows.js";
 import type { Message } from "./message.js";
-import { isTransient } from "./sql-errors.js";
+import { isTransient, sqlState } from "./sql-errors.js";
+import { borrow, limited, type Loan } from "./sql-pool.js";
+import { checkTable, joinTransaction, type QueryFunction, queryOf } from "./sql-query.js";
 import { type Transaction, Work } from "./transaction.js";
+
+const READ_ONLY = "25006";
 
 /** Stores each message's ID in the SQL transaction of its work, to recognize a redelivery. */
 export class Inbox {
@@ -15,11 +19,8 @@ export class Inbox {
   constructor(consumer: string, options: { table?: string } = {}) {
     checkOptions(options, ["table"]);
     this.#consumer = consumer;
-    this.#table = options.table ?? "oncemq_inbox";
+    this.#table = checkTable(options.table ?? "oncemq_inbox");
     if (typeof consumer !== "string") throw new TypeError("the consumer must be a name");
-    if (!/^([a-z_][a-z0-9_]*\.)?[a-z_][a-z0-9_]{0,49}$/.test(this.#table)) {
-      throw new RangeError("want a table of up to 50 lower-case letters, digits and _, optionally after a schema");
-    }
   }
 
   /** Creates the table, unless it exists. Several processes may call it at once. */
@@ -58,7 +59,7 @@ export class Inbox {
   }
 
   async #once(db: Database, message: Message, work: (db: InboxConnection) => Promise<void>): Promise<void> {
-    const entry = new Entry(db, this.#table, this.#consumer, message);
+    const entry = new Entry(queryOf(db), this.#table, this.#consumer, message);
     if (!await entry.claim().catch(retryLater)) return;
     entry.origin.working = entry.note();
     entry.origin.lineage = entry.lineage;
@@ -69,6 +70,18 @@ export class Inbox {
       entry.origin.lineage = undefined;
     }
     await entry.closeWork();
+  }
+
+  /**
+   * Stores the message's ID in the caller's transaction, and returns whether the message is new. Only then do its work,
+   * in the same transaction. It waits for another open transaction with that ID. Roll back after any error.
+   */
+  async record(db: Database | QueryFunction, message: Message): Promise<boolean> {
+    const entry = new Entry(await joinTransaction(db, this.#table), this.#table, this.#consumer, message);
+    if (!await entry.claim()) return false;
+    await entry.closeWork();
+    entry.origin.recorded.push(entry.note());
+    return true;
   }
 
   /** Forgets the messages that were handled before a time, and returns the number of their IDs. */
@@ -96,24 +109,32 @@ function retryLater(cause: unknown): never {
 }
 
 async function inTransaction(pool: DatabasePool, work: (db: Database) => Promise<void>): Promise<void> {
-  const db = await pool.connect().catch(retryLater);
-  let broken = false;
-  const onBroken = () => {
-    broken = true;
-  };
-  db.on("error", onBroken); // without a listener, a lost connection would end the process
+  const loan = await borrow(pool).catch(retryLater);
+  const { db } = loan;
+  let isReusable = false;
   try {
-    await db.query("BEGIN").catch(retryLater);
-    await work(db);
-    // PostgreSQL answers the COMMIT of a failed transaction with ROLLBACK, and no error.
-    if ((await db.query("COMMIT")).command !== "COMMIT") {
-      throw new Error("the function went on after a failed statement, so its work is rolled back: use a savepoint");
+    await limited(db.query("BEGIN")).catch(retryLater); // any later statement may have to wait for a lock
+    try {
+      await work(db);
+      // PostgreSQL answers the COMMIT of a failed transaction with ROLLBACK, and no error.
+      if ((await db.query("COMMIT")).command !== "COMMIT") {
+        throw new Error("the function went on after a failed statement, so its work is rolled back: use a savepoint");
+      }
+      isReusable = true;
+    } catch (error) {
+      // After a failover, a new connection may lead to the primary.
+      isReusable = sqlState(error) !== READ_ONLY && await rollBack(loan);
+      throw loan.isLost || isTransient(error) ? retryLater(error) : error;
     }
-  } catch (error) {
-    await db.query("ROLLBACK").catch(onBroken);
-    throw broken || isTransient(error) ? retryLater(error) : error;
   } finally {
-    db.release(broken);
-    db.off("error", onBroken);
+    loan.giveBack(isReusable);
   }
+}
+
+/** Returns whether the database has confirmed it in time. It may have to wait for a statement of the program. */
+function rollBack(loan: Loan): Promise<boolean> {
+  const answered = loan.db.query("ROLLBACK").catch(() => {
+    loan.isLost = true;
+  });
+  return limited(answered).then(() => true, () => false);
 }

@@ -10,7 +10,11 @@ export {
 export { Inbox } from "./inbox.js";
 export { Message } from "./message.js";
 export type { DeadLetter, MessageFields, MessageId, Property } from "./message.js";
+export { Outbox } from "./outbox.js";
+export type { Blockage, OutboxStatus, RelayOptions } from "./outbox.js";
 export type { ConnectOptions } from "./settings.js";
+export { classify } from "./sql-errors.js";
+export type { QueryFunction } from "./sql-query.js";
 export type { ReceiveOptions, Transaction } from "./transaction.js";
 export { TypedNumber, UUID } from "./values.js";
 export type { Handler } from "./worker.js";

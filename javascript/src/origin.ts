@@ -41,6 +41,8 @@ export class Origin {
   /** While an inbox's function runs, the note of its inbox's row, and its lineage. */
   working = "";
   lineage?: { sends(id: string): [note: string, undo: () => void] };
+  /** The notes of the rows that Inbox.record has added for it. */
+  readonly recorded: string[] = [];
   /** How often inboxes have been given it, as for two databases. */
   inboxCalls = 0;
 

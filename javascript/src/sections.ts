@@ -31,7 +31,12 @@ const JMS_MAP = new TypedNumber("byte", 2);
 const OF_BODY = /^x-opt-(jms-msg-type|oncemq-(core-type|core-large|surrogates))$/;
 /** The annotations that describe one send, or what the broker has done since. */
 const OF_JOURNEY = /^x-opt-(oncemq-|delivery-|history-|ORIG-|ACTUAL-EXPIRY$|jms-dest$)/;
-const REPLY_TO = 4; // its index among the properties
+const DELAY = "x-opt-delivery-delay";
+const TTL = 2; // its index in the header
+// Indexes among the properties.
+const TO = 2;
+const REPLY_TO = 4;
+const EXPIRY = 8;
 
 /** Returns a message's sections. It throws TypeError or RangeError for a field that cannot be sent. */
 export function encode(out: Outgoing): Buffer {
@@ -73,7 +78,7 @@ function annotations({ message, trail }: Outgoing, writer: Writer): Buffer[] {
     "x-opt-oncemq-via": trail?.via,
     "x-opt-oncemq-inbox-id": trail?.inboxId?.startsWith(`${idOf(message)} `) && trail.inboxId,
     "x-opt-oncemq-inbox-notes": trail?.notes.join(" "),
-    "x-opt-delivery-delay": whole("delay", message.delay ?? 0, 0, MAX_DELAY),
+    [DELAY]: whole("delay", message.delay ?? 0, 0, MAX_DELAY),
     // With these two, Python reads a datetime and a Decimal.
     "x-opt-oncemq-datetimes": writer.hasDates || received?.["x-opt-oncemq-datetimes"],
     "x-opt-oncemq-decimals": received?.["x-opt-oncemq-decimals"],
@@ -163,6 +168,40 @@ function body({ body, [ORIGIN]: origin }: Message, writer: Writer): Buffer[] {
   if (isBytes(body)) return section(DATA, binary(body));
   const code = Array.isArray(body) && origin?.sections.has(SEQUENCE) ? SEQUENCE : VALUE;
   return section(code, writer.value(body, origin?.sections.get(code)));
+}
+
+/**
+ * Returns the address of a message in an outbox, and its sections with that many ms taken off the TTL and the delay.
+ * All that follows the properties stays as it is. It throws if the message is unreadable.
+ */
+export function aged(stored: Buffer, ms: number): { address: string; sections: Buffer } {
+  const head = new Map<number, Buffer>();
+  const reader = new Reader(stored);
+  while (!head.has(PROPERTIES)) {
+    if (stored[reader.at++] !== 0) throw new RangeError("it has no properties");
+    head.set(Number(decodeValue(reader.encoded())), reader.encoded());
+  }
+  const fields = itemsOf(head.get(PROPERTIES));
+  const address = decodeValue(fields[TO]);
+  if (typeof address !== "string" || !address) throw new RangeError("it has no address");
+  const header = itemsOf(head.get(HEADER));
+  const ttl = Number(decodeValue(header[TTL]));
+  if (ttl > 0) {
+    header[TTL] = ttl > ms ? uint(ttl - ms) : NULL;
+    head.set(HEADER, list(header));
+  }
+  if (ttl > 0 && ttl <= ms) { // a TTL cannot say that no time is left
+    fields[EXPIRY] = timestamp(new Date(1));
+    head.set(PROPERTIES, list(Array.from(fields, (field) => field ?? NULL)));
+  }
+  const annotations = entriesOf(head.get(ANNOTATIONS));
+  const delay = Number(decodeValue(annotations.get(DELAY)?.[1]));
+  if (delay > 0) {
+    annotations.set(DELAY, [symbol(DELAY), new Writer().value(Math.max(delay - ms, 0))]);
+    head.set(ANNOTATIONS, map([...annotations.values()].flat()));
+  }
+  const changed = [...head].flatMap(([code, value]) => section(code, value));
+  return { address, sections: Buffer.concat([...changed, stored.subarray(reader.at)]) };
 }
 
 /** Returns the message of a MESSAGE frame. source is its queue, or its topic, "::" and its subscription. */

@@ -16,7 +16,7 @@ function examples(file) {
 test("a message that is sent on has the identity of the examples", () => {
   const { decide } = internal("./decide.js");
   for (const { name, place, want, ...sending } of examples("identity.json")) {
-    if (sending.outbox || sending.recorded) continue; // this package has neither
+    if (sending.outbox) continue; // the outbox of this package passes no received ID on
     const notes = place.notes?.split(" ") ?? [];
     const got = decide({ ...sending, place: { ...place, sentTo: place.address ?? "", notes } });
     assert.deepEqual(got, { id: want.id, notes: want.notes ? want.notes.split(" ") : notes }, name);

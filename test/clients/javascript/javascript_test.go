@@ -82,10 +82,11 @@ func TestPackageHasNoImportCircle(t *testing.T) {
 	run(t, stomp.Node(t, root+"javascript/test/imports.test.js"), "SOURCE="+must(filepath.Abs(root+"javascript/src")))
 }
 
-func TestInbox(t *testing.T) {
+func TestInboxAndOutbox(t *testing.T) {
 	t.Parallel()
 	c, url := cluster.Start(t, 1), startPostgres(t)
 	runTests(t, "inbox.test.js", c, map[string]string{"postgres": url})
+	runTests(t, "outbox.test.js", c, map[string]string{"postgres": url})
 	t.Run("has the keys of Go and Python", func(t *testing.T) { compareInboxes(t, c, url) })
 }
 
@@ -95,11 +96,15 @@ func TestProgramsOfThePageWork(t *testing.T) {
 	t.Parallel()
 	c, dir := cluster.Start(t, 1), t.TempDir()
 	page := string(must(os.ReadFile(root + "docs/clients/javascript.md")))
+	page += string(must(os.ReadFile(root + "docs/clients/javascript-databases.md")))
 	page = strings.ReplaceAll(page, "mq1,mq2,mq3", c.Nodes[0].AMQP)
 	c.Check(os.WriteFile(dir+"/page.js", must(os.ReadFile("page.js")), 0o600))
 	args := []string{c.URLs()}
 	for _, block := range regexp.MustCompile("(?s)```js\n(.*?)```").FindAllStringSubmatch(page, -1) {
 		name := fmt.Sprintf("./block%d.js", len(args))
+		if strings.HasPrefix(block[1], "// shop.js\n") { // the others import it
+			name = "./shop.js"
+		}
 		c.Check(os.WriteFile(filepath.Join(dir, name), []byte(block[1]), 0o600))
 		args = append(args, name)
 	}

@@ -1,4 +1,4 @@
-// Runs the programs of docs/clients/javascript.md. The arguments are a URL and their files.
+// Runs the programs of the pages for Node.js in docs/clients. The arguments are a URL and their files.
 import assert from "node:assert/strict";
 import { connect } from "oncemq";
 import pg from "pg";
@@ -6,9 +6,11 @@ import pg from "pg";
 const [url, ...files] = process.argv.slice(2);
 const client = await connect(url, { timeout: 120_000, silence: 120_000 });
 const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL });
-await pool.query("CREATE TABLE bookings (account TEXT, cents BIGINT)");
+await pool.query("CREATE TABLE bookings (account TEXT, cents BIGINT); CREATE TABLE orders (item TEXT)");
 await client.send("orders", "a pear");
-for (const id of ["a", "a", "b"]) await client.send("payments", { account: id, cents: 5 }, { id });
+for (const queue of ["payments", "refunds", "fees"]) {
+  for (const id of ["a", "a", "b"]) await client.send(queue, { account: `${queue} ${id}`, cents: 5 }, { id });
+}
 
 const programs = Promise.all(files.map((file) => import(file)));
 /** @param {string} queue */
@@ -19,7 +21,9 @@ const next = (queue) => client.transaction(async (tx) => {
 });
 assert.equal(await next("receipts"), "paid: a pear");
 assert.equal(await next("parcels"), "packed: two pears");
-assert.deepEqual([await next("booked"), await next("booked")], ["a", "b"]);
-assert.equal((await pool.query("TABLE bookings")).rowCount, 2);
+assert.equal(await next("sales"), "plums");
+const accounts = ["fees a", "fees b", "payments a", "payments b", "refunds a", "refunds b"];
+assert.deepEqual((await Promise.all(accounts.map(() => next("booked")))).sort(), accounts);
+assert.equal((await pool.query("TABLE bookings")).rowCount, accounts.length);
 process.kill(process.pid, "SIGTERM");
 await Promise.all([programs, client.close(), pool.end()]);

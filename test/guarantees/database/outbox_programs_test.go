@@ -42,7 +42,8 @@ type outboxSite struct {
 // blockingLibraries are the Python libraries for Go's drivers.
 var blockingLibraries = map[string]string{"pgx": "psycopg", "mysql": "pymysql", "sqlite": "sqlite3"}
 
-// start starts a program. Its kind is "go", "java", "python" for a blocking library, or an asynchronous library.
+// start starts a program. Its kind is "go", "java", "node-" and a library, "python" for a blocking library, or an
+// asynchronous library.
 func (s outboxSite) start(kind string) outboxProgram {
 	if kind == "go" {
 		return s.goProgram(20 * time.Millisecond)
@@ -52,6 +53,9 @@ func (s outboxSite) start(kind string) outboxProgram {
 
 // command returns a program as a process. The kinds "go" and "pgxpool" can only relay.
 func (s outboxSite) command(kind string) *exec.Cmd {
+	if library, isNode := strings.CutPrefix(kind, "node-"); isNode {
+		return s.nodeCommand(library)
+	}
 	switch kind {
 	case "go":
 		return s.goRelayCommand(s.db.source.Driver)

@@ -39,6 +39,7 @@ func TestRelaysKeepTheirPromises(t *testing.T) {
 		"go/mysql8": false, "go/mysql9": false, "python/mysql8": false, "python/mysql9": false,
 		"java/pgx": false, "java/mysql": false, "java/mysql8": false, "java/mysql9": false,
 		"asyncpg/pgx": false, "psycopg_pool/pgx": false, "sqlalchemy/pgx": false,
+		"node-pg/pgx": false, "node-knex/pgx": false, "node-drizzle/pgx": false,
 	} {
 		t.Run(cell, func(t *testing.T) {
 			if !fast {
@@ -57,7 +58,7 @@ func TestRelaysKeepTheirPromisesBehindAPooler(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
 	cluster.NeedSetup(t, pgbouncer)
-	for _, kind := range []string{"go", "python", "asyncpg", "psycopg_pool", "sqlalchemy"} {
+	for _, kind := range []string{"go", "python", "asyncpg", "psycopg_pool", "sqlalchemy", "node-pg"} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			db := newDatabase(t, "pgx")

@@ -1,0 +1,47 @@
+// The advisory locks that the writers and relays of all languages share. Each lasts until its transaction ends.
+import type { Query } from "./sql-query.js";
+
+// These keys are locked like groups, whose keys are never negative.
+export const RELAY = -1n;
+const ALL_GROUPS = -2n; // shared with each group's lock, or exclusive
+const ESCALATION = -3n; // held by the one transaction that may wait for ALL_GROUPS
+
+/** From this many locks on, a transaction locks all groups, because PostgreSQL's lock table is small. */
+const ESCALATE_AT = 500;
+
+/** Two transactions that both wait for all groups deadlock, so the second waits only once it has half of that table. */
+const MUST_ESCALATE = `SELECT 1 FROM pg_locks WHERE pid = pg_backend_pid() AND locktype = 'advisory' HAVING CASE
+  WHEN count(*) < ${ESCALATE_AT} THEN false
+  WHEN count(*) * 2 >= current_setting('max_locks_per_transaction')::bigint * current_setting('max_connections')::int
+    THEN true
+  ELSE pg_try_advisory_xact_lock($1::bigint) END`;
+
+/** Returns the 64-bit FNV-1a hash of a text, without its lowest bit. */
+export function orderKey(text: string): bigint {
+  let hash = 0xcbf29ce484222325n;
+  for (const byte of Buffer.from(text)) hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);
+  return hash >> 1n;
+}
+
+/** Returns the number of a key's lock. */
+export function lockOf(table: string, key: bigint): string {
+  return String(key ^ orderKey(table));
+}
+
+/**
+ * Keeps other transactions from adding to a group. It counts its calls in a setting, which is -1 once all groups are
+ * locked. The group's lock comes first, so that a transaction which waits for it lets the holder escalate.
+ */
+export async function lockGroup(query: Query, table: string, key: bigint): Promise<void> {
+  const setting = `'oncesql.${table.replace(".", "_")}'`;
+  const all = lockOf(table, ALL_GROUPS);
+  const [{ calls }] = await query<{ calls: string }>(`SELECT
+      set_config(${setting}, (CASE WHEN n >= 0 THEN n + 1 ELSE n END)::text, true) AS calls,
+      CASE WHEN n >= 0 THEN pg_advisory_xact_lock($1::bigint)::text END AS own,
+      CASE WHEN n >= 0 THEN pg_advisory_xact_lock_shared($2::bigint)::text END AS shared
+    FROM (SELECT COALESCE(NULLIF(current_setting(${setting}, true), ''), '0')::int AS n OFFSET 0) AS c`,
+  [lockOf(table, key), all]);
+  if (Number(calls) % ESCALATE_AT !== 0) return;
+  if ((await query(MUST_ESCALATE, [lockOf(table, ESCALATION)])).length === 0) return;
+  await query(`SELECT pg_advisory_xact_lock($1::bigint)::text, set_config(${setting}, '-1', true)`, [all]);
+}

@@ -1,0 +1,148 @@
+// An outbox in PostgreSQL. docs/format/sql.md describes its table, which all languages share.
+import { randomUUID } from "node:crypto";
+import { Client } from "./client.js";
+import type { Database, DatabasePool } from "./database.js";
+import { checkOptions } from "./errors.js";
+import { checkedId, type Outgoing, Parts } from "./identity.js";
+import { asMessage, type Message, type MessageFields, ORIGIN } from "./message.js";
+import { lockGroup, orderKey } from "./outbox-locks.js";
+import { checkAddress } from "./receiver.js";
+import { Relay } from "./relay.js";
+import { NOW } from "./relay-rows.js";
+import { encode } from "./sections.js";
+import { checkTable, joinTransaction, type QueryFunction, queryOf } from "./sql-query.js";
+
+export interface RelayOptions {
+  /** The ms between looks for new rows; 100 by default. */
+  poll?: number;
+  /** Stops this call as Client.stop does. */
+  signal?: AbortSignal;
+}
+
+/** The rows of an outbox at one moment. */
+export interface OutboxStatus {
+  rows: number;
+  /** Those that a relay could not send. */
+  blockedRows: number;
+  /** The ms since the oldest row was added, or 0. If it grows while no row is blocked, no relay is at work. */
+  oldestAge: number;
+  /** At most 100, oldest first. */
+  blocked: Blockage[];
+}
+
+/** Rows that wait for one reason. Its texts have up to 255 characters, with %XX for all but printable ASCII. */
+export interface Blockage {
+  /** Where the rows go, or "?" if their messages are unreadable. */
+  address: string;
+  /** The broker's refusal, or that they wait for an earlier row. */
+  reason: string;
+  rows: number;
+  firstSeq: number;
+}
+
+/** Stores messages in the SQL transaction of the change that they describe, until a relay sends them. */
+export class Outbox {
+  readonly #table: string;
+
+  constructor(options: { table?: string } = {}) {
+    checkOptions(options, ["table"]);
+    this.#table = checkTable(options.table ?? "oncemq_outbox");
+  }
+
+  /** Returns the statements that create the table, for a migration tool. They end without a semicolon. */
+  ddl(): string[] {
+    const table = this.#table;
+    const base = table.replace(/.*\./, "");
+    const label = `TEXT COLLATE "C" NOT NULL DEFAULT ''`;
+    return [
+      `CREATE TABLE IF NOT EXISTS ${table} (seq BIGINT GENERATED ALWAYS AS IDENTITY PRIMARY KEY, ` +
+        "order_key BIGINT NOT NULL, message BYTEA NOT NULL)",
+      `ALTER TABLE ${table} ADD added_at BIGINT NOT NULL DEFAULT ${NOW}, ADD blocked_address ${label}, ` +
+        `ADD blocked_reason ${label}, ADD blocked_group BIGINT`,
+      `CREATE INDEX ${base}_blocked ON ${table} (blocked_address, seq)`,
+      `CREATE INDEX ${base}_groups ON ${table} (blocked_group, seq) WHERE blocked_group IS NOT NULL`,
+    ];
+  }
+
+  /**
+   * Creates the table, or upgrades one of v0.5.0. Otherwise it needs no lock and no permission. Several processes may
+   * call it at once.
+   */
+  async createTable(pool: Database | QueryFunction): Promise<void> {
+    const query = queryOf(pool);
+    const current = `SELECT 1 FROM pg_attribute
+      WHERE attrelid = to_regclass('${this.#table}') AND attname = 'blocked_group'`;
+    if ((await query(current)).length > 0) return;
+    const [create, ...upgrade] = this.ddl();
+    // The wait for the table is short, because writers queue up behind it.
+    await query(`DO $body$ BEGIN
+      PERFORM pg_advisory_xact_lock(hashtext('oncesql ${this.#table}'));
+      ${create};
+      SET LOCAL lock_timeout = '2s';
+      IF NOT EXISTS (${current}) THEN ${upgrade.join("; ")}; END IF;
+    END $body$`);
+  }
+
+  /**
+   * Arranges for a Message, or a message with that body, to be sent if the open transaction of db commits. It needs no
+   * broker. Await it, and roll back after any error.
+   *
+   * It returns the duplicate ID, which is random unless the program has set one. A received message does not pass its
+   * own on. Messages with the same address and groupId arrive in commit order: this call locks that pair until the
+   * transaction ends. The ttl and the delay count from this call.
+   */
+  async add(db: Database | QueryFunction, address: string, message: unknown, fields?: MessageFields): Promise<string> {
+    checkAddress(address);
+    const given = asMessage(message, fields);
+    const duplicateId = fields?.duplicateId ?? ownId(given) ?? randomUUID();
+    const parts = new Parts((outgoing) => encodeRow(address, outgoing));
+    const sections = parts.add(address, { ...given, duplicateId }, duplicateId);
+    const order = orderKey(`${address}\0${given.groupId || duplicateId}`);
+    const query = await joinTransaction(db, this.#table);
+    if (given.groupId) await lockGroup(query, this.#table, order); // before the insert assigns seq
+    await query(`INSERT INTO ${this.#table} (order_key, message) VALUES ($1::bigint, $2)`, [String(order), sections]);
+    return duplicateId;
+  }
+
+  /**
+   * Sends the table's messages until the client stops. It waits through outages, and reports them to the client's
+   * onError. It borrows one connection at a time. Several relays may run, in any language, and take turns.
+   *
+   * A message that the broker refuses stays in the table with the rest of its group, and holds up no other address.
+   * One for a temporary address that is gone is reported and deleted.
+   */
+  async relay(client: Client, pool: DatabasePool, options: RelayOptions = {}): Promise<void> {
+    checkOptions(options, ["poll", "signal"]);
+    const { poll = 100, signal } = options;
+    if (!(client instanceof Client) || pool?.totalCount === undefined) {
+      throw new TypeError("a relay needs a client and a pg.Pool");
+    }
+    if (typeof poll !== "number" || !(poll > 0)) throw new RangeError("poll must be a number of ms, above 0");
+    const source = { pool, table: this.#table };
+    await client.serve((broker, stopping) => new Relay(broker, { ...source, stopping }, poll).run(), signal);
+  }
+
+  /** Reports on the table, in any process. It reads every row, so call it at the pace of a metrics scrape. */
+  async status(pool: Database | QueryFunction): Promise<OutboxStatus> {
+    const query = queryOf(pool);
+    const [{ total, marked, age }] = await query<Record<string, string>>(`SELECT count(*) AS total,
+      count(blocked_group) AS marked, GREATEST(${NOW} - MIN(added_at), 0) AS age FROM ${this.#table}`);
+    const found = await query<Record<string, string>>(`SELECT blocked_address AS address, blocked_reason AS reason,
+      count(*) AS total, MIN(seq) AS first FROM ${this.#table} WHERE blocked_address > ''
+      GROUP BY blocked_address, blocked_reason ORDER BY MIN(seq) LIMIT 100`);
+    const blocked = found.map(({ address, reason, total, first }) =>
+      ({ address, reason, rows: Number(total), firstSeq: Number(first) }));
+    return { rows: Number(total), blockedRows: Number(marked), oldestAge: Number(age), blocked };
+  }
+}
+
+/** Returns the duplicate ID unless it was received. The broker and inboxes would skip a copy that is sent back. */
+function ownId(message: Message): string | undefined {
+  const id = checkedId(message);
+  return id && id !== message[ORIGIN]?.id ? id : undefined;
+}
+
+/** A relay sends a row to its field to. With a list of earlier addresses, the broker would store a relay's repeats. */
+function encodeRow(to: string, { message, trail }: Outgoing): Buffer {
+  return encode({ message, to, trail: trail && { ...trail, via: undefined } });
+}

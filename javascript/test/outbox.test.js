@@ -1,0 +1,117 @@
+// test/guarantees/database plays the scenarios that the relays of all languages share.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { classify, Inbox, Outbox, Reject, RetryLater } from "oncemq";
+import pg from "pg";
+import { drain, newQueue, open, site } from "./nodes.js";
+
+/** @param {import("node:test").TestContext} t */
+async function setUp(t) {
+  const [client, name] = [await open(t), newQueue()];
+  const pool = new pg.Pool({ connectionString: site.postgres });
+  t.after(() => pool.end());
+  const [inbox, outbox] = [new Inbox(name), new Outbox({ table: name })];
+  await Promise.all([inbox.createTable(pool), outbox.createTable(pool), outbox.createTable(pool)]);
+  /** @type {<T>(work: (db: pg.PoolClient) => Promise<T>, end?: string) => Promise<T>} */
+  const transact = async (work, end = "COMMIT") => {
+    const db = await pool.connect();
+    await db.query("BEGIN");
+    return work(db).finally(() => db.query(end).finally(() => db.release()));
+  };
+  /** Runs a relay until it has sent a further message, and returns those before it. */
+  const relayed = async () => {
+    await transact((db) => outbox.add(db, `${name}.end`, null));
+    const stop = new AbortController();
+    const relay = outbox.relay(client, pool, { poll: 10, signal: stop.signal });
+    await client.transaction(async (tx) => tx.accept(await tx.receive(`${name}.end`) ?? assert.fail()));
+    stop.abort();
+    await relay;
+    return drain(client, name);
+  };
+  return { client, name, inbox, outbox, pool, transact, relayed };
+}
+
+test("only a committed row is sent, with its fields, and the relay leaves no setting behind", async (t) => {
+  const { name, outbox, pool, transact, relayed } = await setUp(t);
+  await transact((db) => outbox.add(db, name, "no"), "ROLLBACK");
+  const id = await transact((db) => outbox.add(db, name, { pears: 2 }, { groupId: "g", properties: { shop: 1 } }));
+  assert.equal((await outbox.status(pool)).rows, 1);
+  const got = (await relayed()).map((each) => [each.body, each.groupId, each.properties, each.duplicateId]);
+  assert.deepEqual(got, [[{ pears: 2 }, "g", { shop: 1 }, id]]);
+  assert.deepEqual(await outbox.status(pool), { rows: 0, blockedRows: 0, oldestAge: 0, blocked: [] });
+  assert.equal((await pool.query("SELECT 1 FROM pg_settings WHERE source = 'session'")).rowCount, 0);
+});
+
+test("add and record refuse a pool, and a query function without a result", async (t) => {
+  const { client, name, inbox, outbox, pool } = await setUp(t);
+  await client.send(name, "x");
+  const [message] = await drain(client, name);
+  await assert.rejects(outbox.add(pool, name, "x"), /TypeError.*outside a transaction/);
+  await assert.rejects(inbox.record((text, values) => pool.query(text, values), message), /outside a transaction/);
+  await assert.rejects(inbox.record(async () => {}, message), /TypeError.*must return the rows/);
+  assert.equal((await outbox.status(pool)).rows, 0);
+});
+
+test("record knows a message only after a commit, and one that comes back through the outbox is new", async (t) => {
+  const { client, name, inbox, outbox, transact, relayed } = await setUp(t);
+  await client.send(name, "x", { duplicateId: "a" });
+  const [message] = await drain(client, name);
+  assert.equal(await transact((db) => inbox.record(db, message), "ROLLBACK"), true);
+  await transact(async (db) => {
+    assert.equal(await inbox.record(async (text, values) => (await db.query(text, values)).rows, message), true);
+    await outbox.add(db, name, message);
+    await outbox.add(db, name, { ...message, duplicateId: "own" });
+    await outbox.add(db, name, message, { duplicateId: "own" });
+  });
+  assert.equal(await transact((db) => inbox.record(db, message)), false);
+  const copies = await relayed();
+  assert.deepEqual(copies.map(({ duplicateId }) => duplicateId === "own"), [false, true]);
+  assert.equal(await transact((db) => inbox.record(db, copies[0])), true);
+});
+
+test("a recorded message that is sent back without the outbox is rejected, not skipped", async (t) => {
+  const { client, name, inbox, transact } = await setUp(t);
+  await client.send(name, "x");
+  const [message] = await drain(client, name);
+  await transact((db) => inbox.record(db, message));
+  await client.send(name, message);
+  const [copy] = await drain(client, name);
+  await assert.rejects(transact((db) => inbox.record(db, copy)), Reject);
+});
+
+test("a group's lock lasts until the commit, also for more groups than PostgreSQL should lock singly", async (t) => {
+  const { name, outbox, transact } = await setUp(t);
+  /** @param {string} groupId */
+  const addBeside = (groupId) => transact(async (db) => {
+    await db.query("SET LOCAL lock_timeout = 1");
+    await outbox.add(db, name, "x", { groupId });
+  });
+  await transact(async (db) => {
+    await outbox.add(db, name, "x", { groupId: "g" });
+    await assert.rejects(addBeside("g"), { code: "55P03" });
+    await addBeside("other");
+    for (let n = 0; n < 510; n++) await outbox.add(db, name, "x", { groupId: String(n) });
+    await assert.rejects(addBeside("other"), { code: "55P03" });
+  });
+});
+
+test("createTable upgrades a table of v0.5.0", async (t) => {
+  const { name, outbox, pool, transact, relayed } = await setUp(t);
+  await pool.query(`DROP TABLE ${name}; ${outbox.ddl()[0]}`);
+  await transact((db) => outbox.add(db, name, "old"));
+  await outbox.createTable(pool);
+  assert.deepEqual((await relayed()).map(({ body }) => body), ["old"]);
+});
+
+test("classify spares a message only for the database's troubles", async (t) => {
+  const { pool } = await setUp(t);
+  /** @param {Promise<unknown>} answer */
+  const isSpared = (answer) => answer.then(() => assert.fail(), (error) => classify(error) instanceof RetryLater);
+  const lost = new pg.Client(site.postgres).on("error", () => {});
+  await lost.connect();
+  assert.equal(await isSpared(lost.query("SELECT pg_terminate_backend(pg_backend_pid())")), true);
+  assert.equal(await isSpared(lost.query("SELECT 1")), true);
+  assert.equal(await isSpared(pool.query("TABLE missing")), true);
+  assert.equal(await isSpared(pool.query("SELECT 1/0")), false);
+  assert.equal(await isSpared(Promise.resolve("{").then(JSON.parse)), false);
+});
