@@ -72,6 +72,7 @@ func (d Destination) proposed() string { return cmp.Or(d.qualified, d.name) }
 // Route checks an address and the user's permission to send to it. For a management address, the permission depends on
 // the message, so the send checks it. A name of the form address::queue stands for that queue.
 func (c *Conn) Route(address string, routing command.Routing) (Destination, *Refusal) {
+	address = c.sendable(address)
 	if first, queue, qualified := strings.Cut(address, "::"); qualified {
 		return c.routeQualified(first, queue, routing)
 	}

@@ -20,11 +20,25 @@ func (s Source) withoutHints() (Source, bool) {
 	return s, s.hinted && !s.Browse
 }
 
+// sendable drops the hints from a sender's name if the state would not: if the name is qualified, or if the user could
+// not send to an address of the whole name.
+func (c *Conn) sendable(name string) string {
+	plain, hinted := command.CutHints(name)
+	if !hinted || (c.access.has(command.PermSend, name) && !strings.Contains(name, "::")) {
+		return name
+	}
+	if address, queue, _ := strings.Cut(plain, "::"); address == queue {
+		return address
+	}
+	return plain
+}
+
 // planFallback decides what the consumer tries next if its source does not exist.
 func (k *Consumer) planFallback(o ConsumerOptions) {
 	from := o.Source
 	switch plain, hinted := from.withoutHints(); {
 	case from.Browse, from.SubscriptionID != 0, o.Bridge != nil:
+	case hinted && !k.c.has(command.SendsIgnoreHints): // a sender would still create a queue of the whole name
 	case hinted:
 		o.Source = plain
 		k.fallback = func(*Refusal) { k.reopen(o) }

@@ -65,6 +65,7 @@ type ProducerOptions struct {
 
 // AddProducer proposes a producer. Unless it returns a refusal, the port's Opened or Refused answers.
 func (s *Session) AddProducer(o ProducerOptions, port ProducerPort) (*Producer, *Refusal) {
+	o.Address = s.c.sendable(o.Address)
 	if r := s.checkProducer(&o); r != nil {
 		return nil, r
 	}

@@ -1,9 +1,12 @@
 package diagnose
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/admin/attention"
@@ -23,15 +26,18 @@ func problemsOf(ctx context.Context, from admin.Source, q *admin.Queue) ([]atten
 	}), err
 }
 
-// problemReasons returns the sentence of each problem, followed by those of its cures that are new. It leaves out the
-// sentence about a queue's hung consumer, which would repeat that of reasonsOf.
-func problemReasons(problems []attention.Concern) (reasons []string) {
+// appendProblems adds the sentence of each problem, followed by those of its cures that are new. It leaves out the
+// sentence about a queue's hung consumer if reasonsOf has one.
+func appendProblems(reasons []string, problems []attention.Concern) []string {
 	for _, p := range problems {
-		if state.ProblemKind(p.Reason) != state.ProblemHung || p.Subscription != "" {
+		told := state.ProblemKind(p.Reason) == state.ProblemHung && p.Subscription == "" &&
+			time.Duration(p.Age)*time.Second >= admin.ExplainedAfter
+		if !told {
 			reasons = append(reasons, p.Text)
 		}
 		for _, cure := range p.Cures {
-			if !slices.Contains(reasons, cure.String()) {
+			ending := cmp.Or(cure.Command, cure.Text)
+			if !slices.ContainsFunc(reasons, func(reason string) bool { return strings.HasSuffix(reason, ending) }) {
 				reasons = append(reasons, cure.String())
 			}
 		}

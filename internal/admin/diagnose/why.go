@@ -33,7 +33,7 @@ func (Service) Why(ctx context.Context, from admin.Source, kind, name string) (e
 		return e, err
 	}
 	e.Reasons = append(reasonsOf(&q, consumers), routes...)
-	e.Reasons = append(e.Reasons, problemReasons(problems)...)
+	e.Reasons = appendProblems(e.Reasons, problems)
 	e.RouteNotes = notes
 	e.Settings, _, err = admin.List[admin.Origin](ctx, from, admin.Path("addresses", q.Name, "policy"), "settings", nil)
 	if err != nil {

@@ -229,6 +229,20 @@ func TestSenderWithHintsReachesTheConsumerThatCameFirst(t *testing.T) {
 	p.want("1")
 }
 
+func TestSenderWithHintsNeedsOnlyThePermissionOnThePlainName(t *testing.T) {
+	r := newRigAsAlice(t, 0)
+	r.operate(&command.AccessPut{
+		Subject: command.Subject{Name: "alice"}, Revision: command.AnyRevision,
+		Access: command.Access{Grants: []command.Grant{{Pattern: "jobs", Perms: command.PermSend}}},
+	})
+	r.operate(&command.QueueCreate{Name: "jobs"})
+	p := r.open("app")
+	for _, name := range []string{"jobs", "jobs::jobs"} {
+		p.sendText(p.sender(p.begin(), name+"?consumer.prefetchSize=1"), "1")
+	}
+	r.wantDepth("jobs", "2/0")
+}
+
 func TestHintsGiveNoPermissionToSend(t *testing.T) {
 	const hinted = "secret?consumer.prefetchSize=1"
 	r := newRigAsAlice(t, 0)
