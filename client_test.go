@@ -623,3 +623,12 @@ func overSockets(t *testing.T, l net.Listener, url string, accept func(net.Conn)
 	wg.Wait()
 	n.wg.Wait()
 }
+
+func TestSendThatRunsOutOfTimeBlamesNoMessage(t *testing.T) {
+	bubble(t, Config{}, func(t *testing.T, n *node, c *Client) {
+		n.set(func() { n.noCredit = true })
+		if err := c.Send(t.Context(), "out", NewText("x")); !errors.Is(err, context.DeadlineExceeded) || !IsRetryLater(err) {
+			t.Errorf("a send without credit returned %v", err)
+		}
+	})
+}

@@ -178,9 +178,13 @@ func (s *Session) excuse(err error) error {
 		return err
 	}
 	if o.address != "" {
-		err = fmt.Errorf("%w (while waiting to send to %s: it is full, or the cluster is unavailable)", err, o.address)
+		err = whileSending(err, o.address)
 	}
 	return RetryLater(err)
+}
+
+func whileSending(err error, quotedAddress string) error {
+	return fmt.Errorf("%w (while waiting to send to %s: it is full, or the cluster is unavailable)", err, quotedAddress)
 }
 
 var errReplyRefused = errors.New("oncemq: the reply address is refused")

@@ -3,6 +3,8 @@ package oncemq
 import (
 	"context"
 	"crypto/rand"
+	"errors"
+	"strconv"
 
 	"github.com/oncemq/oncemq/internal/client"
 )
@@ -24,16 +26,11 @@ func (c *Client) Send(ctx context.Context, address string, m *Message) error {
 	}
 	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
-	var to *sharedSender
-	err := c.d.await(ctx, func() *client.Op {
-		to = c.senders.borrow(c.d, address)
-		return &to.inner.Attaching
-	})
-	defer c.d.do(func() { to.calls-- })
-	if err != nil {
-		return err
+	err := c.senders.send(ctx, c.d, address, m.addressedTo(address))
+	if err != nil && errors.Is(err, ctx.Err()) && !errors.Is(err, ErrOutcomeUnknown) {
+		return RetryLater(whileSending(err, strconv.Quote(address))) // a handler's message is not to blame
 	}
-	return to.Send(ctx, m.addressedTo(address))
+	return err
 }
 
 // SendTo is [Tx.Send] for the name of a queue or topic. It sends a copy of m with an ID and a To, as [Client.Send]
@@ -67,15 +64,40 @@ func (m *Message) addressedTo(address string) *Message {
 type sharedSenders struct {
 	session   *Session // nil before the first send
 	byAddress map[string]*sharedSender
+	freed     chan struct{} // nil, or closed when a sender next falls out of use
 }
+
+// maxSharedSenders keeps them, and those that are being closed, below the links that a session may have.
+const maxSharedSenders = 256
 
 type sharedSender struct {
 	Sender
 	calls int // those of Client.Send that are using it
 }
 
-// borrow returns the sender for an address, which may still be attaching, and counts a call. Called with mu held.
-func (p *sharedSenders) borrow(d *driver, address string) *sharedSender {
+func (p *sharedSenders) send(ctx context.Context, d *driver, address string, m *Message) error {
+	var to *sharedSender
+	var freed <-chan struct{}
+	for {
+		if d.do(func() { to, freed = p.borrow(d, address) }); to != nil {
+			break
+		}
+		select {
+		case <-freed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	defer d.do(func() { p.giveBack(to) })
+	if err := d.await(ctx, func() *client.Op { return &to.inner.Attaching }); err != nil {
+		return err
+	}
+	return to.Send(ctx, m)
+}
+
+// borrow returns the sender for an address, which may still be attaching. If too many are in use, it returns a channel
+// to wait on instead. Called with mu held.
+func (p *sharedSenders) borrow(d *driver, address string) (*sharedSender, <-chan struct{}) {
 	if p.session == nil || p.session.inner.Err() != nil {
 		p.session = &Session{d: d, inner: d.machine.OpenSession(false)}
 		p.byAddress = map[string]*sharedSender{}
@@ -83,11 +105,25 @@ func (p *sharedSenders) borrow(d *driver, address string) *sharedSender {
 	to := p.byAddress[address]
 	if to == nil || !to.inner.Usable() {
 		p.closeUnused()
+		if to == nil && len(p.byAddress) >= maxSharedSenders {
+			if p.freed == nil {
+				p.freed = make(chan struct{})
+			}
+			return nil, p.freed
+		}
 		to = &sharedSender{Sender: Sender{s: p.session, inner: p.session.inner.NewSender(address, "")}}
 		p.byAddress[address] = to
 	}
 	to.calls++
-	return to
+	return to, nil
+}
+
+// giveBack ends what borrow has begun. Called with mu held.
+func (p *sharedSenders) giveBack(to *sharedSender) {
+	if to.calls--; to.calls == 0 && p.freed != nil {
+		close(p.freed)
+		p.freed = nil
+	}
 }
 
 // closeUnused makes room for another sender, as far as the running calls allow.

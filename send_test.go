@@ -96,3 +96,16 @@ func TestRefusedSendLeavesTheClientUsable(t *testing.T) {
 		t.Errorf("after Close: %v", err)
 	}
 }
+
+func TestSendsToMoreAddressesAtOnceThanASessionHasLinks(t *testing.T) {
+	_, c, _ := dialNode(t)
+	var wg sync.WaitGroup
+	for i := range 1100 {
+		wg.Go(func() {
+			if err := c.Send(t.Context(), fmt.Sprint("device.", i), oncemq.NewText("on")); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	wg.Wait()
+}
