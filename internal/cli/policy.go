@@ -27,6 +27,8 @@ merged, and the more specific pattern wins. Settings:
 		lister("policies", "List the policies, the least specific first", "pattern settings | changed"),
 		inspector("PATTERN", "policy", "policies", "pattern", "pattern settings changed"),
 		withNew(withYes(onCluster("set PATTERN SETTING=VALUE...", "Create or replace a policy\n"+settingsHelp(), setPolicy))),
+		withYes(onCluster("update PATTERN SETTING=VALUE...",
+			"Change some settings of a policy and keep the others, or create it\n"+settingsHelp(), mergePolicy)),
 		destructive(onCluster("rm PATTERN", "Delete a policy", func(c *call) error {
 			// A less specific policy takes over, and may be stricter.
 			if err := c.confirmPolicy(c.args[0], nil); err != nil {
@@ -125,6 +127,10 @@ func updatePolicy(c *call, kind string) error {
 	if _, err := c.address(kind, c.args[0]); err != nil {
 		return err
 	}
+	return mergePolicy(c)
+}
+
+func mergePolicy(c *call) error {
 	return putPolicy(c, func(path string, s admin.Settings) error {
 		p := admin.Policy{Settings: admin.Settings{}}
 		return c.api.Edit(c.Context(), path, &p, func() (any, error) {
