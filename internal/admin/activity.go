@@ -16,6 +16,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin/events"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
 // Sessions, links and open transactions are not replicated: only the node that a client is connected to knows them. So
@@ -43,8 +44,14 @@ type activity struct {
 	Transactions []OpenTransaction `json:"transactions,omitempty"`
 	Events       []NodeEvent       `json:"events,omitempty"`
 	// Connections has the sockets by the ID of their connection.
-	Connections map[string]Socket `json:"connections,omitempty"`
-	Resources   []Resources       `json:"resources,omitempty"`
+	Connections map[string]peerSocket `json:"connections,omitempty"`
+	Resources   []Resources           `json:"resources,omitempty"`
+}
+
+// peerSocket is a Socket as one node describes it to another.
+type peerSocket struct {
+	Socket
+	Password auth.PasswordID `json:"password,omitempty"`
 }
 
 // EventsList is the name under which one node asks another for its events.
@@ -70,12 +77,12 @@ func showActivity(node uint64, all gateway.Activity, key string) (x activity) {
 	}
 	switch key {
 	case connectionsList:
-		x.Connections = map[string]Socket{}
+		x.Connections = map[string]peerSocket{}
 		for _, c := range all.Connections {
-			x.Connections[showID(c.Conn)] = Socket{
+			x.Connections[showID(c.Conn)] = peerSocket{Socket{
 				Address: c.Address, Since: apivalue.Time(c.Since.UnixMilli()), BytesIn: c.BytesIn, BytesOut: c.BytesOut,
 				TLS: c.TLS, Certificate: c.Certificate, Login: c.Login, Name: c.Name,
-			}
+			}, auth.PasswordID(c.Password)}
 		}
 	case "sessions":
 		x.Sessions = showAll(all.Sessions, func(s *gateway.SessionInfo) Session {

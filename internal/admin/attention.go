@@ -62,7 +62,7 @@ func (a *api) describeProblems(r *http.Request, all []state.Problem) []attention
 	return showAll(all, func(p *state.Problem) attention.Concern {
 		var s Socket
 		if p.Consumer != nil {
-			s = sockets[showID(p.Consumer.Conn.Conn)]
+			s = sockets[showID(p.Consumer.Conn.Conn)].Socket
 		}
 		if !seesCluster {
 			s.Address = ""

@@ -9,6 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/message/selector"
+	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
 // Connection describes a client connection on any node.
@@ -22,6 +23,8 @@ type Connection struct {
 	// Protocol is amqp, openmq, core, stomp or openwire.
 	Protocol string `json:"protocol"`
 	Socket
+	// OldPassword is true if it has logged in with a password that is no longer its user's newest.
+	OldPassword bool `json:"old_password"`
 }
 
 // Socket holds the details that only the connection's node knows. It is zero if that node does not respond, or
@@ -50,7 +53,9 @@ type Consumer struct {
 	Connection string `json:"connection"`
 	User       string `json:"user"`
 	Client     string `json:"client"`
-	Selector   bool   `json:"selector"`
+	// Name is the start of what the program calls itself, if anything. It needs feature level 8.
+	Name     string `json:"name"`
+	Selector bool   `json:"selector"`
 	// SelectorText is equivalent to the link's selector combined with that of its subscription.
 	SelectorText string `json:"selector_text"`
 	// Credit is how many more messages the consumer will take, and Held how many it has not settled. Unsettled
@@ -63,7 +68,17 @@ type Consumer struct {
 }
 
 func (a *api) listConnections(w http.ResponseWriter, r *http.Request) {
-	found, ok := read(a, w, r, (*state.View).Connections)
+	current := map[string]auth.PasswordID{} // by user
+	found, ok := read(a, w, r, func(v *state.View) []state.ConnInfo {
+		all := v.Connections()
+		for i := range all {
+			if name := all[i].Principal; current[name] == 0 {
+				u, _ := v.User(name)
+				current[name] = auth.CurrentPassword(&u.Keys)
+			}
+		}
+		return all
+	})
 	if !ok {
 		return
 	}
@@ -74,16 +89,18 @@ func (a *api) listConnections(w http.ResponseWriter, r *http.Request) {
 	sockets := a.socketsAt(r.Context(), nodes)
 	writePage(w, r, "connections", "", showAll(found, func(c *state.ConnInfo) Connection {
 		id := showID(c.Conn)
+		used := sockets[id].Password
 		return Connection{
 			ID: id, Node: uint64(c.Node), User: c.Principal, Client: c.ContainerID, Consumers: c.Links,
-			Protocol: c.Protocol.String(), Socket: sockets[id],
+			Protocol: c.Protocol.String(), Socket: sockets[id].Socket,
+			OldPassword: used != 0 && used != current[c.Principal] && c.Principal != command.Anonymous,
 		}
 	}))
 }
 
 // socketsAt returns the sockets of some nodes, by the ID of their connection. It omits those that cannot be asked.
-func (a *api) socketsAt(ctx context.Context, nodes map[command.NodeID]bool) map[string]Socket {
-	sockets := map[string]Socket{}
+func (a *api) socketsAt(ctx context.Context, nodes map[command.NodeID]bool) map[string]peerSocket {
+	sockets := map[string]peerSocket{}
 	if len(nodes) == 0 {
 		return sockets
 	}
@@ -152,7 +169,7 @@ func showConsumer(l *state.LinkInfo) (shown Consumer, address string) {
 	return Consumer{
 		Address: l.Address, Link: l.Name, Connection: showID(l.Conn.Conn), User: l.Conn.Principal,
 		Client: l.Conn.ContainerID, Selector: text != "", SelectorText: text, Credit: l.Credit, Held: l.Held,
-		Unsettled: l.Unsettled, Resumes: l.Resumes,
+		Unsettled: l.Unsettled, Resumes: l.Resumes, Name: l.Conn.Name,
 	}, l.Address
 }
 

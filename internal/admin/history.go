@@ -36,7 +36,7 @@ func showHistory(h *state.HistoryInfo) *QueueHistory {
 	}
 	return &QueueHistory{
 		Name: command.HistoryName(h.Name), Address: h.Name, Records: h.Records, Bytes: h.Bytes,
-		Oldest: apivalue.Time(h.Oldest), CompleteSince: apivalue.Time(h.CompleteSince),
+		Oldest: apivalue.Time(h.Oldest), CompleteSince: apivalue.Time(max(h.CompleteSince, h.Restored)),
 		Retention: h.Retention, MaxBytes: h.MaxBytes,
 	}
 }

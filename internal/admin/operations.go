@@ -190,6 +190,8 @@ func userOperations() []operation {
 			manager, (*api).deleteUser, nil, Done{}, ""),
 		op("changePassword", "PUT /api/v1/users/{name}/password", "Change a password",
 			manager, (*api).changePassword, passwordBody{}, Done{}, ""),
+		op("discardOldPassword", "DELETE /api/v1/users/{name}/old-password", "End the password that retain_current has kept",
+			manager, discardOldPassword, nil, Done{}, ""),
 		op("testLogin", "POST /api/v1/users/{name}/login-test",
 			"Show each step of a login and the roles that it gives; changes nothing",
 			manager, (*api).testLogin, loginTestBody{}, LoginTest{}, ""),

@@ -44,12 +44,15 @@ type NodeHealth struct {
 
 // Totals are sums over the whole cluster.
 type Totals struct {
-	Queues      int    `json:"queues"`
-	Topics      int    `json:"topics"`
-	Messages    uint64 `json:"messages"`
-	Bytes       uint64 `json:"bytes"`
-	Consumers   int    `json:"consumers"`
-	Connections uint64 `json:"connections"`
+	Queues int `json:"queues"`
+	Topics int `json:"topics"`
+	// TemporaryQueues and TemporaryTopics count those of them that belong to a client's connection.
+	TemporaryQueues int    `json:"temporary_queues"`
+	TemporaryTopics int    `json:"temporary_topics"`
+	Messages        uint64 `json:"messages"`
+	Bytes           uint64 `json:"bytes"`
+	Consumers       int    `json:"consumers"`
+	Connections     uint64 `json:"connections"`
 	// DeadLetters counts the messages in queues whose names begin with DLQ.
 	DeadLetters uint64 `json:"dead_letters"`
 	// Prepared counts undecided prepared transactions, and InDoubt those of them that are older than a minute.
@@ -70,6 +73,11 @@ func (a *api) totalsOf(v *state.View) (t Totals) {
 		t.Consumers = t.Consumers + q.Links
 		if q.Topic {
 			t.Topics++
+		}
+		if command.IsTemporary(q.Name) && q.Topic {
+			t.TemporaryTopics++
+		} else if command.IsTemporary(q.Name) {
+			t.TemporaryQueues++
 		}
 		if strings.HasPrefix(q.Name, command.DeadLetterPrefix) {
 			t.DeadLetters += q.Depth

@@ -30,6 +30,8 @@ type Secret struct {
 	Password *auth.Password
 	// Digest enables or disables Open MQ's digest login. Nil leaves it as it is, which is off for a new user.
 	Digest *bool
+	// RetainCurrent lets the password that this one replaces log in too.
+	RetainCurrent bool
 }
 
 // User is an item of GET /api/v1/users.
@@ -39,6 +41,8 @@ type User struct {
 	Password bool `json:"password"`
 	// Digest is true if the user may use Open MQ's digest login.
 	Digest bool `json:"openmq_digest,omitempty"`
+	// OldPassword is true while the user's previous password logs in too.
+	OldPassword bool `json:"old_password"`
 	// Changed is when the user was created or last changed.
 	Changed time.Time `json:"changed"`
 	Access
@@ -54,6 +58,8 @@ func (u *User) External() bool { return u.Source != "" && u.Source != "local" }
 type passwordBody struct {
 	Password *string `json:"password"`
 	Digest   *bool   `json:"openmq_digest,omitempty"`
+	// RetainCurrent needs feature level 8.
+	RetainCurrent bool `json:"retain_current,omitempty"`
 }
 
 func (a *api) listUsers(w http.ResponseWriter, r *http.Request) {
@@ -69,7 +75,8 @@ func usersPage(v *state.View, p state.Page, now int64) (users []User, total int)
 		u := User{
 			Name: info.Name, Password: !info.Keys.None(), Changed: apivalue.Time(info.Changed), Access: ShowAccess(&x.Access),
 		}
-		u.Digest, u.Source = info.Keys.HasDigest(), sourceOf(info)
+		u.Digest, u.OldPassword = info.Keys.HasDigest(), info.Keys.Retains()
+		u.Source = sourceOf(info)
 		u.Usage = showUsage(v.Usage(info.Name, now), x.Limits.Quotas)
 		for _, t := range x.Tokens {
 			u.Tokens = append(u.Tokens, Token{Name: t.Name, Expires: apivalue.Time(v.TokenExpiry(t))})
@@ -106,6 +113,13 @@ func (a *api) setPassword(w http.ResponseWriter, r *http.Request, rule command.U
 	}
 }
 
+func discardOldPassword(a *api, w http.ResponseWriter, r *http.Request) {
+	name := r.PathValue("name")
+	if e, err := a.Users.PutUser(r.Context(), command.UserDiscardOld, name, Secret{}); succeeded(w, e, err, adviseRetry) {
+		writeJSON(w, http.StatusOK, Done{Name: name, Existed: true})
+	}
+}
+
 func (a *api) deleteUser(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("name")
 	if e, err := a.Users.DeleteUser(r.Context(), name); succeeded(w, e, err, adviseRetry) {
@@ -115,7 +129,7 @@ func (a *api) deleteUser(w http.ResponseWriter, r *http.Request) {
 
 // errBody never quotes the request, because that contains a password.
 var errBody = errors.New(`the body must be {"password": "..."} with Content-Type application/json; {"password": ` +
-	`null} means that the user has no password; with a password, "openmq_digest" may be true or false`)
+	`null} means that the user has no password; with a password, "openmq_digest" and "retain_current" may be true or false`)
 
 // secretOf parses the body of a request that sets a password.
 func secretOf(r *http.Request) (s Secret, err error) {
@@ -132,13 +146,16 @@ func secretOf(r *http.Request) (s Secret, err error) {
 	if digest, ok := fields["openmq_digest"]; ok && json.Unmarshal(digest, &s.Digest) == nil {
 		delete(fields, "openmq_digest")
 	}
+	if retain, ok := fields["retain_current"]; ok && json.Unmarshal(retain, &s.RetainCurrent) == nil {
+		delete(fields, "retain_current")
+	}
 	var password *string
 	if len(fields) != 1 || json.Unmarshal(fields["password"], &password) != nil {
 		return s, errBody
 	}
 	if password != nil {
 		s.Password = new(auth.Password(*password))
-	} else if s.Digest != nil && *s.Digest {
+	} else if s.RetainCurrent || (s.Digest != nil && *s.Digest) {
 		return s, errBody
 	}
 	return s, nil

@@ -13,8 +13,8 @@ import (
 
 const (
 	connColumns = "id node user client consumers protocol address since bytes_in bytes_out name" +
-		" | tls login certificate"
-	consumerColumns = "address connection user credit held unsettled_s selector_text | selector client link"
+		" | tls login certificate old_password"
+	consumerColumns = "address connection user credit held unsettled_s selector_text name | selector client link"
 )
 
 func connCommand() *cobra.Command {

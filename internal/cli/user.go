@@ -21,17 +21,7 @@ func userCommand() *cobra.Command {
 	add.Flags().Bool("no-password", false,
 		"set no password; the user authenticates with a TLS certificate for NAME, or an API token")
 	add.Flags().StringSliceVar(&roles, "role", nil, "the user's `ROLES`, such as client, monitor or admin")
-	passwd := onCluster("passwd USER", "Change a user's password", func(c *call) error {
-		body, err := passwordBody(c)
-		if err == nil {
-			err = c.do(http.MethodPut, admin.Path("users", c.args[0], "password"), body, nil)
-		}
-		if err != nil {
-			return err
-		}
-		return c.printResult(object{"name": c.args[0]}, "user %s has a new password; existing connections stay open",
-			c.args[0])
-	})
+	passwd := passwdCommand()
 	for _, x := range []*cobra.Command{add, passwd} {
 		x.Args = oneName
 		x.Flags().String("password-file", "",
@@ -44,8 +34,8 @@ func userCommand() *cobra.Command {
 Passwords are read from the terminal, or from the first line of a file or standard input. They
 are never taken from the command line, where other users could see them. The cluster stores only
 salted hashes, unless you give --openmq-digest.`, add, passwd, testLoginCommand(),
-		lister("users", "List the users", "name password roles grants | source limits openmq_digest changed"),
-		inspector("USER", "user", "users", "name", "name source password openmq_digest roles grants limits changed"),
+		lister("users", "List the users", "name password roles grants | source limits openmq_digest changed old_password"),
+		inspector("USER", "user", "users", "name", "name source password openmq_digest roles grants limits changed old_password"),
 		destructive(onCluster("roles USER ROLE...", "Replace a user's roles; - removes all", func(c *call) error {
 			return c.editAccess(func(a *admin.Access) error {
 				a.Roles = slices.DeleteFunc(c.args[1:], func(role string) bool { return role == "-" })

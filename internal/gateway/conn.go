@@ -103,6 +103,9 @@ func (c *Conn) Open(h Hello) {
 		Local: c.opts.Local, Principal: c.opts.Principal, ContainerID: h.ClientID, SoleConnection: h.Sole,
 		Nonce: h.Nonce, Attempt: h.Attempt, Protocol: c.opts.Protocol, Expect: h.Expect, Roles: c.access.roles,
 	}
+	if c.has(command.ClientNames) {
+		open.Name = c.name
+	}
 	if level := command.LevelOf(open); level > command.Level1 {
 		if r := c.requireLevel(level, "the "+c.opts.Protocol.String()+" protocol"); r != nil {
 			c.refuseOpen(r)

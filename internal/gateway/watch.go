@@ -94,7 +94,12 @@ type ConnInfo struct {
 	BytesIn, BytesOut uint64
 	// TLS, Certificate and Login are as in the admin API's list of connections.
 	TLS, Certificate, Login string
+	// Password identifies the local user's password with which it has logged in, or is 0.
+	Password uint64
 }
+
+// ClientName returns the printable form of Hello.Name.
+func (e *Endpoint) ClientName() string { return e.c.name }
 
 // maxNameBytes limits the name that a client gives itself.
 const maxNameBytes = 255

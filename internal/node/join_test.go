@@ -299,7 +299,7 @@ func TestInitAfterACrash(t *testing.T) {
 				t.Errorf("users %v, %v", all, err)
 			}
 			u, err := r.users.FindUser(t.Context(), "admin")
-			if err != nil || !auth.Matches(made.Password, &u.Keys) || auth.Matches(lost.Password, &u.Keys) {
+			if err != nil || auth.Match(made.Password, &u.Keys) == 0 || auth.Match(lost.Password, &u.Keys) != 0 {
 				t.Errorf("the shown password doesn't fit: %v", err)
 			}
 			r.stopAndCheck(t)

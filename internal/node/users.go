@@ -84,9 +84,14 @@ func (u *users) PutUser(
 			return command.Effect{}, err
 		}
 	}
-	what := "a user was created"
-	if rule == command.UserChange {
-		what = "a user's password was changed"
+	what := "a user's password was changed"
+	switch {
+	case rule == command.UserNew:
+		what = "a user was created"
+	case rule == command.UserDiscardOld:
+		what = "a user's old password was ended"
+	case c.Keys.Retains():
+		what += ", and the old one is retained"
 	}
 	return u.request(ctx, what, c.Name, c)
 }
@@ -110,6 +115,10 @@ func (u *users) findReplaced(ctx context.Context, name string) (replaced, error)
 
 // newKeys derives the stored keys of a password.
 func (u *users) newKeys(ctx context.Context, name string, s admin.Secret, old *replaced) (command.ScramKeys, error) {
+	if s.RetainCurrent && !old.kept {
+		return command.ScramKeys{}, fmt.Errorf("%w: retaining one needs a user that has one, and feature level %d",
+			auth.ErrPassword, command.RetainedPasswords.Level())
+	}
 	salt := old.keys.Salt
 	if !old.kept {
 		_, _ = rand.Read(salt[:]) // never fails
@@ -120,7 +129,11 @@ func (u *users) newKeys(ctx context.Context, name string, s admin.Secret, old *r
 		return command.ScramKeys{}, ctx.Err()
 	}
 	defer func() { <-u.deriving }()
-	keys, err := auth.NewKeys(*s.Password, salt, keyIterations)
+	iterations := keyIterations
+	if s.RetainCurrent {
+		iterations = int(old.keys.Iterations) // SCRAM names one salt and count for both
+	}
+	keys, err := auth.NewKeys(*s.Password, salt, iterations)
 	if err != nil {
 		return keys, err
 	}
@@ -130,7 +143,15 @@ func (u *users) newKeys(ctx context.Context, name string, s admin.Secret, old *r
 	if *s.Digest {
 		keys.Digest = auth.DigestKey(name, *s.Password)
 	}
-	return auth.Replacing(keys, &old.keys), nil
+	keys = auth.Replacing(keys, &old.keys)
+	if !s.RetainCurrent {
+		return keys, nil
+	}
+	keys, ok := auth.Retaining(keys, &old.keys)
+	if !ok {
+		return keys, fmt.Errorf("%w: the user has two already; first end the old one with --discard-old", auth.ErrPassword)
+	}
+	return keys, nil
 }
 
 // request proposes a change, and writes an audit event if the change took effect or may have.

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
@@ -119,6 +120,7 @@ func (n *Node) publish(ctx context.Context, e *events.Event) {
 type observation struct {
 	at       time.Time
 	dead     uint64
+	deadFrom []string // the addresses that dead letters have left since the last poll
 	branches []state.BranchInfo
 	history  state.HistoryTotals
 	tight    command.NodeID // whose disk makes history give way, or 0
@@ -130,10 +132,11 @@ func (n *Node) poll(ctx context.Context, last *observation) *observation {
 	if !n.leads() {
 		return nil
 	}
+	dead := cmp.Or(last, new(observation)).dead
 	now, _ := admin.Ask(ctx, n.replica.ReadStale, func(v *state.View) *observation {
 		return &observation{
 			at: n.replica.ClusterTime(time.Now()), dead: v.Counters().DeadLettered, branches: v.Branches(),
-			history: v.HistoryTotals(), tight: v.CapacityInfo().SheddingFor,
+			history: v.HistoryTotals(), tight: v.CapacityInfo().SheddingFor, deadFrom: v.DeadLetterSources(dead),
 		}
 	})
 	if now == nil || last == nil {
@@ -141,7 +144,8 @@ func (n *Node) poll(ctx context.Context, last *observation) *observation {
 	}
 	log, timeout := n.opts.Logger, n.opts.process.watch.Load().PreparedTimeout
 	if now.dead > last.dead {
-		log.Warn("messages were dead-lettered", "event", "message.dead-lettered", "messages", now.dead-last.dead)
+		log.Warn("messages were dead-lettered", "event", "message.dead-lettered", "messages", now.dead-last.dead,
+			"queue", strings.Join(now.deadFrom, ", "))
 	}
 	disk, memory := now.history.ShedForDisk-last.history.ShedForDisk, now.history.ShedForMemory-last.history.ShedForMemory
 	if disk+memory > 0 {

@@ -68,7 +68,7 @@ func (c *conn) answerActivity(now time.Time) {
 			x.BytesIn = c.bytesIn
 			x.BytesOut = c.bytesOut
 			x.TLS, x.Certificate = c.describeTLS()
-			x.Login = c.loginKind
+			x.Login, x.Password = c.loginKind, uint64(c.password)
 		}
 	}
 }

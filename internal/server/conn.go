@@ -5,6 +5,7 @@ import (
 	"container/list"
 	"context"
 	"errors"
+	"log/slog"
 	"net"
 	"runtime/debug"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/budget"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/security/auth"
 	"github.com/oncemq/oncemq/internal/transport/nowait"
 	"github.com/oncemq/oncemq/internal/transport/origin"
 	"github.com/oncemq/oncemq/internal/transport/proxied"
@@ -45,6 +47,8 @@ type conn struct {
 	spoken       bool        // see hasSpoken
 	principal    string
 	loginKind    string
+	password     auth.PasswordID
+	name         string              // see gateway.Hello.Name; set once the driver has gone
 	credential   *command.Credential // nil unless the login has its own roles
 	toldToEnd    bool                // a drain has told it to end; guarded by Server.mu
 	local        uint64
@@ -205,6 +209,7 @@ func (c *conn) retire() {
 	if c.driver != nil && c.driver.Done() {
 		c.driver.Effects(c.collected.Effects, time.Now())
 	}
+	c.name = c.clientName()
 	c.driver = nil // frees its messages while the socket lingers
 }
 
@@ -310,4 +315,21 @@ func (c *conn) wrote(err error, now time.Time) {
 	if err != nil {
 		c.socketFailed(err, now)
 	}
+}
+
+// clientName returns what the client calls itself, or "".
+func (c *conn) clientName() string {
+	if c.driver == nil {
+		return c.name
+	}
+	return c.driver.ClientName()
+}
+
+// clientLog returns the logger for events about a client that has logged in.
+func (c *conn) clientLog() *slog.Logger {
+	log := c.s.log.With("protocol", c.protocol.String(), "user", c.principal, "peer", c.socket.RemoteAddr().String())
+	if name := c.clientName(); name != "" {
+		return log.With("client_name", name)
+	}
+	return log
 }

@@ -25,7 +25,8 @@ type attempt struct {
 	external  logins.Identity // zero unless a directory or identity provider was asked
 	refused   bool            // Audit has logged a failure
 
-	byCertificate bool // the client has logged in with its certificate
+	byCertificate bool            // the client has logged in with its certificate
+	password      auth.PasswordID // the local user's password that it has logged in with
 }
 
 // newLogin decides which methods the client may use. A cleartext password needs TLS, or a peer on this machine
@@ -92,7 +93,7 @@ func (x *attempt) Scram(ctx context.Context, mechanism string, message []byte) (
 		return err
 	})
 	if err == nil {
-		x.principal = x.scram.User().Name
+		x.principal, x.password = x.scram.User().Name, x.scram.User().Proved
 		if x.guest {
 			x.principal = gateway.Anonymous
 		}
@@ -131,7 +132,7 @@ func (x *attempt) Password(ctx context.Context, c protocol.Credentials) error {
 	}
 	err = x.c.s.passwords.Check(ctx, &u, auth.Password(c.Password), x.c.host)
 	if err == nil {
-		x.principal = u.Name
+		x.principal, x.password = u.Name, u.Proved
 	}
 	return err
 }
@@ -156,16 +157,19 @@ func (x *attempt) Digest(ctx context.Context, claimed string, matches func(key [
 	}
 	return x.checkProof(ctx, func() error {
 		previous := matches(u.Keys.Previous.Digest) && u.Keys.Previous.Digest != [16]byte{}
+		password := auth.CurrentPassword(&u.Keys)
 		switch correct := matches(u.Keys.Digest); {
 		case u.Exists && !u.Keys.HasDigest():
 			return fmt.Errorf(`%w: digest login is off for this user; enable it with "oncemq user passwd --openmq-digest"`,
 				auth.ErrDenied)
+		case previous && !correct && u.Keys.Retains():
+			password = auth.PreviousPassword(&u.Keys)
 		case previous && !correct:
 			return auth.ErrPreviousPassword
 		case !u.Exists || !correct:
 			return fmt.Errorf("%w: wrong password", auth.ErrDenied)
 		}
-		x.principal = u.Name
+		x.principal, x.password = u.Name, password
 		return nil
 	})
 }

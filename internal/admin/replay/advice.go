@@ -32,6 +32,10 @@ func (r *Report) Advise(source string, q *Request, zone *time.Location, unread f
 		r.warnf("the history is known to be complete only since %s, so this needs a later --since, or --partial",
 			show(roundedUp))
 	}
+	if !r.Restored.IsZero() {
+		r.warnf("the cluster was restored at %s, so the history lacks what left between the backup and then",
+			show(r.Restored))
+	}
 	// An empty queue proves nothing: newer messages may have been handled already, or arrive during the replay.
 	if r.Total > 0 && r.To == source && r.ToID == r.SubscriptionID {
 		r.warnf("the copies come after any newer messages, also of their own group; " +

@@ -114,6 +114,9 @@ func (x *run) checkComplete(ctx context.Context) error {
 	history, err := askInTime(ctx, x, x.Node.ReadStale, func(v *state.View) state.HistoryInfo {
 		return v.History(source)
 	})
+	if history.Restored > x.replay.Since {
+		x.report.Restored = apivalue.Time(history.Restored)
+	}
 	switch {
 	case err != nil:
 		return err
@@ -230,6 +233,7 @@ func (x *run) count(ctx context.Context, others []state.ReplaySelection) (earlie
 			case c.IsIn(&r.Replay):
 				r.Total++
 				hasCopies = hasCopies || c.IsCopy
+				x.report.Grouped = x.report.Grouped || c.Grouped
 				if c.Earlier != nil {
 					earlier = c.Earlier
 					x.report.Repeats++

@@ -58,6 +58,11 @@ type Report struct {
 	SentBefore uint64 `json:"sent_before"`
 	// HistorySince is set for a new replay whose history is complete only from that time on, which is after Since.
 	HistorySince time.Time `json:"history_since,omitzero"`
+	// Restored is set for a new replay if the cluster was restored after Since. The history then lacks what left
+	// between the backup and that time.
+	Restored time.Time `json:"restored,omitzero"`
+	// Grouped reports that a new replay selects a message that has a group.
+	Grouped bool `json:"grouped,omitempty"`
 	// OtherReasons counts, by reason, the messages that a new replay leaves out only because of why they left.
 	OtherReasons map[string]uint64 `json:"other_reasons,omitempty"`
 	// Repeats counts the selected records that belong to another replay with this destination.

@@ -26,6 +26,8 @@ type ConnOpen struct {
 	// Roles are those of the connection's own credential, such as an access token. They replace the user's roles for
 	// this connection. They need feature level 5 unless there are none.
 	Roles []string
+	// Name is what the client calls itself. It needs feature level 8 unless it is empty.
+	Name string
 }
 
 // Expect specifies whether the state must already know a client. It knows one that has a connection, a session
@@ -41,7 +43,7 @@ const (
 )
 
 func (c *ConnOpen) extended() bool {
-	return c.Protocol != ProtocolAMQP || c.Expect != ExpectAny || len(c.Roles) > 0
+	return c.Protocol != ProtocolAMQP || c.Expect != ExpectAny || len(c.Roles) > 0 || c.Name != ""
 }
 
 // KindConnOpen is the kind of ConnOpen.
@@ -58,6 +60,9 @@ func (c *ConnOpen) Header() Header {
 func (c *ConnOpen) NameSubject(answer *Effect) { answer.Local = c.Local }
 
 func (c *ConnOpen) level() uint32 {
+	if c.Name != "" {
+		return ClientNames.Level()
+	}
 	if len(c.Roles) > 0 || c.Protocol == ProtocolOpenWire {
 		return Level5
 	}
@@ -77,8 +82,11 @@ func (c *ConnOpen) append(dst []byte) []byte {
 	if c.extended() {
 		dst = append(dst, byte(c.Protocol), byte(c.Expect))
 	}
-	if len(c.Roles) > 0 {
+	if len(c.Roles) > 0 || c.Name != "" {
 		dst = AppendRoles(dst, c.Roles)
+	}
+	if c.Name != "" {
+		dst = appendString(dst, c.Name)
 	}
 	return dst
 }
@@ -91,12 +99,16 @@ func (c *ConnOpen) decode(r *reader) {
 	c.Attempt = r.uint32()
 	c.SoleConnection = r.bool()
 	c.Protocol, c.Expect = ProtocolAMQP, ExpectAny
-	c.Roles = nil
+	c.Roles, c.Name = nil, ""
 	if r.more() {
 		c.Protocol, c.Expect = Protocol(r.Byte()), Expect(r.Byte())
 		if r.more() {
 			c.Roles = ReadRoles(&r.Reader)
-			r.needed(len(c.Roles) > 0)
+			if r.more() {
+				c.Name = r.Text()
+				r.needed(c.Name != "")
+			}
+			r.needed(len(c.Roles) > 0 || c.Name != "")
 		}
 		r.needed(c.extended())
 	}

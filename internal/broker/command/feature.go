@@ -337,4 +337,10 @@ const (
 	// SendsIgnoreHints lets a send to a missing name with hints go to the address without them, if that exists; before,
 	// it creates an address of the whole name.
 	SendsIgnoreHints Feature = Level8
+	// RetainedPasswords lets a user's previous password log in until an operator ends it.
+	RetainedPasswords Feature = Level8
+	// ClientNames stores the name that a client gives itself, with its connection and in history.
+	ClientNames Feature = Level8
+	// HistoryKnowsRestores stores when the latest timeline began.
+	HistoryKnowsRestores Feature = Level8
 )

@@ -14,6 +14,7 @@ const (
 	scramVersion    = 1
 	digestVersion   = 2 // from feature level 3: the digest key follows
 	previousVersion = 3 // from feature level 6: the digest key and the previous keys follow
+	retainedVersion = 4 // from feature level 8: the retained keys follow those
 )
 
 // ScramKeys is the stored form of a password (RFC 5802 section 3). It suffices to verify the password, but not
@@ -30,9 +31,20 @@ type ScramKeys struct {
 	Digest [16]byte
 	// Previous is zero unless the password has replaced one with the same salt and iterations.
 	Previous PreviousKeys
+	// Retained is zero unless an operator has chosen that the previous password logs in too.
+	Retained RetainedKeys
 }
 
-// PreviousKeys recognize a client that still uses a replaced password. They log nobody in.
+// RetainedKeys are the ServerKeys of the previous password, which a SCRAM login needs besides its PreviousKeys.
+type RetainedKeys struct {
+	Server256 [32]byte
+	Server512 [64]byte
+}
+
+// Retains reports whether the previous password logs in too.
+func (k *ScramKeys) Retains() bool { return k.Retained != RetainedKeys{} }
+
+// PreviousKeys recognize a client that still uses a replaced password. By themselves, they log nobody in.
 type PreviousKeys struct {
 	Stored256 [32]byte
 	Stored512 [64]byte
@@ -42,6 +54,8 @@ type PreviousKeys struct {
 // version returns the first version of the encoding that can hold k.
 func (k *ScramKeys) version() byte {
 	switch {
+	case k.Retains():
+		return retainedVersion
 	case k.Previous != PreviousKeys{}:
 		return previousVersion
 	case k.HasDigest():
@@ -58,6 +72,9 @@ func (k *ScramKeys) parts(version byte) [][]byte {
 	}
 	if version >= previousVersion {
 		all = append(all, k.Previous.Stored256[:], k.Previous.Stored512[:], k.Previous.Digest[:])
+	}
+	if version >= retainedVersion {
+		all = append(all, k.Retained.Server256[:], k.Retained.Server512[:])
 	}
 	return all
 }
@@ -94,7 +111,7 @@ func DecodeScramKeys(src []byte) (k ScramKeys, err error) {
 	}
 	r := newReader(src)
 	v := r.Byte()
-	if v < scramVersion || v > previousVersion {
+	if v < scramVersion || v > retainedVersion {
 		r.Failf("version %d of a user's keys: written by a newer version", v)
 	}
 	k.Iterations = r.uint32()
@@ -119,6 +136,8 @@ const (
 	UserNew UserRule = 1 + iota
 	// UserChange is refused if the user does not exist.
 	UserChange
+	// UserDiscardOld is like UserChange, but keeps the user's keys, and ends only its retained password.
+	UserDiscardOld
 )
 
 // UserPut creates a user or changes its password. Only the admin API proposes it. The proposing node normalizes
@@ -145,6 +164,9 @@ func (c *UserPut) Header() Header {
 }
 
 func (c *UserPut) level() uint32 {
+	if c.Keys.Retains() || c.Rule == UserDiscardOld {
+		return RetainedPasswords.Level()
+	}
 	if c.Keys.version() == previousVersion {
 		return PreviousPasswords.Level()
 	}
@@ -161,7 +183,7 @@ func (c *UserPut) append(dst []byte) []byte {
 
 func (c *UserPut) decode(r *reader) {
 	c.Request = r.Uint()
-	if c.Rule = UserRule(r.Byte()); c.Rule != UserNew && c.Rule != UserChange {
+	if c.Rule = UserRule(r.Byte()); c.Rule < UserNew || c.Rule > UserDiscardOld {
 		r.Failf("unknown rule for a user")
 	}
 	c.Name = r.Text()

@@ -82,7 +82,7 @@ func (ac *accessControl) checkUserPut(c *command.UserPut, p *plan) checkResult {
 	switch {
 	case u != nil && u.external:
 		return p.refuse(refusal(command.CondNotAllowed, "user %q is external, so it has no password here", c.Name))
-	case c.Rule == command.UserChange && u == nil:
+	case c.Rule != command.UserNew && u == nil:
 		return p.refuse(refusal(command.CondNotFound, "there is no user %.300q", c.Name))
 	case c.Rule == command.UserNew && u != nil:
 		return p.refuse(refusal(command.CondPrecondition, "user %.300q already exists", c.Name))
@@ -93,10 +93,17 @@ func (ac *accessControl) checkUserPut(c *command.UserPut, p *plan) checkResult {
 	case !c.Keys.None() && c.Keys.Iterations < minIterations:
 		return p.refuse(refusal(command.CondNotAllowed, "keys of %d iterations: at least %d are needed", c.Keys.Iterations,
 			minIterations))
+	case c.Keys.Retains() && (u == nil || !mayRetain(&c.Keys, &u.keys)):
+		return p.refuse(refusal(command.CondLocked, "the password of %.300q was changed meanwhile; try again", c.Name))
 	case u == nil && len(ac.users)-ac.externals >= maxUsers:
 		return p.refuse(refusal(command.CondLimit, "there are %d users, which is the limit", maxUsers))
 	}
 	return proceed
+}
+
+// mayRetain keeps a change that was prepared before another from reviving the password which that one has ended.
+func mayRetain(next, current *command.ScramKeys) bool {
+	return next.Previous.Stored256 == current.Stored256 || next.Retained == current.Retained
 }
 
 func (ac *accessControl) changeUserPut(c *command.UserPut, _ *plan) {
@@ -111,7 +118,12 @@ func (ac *accessControl) changeUserPut(c *command.UserPut, _ *plan) {
 		u = &user{name: c.Name}
 		ac.addUser(u)
 	}
-	u.keys, u.changed = c.Keys, ac.cluster.wall.now
+	if c.Rule == command.UserDiscardOld {
+		u.keys.Retained = command.RetainedKeys{}
+	} else {
+		u.keys = c.Keys
+	}
+	u.changed = ac.cluster.wall.now
 	ac.markUser(u)
 	ac.entry.emitReply(nil, command.EffectUser).Request = c.Request
 }

@@ -45,7 +45,7 @@ func (am *admission) deadLetter(s *subscription, di uint32, reason, description 
 		am.postponeDeath(s, di, reason, description)
 		return
 	}
-	am.totals.counters.DeadLettered++
+	am.totals.countDeadLetter(s.address)
 	am.forward(s, mi, am.addresses.deadLetters(s.address), reason, description)
 	am.deliveries.drop(s, di)
 	am.backlog.unref(s, mi)
@@ -160,7 +160,7 @@ func (am *admission) evict(s *subscription, budget int) (used int) {
 			if am.lacksSpace(s, mi) {
 				break
 			}
-			am.totals.counters.DeadLettered++
+			am.totals.countDeadLetter(s.address)
 			am.forward(s, mi, am.addresses.deadLetters(s.address), reasonFull, "")
 		} else {
 			am.totals.counters.Displaced++

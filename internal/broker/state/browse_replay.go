@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/message/selector"
 )
@@ -50,10 +51,10 @@ type ReplayCandidate struct {
 	IsCopy bool
 	Work   uint64
 
-	Reason         forward.Reason
-	SubscriptionID uint64
-	Subscription   string
-	Scheduled      bool
+	Reason             forward.Reason
+	SubscriptionID     uint64
+	Subscription       string
+	Scheduled, Grouped bool
 	// Earlier is one of the other replays that selects or has sent this record, or nil.
 	Earlier *ReplaySelection
 }
@@ -96,6 +97,7 @@ func (v *View) ReplayCandidates(
 			continue
 		}
 		steps += matchSteps
+		grouped := len(new(msgcodec.SplitHead(head)).GroupID()) > 0
 		mi := v.pager.find(h, next)
 		if !matches(s, mi) {
 			continue
@@ -104,7 +106,7 @@ func (v *View) ReplayCandidates(
 		c := ReplayCandidate{
 			Position: next, Origin: originOf(s.Source, &record, v.store.overlays[mi]), IsCopy: mark != nil,
 			Work: markNumber(mark, markWork), Reason: record.Reason, SubscriptionID: record.SubscriptionID,
-			Subscription: record.Subscription, Scheduled: record.Scheduled,
+			Subscription: record.Subscription, Scheduled: record.Scheduled, Grouped: grouped,
 		}
 		madeBy := markNumber(mark, markReplay)
 		steps += len(others)

@@ -70,6 +70,7 @@ type conn struct {
 	watches  bool     // it is in watcherIndex
 	protocol command.Protocol
 	roles    []string // those of its own credential; nil if it has its user's
+	name     string   // what the client calls itself, cut to maxClientName
 	// identity is the key that subscriptions and no-local filtering use. It is the client's key, with the
 	// container ID replaced if the connection has claimed a client ID.
 	identity clientKey
@@ -89,6 +90,9 @@ type conn struct {
 }
 
 var noNonce [16]byte
+
+// maxClientName limits conn.name, in bytes, because each record of a history repeats it.
+const maxClientName = 64
 
 // client returns the client with that key, and creates it if necessary.
 func (ct *clientTable) client(k clientKey) *client {

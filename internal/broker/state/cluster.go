@@ -25,7 +25,8 @@ type clusterState struct {
 	id           [16]byte
 	formerID     [16]byte // the first ID that was replaced at feature level 5 or above, or zero
 	timeline     uint16
-	bootstrapped bool // ClusterInit has been applied
+	restored     int64 // the steady time at which a later timeline last began, or 0
+	bootstrapped bool  // ClusterInit has been applied
 	level        level
 	wall         wallClock
 	backup       lastBackup
@@ -48,6 +49,9 @@ func (cl *clusterState) standbyHasGroups(s *subscription, active *link) bool {
 func (cl *clusterState) setIdentity(c *command.ClusterInit) {
 	if cl.bootstrapped && c.Cluster != cl.id && cl.has(command.FormerClusterID) {
 		cl.formerID = cl.originalID()
+	}
+	if cl.bootstrapped && cl.has(command.HistoryKnowsRestores) {
+		cl.restored = cl.wall.steady() + 1
 	}
 	cl.id = c.Cluster
 	cl.timeline = c.Timeline

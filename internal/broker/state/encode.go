@@ -46,7 +46,8 @@ func (c *conn) encode(dst []byte) []byte {
 	dst = putString(dst, c.client.key.container)
 	dst = append(dst, c.nonce[:]...)
 	dst = putUint(dst, uint64(c.attempt))
-	dst = putBools(dst, c.sole, c.claim != unclaimed, c.protocol != command.ProtocolAMQP, len(c.roles) > 0, c.watches)
+	dst = putBools(dst, c.sole, c.claim != unclaimed, c.protocol != command.ProtocolAMQP, len(c.roles) > 0, c.watches,
+		c.name != "")
 	if c.claim != unclaimed {
 		dst = putString(append(dst, byte(c.claim)), c.identity.container)
 	}
@@ -55,6 +56,9 @@ func (c *conn) encode(dst []byte) []byte {
 	}
 	if len(c.roles) > 0 {
 		dst = command.AppendRoles(dst, c.roles)
+	}
+	if c.name != "" {
+		dst = putString(dst, c.name)
 	}
 	return dst
 }

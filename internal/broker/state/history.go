@@ -41,6 +41,8 @@ type historian struct {
 // settlement describes the settlements that are being applied. It is zero at all other times.
 type settlement struct {
 	by clientKey
+	// clientName is that of the connection that settles them, or empty.
+	clientName string
 	// commit is the log position of their transaction's commit, or 0 if there is none.
 	commit uint64
 	tx     command.TxID
@@ -65,6 +67,9 @@ func (hs *historian) keeps(a *address) bool {
 
 // beginSettlement attributes the records from now until endSettlement to a consumer or an operator.
 func (hs *historian) beginSettlement(by clientKey) { hs.cause = settlement{by: by} }
+
+// nameClient adds the connection's own name to the settlement that has just begun.
+func (hs *historian) nameClient(c *conn) { hs.cause.clientName = c.name }
 
 // beginCommit is beginSettlement for a transaction that commits. tx and xid may be zero.
 func (hs *historian) beginCommit(by clientKey, tx command.TxID, xid string, sent int) {
@@ -156,7 +161,7 @@ func (hs *historian) describe(s *subscription, mi uint32) forward.Record {
 	r := forward.Record{
 		Incarnation: uint64(s.address.inc), Position: msg.seq,
 		Time: hs.cluster.wall.now, ClockShift: hs.cluster.wall.shift, Arrived: hs.cluster.arrived(arrival),
-		User: cause.by.principal, Client: truncate(cause.by.container, maxRecordedName),
+		User: cause.by.principal, Client: truncate(cause.by.container, maxRecordedName), ClientName: cause.clientName,
 		Commit: cause.commit, Transaction: cause.name, Sent: cause.sent,
 		Stamped: hs.policies.rulesOf(s.address).stampSender, Scheduled: s.address.isSchedule,
 	}

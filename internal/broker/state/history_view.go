@@ -17,6 +17,9 @@ type HistoryInfo struct {
 	// CompleteSince is a time in ms since 1970. Every message that left then or later has a record. It is 0 if no
 	// message lacks one, and means nothing while history is off. There may be older records.
 	CompleteSince int64
+	// Restored is when the cluster was last restored, recovered by force or promoted, in ms since 1970, or 0. Messages
+	// that left shortly before may lack a record, whatever CompleteSince says.
+	Restored int64
 	// First is the position of the oldest record, and Next the one that the next record will get.
 	First, Next uint64
 }
@@ -33,7 +36,7 @@ func (v *View) historyWith(name string, r *rules) HistoryInfo {
 	}
 	info := HistoryInfo{Name: name, Retention: r.history, MaxBytes: r.historyBytes}
 	if r.history != 0 {
-		info.CompleteSince = v.completeSince(name)
+		info.CompleteSince, info.Restored = v.completeSince(name), v.restored()
 	}
 	return info
 }
@@ -41,6 +44,13 @@ func (v *View) historyWith(name string, r *rules) HistoryInfo {
 func (v *View) completeSince(name string) int64 {
 	if end := v.addresses.gapEnd(name); end != 0 {
 		return v.cluster.wall.fromSteady(end)
+	}
+	return 0
+}
+
+func (v *View) restored() int64 {
+	if at := v.cluster.restored; at != 0 {
+		return v.cluster.wall.fromSteady(at)
 	}
 	return 0
 }
@@ -63,7 +73,7 @@ func (v *View) describeHistory(h *history) HistoryInfo {
 	return HistoryInfo{
 		Name: h.origin, Incarnation: a.inc, Retention: r.history, MaxBytes: r.historyBytes,
 		Records: a.depth, Bytes: a.bytes, Oldest: h.oldest, First: h.first, Next: a.nextSeq[0],
-		CompleteSince: v.completeSince(h.origin),
+		CompleteSince: v.completeSince(h.origin), Restored: v.restored(),
 	}
 }
 

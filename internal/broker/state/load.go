@@ -86,6 +86,9 @@ func (m *loader) record(kind byte, k, v *varint.Reader) error {
 		if v.Len() > 0 {
 			m.cluster.formerID = readID(v)
 		}
+		if v.Len() > 0 {
+			m.cluster.restored = v.Int()
+		}
 	case keys.Node:
 		m.node(k, v)
 	case keys.Part:
@@ -251,6 +254,9 @@ func (m *loader) conn(k, v *varint.Reader) {
 	}
 	if flags&16 != 0 {
 		m.clients.addWatcher(c)
+	}
+	if flags&32 != 0 {
+		c.name = v.Text()
 	}
 }
 

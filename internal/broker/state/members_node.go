@@ -124,10 +124,13 @@ func (mb *membership) flushNodes() {
 		d.cluster = false
 		mb.writer.valueBuf = putUint(append(mb.writer.valueBuf[:0], mb.cluster.id[:]...), uint64(mb.cluster.timeline))
 		mb.writer.valueBuf = putUint(mb.writer.valueBuf, uint64(mb.lastNode))
-		if former := mb.cluster.formerID; former != [16]byte{} {
+		if former := mb.cluster.formerID; former != [16]byte{} || mb.cluster.restored != 0 {
 			mb.writer.valueBuf = append(putString(mb.writer.valueBuf, mb.activeSite), former[:]...)
 		} else {
 			mb.writer.valueBuf = putSite(mb.writer.valueBuf, mb.activeSite)
+		}
+		if mb.cluster.restored != 0 {
+			mb.writer.valueBuf = putInt(mb.writer.valueBuf, mb.cluster.restored)
 		}
 		mb.writer.put(mb.writer.key(keys.Cluster), mb.writer.valueBuf)
 	}

@@ -31,6 +31,10 @@ type Searchable struct {
 	// Messages counts the stored messages, and Spans has a span for each priority that may have some.
 	Messages uint64
 	Spans    []Span
+
+	// second is the arrival time of a message that was stored when this was listed, and now the same in ms since 1970.
+	second uint32
+	now    int64
 }
 
 // Searchables lists a limited number of them, in no particular order. from is 0, or the next of the previous call.
@@ -52,6 +56,7 @@ func (v *View) Searchables(reader *Reader, from int) (list []Searchable, next in
 			x.Records = v.RecordAccess(reader, name)
 		}
 		x.History = v.History(x.Name)
+		x.second, x.now = v.cluster.second(), v.cluster.arrived(v.cluster.arrivalNow())
 		for _, end := range a.nextSeq {
 			if first := a.nextStored(seqnum.FirstOf(end), end); first < end {
 				x.Spans = append(x.Spans, Span{first, end})
@@ -200,6 +205,7 @@ type HeadReader struct {
 	Get   func(key, dst []byte) (value []byte, ok bool, err error)
 
 	key, value []byte
+	last       messageRecord
 }
 
 // Read returns the sections before a message's body, and the note that forward.DecodeRecord reads. Both are valid until
@@ -210,6 +216,20 @@ func (h *HeadReader) Read(inc command.Incarnation, position uint64) (head, note 
 		return nil, nil, false, err
 	}
 	f := newReader(h.value)
-	record := readMessageRecord(&f)
-	return f.Rest(), record.note, f.Err() == nil, f.Err()
+	h.last = readMessageRecord(&f)
+	return f.Rest(), h.last.note, f.Err() == nil, f.Err()
+}
+
+// Last returns the size in bytes of the message that Read has just found in x, and when it arrived there, in ms since
+// 1970. That time is exact to the second, or 0 if it is unknown.
+func (h *HeadReader) Last(x *Searchable) (size uint32, arrived int64) {
+	if h.last.arrival.stored() {
+		arrived = x.now - 1000*int64((x.second-h.last.arrival.second())&uint32(arrivalSeconds))
+	}
+	return h.last.size &^ flagOutdated, arrived
+}
+
+// Message is ReadMessage for the reader's store.
+func (h *HeadReader) Message(dst []byte, inc command.Incarnation, position uint64) ([]byte, bool, error) {
+	return ReadMessage(dst, h.Group, inc, position, h.Get)
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
@@ -90,7 +91,7 @@ func (ss *sessionTable) changeConnOpen(c *command.ConnOpen, _ *plan) {
 		id: command.ConnID(command.IndexPosition(ss.entry.index, ss.entry.position)), node: ss.entry.record.Node,
 		epoch: ss.entry.record.Epoch, local: c.Local,
 		client: cl, nonce: c.Nonce, attempt: c.Attempt, sole: c.SoleConnection, protocol: c.Protocol,
-		roles: slices.Clone(c.Roles),
+		roles: slices.Clone(c.Roles), name: strings.Clone(truncate(c.Name, maxClientName)),
 	}
 	ss.clients.addConn(n)
 	ss.clients.markConn(n)

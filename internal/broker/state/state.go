@@ -66,6 +66,7 @@ type ConnInfo struct {
 	Principal, ContainerID string
 	Links                  int
 	Protocol               command.Protocol
+	Name                   string // the start of what the client calls itself, or ""
 }
 
 // Counters are totals since the cluster was created. They are equal on all nodes.

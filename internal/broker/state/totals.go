@@ -1,6 +1,10 @@
 package state
 
-import "github.com/oncemq/oncemq/internal/broker/command"
+import (
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
 
 // Memory is not measured but computed from fixed costs, so that all nodes get the same figure and refuse the same
 // sends. The budget is the amount of state that the smallest node has memory for.
@@ -11,6 +15,8 @@ type totals struct {
 
 	counters Counters
 	traffic  Traffic
+	// deadFrom has the addresses of the latest dead letters, by their count. It is not stored.
+	deadFrom [64]string
 	// recordBytes is the memory cost of the records that memoryUsed does not count itself: messages' added
 	// annotations, settlement results, transaction outcomes, prepared transactions, refusals of numbered sends
 	// and remembered message-ids.
@@ -185,4 +191,23 @@ func (tt *totals) countOutcome(outcome command.TxOutcome) {
 	} else if outcome == command.TxRolledBack {
 		tt.counters.RolledBack++
 	}
+}
+
+// countDeadLetter counts a message that leaves a as a dead letter.
+func (tt *totals) countDeadLetter(a *address) {
+	tt.deadFrom[tt.counters.DeadLettered%uint64(len(tt.deadFrom))] = a.name
+	tt.counters.DeadLettered++
+}
+
+// DeadLetterSources returns the sorted names of the addresses that dead letters have left since Counters.DeadLettered
+// was since. It knows only of the latest, and of none from before a restart.
+func (v *View) DeadLetterSources(since uint64) (names []string) {
+	ring, count := &v.totals.deadFrom, v.totals.counters.DeadLettered
+	for n := max(since, count-min(count, uint64(len(ring)))); n < count; n++ {
+		if name := ring[n%uint64(len(ring))]; name != "" {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }

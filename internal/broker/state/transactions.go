@@ -235,6 +235,7 @@ func (tr *transactions) applyOperations(c *command.Commit, p *plan) {
 		}
 	}
 	tr.history.beginCommit(p.conn.identity, c.Tx, p.xid, stored)
+	tr.history.nameClient(p.conn)
 	for i := range c.Settles {
 		s := &c.Settles[i]
 		l := tr.clients.linkOf(p.conn, s)

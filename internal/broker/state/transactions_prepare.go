@@ -316,6 +316,6 @@ func (tr *transactions) storeStranded(topic *address, s sent, user, description 
 	death := tr.deliveries.death(topic.queue, &delivery{}, reasonChanged, description, 0)
 	overlay.List(forward.DeathAnnotation, death.Bytes(), 1)
 	in.overlay = overlay.Bytes()
-	tr.totals.counters.DeadLettered++
+	tr.totals.countDeadLetter(topic)
 	tr.admission.admit(to, &in)
 }

@@ -252,7 +252,7 @@ func (v *View) describeLink(l *link, now int64) LinkInfo {
 func (c *conn) info() ConnInfo {
 	return ConnInfo{
 		Conn: c.id, Node: c.node, Local: c.local, Principal: c.client.key.principal,
-		ContainerID: c.identity.container, Links: len(c.links), Protocol: c.protocol,
+		ContainerID: c.identity.container, Links: len(c.links), Protocol: c.protocol, Name: c.name,
 	}
 }
 

@@ -66,6 +66,8 @@ type Record struct {
 	Attempts, Sent uint32
 	// User and Client name the consumer that settled it. Transaction is "token/number" or an xid, if it had either.
 	User, Client, Transaction string
+	// ClientName is what that consumer calls itself, if anything. Only traces read it.
+	ClientName string
 	// To is the address to which it was passed on, if any.
 	To string
 	// The subscription that it left and that subscription's user, if it left a topic.
@@ -112,6 +114,10 @@ func (r *Record) Append(dst []byte) []byte {
 			end = len(dst)
 		}
 	}
+	if r.ClientName != "" {
+		dst = binary.AppendUvarint(dst, r.Delay)
+		return append(binary.AppendUvarint(dst, uint64(len(r.ClientName))), r.ClientName...)
+	}
 	if r.Delay != 0 {
 		return binary.AppendUvarint(dst, r.Delay)
 	}
@@ -147,6 +153,9 @@ func DecodeRecord(note []byte) Record {
 	}
 	if f.Len() > 0 {
 		r.Delay = f.Uint()
+	}
+	if f.Len() > 0 {
+		r.ClientName = f.Text()
 	}
 	return r
 }

@@ -3,6 +3,7 @@ package auth
 import (
 	"crypto/hmac"
 	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 
 	"github.com/xdg-go/scram"
@@ -22,6 +23,8 @@ type User struct {
 	Keys command.ScramKeys
 	// Exists is false if Keys are the fake ones from Unknown.
 	Exists bool
+	// Proved is the password that the client has proved. Verifier.Check and ScramServer.Step set it.
+	Proved PasswordID
 }
 
 // Find looks up a user by its normalized name, after a read barrier [8.1]. If there is no such user, it returns
@@ -59,6 +62,38 @@ func Replacing(k command.ScramKeys, old *command.ScramKeys) command.ScramKeys {
 	return k
 }
 
+// Retaining returns k, a result of Replacing, such that the password of old logs in too. If that is k's own, the one
+// that old retains does. It reports false if old retains a third password, which programs may still be using.
+func Retaining(k command.ScramKeys, old *command.ScramKeys) (command.ScramKeys, bool) {
+	if k.Stored256 == old.Stored256 {
+		k.Retained = old.Retained
+		return k, true
+	}
+	k.Retained = command.RetainedKeys{Server256: old.Server256, Server512: old.Server512}
+	return k, !old.Retains() || k.Stored256 == old.Previous.Stored256
+}
+
+// previousOf returns the keys of the previous password. They can complete a SCRAM login only if k retains it.
+func previousOf(k command.ScramKeys) command.ScramKeys {
+	k.Stored256, k.Stored512 = k.Previous.Stored256, k.Previous.Stored512
+	k.Server256, k.Server512 = k.Retained.Server256, k.Retained.Server512
+	return k
+}
+
+// PasswordID tells a user's passwords apart, and does not help to log in. It is 0 for none.
+type PasswordID uint64
+
+// CurrentPassword identifies the newest password of k.
+func CurrentPassword(k *command.ScramKeys) PasswordID { return passwordID(k.Stored256) }
+
+// PreviousPassword identifies the one before it.
+func PreviousPassword(k *command.ScramKeys) PasswordID { return passwordID(k.Previous.Stored256) }
+
+func passwordID(storedKey [32]byte) PasswordID {
+	sum := sha256.Sum256(storedKey[:])
+	return PasswordID(binary.BigEndian.Uint32(sum[:])) + 1
+}
+
 func derive(hash scram.HashGeneratorFcn, p Password, k *command.ScramKeys, storedKey, serverKey []byte) error {
 	text, err := p.prepare()
 	if err != nil {
@@ -81,13 +116,18 @@ func factors(k *command.ScramKeys) scram.KeyFactors {
 	return scram.KeyFactors{Salt: string(k.Salt[:]), Iters: int(k.Iterations)}
 }
 
-// Matches reports whether keys were derived from p. It runs PBKDF2, so callers should limit its concurrency.
-func Matches(p Password, keys *command.ScramKeys) bool {
+// Match returns the password of keys that p is, the current or a retained one, or else 0. It runs PBKDF2, so callers
+// should limit its concurrency.
+func Match(p Password, keys *command.ScramKeys) PasswordID {
 	got := *keys
 	if derive(scram.SHA256, p, &got, got.Stored256[:], got.Server256[:]) != nil {
-		return false
+		return 0
 	}
-	return hmac.Equal(got.Stored256[:], keys.Stored256[:])
+	retained := hmac.Equal(got.Stored256[:], keys.Previous.Stored256[:]) && keys.Retains()
+	if !hmac.Equal(got.Stored256[:], keys.Stored256[:]) && !retained {
+		return 0
+	}
+	return CurrentPassword(&got)
 }
 
 // Unknown returns a fake user for a name that does not exist or has no password. Its salt is the same at all

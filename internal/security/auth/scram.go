@@ -60,7 +60,7 @@ type ScramServer struct {
 	conv *scram.ServerConversation
 	user User
 	err  error // error from looking up the user
-	// previous follows the same exchange with the keys of the previous password. Its answers are never sent.
+	// previous follows the same exchange with the keys of the previous password. It answers only if that is retained.
 	previous *scram.ServerConversation
 }
 
@@ -87,10 +87,7 @@ func NewScramServer(mechanism string, binding []byte, find Find) (*ScramServer, 
 		return nil, err
 	}
 	s.previous, err = newConversation(mechanism, binding, nonce, func(string) (scram.StoredCredentials, error) {
-		k := s.user.Keys
-		k.Stored256 = k.Previous.Stored256
-		k.Stored512 = k.Previous.Stored512
-		return credentials(mechanism, &k), nil
+		return credentials(mechanism, new(previousOf(s.user.Keys))), nil
 	})
 	return s, err
 }
@@ -131,7 +128,12 @@ func credentials(mechanism string, k *command.ScramKeys) scram.StoredCredentials
 // nothing but the outcome.
 func (s *ScramServer) Step(message []byte) (answer []byte, done bool, err error) {
 	text, err := s.conv.Step(string(message))
-	_, _ = s.previous.Step(string(message)) // Valid has the result
+	previousText, _ := s.previous.Step(string(message)) // Valid has the result
+	proved := CurrentPassword(&s.user.Keys)
+	if s.previous.Valid() && s.user.Keys.Retains() {
+		s.conv, text, err = s.previous, previousText, nil
+		proved = PreviousPassword(&s.user.Keys)
+	}
 	switch {
 	case s.err != nil:
 		return nil, true, later(s.err)
@@ -152,6 +154,7 @@ func (s *ScramServer) Step(message []byte) (answer []byte, done bool, err error)
 			return nil, true, denied("the client asked to act as another user")
 		}
 	}
+	s.user.Proved = proved
 	return []byte(text), true, nil
 }
 

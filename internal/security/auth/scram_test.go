@@ -172,7 +172,7 @@ func TestUnknownUserLooksLikeAnother(t *testing.T) {
 	if Unknown(testSeed, "bob").Keys == Unknown([32]byte{9}, "bob").Keys {
 		t.Error("the salt does not depend on the seed")
 	}
-	if u := Unknown(testSeed, "bob"); Matches("", &u.Keys) || Matches("bob", &u.Keys) {
+	if u := Unknown(testSeed, "bob"); Match("", &u.Keys) != 0 || Match("bob", &u.Keys) != 0 {
 		t.Error("a password matches an unknown user")
 	}
 }

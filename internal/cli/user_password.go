@@ -1,0 +1,80 @@
+package cli
+
+import (
+	"fmt"
+	"net/http"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/config"
+)
+
+func passwdCommand() *cobra.Command {
+	c := withYes(onCluster("passwd USER", `Change a user's password
+A plain change ends all earlier passwords. To change one without an outage, give --retain-current,
+move the programs to the new password, and then run this command with --discard-old.`, changePassword))
+	c.Flags().Bool("retain-current", false, "let the current password log in too, until --discard-old")
+	c.Flags().Bool("discard-old", false, "set no password, but end the one that --retain-current has kept")
+	return c
+}
+
+func changePassword(c *call) error {
+	if c.is("discard-old") {
+		return discardOldPassword(c)
+	}
+	body, err := passwordBody(c)
+	if err != nil {
+		return err
+	}
+	retained := ""
+	if c.is("retain-current") {
+		body["retain_current"] = true
+		retained = ", and the old password works until --discard-old"
+	}
+	if err := c.do(http.MethodPut, admin.Path("users", c.args[0], "password"), body, nil); err != nil {
+		return err
+	}
+	return c.printResult(object{"name": c.args[0]}, "user %s has a new password; existing connections stay open%s",
+		c.args[0], retained)
+}
+
+func discardOldPassword(c *call) error {
+	user := c.args[0]
+	for _, flag := range []string{"retain-current", "password-file", "openmq-digest"} {
+		if c.Flags().Changed(flag) {
+			return fmt.Errorf("%w: --discard-old sets no password, so leave out --%s", config.ErrUsage, flag)
+		}
+	}
+	if warning := oldPasswordWarning(c, user); warning != "" {
+		c.PrintErrln("warning:", warning)
+		if err := c.confirm("End the old password of %s?", user); err != nil {
+			return err
+		}
+	}
+	if err := c.do(http.MethodDelete, admin.Path("users", user, "old-password"), nil, nil); err != nil {
+		return err
+	}
+	return c.printResult(object{"name": user}, "only the newest password of user %s works now", user)
+}
+
+// oldPasswordWarning says which of a user's connections could not reconnect without the old password, or returns "".
+func oldPasswordWarning(c *call, user string) string {
+	all, err := list[admin.Connection](c, "connections", "user="+user)
+	if err != nil {
+		return fmt.Sprint("the connections are not checked: ", err)
+	}
+	var old []string
+	for _, x := range all {
+		if x.Login == "" {
+			return fmt.Sprintf("the connections are not checked, because node %d does not answer", x.Node)
+		}
+		if x.OldPassword {
+			old = append(old, quoteIfUnsafe(x.Name+" at "+x.Address))
+		}
+	}
+	if len(old) == 0 {
+		return ""
+	}
+	return "these connections have logged in with an old password, and their next login may fail: " + firstOf(old, len(old))
+}
