@@ -31,6 +31,9 @@ const (
 type ChainQuery struct {
 	// ID is a message ID, duplicate ID or correlation ID.
 	ID string
+	// Text replaces ID. Since and Until are as in a ReplayRequest, and Among is waiting, history or empty for both.
+	// These three narrow only a search for text.
+	Text, Since, Until, Among string
 	// In is a regular expression for the names of the addresses to search.
 	In string
 	// MaxSteps limits the messages of the chain, and a tenth of it those on each side of one transaction. 0 means
@@ -44,6 +47,9 @@ func (c Client) Chain(
 	ctx context.Context, q ChainQuery, progress func(searched, total uint64),
 ) (chain trace.Chain, err error) {
 	query := url.Values{"message-id": {q.ID}, "in": {q.In}}
+	if q.Text != "" {
+		query = url.Values{"text": {q.Text}, "in": {q.In}, "since": {q.Since}, "until": {q.Until}, "among": {q.Among}}
+	}
 	if q.MaxSteps != 0 {
 		query.Set("max-steps", strconv.FormatUint(q.MaxSteps, 10))
 	}

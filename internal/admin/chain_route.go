@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"regexp"
 	"slices"
 	"time"
@@ -30,27 +31,46 @@ const (
 var browseEach = need{command.PermBrowse, toEach}
 
 // chainQueryOf takes the ID from the query, because the audit log records paths.
-func chainQueryOf(r *http.Request) (trace.Query, error) {
+func chainQueryOf(r *http.Request, now time.Time) (trace.Query, error) {
 	who, query := callerOf(r), r.URL.Query()
 	q := trace.Query{In: regexp.MustCompile(""), Reader: state.Reader{User: who.name, Permit: who.permit}}
 	steps := uint64(DefaultChainSteps)
 	err := cmp.Or(parameter(query, "message-id", trace.ParseID, &q.ID), parameter(query, "in", regexp.Compile, &q.In),
-		parameter(query, "max-steps", input.Number, &steps))
+		parameter(query, "max-steps", input.Number, &steps), parameter(query, "text", trace.ParseText, &q.Text))
 	switch {
 	case err != nil:
 		return q, err
-	case q.ID == nil:
-		return q, errors.New("the parameter message-id is required")
+	case q.ID == nil && q.Text == nil:
+		return q, errors.New("the parameter message-id is required, or else text")
+	case q.ID != nil && q.Text != nil:
+		return q, errors.New("give either message-id or text")
 	case steps < 1 || steps > MaxChainSteps:
 		return q, fmt.Errorf("max-steps must be 1 to %d", MaxChainSteps)
 	}
 	q.MaxSteps = int(steps)
-	return q, nil
+	if q.Text != nil {
+		err = narrowText(q.Text, query, now)
+	}
+	return q, err
+}
+
+func narrowText(t *trace.Text, query url.Values, now time.Time) error {
+	moment := func(text string) (int64, error) { return apivalue.ParseTimeOrAge(text, now.UnixMilli()) }
+	err := cmp.Or(parameter(query, "since", moment, &t.Since), parameter(query, "until", moment, &t.Until))
+	among := query.Get("among")
+	t.NoHistory, t.NoWaiting = among == "waiting", among == "history"
+	switch {
+	case among != "" && !t.NoHistory && !t.NoWaiting:
+		return errors.New("among must be waiting or history")
+	case t.Until != 0 && t.Until <= t.Since:
+		return errors.New("since must be before until")
+	}
+	return err
 }
 
 // traceChain responds with lines of ChainLine.
 func traceChain(a *api, w http.ResponseWriter, r *http.Request) {
-	q, err := chainQueryOf(r)
+	q, err := chainQueryOf(r, a.now())
 	if err != nil {
 		writeError(w, http.StatusBadRequest, err)
 		return

@@ -36,8 +36,9 @@ func diagnosisOperations() []operation {
 			"Find a waiting message by its ID; also needs browse on each queue that is to be searched",
 			viewEach, diagnosing(diagnosis.trace), nil, Trace{}, "message-id in after"),
 		op("traceChain", "GET /api/v1/trace/chain",
-			"Find a message by its ID, duplicate ID or correlation ID, also in history, and follow its transactions",
-			browseEach, traceChain, nil, linesOf{ChainLine{}}, "message-id in max-steps"),
+			"Find a message by its ID, duplicate ID or correlation ID, also in history, and follow its transactions; "+
+				"or list the messages that contain a text",
+			browseEach, traceChain, nil, linesOf{ChainLine{}}, "message-id in max-steps text since until among"),
 		op("checkQueue", "GET /api/v1/queues/{name}/check", "Check a queue's depth, age and consumers",
 			view, diagnosing(diagnosis.checkQueue), nil, Finding{}, "max-depth max-age min-consumers"),
 		op("checkCluster", "GET /api/v1/checks/cluster", "Check that there is a leader and that all members are up",

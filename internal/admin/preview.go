@@ -11,6 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/input"
+	"github.com/oncemq/oncemq/internal/message/selector"
 )
 
 // Codec converts between stored messages and text, for callers that cannot decode AMQP. Package diagnose implements it.
@@ -50,6 +51,8 @@ type Previews struct {
 	Next string `json:"next,omitempty"`
 	// Hidden reports that records were passed over which the caller may not read.
 	Hidden bool `json:"hidden,omitempty"`
+	// Hint names a likely slip in a selector that has matched nothing.
+	Hint string `json:"hint,omitempty"`
 }
 
 // MessageDetail is one message, with a part of its body.
@@ -118,6 +121,9 @@ func listPreviews(a *api, w http.ResponseWriter, r *http.Request) {
 			page.Next = ""
 			break
 		}
+	}
+	if len(page.Messages) == 0 {
+		page.Hint = selector.Hint(r.FormValue("selector"))
 	}
 	writeJSON(w, http.StatusOK, page)
 }

@@ -27,6 +27,8 @@ oncemq role info orders
 oncemq user add shop --password-file password.txt --role orders
 oncemq user add app.example.org --no-password --role monitor
 oncemq user passwd shop --password-file - < password.txt
+oncemq user passwd shop --retain-current --password-file password.txt
+oncemq user passwd shop --discard-old
 oncemq user roles shop orders monitor
 oncemq user ls
 oncemq user info shop
@@ -51,6 +53,8 @@ oncemq token rm admin laptop
 oncemq context rm here
 
 oncemq policy set 'orders.#' max-messages=100000 when-full=hold redelivery-delay=1000
+oncemq policy update 'orders.#' max-messages=200000
+	says 'max-messages.*200000.*when-full.*hold' oncemq policy test orders.eu
 oncemq policy ls
 oncemq policy info 'orders.#'
 oncemq policy test orders.eu
@@ -61,6 +65,7 @@ oncemq topic update prices default-ttl=3600000
 oncemq msg send orders 'two pears' --id order-17 -p region=EU -p amount=2
 echo '{"fruit": "fig"}' | oncemq msg send orders --duplicate-id order-18 -p region=US
 oncemq msg browse orders --selector "region = 'EU'"
+oncemq msg browse orders --text pears
 oncemq msg get orders 1
 oncemq msg count orders --by region
 oncemq msg export orders orders.jsonl
@@ -81,6 +86,8 @@ oncemq queue dedup clear orders
 oncemq dlq ls
 oncemq dlq explain DLQ.orders
 oncemq dlq browse DLQ.orders
+oncemq trace --text pears --since 1h
+	says 'order-17 in DLQ.orders .found by its body.*two pears' oncemq trace --text PEARS
 oncemq trace order-17
 	says 'left orders .rejected.*sold out.*waits in DLQ.orders' oncemq trace order-17
 oncemq dlq retry DLQ.orders --reason rejected

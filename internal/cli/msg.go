@@ -24,6 +24,7 @@ import (
 	"github.com/oncemq/oncemq/internal/cli/terminal"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
+	"github.com/oncemq/oncemq/internal/message/selector"
 )
 
 const aboutMoves = `
@@ -92,9 +93,10 @@ func (c *call) scan(
 	b admin.Browse, each func(*admin.Message) (taken bool, err error), flush func(incarnation uint64) error,
 ) error {
 	b.Selector = cmp.Or(b.Selector, c.text("selector"))
-	warned := false
+	warned, matched := false, false
 	for left := cmp.Or(c.number("limit"), math.MaxUint64); left > 0; {
 		slice, err := c.api.Browse(c.Context(), b, func(m *admin.Message) error {
+			matched = true
 			if left == 0 {
 				return nil
 			}
@@ -114,11 +116,21 @@ func (c *call) scan(
 			err = flush(slice.Incarnation)
 		}
 		b.Incarnation, b.After = slice.Incarnation, slice.Next
+		if err == nil && !slice.More && !matched {
+			c.hintAtSelector(b.Selector)
+		}
 		if err != nil || !slice.More {
 			return err
 		}
 	}
 	return nil
+}
+
+// hintAtSelector names a likely slip in a selector that has matched nothing.
+func (c *call) hintAtSelector(text string) {
+	if hint := selector.Hint(text); hint != "" {
+		c.PrintErrln("hint: no message matches;", quoteIfUnsafe(hint))
+	}
 }
 
 func getMessage(c *call) error {

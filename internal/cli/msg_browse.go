@@ -22,12 +22,16 @@ QUEUE may also be a topic, the subscription TOPIC::NAME, or the history $history
 A TIME is written as for "msg replay".`, browseMessages), 20)
 	c.Flags().String("since", "", "in a history, only messages that left at or after `TIME`")
 	c.Flags().String("until", "", "in a history, only messages that left before `TIME`")
+	c.Flags().String("text", "", aboutText+"; the newest come first, and --since and --until work in any queue")
 	c.Flags().Bool("newest-first", false, "list a history from its end")
 	c.Flags().String("id", "", "the `ID` of a subscription of the topic, from \"sub ls -o wide\"")
 	return c
 }
 
 func browseMessages(c *call) error {
+	if c.Flags().Changed("text") {
+		return browseText(c)
+	}
 	since, sinceErr := c.timeOrAge("since")
 	until, untilErr := c.timeOrAge("until")
 	if err := cmp.Or(sinceErr, untilErr); err != nil {

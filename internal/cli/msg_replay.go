@@ -83,6 +83,9 @@ func replayMessages(c *call) error {
 		return err
 	}
 	x.explain(&plan)
+	if plan.Total == 0 {
+		c.hintAtSelector(x.request.Selector)
+	}
 	left := plan.Total - plan.Sent - plan.Skipped - plan.Missing
 	if c.is("dry-run") || plan.State == replay.Complete || plan.Total == 0 {
 		return x.printOutcome(&plan, left)

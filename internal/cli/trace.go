@@ -19,10 +19,14 @@ import (
 )
 
 func traceCommand() *cobra.Command {
-	c := onCluster("trace MESSAGE-ID", `Tell what happened to a message, and what came of it
+	c := onCluster("trace [MESSAGE-ID]", `Tell what happened to a message, and what came of it
 MESSAGE-ID may also be a duplicate ID or a correlation ID. The command searches the queues and
 topics that you may browse. Where the policy "history" is set, it also finds messages that have
-left, and follows the transactions that sent and consumed them. It fails if it finds nothing.`, traceMessage)
+left, and follows the transactions that sent and consumed them. It fails if it finds nothing.
+If you know no ID, --text lists the messages that contain a text, the newest first.`, traceMessage)
+	c.Flags().String("text", "", aboutText)
+	c.Flags().String("since", "", "with --text, only messages that arrived or left at or after `TIME`")
+	c.Flags().String("until", "", "with --text, only messages that arrived before `TIME`")
 	c.Flags().String("in", "", "search only queues that match `REGEXP`")
 	c.Flags().Uint("max-steps", admin.DefaultChainSteps,
 		"show at most `N` messages, and a tenth of that for each side of a transaction")
@@ -36,10 +40,19 @@ type traced struct {
 }
 
 func traceMessage(c *call) error {
-	q := admin.ChainQuery{ID: c.args[0], In: c.text("in"), MaxSteps: c.number("max-steps")}
+	q := admin.ChainQuery{In: c.text("in"), MaxSteps: c.number("max-steps")}
 	if q.MaxSteps < 1 || q.MaxSteps > admin.MaxChainSteps {
 		return config.Fault("max-steps", c.text("max-steps"), "out of range", fmt.Sprint("1 to ", admin.MaxChainSteps))
 	}
+	switch byText := c.Flags().Changed("text"); {
+	case byText == (len(c.args) == 1):
+		return fmt.Errorf("%w: want oncemq trace MESSAGE-ID, or oncemq trace --text TEXT", config.ErrUsage)
+	case byText:
+		return traceText(c, q)
+	case c.text("since")+c.text("until") != "":
+		return fmt.Errorf("%w: --since and --until need --text", config.ErrUsage)
+	}
+	q.ID = c.args[0]
 	result, err := c.search(q)
 	for _, skipped := range result.NotSearched {
 		c.PrintErrln("not searched:", skipped.Error)
@@ -56,7 +69,8 @@ func traceMessage(c *call) error {
 			return fmt.Errorf("the search could not tell whether there is a message %q", q.ID)
 		}
 		return fmt.Errorf("no queue has a message %q: it was consumed, expired or removed and is in no history "+
-			"that you may read, its transaction isn't committed, or it never arrived", q.ID)
+			"that you may read, its transaction isn't committed, or it never arrived; "+
+			"to search properties and bodies, use --text", q.ID)
 	}
 	return show(c.Command, result, func(out io.Writer) error {
 		_, err := io.WriteString(out, chainText(result.Steps))
@@ -65,11 +79,8 @@ func traceMessage(c *call) error {
 	})
 }
 
-// search asks a node for the chain, and shows its progress.
-func (c *call) search(q admin.ChainQuery) (traced, error) {
-	if compat.V05() {
-		return c.scanWaiting(q)
-	}
+// chain asks a node for the chain, and shows its progress.
+func (c *call) chain(q admin.ChainQuery) (trace.Chain, error) {
 	var searched, total atomic.Uint64
 	defer redraw(c.Command, func(since time.Duration) string {
 		if n, of := searched.Load(), total.Load(); of != 0 {
@@ -77,10 +88,17 @@ func (c *call) search(q admin.ChainQuery) (traced, error) {
 		}
 		return fmt.Sprintf("searching, %v", since.Round(time.Second))
 	})()
-	chain, err := c.api.Chain(c.Context(), q, func(n, of uint64) {
+	return c.api.Chain(c.Context(), q, func(n, of uint64) {
 		searched.Store(n)
 		total.Store(of)
 	})
+}
+
+func (c *call) search(q admin.ChainQuery) (traced, error) {
+	if compat.V05() {
+		return c.scanWaiting(q)
+	}
+	chain, err := c.chain(q)
 	// An older node lacks the route. A user who may browse nothing learns from the scan which queues it would need.
 	if status := admin.StatusOf(err); status == http.StatusNotFound || status == http.StatusForbidden || q.ID == "" {
 		return c.scanWaiting(q)

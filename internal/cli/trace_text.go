@@ -45,6 +45,17 @@ func chainText(steps []trace.ChainStep) string {
 	return s.String()
 }
 
+// matchesText is chainText for the result of a search for text.
+func matchesText(steps []trace.ChainStep) string {
+	s := story{timeWidth: len(input.MomentText(time.Time{}))}
+	for i := range steps {
+		s.line(localTime(steps[i].Message.Arrived), "", titleOf(&steps[i]))
+		s.line("", "", "body: "+strings.Join(strings.Fields(steps[i].Message.Body), " "))
+		s.tell(steps[i:i+1], "")
+	}
+	return s.String()
+}
+
 // hasTime is false for a message that has only waited. Its line stays as scripts know it.
 func hasTime(step trace.ChainStep) bool {
 	return step.Match != trace.MessageID || !step.Left.IsZero() || len(step.Message.Deaths) > 0
@@ -167,6 +178,9 @@ func leavingText(step *trace.ChainStep) string {
 	}
 	if step.Attempts > 1 {
 		text += fmt.Sprintf(", after %d attempts", step.Attempts)
+	}
+	if step.ClientName != "" {
+		text += "; the program is " + step.ClientName
 	}
 	return text
 }

@@ -26,6 +26,10 @@ type MessageSummary struct {
 	From        string  `json:"from"`
 	Reason      string  `json:"reason"`
 	Description string  `json:"description"`
+	// Selector is set for a record of a history, and selects its message there. SubscriptionID is the ID of the
+	// subscription that it has left, if any.
+	Selector       string `json:"selector,omitempty"`
+	SubscriptionID string `json:"subscription_id,omitempty"`
 }
 
 // Label names the message and its queue for people.

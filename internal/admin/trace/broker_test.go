@@ -56,8 +56,12 @@ func newBroker(t *testing.T, patterns ...string) *broker {
 	return b
 }
 
+func (b *broker) accessOf(grants ...command.Grant) command.Access {
+	return command.Access{Tokens: []command.APIToken{{Name: "test", Hash: sha256.Sum256([]byte(b.token))}}, Grants: grants}
+}
+
 func (b *broker) grant(user string, perms command.Permission, patterns ...string) {
-	access := command.Access{Tokens: []command.APIToken{{Name: "test", Hash: sha256.Sum256([]byte(b.token))}}}
+	access := b.accessOf()
 	for _, pattern := range patterns {
 		access.Grants = append(access.Grants, command.Grant{Pattern: pattern, Perms: perms})
 	}

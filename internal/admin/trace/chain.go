@@ -10,7 +10,8 @@ import (
 
 // Chain tells what happened to the messages that have one ID, and to those that transactions link to them.
 type Chain struct {
-	// Steps is a forest in reading order. The parent of a step is the last one before it with a lower Depth.
+	// Steps is a forest in reading order. The parent of a step is the last one before it with a lower Depth. For a
+	// text, it lists the messages that contain it, the newest first.
 	Steps []ChainStep `json:"steps"`
 	// Truncated reports that messages were left out because of max-steps, or after 2 MiB of headers and properties.
 	// MoreMatches reports that some of those have the ID.
@@ -20,6 +21,8 @@ type Chain struct {
 	Inconclusive bool `json:"inconclusive"`
 	// Searched counts the messages that were read.
 	Searched uint64 `json:"searched"`
+	// SkippedBodies counts the bodies in which a text may have been missed, because they are binary or above 1 MiB.
+	SkippedBodies uint64 `json:"skipped_bodies,omitempty"`
 	// HistoryOff names the searched addresses that keep no history, apart from temporary ones. Reach describes the
 	// others, the shortest first. Both begin with the addresses of the steps.
 	HistoryOff []string       `json:"history_off"`
@@ -71,7 +74,7 @@ type ChainStep struct {
 	// explain the ID, and otherwise absent.
 	Relation string `json:"relation,omitempty"`
 	// Match is message-id, duplicate-id or correlation-id if that field has the ID that was asked for. It is
-	// original-id for a copy whose IDs a replay or a client has made from it.
+	// original-id for a copy whose IDs a replay or a client has made from it. A text can also be in a property or body.
 	Match string `json:"match,omitempty"`
 	// Message has the queue, position and arrival time of this stay, also if the message has left.
 	Message apivalue.MessageSummary `json:"message"`
@@ -92,9 +95,11 @@ type ChainStep struct {
 	// Left is absent while the message is in the queue. To is the queue that it was moved to, if any.
 	Left time.Time `json:"left,omitzero"`
 	To   string    `json:"to,omitempty"`
-	// User, Client and Transaction identify its consumer. Attempts counts its deliveries.
+	// User, Client and Transaction identify its consumer, and ClientName is what that calls itself. Attempts
+	// counts its deliveries.
 	User        string `json:"user,omitempty"`
 	Client      string `json:"client,omitempty"`
+	ClientName  string `json:"client_name,omitempty"`
 	Transaction string `json:"transaction,omitempty"`
 	Attempts    uint32 `json:"attempts,omitempty"`
 	// SentBy and Commit identify the commits that sent and consumed it, as decimal numbers.

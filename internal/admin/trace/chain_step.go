@@ -30,7 +30,13 @@ func NewChain(found *Result, who state.Reader, p Presenter) (*Chain, error) {
 		nodes = append(nodes, &chainNode{ChainStep: describeStep(x, summary, who), found: x, first: x.Origin()})
 	}
 	chain := describeCoverage(found, who, p)
-	chain.Steps = arrangeChain(nodes, chain)
+	if !found.IsList {
+		chain.Steps = arrangeChain(nodes, chain)
+		return chain, nil
+	}
+	for _, n := range nodes {
+		chain.Steps = append(chain.Steps, n.ChainStep)
+	}
 	return chain, nil
 }
 
@@ -49,7 +55,7 @@ func describeStep(x *Step, summary apivalue.MessageSummary, who state.Reader) Ch
 		Message: summary, State: summary.State(), Match: x.Match,
 		Left: apivalue.Time(record.Time), To: record.To, Replay: x.Origin().Replay, Prepared: at.Prepared,
 		User: record.User, Client: record.Client, Transaction: record.Transaction, Attempts: record.Attempts,
-		SentBy: decimal(record.SentBy), Commit: decimal(record.Commit), Sent: record.Sent,
+		SentBy: decimal(record.SentBy), Commit: decimal(record.Commit), Sent: record.Sent, ClientName: record.ClientName,
 		Stored: MessageLocation{x.StoredIn(), decimal(uint64(at.ListedIn)), decimal(at.ListedAs)},
 	}
 	if at.Delayed {
@@ -79,12 +85,12 @@ func decimal(n uint64) string {
 func describeCoverage(found *Result, who state.Reader, p Presenter) *Chain {
 	chain := &Chain{
 		Truncated: found.Truncated, MoreMatches: found.MoreMatches, Inconclusive: found.Inconclusive,
-		Searched: found.Searched, Hidden: found.Hidden,
+		Searched: found.Searched, Hidden: found.Hidden, SkippedBodies: found.SkippedBodies, Steps: []ChainStep{},
 		HistoryOff: []string{}, Reach: []HistoryReach{}, NotSearched: []SkippedQueue{},
 	}
 	for _, h := range found.Histories {
 		if h.Retention != 0 {
-			chain.Reach = append(chain.Reach, HistoryReach{h.Name, apivalue.Time(max(h.Oldest, h.CompleteSince))})
+			chain.Reach = append(chain.Reach, HistoryReach{h.Name, apivalue.Time(max(h.Oldest, h.CompleteSince, h.Restored))})
 		} else if !command.IsTemporary(h.Name) {
 			chain.HistoryOff = append(chain.HistoryOff, h.Name)
 		}

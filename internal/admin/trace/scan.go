@@ -71,7 +71,7 @@ func (s *search) scanPrepared(ctx context.Context) error {
 			return nil
 		}
 		for _, send := range page {
-			if !s.In.MatchString(send.Address) || !s.mayRead(send.Address) || s.ID.match(send.Head) == "" {
+			if !s.In.MatchString(send.Address) || !s.mayRead(send.Address) || s.matchHead(send.Head) == "" {
 				continue
 			}
 			if len(s.result.Prepared) == s.MaxSteps {
@@ -86,6 +86,13 @@ func (s *search) scanPrepared(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+func (s *search) matchHead(head []byte) string {
+	if s.Text != nil {
+		return s.Text.match(head)
+	}
+	return s.ID.match(head)
 }
 
 // scanAll scans either the histories or all other addresses, up to their present ends.
@@ -119,7 +126,13 @@ func (s *search) scanSpan(ctx context.Context, x *state.Searchable, span state.S
 		sc = new(scan)
 		s.scans[key] = sc
 	}
-	examine := func(position uint64, head, note []byte) { s.examine(x, position, head, note) }
+	examine := func(position uint64, head, note []byte) error {
+		if s.Text != nil {
+			return s.examineText(x, position, head, note)
+		}
+		s.examine(x, position, head, note)
+		return nil
+	}
 	for _, b := range sc.blocks {
 		if b.sent.includesAny(s.fresh) || b.consumed.includesAny(s.fresh) {
 			if err := s.read(ctx, x.Incarnation, b.Span, examine); err != nil {
@@ -130,21 +143,21 @@ func (s *search) scanSpan(ctx context.Context, x *state.Searchable, span state.S
 	span.From = max(span.From, sc.next)
 	sc.next = span.To
 	unread := span.To - span.From
-	err := s.read(ctx, x.Incarnation, span, func(position uint64, head, note []byte) {
+	err := s.read(ctx, x.Incarnation, span, func(position uint64, head, note []byte) error {
 		unread--
 		s.result.Searched++
 		sc.add(position, note)
 		if x.IsHistory && !s.hidden[x.Name] && !x.Records.Allows(new(forward.DecodeRecord(note))) {
 			s.hidden[x.Name] = true
 		}
-		examine(position, head, note)
+		return examine(position, head, note)
 	})
 	s.mayMiss = s.mayMiss || unread > 0
 	return err
 }
 
 // visitor gets the results of state.HeadReader.Read.
-type visitor func(position uint64, head, note []byte)
+type visitor func(position uint64, head, note []byte) error
 
 // read visits the messages of a span in order.
 func (s *search) read(ctx context.Context, inc command.Incarnation, span state.Span, visit visitor) error {
@@ -170,11 +183,11 @@ func (s *search) readSet(inc command.Incarnation, set state.PositionSet, visit v
 	for rest := set.Bits; rest != 0; rest &= rest - 1 {
 		position := set.First + uint64(bits.TrailingZeros64(rest))
 		head, note, ok, err := s.heads.Read(inc, position)
+		if ok {
+			err = visit(position, head, note)
+		}
 		if err != nil {
 			return err
-		}
-		if ok {
-			visit(position, head, note)
 		}
 	}
 	return s.pace(bits.OnesCount64(set.Bits))

@@ -1,5 +1,5 @@
-// Package trace finds the messages that have an ID, and those that transactions link to them. It searches one node's
-// replica: queues, topics and their histories.
+// Package trace finds the messages that have an ID, and those that transactions link to them, or the messages that
+// contain a text. It searches one node's replica: queues, topics and their histories.
 //
 // There is no index, because every send would pay for it. A search reads the head of each stored message once, and
 // notes the range of commits in each block of messages. To follow a transaction, it reads only the blocks whose range
@@ -35,7 +35,9 @@ type Replica interface {
 
 // Query describes a search.
 type Query struct {
-	ID *ID
+	// Exactly one of ID and Text is set. A search for text follows no transactions, and keeps the newest matches.
+	ID   *ID
+	Text *Text
 	// In selects the addresses to search by name.
 	In *regexp.Regexp
 	// Reader is the caller. A message that it may not read is neither returned nor followed.
@@ -66,6 +68,7 @@ type Step struct {
 	Earlier, Later bool
 
 	position uint64
+	arrived  int64 // set in a search for text
 }
 
 // Result is what a search has found.
@@ -79,8 +82,10 @@ type Result struct {
 	Hidden []string
 	// Prepared has the sends with the ID that are in prepared transactions, without their Head.
 	Prepared []state.PreparedSend
-	// Searched counts the messages that were read.
-	Searched uint64
+	// Searched counts the messages that were read, and SkippedBodies those whose bodies a search for text could not.
+	Searched, SkippedBodies uint64
+	// IsList is true for a search for text, whose Steps are sorted with the newest first.
+	IsList bool
 	// Truncated is true if messages were left out because of Query.MaxSteps or their size, and MoreMatches if
 	// some of those have the ID.
 	Truncated, MoreMatches bool
@@ -97,6 +102,7 @@ type search struct {
 	replica Replica
 	heads   *state.HeadReader
 	result  Result
+	body    []byte // the buffer for whole messages
 
 	total     uint64
 	unpaced   int // messages and addresses since the last call of Pace
@@ -122,6 +128,7 @@ func Search(ctx context.Context, replica Replica, q Query) (Result, error) {
 		histories: map[string]state.HistoryInfo{}, denied: map[string]bool{}, hidden: map[string]bool{},
 		taken: map[location]bool{}, transactions: map[uint64]*transaction{},
 	}
+	s.result.IsList = q.Text != nil
 	// These come first, so that one which is committed meanwhile is found in its queue.
 	if err := s.scanPrepared(ctx); err != nil {
 		return Result{}, err
@@ -132,9 +139,11 @@ func Search(ctx context.Context, replica Replica, q Query) (Result, error) {
 		if err != nil {
 			return Result{}, err
 		}
-		s.follow()
-		if len(s.taken) > taken || len(s.result.Steps) < kept {
-			continue
+		if !s.result.IsList { // a common text would never stop finding more
+			s.follow()
+			if len(s.taken) > taken || len(s.result.Steps) < kept {
+				continue
+			}
 		}
 		if !escaped {
 			break
@@ -161,26 +170,37 @@ func (s *search) round(ctx context.Context) (escaped bool, err error) {
 		return false, err
 	}
 	missed := s.mayMiss
-	if err := s.locate(ctx); err != nil {
+	if err := s.locate(ctx, false); err != nil {
 		return false, err
 	}
 	if err := s.scanAll(ctx, true); err != nil {
 		return false, err
 	}
-	return missed && s.forwards != before, nil
+	escaped = missed && s.forwards != before
+	if s.result.IsList { // no further round need follow
+		err = s.locate(ctx, true)
+	}
+	return escaped, err
 }
 
-// locate describes the new steps and the waiting messages as they are now, and drops those that are gone.
-func (s *search) locate(ctx context.Context) error {
+// locate describes the new steps and the waiting messages as they are now, and drops those that are gone. With
+// onlyNew, it leaves alone what it has described before.
+func (s *search) locate(ctx context.Context, onlyNew bool) error {
 	const perView = 8 // each may be read from disk
 	due := slices.DeleteFunc(slices.Clone(s.result.Steps),
-		func(x *Step) bool { return x.Record.Reason != 0 && x.Located.Size != 0 })
+		func(x *Step) bool { return (onlyNew || x.Record.Reason != 0) && x.Located.Size != 0 })
 	for batch := range slices.Chunk(due, perView) {
 		if err := s.locateSome(ctx, batch); err != nil {
 			return err
 		}
 	}
-	s.result.Steps = slices.DeleteFunc(s.result.Steps, func(x *Step) bool { return x.Located.Position == 0 })
+	s.result.Steps = slices.DeleteFunc(s.result.Steps, func(x *Step) bool {
+		gone := x.Located.Position == 0
+		if gone && s.result.IsList {
+			s.headBytes -= len(x.Head)
+		}
+		return gone
+	})
 	return nil
 }
 
@@ -216,6 +236,7 @@ func (s *search) searchables(ctx context.Context) (all []state.Searchable, err e
 		for _, x := range page {
 			switch {
 			case !s.In.MatchString(x.Name):
+			case s.Text != nil && ((x.IsHistory && s.Text.NoHistory) || (!x.IsHistory && s.Text.NoWaiting)):
 			case s.mayRead(x.Name):
 				all = append(all, x)
 				s.histories[x.Name] = x.History

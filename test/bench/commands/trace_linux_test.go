@@ -4,6 +4,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -11,7 +12,6 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/cli/bench"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/bench/interleave"
@@ -24,6 +24,21 @@ var traceMessages = flag.Int("trace.messages", 1_000_000, "messages among which 
 // half are their receipts, which wait. A quiet client of the same node commits alone and beside each search. The
 // results are medians, so run it with -benchtime 5x.
 func BenchmarkTrace(b *testing.B) {
+	timeSearches(b, func(order int) (args []string, want string) {
+		return []string{fmt.Sprint("order-", order)}, fmt.Sprintf("receipt-%d in receipts", order)
+	})
+}
+
+// BenchmarkTextSearch is BenchmarkTrace for a text that is in one body. It therefore reads all others too.
+func BenchmarkTextSearch(b *testing.B) {
+	timeSearches(b, func(order int) (args []string, want string) {
+		return []string{"--text", customerOf(order)}, fmt.Sprintf("order-%d in orders (found by its body)", order)
+	})
+}
+
+func customerOf(order int) string { return fmt.Sprintf("Customer %d;", order) }
+
+func timeSearches(b *testing.B, search func(order int) (args []string, want string)) {
 	leader := cluster.StartWith(b, localcluster.Config{Dir: b.TempDir(), Nodes: 3}).Leader()
 	cluster.CLI(b, leader.Admin, "", "policy", "set", "orders", "history=1h")
 	orders := *traceMessages / 2
@@ -34,15 +49,17 @@ func BenchmarkTrace(b *testing.B) {
 	for round := 0; b.Loop(); round++ {
 		alone := quiet.median(time.Second)
 		n := orders * (2*(round%5) + 1) / 10
+		args, want := search(n)
+		cpuBefore := cpuTimeOf(b, leader)
 		var took time.Duration
 		var done atomic.Bool
 		var searching sync.WaitGroup
 		searching.Go(func() {
 			defer done.Store(true)
 			began := time.Now()
-			out, _, err := cluster.Run(b, "", "trace", fmt.Sprint("order-", n), "--admin", leader.Admin)
+			out, _, err := cluster.Run(b, "", append([]string{"trace", "--admin", leader.Admin}, args...)...)
 			took = time.Since(began)
-			if err != nil || !strings.Contains(out, fmt.Sprintf("receipt-%d in receipts", n)) {
+			if err != nil || !strings.Contains(out, want) {
 				b.Errorf("the trace of order %d: %v\n%s", n, err, out)
 			}
 		})
@@ -50,6 +67,7 @@ func BenchmarkTrace(b *testing.B) {
 		searching.Wait()
 		for unit, value := range map[string]float64{
 			"trace-s": took.Seconds(), "alone-ms": alone, "beside-ms": beside, "ratio": beside / alone,
+			"leader-cpu-s": (cpuTimeOf(b, leader) - cpuBefore).Seconds(),
 		} {
 			results[unit] = append(results[unit], value)
 		}
@@ -63,7 +81,7 @@ func BenchmarkTrace(b *testing.B) {
 // processOrders sends orders of 1 KiB, and turns them into receipts in transactions of ten.
 func processOrders(b *testing.B, at *cluster.Node, orders int) {
 	const workers, batch = 20, 10
-	ctx, client, body := b.Context(), connectTo(b, at), bench.Body(1024)
+	ctx, client, body := b.Context(), connectTo(b, at), strings.Repeat("Two pears, and a fig. ", 46)
 	open := func(address string) (*oncemq.Session, *oncemq.Sender) {
 		s, err := client.OpenSession(ctx, nil)
 		testkit.Must(b, err)
@@ -104,10 +122,21 @@ func processOrders(b *testing.B, at *cluster.Node, orders int) {
 	_, out := open("orders")
 	for n := range orders {
 		_, err := out.SendAsync(ctx, &oncemq.Message{
-			ID: fmt.Sprint("order-", n), CorrelationID: fmt.Sprint("cart-", n), Data: body,
+			ID: fmt.Sprint("order-", n), CorrelationID: fmt.Sprint("cart-", n), Data: []byte(body + customerOf(n)),
 			Properties: map[string]any{"region": "EU", "amount": int64(n)},
 		})
 		testkit.Must(b, err)
 	}
 	working.Wait()
+}
+
+// cpuTimeOf returns the CPU time that a node's threads have used.
+func cpuTimeOf(b *testing.B, n *cluster.Node) time.Duration {
+	const tick = 10 * time.Millisecond
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.PID()))
+	testkit.Must(b, err)
+	var user, system time.Duration
+	_, err = fmt.Sscan(strings.Join(strings.Fields(string(stat))[13:15], " "), &user, &system)
+	testkit.Must(b, err)
+	return (user + system) * tick
 }

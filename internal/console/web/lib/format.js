@@ -72,10 +72,10 @@ export function zoned(text) {
 
 /**
  * The local date and time with its offset, or nothing for an absent time.
- * @param {string | undefined} time
+ * @param {string | number | undefined} time
  */
 export function moment(time) {
-  if (!time || time.startsWith("0001")) return "";
+  if (!time || String(time).startsWith("0001")) return "";
   const d = new Date(time);
   return `${d.getFullYear()}-${two(d.getMonth() + 1)}-${two(d.getDate())} ${clock(time)}${offset(time)}`;
 }

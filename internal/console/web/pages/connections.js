@@ -23,7 +23,8 @@ const logins = new Map([
 
 /** @param {API.Connection} c */
 function loginOf(c) {
-  return h("div", { class: "stack" }, name(c.user), h("small", {}, logins.get(c.login) ?? c.login));
+  return h("div", { class: "stack" }, name(c.user), h("small", {}, logins.get(c.login) ?? c.login),
+    c.old_password && badge("old password", "warning"));
 }
 
 /** @param {API.Connection} c */

@@ -10,6 +10,7 @@ import { unreadWarning } from "../lib/unread.js";
 import { ask } from "../ui/dialog.js";
 import { button } from "../ui/parts.js";
 import { toast } from "../ui/toast.js";
+import { askReplayOf } from "./replay.js";
 
 /** @typedef {{queue: string, incarnation: string, messages: API.MessageSummary[]}} Selection */
 
@@ -71,7 +72,8 @@ async function runOrWarn(action, values) {
  */
 export function messageActions(selection, options) {
   const remove = button("Remove", () => askMove(selection, "Remove"), { ...options, kind: "danger" });
-  if (originOf(selection.queue)) return [remove];
+  const source = originOf(selection.queue);
+  if (source) return [button("Replay", () => askReplayOf(source, selection.messages), options), remove];
   return [button("Copy", () => askMove(selection, "Copy"), options),
     button("Move", () => askMove(selection, "Move"), options), remove];
 }

@@ -14,6 +14,19 @@ import { terminal } from "../ui/terminal.js";
 import { lacksForActions, messageActions } from "./message-actions.js";
 import { messageBadges } from "./messages.js";
 
+/**
+ * Puts the times that a node has written into the browser's zone, like the rest of the page.
+ * @param {Record<string, string>} values
+ */
+function inLocalZone(values) {
+  const time = /^(\d{4}-\d\d-\d\d)[T ]([\d:.]+)(?:Z| ([+-]\d\d)(\d\d) \S+)$/;
+  return Object.fromEntries(Object.entries(values).map(([key, value]) => {
+    if (/^x-opt-history-(time|arrived)$/.test(key) && Number(value) > 0) return [key, moment(Number(value))];
+    const [, day, clock, hours = "+00", minutes = "00"] = time.exec(value) ?? [];
+    return [key, day ? moment(`${day}T${clock}${hours}:${minutes}`) : value];
+  }));
+}
+
 /** @param {[string, string][]} entries */
 const asFacts = (entries) => facts(entries.map(([key, value]) => [key, mono(value)]));
 
@@ -32,7 +45,7 @@ async function load(queue, position) {
   const origin = originOf(queue);
   const id = m.id || detail.headers["duplicate-id"] || detail.headers["correlation-id"];
   const list = subscription ? href(["queues", queue, "subscriptions", subscription]) : messagesLink(queue);
-  const extras = [...Object.entries(m.properties), ...Object.entries(detail.annotations)];
+  const extras = [...Object.entries(m.properties), ...Object.entries(inLocalZone(detail.annotations))];
   return [
     heading(`Message ${position}`, {
       up: [["Queues and topics", href(["queues"])], [origin ? `History of ${origin}` : queue, list]],
@@ -43,7 +56,7 @@ async function load(queue, position) {
     columns(
       card("Headers", padded(asFacts(Object.entries({
         ...(m.id && { "message-id": m.id }), ...(m.arrived && { [origin ? "left" : "arrived"]: moment(m.arrived) }),
-        ...detail.headers, "delivery-count": number(m.count), size: bytes(m.bytes),
+        ...inLocalZone(detail.headers), "delivery-count": number(m.count), size: bytes(m.bytes),
       })))),
       card("Properties and annotations", extras.length > 0 ? padded(asFacts(extras)) : empty("None"))),
     bodyCard(detail),

@@ -116,7 +116,7 @@ function nothing(page, noun, filtered) {
     return empty("No match so far", `A request searches only a part of a long ${noun}. Continue with Next.`, "search");
   }
   if (page.hidden) return empty("Nothing that you may read", undefined, "lock");
-  if (filtered) return empty("No message matches", "Change the filter.", "search");
+  if (filtered) return empty("No message matches", page.hint || "Change the filter.", "search");
   return empty(param("after") ? "No more messages" : `The ${noun} is empty`);
 }
 
@@ -134,7 +134,9 @@ export function messageBrowser(queue, subscription) {
   });
   const about = originOf(queue) ? `The newest come first. A time without a zone is in ${localZone()}.`
     : "Browsing never consumes a message or changes its delivery count.";
-  return h("section", { class: "card" }, padded(filter, h("small", {}, about)),
+  const only = `^${(originOf(queue) || queue).replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")}$`;
+  const byText = h("a", { href: href(["trace"], { in: only }) }, "Search for plain text");
+  return h("section", { class: "card" }, padded(filter, h("small", {}, about, " ", byText)),
     region(() => load(queue, subscription), { polls: false }));
 }
 

@@ -43,7 +43,10 @@ function totals({ totals: t, nodes, health }) {
       tone: serving === nodes.length ? undefined : health === "critical" ? "critical" : "warning",
     },
     { label: "Messages", value: number(t.messages), note: bytes(t.bytes), href: href(["queues"], { sort: "-depth" }) },
-    { label: "Queues", value: number(t.queues), note: `and ${count(t.topics, "topic")}`, href: href(["queues"]) },
+    { // as in the list, which leaves out the clients' temporary ones
+      label: "Queues", value: number(t.queues - t.temporary_queues), href: href(["queues"]),
+      note: `and ${count(t.topics - t.temporary_topics, "topic")}`,
+    },
     { label: "Connections", value: number(t.connections), note: count(t.consumers, "consumer"), href: "#/connections" },
     {
       label: "Prepared", value: number(t.prepared), note: `${number(t.in_doubt)} in doubt`,

@@ -1,4 +1,4 @@
-// Sends messages from a history again. The node counts them and gives its warnings first, as it does for the command.
+// Sends messages from a history again. The node counts them first.
 
 import { ApiError, streamLines } from "../lib/api.js";
 import { command } from "../lib/command.js";
@@ -6,6 +6,7 @@ import { h, patch } from "../lib/dom.js";
 import { count, localZone, moment, number, sentence, zoned } from "../lib/format.js";
 import { param } from "../lib/route.js";
 import { lacks } from "../lib/session.js";
+import { unreadWarning } from "../lib/unread.js";
 import { ask, dialog } from "../ui/dialog.js";
 import { form } from "../ui/form.js";
 import { button, notice } from "../ui/parts.js";
@@ -23,6 +24,15 @@ export const periodFields = () => [
   { name: "until", label: "Until", half: true, value: param("until"), placeholder: "now, or 09:40" },
 ];
 
+/** @type {Field} */
+const workField = {
+  name: "work", label: "Replay as", choices: ["", "same work", "new work"],
+  hint: "Same work keeps the IDs, for after a database restore. New work changes them, for after a bad release.",
+};
+
+/** @type {Field} */
+const toField = { name: "to", label: "To", half: true, placeholder: "where they were" };
+
 /**
  * @param {API.Queue} q
  * @returns {Field[]}
@@ -34,12 +44,9 @@ const fieldsFor = (q) => [
   ] : [],
   ...periodFields(),
   { name: "selector", label: "Selector", value: param("selector"), placeholder: "all messages" },
-  {
-    name: "work", label: "Replay as", choices: ["", "same work", "new work"],
-    hint: "Same work keeps the IDs, for after a database restore. New work changes them, for after a bad release.",
-  },
+  workField,
   { name: "reason", label: "Reason why they left", half: true, placeholder: "consumed" },
-  { name: "to", label: "To", half: true, placeholder: "where they were" },
+  toField,
   { name: "name", label: "Name", placeholder: "needed to send messages a second time" },
 ];
 
@@ -51,7 +58,7 @@ const requestOf = (v) => ({
   subscription: v.subscription, subscription_id: v.id, since: zoned(v.since), until: zoned(v.until),
   selector: v.selector, reasons: v.reason.split(/[\s,]+/).filter(Boolean), to: v.to, name: v.name,
   same_work: v.work === "same work", new_work: v.work === "new work",
-  wait_ms: waitWhenFull, utc_offset_s: -60 * new Date().getTimezoneOffset(),
+  wait_ms: waitWhenFull,
 });
 
 /**
@@ -115,21 +122,47 @@ async function send(source, request, plan, progress) {
 }
 
 /**
+ * Returns the notices that apply to a plan.
+ * @param {string} source
+ * @param {API.ReplayReport} plan
+ * @param {boolean} picked is true if a person has picked the messages, so that others do not matter
+ */
+async function adviceOn(source, plan, picked) {
+  const began = `${plan.user} began this replay at ${moment(plan.began)}`;
+  if (plan.state === "complete") return [notice("warning", `${began}, and it is complete. To repeat it, name it anew.`)];
+  const leftOut = Object.entries(plan.other_reasons ?? {}).map(([reason, n]) => `${number(n)} ${reason}`).join(", ");
+  const notes = [
+    plan.existed && `${began}. It continues after ${number(plan.sent)} sent.`,
+    leftOut && !picked && `Left out because of why they left: ${leftOut}.`,
+    plan.new_work && "Workers handle the copies again. What they send is skipped if it has the same ID as before.",
+  ];
+  const warnings = [
+    plan.history_since && !picked && `The history is complete only since ${moment(plan.history_since)}.`,
+    plan.restored && !picked &&
+      `The cluster was restored at ${moment(plan.restored)}. The history lacks what left between the backup and then.`,
+    plan.new_work && !picked && "All that left in this period is handled again, even if it was handled correctly.",
+    plan.grouped && plan.to === source &&
+      "The copies come after newer messages of their group. If that matters, replay them to another queue.",
+    plan.repeats && "An earlier replay has sent some of these messages too.",
+    await unreadWarning(plan.to),
+  ];
+  return [...notes.map((text) => text && notice("info", text)), ...warnings.map((text) => text && notice("warning", text))];
+}
+
+/**
  * Shows a preview above the form, to which Cancel returns.
  * @param {string} source
  * @param {Request} typed
  * @param {API.ReplayReport} plan
- * @param {() => void} closeForm
+ * @param {{picked: boolean, closeForm: () => void}} from
  */
-function preview(source, typed, plan, closeForm) {
+async function preview(source, typed, plan, { picked, closeForm }) {
   const request = { ...typed, as_of: plan.as_of, partial: Boolean(plan.history_since) };
   const left = plan.total - plan.sent - plan.skipped - plan.missing;
-  const about = `Replay ${plan.name}: ${count(plan.total, "message")} ${plan.reasons.join(" or ")} from ` +
+  const about = picked ? "Copies go behind the messages that wait."
+    : `Replay ${plan.name}: ${count(plan.total, "message")} ${plan.reasons.join(" or ")} from ` +
     `${moment(plan.since) || "the start of the history"} until ${moment(plan.until)}.`;
-  const advice = [
-    ...(plan.notes ?? []).map((text) => notice("info", sentence(text))),
-    ...(plan.warnings ?? []).map((text) => notice("warning", sentence(text))),
-  ];
+  const advice = await adviceOn(source, plan, picked);
   if (plan.state === "complete" || plan.total === 0) {
     dialog("Nothing to replay", (close) =>
       [h("p", { class: "muted" }, about), advice, h("div", { class: "buttons" }, button("Back", close))]);
@@ -138,7 +171,7 @@ function preview(source, typed, plan, closeForm) {
   const progress = h("div", { class: "searching", role: "status" });
   ask({
     title: `Replay ${count(left, "message")} to ${targetOf(request, plan)}?`,
-    label: request.partial ? "Replay what is there" : "Replay", about, after: [...advice, progress],
+    label: request.partial && !picked ? "Replay what is there" : "Replay", about, after: [...advice, progress],
     loss: "Closing this dialog stops the replay, but takes no copy back.",
     command: () => commandOf(source, request),
     run: async () => {
@@ -149,25 +182,49 @@ function preview(source, typed, plan, closeForm) {
   });
 }
 
-/** @param {API.Queue} q */
-function askReplay(q) {
+/**
+ * @param {string} source
+ * @param {{about: string, fields: Field[], picked?: Values}} how picked has the values that select the checked messages
+ */
+function askReplay(source, { about, fields, picked }) {
   const progress = h("div", { class: "searching", role: "status" });
-  dialog(`Replay from the history of ${q.name}`, (close) => [
-    h("p", { class: "muted" }, "These fields choose the messages, whatever is selected in the list. " +
-      `A time without a zone is in ${localZone()}.`),
+  /** @param {Values} v */
+  const requestFor = (v) => requestOf({ ...picked, ...v });
+  dialog(`Replay from the history of ${source}`, (closeForm) => [
+    h("p", { class: "muted" }, about),
     form({
-      fields: fieldsFor(q), label: "Preview", after: progress, buttons: button("Cancel", close),
-      command: (v) => commandOf(q.name, { ...requestOf(v), dry_run: true }),
+      fields, label: "Preview", after: progress, buttons: button("Cancel", closeForm),
+      command: (v) => commandOf(source, { ...requestFor(v), dry_run: true }),
       submit: async (v) => {
-        const plan = await follow(q.name, { ...requestOf(v), dry_run: true, partial: true }, progress);
+        const plan = await follow(source, { ...requestFor(v), dry_run: true, partial: true }, progress);
         if (!plan || !progress.isConnected) return;
         if (plan.total > 0 && plan.reasons.includes("consumed") && !v.work) {
           throw new Error("Choose whether to replay consumed messages as the same work or as new work.");
         }
-        preview(q.name, requestOf(v), plan, close);
+        await preview(source, requestFor(v), plan, { picked: Boolean(picked), closeForm });
       },
     }),
   ]);
+}
+
+/**
+ * Replays some records of a history.
+ * @param {string} source
+ * @param {API.MessageSummary[]} records
+ */
+export function askReplayOf(source, records) {
+  const id = records[0].subscription_id ?? "";
+  if (records.some((m) => (m.subscription_id ?? "") !== id)) {
+    return toast("Select the messages of one subscription at a time.", "warning");
+  }
+  if (records.some((m) => ["moved", "dead-lettered"].includes(m.reason))) {
+    return toast("A moved or dead-lettered message is in another queue now. Retry or move it there.", "warning");
+  }
+  const reason = [...new Set(records.map((m) => m.reason))].join(",");
+  const selector = records.map((m) => `(${m.selector})`).join(" OR ");
+  const picked = { id, reason, selector, since: "", until: "", name: `selected-${Date.now()}` };
+  const about = `This sends copies of the ${count(records.length, "selected message")}.`;
+  return askReplay(source, { about, fields: [workField, toField], picked });
 }
 
 /**
@@ -175,5 +232,7 @@ function askReplay(q) {
  * @param {string[]} granted the permissions that the user has on it
  */
 export function replayButton(q, granted) {
-  return button("Replay", () => askReplay(q), { lacks: lacks("manage", granted) || lacks("browse", granted) });
+  const about = `These fields choose the messages. A time without a zone is in ${localZone()}.`;
+  return button("Replay a period", () => askReplay(q.name, { about, fields: fieldsFor(q) }),
+    { lacks: lacks("manage", granted) || lacks("browse", granted) });
 }

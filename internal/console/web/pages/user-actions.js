@@ -61,10 +61,26 @@ export function askAddUser() {
 /** @param {API.User} u */
 export function askPassword(u) {
   ask({
-    title: `Set the password of ${u.name}`, label: "Set password", fields: [{ ...passwordField, required: true }],
-    about: "The old password stops working, and console sessions that used it end.",
-    command: () => command("user passwd", [u.name]),
-    run: (body) => change("PUT", ["users", u.name, "password"], { body }).then(() => "The password was set."),
+    title: `Set the password of ${u.name}`, label: "Set password",
+    fields: [{ ...passwordField, required: true },
+      { name: "retain", type: "checkbox", label: "Keep the current password working, until I end it" }],
+    about: "Otherwise the old password stops working, and programs that still have it cannot reconnect. " +
+      "The user's console sessions end.",
+    command: (v) => command("user passwd", [u.name], { "retain-current": Boolean(v.retain) }),
+    run: async ({ password, retain }) => {
+      await change("PUT", ["users", u.name, "password"], { body: { password, retain_current: Boolean(retain) } });
+      return "The password was set.";
+    },
+  });
+}
+
+/** @param {API.User} u */
+export function askDiscardOld(u) {
+  ask({
+    title: `End the old password of ${u.name}`, label: "End it",
+    loss: "Programs that still have it cannot reconnect. The page Connections marks them with “old password”.",
+    command: () => command("user passwd", [u.name], { "discard-old": true }),
+    run: () => change("DELETE", ["users", u.name, "old-password"]).then(() => "Only the new password works now."),
   });
 }
 

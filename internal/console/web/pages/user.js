@@ -66,6 +66,7 @@ async function load(user) {
       actions: [
         h("a", { class: "button", href: href(["users", "check"], { user }) }, "Check a permission"),
         button("Set password", () => actions.askPassword(u), { lacks: lacks("manage") }),
+        u.old_password && button("End the old password", () => actions.askDiscardOld(u), { lacks: lacks("manage") }),
         button("Delete", () => actions.askDeleteUser(u).catch((error) => toast(messageOf(error), "critical")),
           { kind: "danger", lacks: lacks("manage") }),
       ],

@@ -20,6 +20,7 @@ import { userPage } from "./user.js";
 /** @param {API.User} u */
 function passwordOf(u) {
   if (u.source !== "local") return u.source;
+  if (u.old_password) return "old and new";
   return u.password ? "set" : "none";
 }
 

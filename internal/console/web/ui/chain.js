@@ -39,13 +39,14 @@ function circumstances(step) {
   const names = step.subscriptions ?? [];
   const attempts = step.left ? step.attempts : step.message.count;
   const user = step.user !== "ANONYMOUS" && step.user;
+  const client = step.client_name || step.client;
   return [
     step.due && ` until ${moment(step.due)}`,
-    step.to && ` to ${step.to}`, (user || step.client) && ` by ${user || step.client}`,
+    step.to && ` to ${step.to}`, (user || client) && ` by ${user || client}`,
     names.length > 0 && ` for ${firstFew(names, step.subscribers)}`,
     names.length === 0 && step.subscribers > 0 && ` for ${count(step.subscribers, "subscription")}`,
     attempts > (step.left ? 1 : 0) && `, after ${count(attempts, "attempt")}`,
-    user && step.client && muted(` · client ${step.client}`),
+    user && client && muted(` · client ${client}`),
   ];
 }
 
@@ -145,6 +146,18 @@ export function drawChain(chain, { links }) {
 }
 
 /**
+ * Draws the messages that contain a text, each with a link to its own story.
+ * @param {API.Chain} chain
+ */
+export function drawMatches(chain) {
+  if (chain.steps.length === 0) {
+    return empty("No message contains it", "Check the spelling, and see where the search looked.", "search");
+  }
+  return h("ul", { class: "chain" }, chain.steps.map((step) => h("li", {}, box(step, true),
+    step.message.id && h("p", {}, h("a", { href: href(["trace"], { id: step.message.id }) }, "Trace this message")))));
+}
+
+/**
  * Tells where the search could look.
  * @param {API.Chain} chain
  */
@@ -153,6 +166,7 @@ export function coverage(chain) {
   const shown = reach.slice(0, 8);
   return facts([
     ["Searched", count(chain.searched, "message")],
+    ["Bodies not searched", chain.skipped_bodies && `${number(chain.skipped_bodies)}, binary or above 1 MiB`],
     ["History reaches back to", reach.length > 0 && [
       shown.map((r) => h("div", { class: "reach spread" }, name(r.queue), h("time", {}, moment(r.since)))),
       reach.length > shown.length && muted(`and ${number(reach.length - shown.length)} more`)]],

@@ -73,11 +73,11 @@ function replayTests(page) {
     await api(queue, { method: "PUT" });
     await addRecord();
     await open(page, `${queue}/history?since=1h+ago`);
-    await press(page, "Replay");
+    await press(page, "Replay a period");
     await fill(page, { reason: "purged", work: "new work", name: "fix-1" });
     await page.click("dialog button:text-is('Preview')");
     await see(page, "Replay 1 message to web.returns?", "dialog");
-    await see(page, "The copies get new IDs", "dialog");
+    await see(page, "Workers handle the copies again", "dialog");
     if (long) await checkAccessibility(page, "light");
     const line = await page.locator("dialog .terminal code").last().innerText();
     await addRecord();
@@ -85,6 +85,29 @@ function replayTests(page) {
     await page.locator("dialog").first().waitFor({ state: "detached" });
     assert.match(await shell(line), /^0 messages were replayed to web.returns, after 1 in earlier runs/);
     assert.equal((await api(queue)).depth, 1);
+    await api(queue, { method: "DELETE" });
+  });
+
+  it("finds an order by its text, and replays only the checked record", async () => {
+    const queue = "queues/web.claims";
+    await api(queue, { method: "PUT" });
+    for (const body of ["Ms Quandt, 3 figs", "Mr Roth, 2 plums"]) {
+      await post(`${queue}/messages`, { text: { body, priority: 9 } });
+    }
+    await post(`${queue}/purge`);
+    await open(page, "trace?id=quandt");
+    await see(page, "found by its body");
+    await see(page, "oncemq trace --text quandt", ".terminal");
+    await open(page, `${queue}/history`);
+    await page.locator("tbody tr", { hasText: "Quandt" }).locator("input").check();
+    await press(page, "Replay");
+    await page.click("dialog button:text-is('Preview')");
+    await see(page, "Replay 1 message to web.claims?", "dialog");
+    assert.equal(await page.locator("dialog .notice", { hasText: /group|--/ }).count(), 0);
+    await page.locator("dialog .buttons button").last().click();
+    await page.locator("dialog").first().waitFor({ state: "detached" });
+    const { messages } = await api(`${queue}/previews`);
+    assert.deepEqual(messages.map((/** @type {API.MessageSummary} */ m) => m.body), ["Ms Quandt, 3 figs"]);
     await api(queue, { method: "DELETE" });
   });
 }
