@@ -41,7 +41,7 @@ func firstAnswer[T any](ctx context.Context, try func(context.Context) (T, error
 		}
 	}
 	for began := time.Now(); ; {
-		wait := min(nextTryAfter+time.Since(began)/10, silenceLimit)
+		wait := min(max(nextTryAfter, time.Since(began)/12), silenceLimit) // it grows after a minute
 		go ask(wait * (silenceLimit / nextTryAfter))
 		select {
 		case first := <-answers:

@@ -10,10 +10,18 @@ import (
 	"io"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// adapter is a driver of database/sql with just what oncesql needs. It runs all statements in tx, and never ends that.
-type adapter struct{ tx pgx.Tx }
+// adapter is a driver of database/sql with just what oncesql needs. It runs all statements on its target, and
+// never ends that.
+type adapter struct{ target target }
+
+// target is a transaction or a connection.
+type target interface {
+	Exec(ctx context.Context, text string, args ...any) (pgconn.CommandTag, error)
+	Query(ctx context.Context, text string, args ...any) (pgx.Rows, error)
+}
 
 func (a adapter) Connect(context.Context) (driver.Conn, error) { return a, nil }
 func (a adapter) Driver() driver.Driver                        { return a }
@@ -25,12 +33,12 @@ func (adapter) Rollback() error                                { return nil }
 func (adapter) Close() error                                   { return nil }
 
 func (a adapter) ExecContext(ctx context.Context, text string, args []driver.NamedValue) (driver.Result, error) {
-	tag, err := a.tx.Exec(ctx, text, values(args)...)
+	tag, err := a.target.Exec(ctx, text, values(args)...)
 	return driver.RowsAffected(tag.RowsAffected()), translate(err)
 }
 
 func (a adapter) QueryContext(ctx context.Context, text string, args []driver.NamedValue) (driver.Rows, error) {
-	found, err := a.tx.Query(ctx, text, values(args)...)
+	found, err := a.target.Query(ctx, text, values(args)...)
 	return rows{found}, translate(err)
 }
 

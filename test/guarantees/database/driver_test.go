@@ -88,6 +88,7 @@ func drive(commands io.Reader, reports io.Writer) {
 type goWorker struct {
 	command
 	stop   context.CancelFunc
+	pool   *pgxpool.Pool // or nil
 	inbox  oncesql.Inbox
 	outbox oncesql.Outbox
 
@@ -118,6 +119,7 @@ func (w *goWorker) open(ctx context.Context, dsn string) (*sql.DB, error) {
 		return nil, err
 	}
 	context.AfterFunc(ctx, pool.Close)
+	w.pool = pool
 	return stdlib.OpenDBFromPool(pool), nil
 }
 
@@ -198,6 +200,9 @@ func (w *goWorker) handle(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery
 	if inside == "skip\n" {
 		return play(ctx, nil, outside)
 	}
+	if w.Library == "pgx/oncepgx" {
+		return handleWithPgx(ctx, w, d, p, steps)
+	}
 	if err := w.callInbox(ctx, d, steps[0], func(ctx context.Context, db *sql.Tx) error {
 		return play(ctx, db, inside)
 	}); err != nil {
@@ -205,6 +210,9 @@ func (w *goWorker) handle(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery
 	}
 	return play(ctx, nil, outside)
 }
+
+// handleWithPgx is set by pgx_test.go, because no release has oncepgx.Handle.
+var handleWithPgx func(ctx context.Context, w *goWorker, d *oncemq.Delivery, p payment, steps []string) error
 
 // callInbox runs fn behind the inbox. The attempt's first step may choose a tenant.
 func (w *goWorker) callInbox(

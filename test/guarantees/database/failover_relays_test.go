@@ -203,6 +203,57 @@ func relayWaitsForItsConnect(c *relayCell) {
 	c.outage.losePrimary(c.addRows)
 }
 
+// The server is then still writing, which is not idle.
+func TestARelayThatIsFrozenWhileItReadsALargeRowLosesItsLock(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	c := newRelayCell(t, newBroker(t), newOutageServers(t).newSite(t, "postgres", "frozen"), "go")
+	happened := c.outage.network.beforeAnswer(c.queue, c.startRelay().freeze)
+	add(c.b.ctx, c.goProgram(0).Outbox, &oncemq.Message{To: c.queue, Data: make([]byte, 40<<20)})
+	inTime(t, "a relay has read the row", happened)
+	c.startRelay()
+	c.awaitEmpty()
+}
+
+func TestARelayLeavesNoSettingOnAPooledConnection(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	onServers(t, func(t *testing.T, b *broker, db database) {
+		db.SetMaxOpenConns(1)
+		query := map[string]string{
+			"pgx":   "SELECT concat(pg_backend_pid(), ' ', current_setting('idle_in_transaction_session_timeout'))",
+			"mysql": "SELECT concat(connection_id(), ' ', @@wait_timeout)",
+		}[db.source.Driver]
+		var before, after string
+		check(db.QueryRow(query).Scan(&before))
+		s := outboxSite{t, b, db, "oncemq_outbox"}
+		p := s.goProgram(0)
+		p.create()
+		p.add("open", "", 0, 1)
+		p.relay()
+		s.awaitRows(0)
+		check(db.QueryRow(query).Scan(&after))
+		want(t, "the session and its limit", after, before)
+	})
+}
+
+func TestARelayKeepsItsLockWhileItWaitsForTheBroker(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	s := outboxSite{t, newBroker(t), newDatabase(t, "pgx"), "oncemq_outbox"}
+	p := s.goProgram(0)
+	p.create()
+	p.add("open", "g", 0, 3)
+	s.b.Nodes[0].Pause()
+	p.relay()
+	until("the relay keeps its transaction alive", func() bool {
+		return s.db.count("pg_stat_activity JOIN pg_locks USING (pid) WHERE datname = current_database() "+
+			"AND locktype = 'advisory' AND query = 'SELECT 1'") == 1
+	})
+	s.b.Nodes[0].Resume()
+	s.wantInOrder("open", 3)
+}
+
 // relayVariable makes the test binary run as a Go program with a relay: BROKER LIBRARY DSN TABLE.
 const relayVariable = "ONCEMQ_TEST_RELAY"
 

@@ -29,6 +29,7 @@ var inboxFailovers = []struct {
 var failoverWays = []way{
 	{"pgx", "postgres"},
 	{"pgx/pgxpool", "postgres"},
+	{"pgx/oncepgx", "postgres"},
 	{"mysql", "mariadb"},
 }
 
@@ -199,6 +200,8 @@ func (s *outageSite) losePrimary(addWork func()) {
 	check(os.WriteFile(s.noPrimary, nil, 0o600))
 	s.network.cut()
 	addWork()
-	inTime(s.t, "the program's connect has failed three times", func() bool { return must(os.Stat(s.noPrimary)).Size() >= 3 })
+	inTime(s.t, "the program's connect has failed three times", func() bool {
+		return must(os.Stat(s.noPrimary)).Size() >= 3
+	})
 	check(os.Remove(s.noPrimary))
 }

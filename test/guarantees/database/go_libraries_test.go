@@ -51,14 +51,34 @@ func (s *shop) withPgx(d *oncemq.Delivery, result error) error {
 	}))
 }
 
+func (s *shop) withPgxHandle(d *oncemq.Delivery, result error) error {
+	return oncepgx.Handle(s.ctx, &s.inbox, s.pool, d, func(ctx context.Context, tx pgx.Tx) error {
+		must(tx.Exec(ctx, insertDone))
+		nested := func(tx pgx.Tx) error { return oncepgx.Add(ctx, s.outbox, tx, receipt) }
+		return errors.Join(pgx.BeginFunc(ctx, tx, nested), result)
+	})
+}
+
 func (s *shop) withSqlx(d *oncemq.Delivery, result error) error {
-	tx := must(sqlx.NewDb(s.db.DB, "pgx").BeginTxx(s.ctx, nil))
+	db := sqlx.NewDb(s.db.DB, "pgx")
+	return s.inbox.Handle(s.ctx, d, func(ctx context.Context, tx *sql.Tx) error {
+		query, args, err := db.BindNamed("INSERT INTO done VALUES (:n)", sale{1})
+		check(err)
+		extended := &sqlx.Tx{Tx: tx, Mapper: db.Mapper}
+		must(extended.ExecContext(ctx, query, args...))
+		var last sale
+		check(extended.GetContext(ctx, &last, "SELECT n FROM done"))
+		return errors.Join(s.outbox.Add(ctx, tx, receipt), result)
+	})
+}
+
+func (s *shop) withOwnTransaction(d *oncemq.Delivery, result error) error {
+	tx := must(s.db.BeginTx(s.ctx, nil))
 	defer func() { _ = tx.Rollback() }()
-	if fresh, err := s.inbox.RecordDelivery(s.ctx, tx.Tx, d); !fresh {
+	if fresh, err := s.inbox.RecordDelivery(s.ctx, tx, d); !fresh {
 		return s.settle(d, err)
 	}
-	must(tx.NamedExecContext(s.ctx, "INSERT INTO done VALUES (:n)", sale{1}))
-	if err := errors.Join(s.outbox.Add(s.ctx, tx.Tx, receipt), result); err != nil {
+	if err := errors.Join(work(s.ctx, tx), s.outbox.Add(s.ctx, tx, receipt), result); err != nil {
 		return s.settle(d, err)
 	}
 	return s.settle(d, tx.Commit())
@@ -90,7 +110,10 @@ func (s *shop) settle(d *oncemq.Delivery, err error) error {
 
 func TestGoLibrariesCommitWorkInboxAndOutboxTogether(t *testing.T) {
 	s := newShop(t)
-	recipes := map[string]func(*oncemq.Delivery, error) error{"pgx": s.withPgx, "sqlx": s.withSqlx, "GORM": s.withGORM}
+	recipes := map[string]func(*oncemq.Delivery, error) error{
+		"pgx": s.withPgxHandle, "sqlx": s.withSqlx, "GORM": s.withGORM,
+		"pgx's own transaction": s.withPgx, "an own transaction": s.withOwnTransaction,
+	}
 	for name, handle := range recipes {
 		check(statements("DELETE FROM done", "DELETE FROM oncemq_outbox")(s.ctx, s.db))
 		s.send(s.queue, &oncemq.Message{ID: name})
@@ -107,14 +130,22 @@ func TestGoLibrariesCommitWorkInboxAndOutboxTogether(t *testing.T) {
 // Two brokers give a message the same place, as a replay would.
 func TestAnOutboxDerivesTheSameIDInPgxAsInDatabaseSQL(t *testing.T) {
 	s := newShop(t)
-	for _, handle := range []func(*oncemq.Delivery, error) error{s.withPgx, s.withSqlx} {
+	s.wantEqualReceipts(t, s.withPgx, s.withOwnTransaction)
+	s.wantEqualReceipts(t, s.withPgxHandle, s.withSqlx)
+}
+
+func (s *shop) wantEqualReceipts(t *testing.T, handlers ...func(*oncemq.Delivery, error) error) {
+	must(s.db.Exec("DELETE FROM oncemq_outbox"))
+	for _, handle := range handlers {
 		b := newBroker(t)
 		b.send("in", &oncemq.Message{ID: "1"})
 		check(handle(must(b.receiver("in").Receive(b.ctx)), nil))
 		must(s.db.Exec("DELETE FROM oncemq_inbox"))
 	}
-	want(t, "receipts", s.db.count("oncemq_outbox"), 2)
-	want(t, "different receipts", s.db.count("(SELECT DISTINCT message FROM oncemq_outbox) AS m"), 1)
+	var first, second []byte
+	check(s.db.QueryRow("SELECT a.message, b.message FROM oncemq_outbox a JOIN oncemq_outbox b ON a.seq < b.seq").
+		Scan(&first, &second))
+	want(t, "the second ID", must(oncemq.ParseMessage(second)).DuplicateID, must(oncemq.ParseMessage(first)).DuplicateID)
 }
 
 func TestPgxReportsATransactionThatCannotGoOn(t *testing.T) {

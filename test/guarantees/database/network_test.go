@@ -18,14 +18,16 @@ import (
 type network struct {
 	mu    sync.Mutex
 	wires []*wire
-	text  string // see beforeAnswer
-	act   func()
+
+	requests, answers atomic.Pointer[trap]
+	roundTrips        atomic.Int64
 }
 
 // wire is one connection. If it is silent, it loses all data, and neither end learns that the other has closed.
 type wire struct {
 	client, server net.Conn
 	silent         atomic.Bool
+	asked          atomic.Bool // the client has sent something since the last answer
 }
 
 // newNetwork also returns the database with a DSN that leads through the network. Its pool still goes past that.
@@ -59,8 +61,16 @@ func (n *network) connect(w *wire) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.wires = append(n.wires, w)
-	go w.carry(w.client, w.server, func([]byte) {})
-	go w.carry(w.server, w.client, n.inspect)
+	go w.carry(w.client, w.server, func(request []byte) {
+		w.asked.Store(true)
+		springTrap(&n.requests, request)
+	})
+	go w.carry(w.server, w.client, func(answer []byte) {
+		if w.asked.Swap(false) {
+			n.roundTrips.Add(1)
+		}
+		springTrap(&n.answers, answer)
+	})
 }
 
 func (w *wire) carry(from, to net.Conn, inspect func([]byte)) {
@@ -84,27 +94,32 @@ func (w *wire) close() {
 // beforeAnswer calls act before the next answer that contains the text, as it is or in hexadecimal, goes to its client.
 // The result reports whether act has returned.
 func (n *network) beforeAnswer(text string, act func()) (happened func() bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	var done atomic.Bool
-	n.text = text
-	n.act = func() {
-		act()
-		done.Store(true)
-	}
-	return done.Load
+	return setTrap(&n.answers, text, act)
 }
 
-func (n *network) inspect(answer []byte) {
-	n.mu.Lock()
-	act, text := n.act, []byte(n.text)
-	found := act != nil && (bytes.Contains(answer, text) || bytes.Contains(answer, hex.AppendEncode(nil, text)))
-	if found {
-		n.act = nil
-	}
-	n.mu.Unlock()
-	if found {
-		act()
+// beforeRequest is beforeAnswer for the other direction.
+func (n *network) beforeRequest(text string, act func()) (happened func() bool) {
+	return setTrap(&n.requests, text, act)
+}
+
+type trap struct {
+	text []byte
+	act  func()
+	done atomic.Bool
+}
+
+func setTrap(slot *atomic.Pointer[trap], text string, act func()) (happened func() bool) {
+	t := &trap{text: []byte(text), act: act}
+	slot.Store(t)
+	return t.done.Load
+}
+
+func springTrap(slot *atomic.Pointer[trap], data []byte) {
+	t := slot.Load()
+	found := t != nil && (bytes.Contains(data, t.text) || bytes.Contains(data, hex.AppendEncode(nil, t.text)))
+	if found && slot.CompareAndSwap(t, nil) {
+		t.act()
+		t.done.Store(true)
 	}
 }
 

@@ -1,0 +1,117 @@
+package oncepgx
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"sync"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/oncesql"
+	"github.com/oncemq/oncemq/oncesql/internal/otherdb"
+)
+
+// Handle is [oncesql.Inbox.Handle] in a transaction of pool, with the same rules for repeats, errors and failovers. To
+// send from fn, pass its transaction to [Add]. If fn leaves pgx.Rows open, nothing is committed, and the error is
+// oncesql.ErrRowsOpen.
+func Handle(
+	ctx context.Context, inbox *oncesql.Inbox, pool *pgxpool.Pool, d *oncemq.Delivery,
+	fn func(context.Context, pgx.Tx) error,
+) error {
+	db := sql.OpenDB(lender{pool: pool})
+	defer func() { _ = db.Close() }()
+	db.SetMaxIdleConns(0)
+	return inbox.Handle(otherdb.With(ctx, db), d, func(ctx context.Context, view *sql.Tx) error {
+		var s *session
+		if _, err := view.ExecContext(context.WithValue(ctx, sessionKey{}, &s), ""); err != nil {
+			return err
+		}
+		s.working.Lock()
+		defer s.working.Unlock()
+		if err := ctx.Err(); err != nil { // the session may be back in the pool
+			return err
+		}
+		err := fn(otherdb.With(ctx, nil), handledTx{s.tx, view})
+		if s.Conn().PgConn().IsBusy() {
+			return errors.Join(err, oncesql.ErrRowsOpen)
+		}
+		return err
+	})
+}
+
+// handledTx is the transaction of Handle's function, or one that is nested in it.
+type handledTx struct {
+	pgx.Tx
+	view *sql.Tx // by which the outbox knows the inbox's work
+}
+
+func (tx handledTx) Begin(ctx context.Context) (pgx.Tx, error) {
+	nested, err := tx.Tx.Begin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return handledTx{nested, tx.view}, nil
+}
+
+// lender gives a pool's connections to database/sql.
+type lender struct {
+	adapter
+	pool *pgxpool.Pool
+}
+
+func (l lender) Connect(ctx context.Context) (driver.Conn, error) {
+	conn, err := l.pool.Acquire(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &session{adapter: adapter{conn}, conn: conn}, nil
+}
+
+// session is a lent connection, and its only transaction.
+type session struct {
+	adapter
+	conn *pgxpool.Conn
+	tx   pgx.Tx
+	ctx  context.Context // of the transaction
+
+	// working is held while Handle's function runs. When a context ends, database/sql rolls back in another goroutine.
+	working sync.Mutex
+}
+
+// sessionKey marks a statement that only asks for the session behind a sql.Tx. Its value is a **session.
+type sessionKey struct{}
+
+func (s *session) ExecContext(ctx context.Context, text string, args []driver.NamedValue) (driver.Result, error) {
+	if found, asks := ctx.Value(sessionKey{}).(**session); asks {
+		*found = s
+		return driver.ResultNoRows, nil
+	}
+	return s.adapter.ExecContext(ctx, text, args)
+}
+
+func (s *session) BeginTx(ctx context.Context, _ driver.TxOptions) (_ driver.Tx, err error) {
+	s.tx, err = s.conn.Conn().Begin(ctx)
+	s.target = s.tx
+	s.ctx = ctx
+	return s, err
+}
+
+func (s *session) Commit() error { return translate(s.tx.Commit(s.ctx)) }
+
+func (s *session) Rollback() error {
+	s.working.Lock()
+	defer s.working.Unlock()
+	return translate(s.tx.Rollback(s.ctx))
+}
+
+// Conn lets oncesql close a connection that must not return to the pool.
+func (s *session) Conn() *pgx.Conn { return s.conn.Conn() }
+
+func (s *session) Close() error {
+	s.conn.Release()
+	return nil
+}
