@@ -64,9 +64,7 @@ func TestRelaysGoOnAfterAFailover(t *testing.T) {
 				}
 				c := newRelayCell(t, b, servers.newSite(t, w.database, row.name), w.library)
 				row.play(c)
-				c.goesOn()
-				want(t, "messages", b.depth(c.queue), c.added)
-				c.wantInOrder(c.queue, c.added)
+				c.finish()
 			})
 		}
 	}
@@ -143,6 +141,14 @@ func (c *relayCell) goesOn() {
 	c.awaitEmpty()
 }
 
+// finish checks that further rows go, and that each has arrived once and in order.
+func (c *relayCell) finish() {
+	c.Helper()
+	c.goesOn()
+	want(c, "messages", c.b.depth(c.queue), c.added)
+	c.wantInOrder(c.queue, c.added)
+}
+
 // whileLocked adds rows, and calls act when the database has read them for a relay, which has not seen them yet.
 func (c *relayCell) whileLocked(act func()) {
 	happened := c.outage.network.beforeAnswer(c.queue, act)
@@ -170,10 +176,18 @@ func relayIsCutOff(c *relayCell) {
 }
 
 func relayIsFrozen(c *relayCell) {
-	c.b.setPolicy(c.queue, map[string]any{"duplicate-ids": 1}) // so that the broker stores a batch that comes again
+	c.storeRepeats()
 	frozen := c.startRelay()
 	c.goesOn()
 	c.whileLocked(frozen.freeze)
+	c.takeOverFrom(frozen)
+}
+
+// storeRepeats makes the broker store a batch that comes again.
+func (c *relayCell) storeRepeats() { c.b.setPolicy(c.queue, map[string]any{"duplicate-ids": 1}) }
+
+// takeOverFrom has another relay empty the table, and then leaves it to the thawed one.
+func (c *relayCell) takeOverFrom(frozen relayProcess) {
 	other := c.startRelay()
 	c.awaitEmpty()
 	check(other.Kill())
@@ -237,21 +251,22 @@ func TestARelayLeavesNoSettingOnAPooledConnection(t *testing.T) {
 	})
 }
 
-func TestARelayKeepsItsLockWhileItWaitsForTheBroker(t *testing.T) {
+func TestARelayKeepsItsLockWhileItWaitsForTheBrokerUnlessItIsFrozen(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
-	s := outboxSite{t, newBroker(t), newDatabase(t, "pgx"), "oncemq_outbox"}
-	p := s.goProgram(0)
-	p.create()
-	p.add("open", "g", 0, 3)
-	s.b.Nodes[0].Pause()
-	p.relay()
+	c := newRelayCell(t, newBroker(t), newOutageServers(t).newSite(t, "postgres", "frozen"), "go")
+	c.storeRepeats()
+	frozen := c.startRelay()
+	c.b.Nodes[0].Pause()
+	c.addRows()
 	until("the relay keeps its transaction alive", func() bool {
-		return s.db.count("pg_stat_activity JOIN pg_locks USING (pid) WHERE datname = current_database() "+
-			"AND locktype = 'advisory' AND query = 'SELECT 1'") == 1
+		return c.db.count("pg_stat_activity JOIN pg_locks USING (pid) WHERE locktype = 'advisory' "+
+			"AND query = 'SELECT 1' AND state = 'idle in transaction'") == 1
 	})
-	s.b.Nodes[0].Resume()
-	s.wantInOrder("open", 3)
+	frozen.freeze()
+	c.b.Nodes[0].Resume()
+	c.takeOverFrom(frozen)
+	c.finish()
 }
 
 // relayVariable makes the test binary run as a Go program with a relay: BROKER LIBRARY DSN TABLE.
