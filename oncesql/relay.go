@@ -49,8 +49,8 @@ type relay struct {
 // GroupID; see Status. Blocked rows do not slow down those for other addresses. A message for a temporary address that
 // is gone is logged and deleted.
 //
-// A relay waits up to 30 s for an answer of PostgreSQL, MySQL or MariaDB, and replaces silent and read-only connections.
-// If it is frozen or cut off for 30 s, the server frees its lock, and it sends no more of that batch.
+// A relay waits up to 30 s for an answer of PostgreSQL, MySQL or MariaDB, and replaces silent and read-only
+// connections. If it is frozen or cut off for 30 s, the server frees its lock, and it sends no more of that batch.
 //
 // With PostgreSQL and the pgx driver, Relay keeps one of DB's connections to wait with LISTEN. Otherwise, and behind a
 // pooler in transaction mode, it polls.

@@ -90,8 +90,8 @@ func begin(ctx context.Context, db *sql.DB, d dialect) (*transaction, error) {
 	if d == sqlite { // BEGIN may wait for a lock
 		return beginWithin(ctx, ctx, db, d)
 	}
-	return firstAnswer(ctx, func(limited context.Context) (*transaction, error) { return beginWithin(ctx, limited, db, d) },
-		func(tx *transaction) { tx.rollback(ctx) })
+	try := func(limited context.Context) (*transaction, error) { return beginWithin(ctx, limited, db, d) }
+	return firstAnswer(ctx, try, func(tx *transaction) { tx.rollback(ctx) })
 }
 
 // beginWithin gives up when limited ends. Once begun, the transaction lasts as long as ctx.
