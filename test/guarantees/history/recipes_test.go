@@ -38,6 +38,7 @@ type business struct {
 	outbox   *oncesql.Outbox
 	sent     atomic.Int64
 	isBad    atomic.Bool // whether the workers run the bad release
+	fails    bool        // whether the bad release also rejects some orders
 	stopShop func()
 }
 
@@ -74,6 +75,9 @@ var replaySuffix = regexp.MustCompile(`#replay-\w+`)
 func (x *business) work(_ *books, queue string) (stop func()) {
 	stopRelay := x.relay(x.outbox)
 	stopWorkers := x.handle(queue, 2, func(ctx context.Context, _ *oncemq.Tx, d *oncemq.Delivery) error {
+		if x.fails && x.isBad.Load() && numberOf(d.Message)%4 == 1 {
+			return oncemq.Reject(errors.New("the bad release fails"))
+		}
 		return x.inbox.Handle(ctx, d, func(ctx context.Context, tx *sql.Tx) error {
 			m, wrong := d.Message, x.isBad.Load()
 			if _, err := tx.ExecContext(ctx, "INSERT INTO booked (n, wrong) VALUES ($1, $2)", m.Value, wrong); err != nil {
@@ -98,7 +102,7 @@ func recipe(heading string) (steps []string) {
 	const page = "docs/messaging/history.md"
 	_, section, _ := strings.Cut(string(must(os.ReadFile("../../../"+page))), "\n### "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n##")
-	for _, block := range manual.Parse(page, section).In("sh") {
+	for _, block := range manual.Parse(page, section).Blocks {
 		steps = append(steps, block.Code)
 	}
 	return steps
@@ -170,6 +174,7 @@ func afterABadRelease(inOrder bool) func(*books, worker) {
 				"export purchases", "export purchases.redo")
 			steps[1] = "oncemq queue create purchases.redo\n" + elsewhere.Replace(steps[1])
 		}
+		x.fails = !inOrder // a dead letter loses its place in its group
 		x.isBad.Store(true)
 		defer x.work(b, b.name)()
 		x.awaitBookings()
@@ -181,6 +186,9 @@ func afterABadRelease(inOrder bool) func(*books, worker) {
 		})
 		x.isBad.Store(false)
 		x.follow(steps[1])
+		if x.fails {
+			x.follow(steps[2])
+		}
 		exported := must(os.ReadFile(filepath.Join(x.dir, "undo.jsonl")))
 		for _, id := range regexp.MustCompile(`order-(\d+)`).FindAllStringSubmatch(string(exported), -1) {
 			must(b.db.Exec("DELETE FROM booked WHERE n = " + id[1]))
@@ -188,7 +196,7 @@ func afterABadRelease(inOrder bool) func(*books, worker) {
 		if inOrder {
 			b.drain(b.name+".redo", x.work)
 		}
-		x.follow(steps[2])
+		x.follow(steps[3])
 		x.audit(inOrder)
 	}
 }

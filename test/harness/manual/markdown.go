@@ -3,6 +3,7 @@
 // In the README and the user guides, the language of a fenced block says how it is tested:
 //
 //	sh       run, in the order of the page
+//	output   lines that the last command of the sh block before it prints; only numbers and IDs may differ
 //	bash     one of several alternatives, among which the page's own test chooses
 //	console  not run; its oncemq commands and flags must exist
 //	go, java compiled; those in the README and whole programs are also run

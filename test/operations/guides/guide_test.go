@@ -37,13 +37,37 @@ var underLoad = []string{"docs/operations/upgrade.md", "docs/operations/cluster.
 func guide(paths ...string) string {
 	script := "set -v\n"
 	for _, path := range paths {
-		commands := must(manual.Read(root, path)).Code("sh")
+		commands := commandsOf(must(manual.Read(root, path)))
 		if commands == "" {
 			panic(path + " has no commands")
 		}
 		script += commands
 	}
 	return script
+}
+
+// commandsOf returns a page's commands. Where the page shows a command's output, they run it again and compare that.
+func commandsOf(page manual.Page) (script string) {
+	var last string
+	for _, block := range page.Blocks {
+		switch block.Language {
+		case "sh":
+			script += block.Code
+			lines := strings.Split(strings.TrimSpace(block.Code), "\n")
+			last = lines[len(lines)-1]
+		case "output":
+			script += "shown=$(cat <<'OUTPUT'\n" + block.Code + "OUTPUT\n)\n"
+			script += `eventually prints "$shown" ` + last + "\n"
+		}
+	}
+	return script
+}
+
+func TestOutputMayDifferOnlyInNumbersAndFurtherLines(t *testing.T) {
+	enter(t)
+	sh(t, `says 'exit 0' prints 'mq1  leads 1.8ms 56.6MiB' printf 'mq2 up\nmq3 leads 950µs 1.0GiB\n'
+		says 'not printed: mqN leads.*exit 1' prints 'mq1 leads' echo 'mq1 up'
+		says 'exit 1' prints $'mq1 up\nmq2 up' echo 'mq1 up'`)
 }
 
 // shortened makes the benchmarks and the demo of a script brief in the fast form. They take all the CPU time they get.
@@ -58,6 +82,14 @@ func shortened(script string) string {
 	return testkit.ByForm(brief.Replace(script), script)
 }
 
+// recipesHaveWorked checks what the password change and the page about teams promise.
+const recipesHaveWorked = `
+says 'exit 0' oncemq msg import parcels.none /dev/null --user anna --password-file anna.new
+says 'were refused.*exit 1' oncemq msg import parcels.none /dev/null --user anna --password-file anna.password
+says '^depot.parcels.exit 0' oncemq queue ls -o name --admin-token-file dora.token
+says 'permission.*exit 1' oncemq limit set depot-scanner queues=1000 --admin-token-file dora.token
+`
+
 // TestSingleNodeGuidesRun runs the first tutorial and, in its shell, every guide that no other test runs.
 func TestSingleNodeGuidesRun(t *testing.T) {
 	enter(t)
@@ -69,15 +101,16 @@ func TestSingleNodeGuidesRun(t *testing.T) {
 			paths = append(paths, page.Path)
 		}
 	}
-	t.Log(sh(t, shortened(guide(paths...))))
+	t.Log(sh(t, shortened(guide(paths...))+recipesHaveWorked))
 }
 
 func TestClusterGuidesRunUnderLoad(t *testing.T) {
 	enter(t)
 	forcedRecovery := must(manual.Read(root, recovery)).In("sh")[0].Code // rescue_test.go runs the rest
 	const installNew = "PATH=$(dirname $NEW):$PATH\n"
+	const invoiceIsBack = "says 'invoice-17.*invoice 17' oncemq msg browse invoices\n"
 	t.Log(sh(t, guide(threeNodes)+"mkfifo loaded; $TEST_BINARY load > loaded & load=$!; read < loaded\n"+
-		installNew+guide(underLoad...)+"kill $load; wait $load\n"+forcedRecovery))
+		installNew+guide(underLoad...)+invoiceIsBack+"kill $load; wait $load\n"+forcedRecovery))
 }
 
 func TestExamplesOfHelp(t *testing.T) {

@@ -88,6 +88,7 @@ func enter(t testing.TB) {
 
 // prelude starts every script. "says PATTERN COMMAND" checks the command's output, followed by "exit STATUS".
 // "eventually COMMAND" repeats a command until it succeeds, for up to two minutes.
+// "prints LINES COMMAND" checks that the output has those lines, in any order and with any numbers and units.
 const prelude = `set -eo pipefail
 trap 'kill -9 $(jobs -p) 2>/dev/null || true; wait 2>/dev/null' EXIT
 says() {
@@ -97,6 +98,11 @@ says() {
 eventually() {
 	local end=$((SECONDS + 120))
 	until "$@"; do ((SECONDS < end)) || return 1; sleep 0.1; done
+}
+shape() { sed -E 's/[0-9a-f]{32}/N/g; s/([0-9][0-9.]*(µs|ms|[hms]|[KMGT]iB)?)+/N/g; s/[+]/-/g; s/ +/ /g' | sort; }
+prints() {
+	local missing; missing=$(comm -23 <(shape <<< "$1") <("${@:2}" 2>&1 | shape))
+	[[ -z $missing ]] || { echo "not printed: $missing"; return 1; }
 }
 actor() { mkfifo acted; "$TEST_BINARY" actor > acted & read < acted; }
 `
