@@ -82,16 +82,16 @@ func (c *conn) lose(cause command.EndCause, why error, now time.Time) {
 // code of their own, and cannot crowd out the lines about clients.
 func (c *conn) logEnd(why error) {
 	// A reason can quote the client, so its length is limited.
-	reason := fmt.Sprintf("%.500s", why)
+	log := c.s.log.With("peer", c.socket.RemoteAddr().String(), "reason", fmt.Sprintf("%.500s", why))
 	switch {
 	case errors.As(why, new(routineError)):
 	case c.principal == "":
-		c.s.log.Info("the node has ended a connection before its login", "event", "connection.rejected",
-			"peer", c.socket.RemoteAddr().String(), "reason", reason)
+		log.Info("the node has ended a connection before its login", "event", "connection.rejected")
 	default:
-		c.clientLog().Info("the node has ended a client's connection", "event", "connection.ended", "reason", reason)
+		log.Info("the node has ended a client's connection", "event", "connection.ended",
+			"protocol", c.protocol.String(), "user", c.principal)
 	}
 	if c.opened {
-		c.clientLog().Debug("a client's connection has ended", "event", "connection.closed", "reason", reason)
+		log.Debug("a client's connection has ended", "event", "connection.closed", "user", c.principal)
 	}
 }

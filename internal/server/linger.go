@@ -65,8 +65,8 @@ func (c *conn) finish() {
 		return
 	}
 	if err := x.linger(); err != nil && presettled && !x.delivered() {
-		c.clientLog().Warn("a client may have lost messages that were consumed when they were sent", "event", "connection.unsent",
-			"reason", err)
+		c.s.log.Warn("a client may have lost messages that were consumed when they were sent", "event", "connection.unsent",
+			"protocol", c.protocol.String(), "user", c.principal, "peer", c.socket.RemoteAddr().String(), "reason", err)
 	}
 }
 
