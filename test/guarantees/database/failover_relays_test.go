@@ -40,6 +40,8 @@ var failoverRelays = []way{
 	{"pgxpool", "postgres"},
 	{"go", "mariadb"},
 	{"go", "mysql8"},
+	{"java", "postgres"},
+	{"java", "mariadb"},
 }
 
 // relayFailoverLack returns why a relay cannot play one of relayFailovers, or "" if it can.
@@ -80,6 +82,7 @@ type relayCell struct {
 }
 
 func newRelayCell(t *testing.T, b *broker, s *outageSite, kind string) *relayCell {
+	s.leadJavaOverTCP(kind)
 	own := *b
 	own.session = must(b.client.OpenSession(b.ctx, nil))
 	c := &relayCell{outboxSite: outboxSite{t, &own, s.db, "oncemq_outbox"}, outage: s, kind: kind}

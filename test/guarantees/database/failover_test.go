@@ -31,6 +31,8 @@ var failoverWays = []way{
 	{"pgx/pgxpool", "postgres"},
 	{"pgx/oncepgx", "postgres"},
 	{"mysql", "mariadb"},
+	{"jdbc", "postgres"},
+	{"jdbc", "mariadb"},
 }
 
 // failoverLack returns why a way cannot play one of inboxFailovers, or "" if it can.
@@ -56,6 +58,7 @@ func TestInboxesGoOnAfterAFailover(t *testing.T) {
 					t.Skip(reason)
 				}
 				s := servers.newSite(t, w.database, row.name)
+				s.leadJavaOverTCP(w.library)
 				createBookings(s.db)
 				check((&oncesql.Inbox{DB: s.db.DB}).CreateTable(b.ctx))
 				c := newCell(t, b, &site{db: s.db}, driverOf(w), w)

@@ -3,6 +3,8 @@ package database
 import (
 	"encoding/json"
 	"fmt"
+	"io"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -36,6 +38,9 @@ func (db database) forJava() string {
 		return jdbcURL(db)
 	}
 	c := must(mysql.ParseDSN(db.DSN))
+	if c.Net == "tcp" {
+		return fmt.Sprintf("jdbc:mariadb://%s/%s?user=%s", c.Addr, c.DBName, c.User)
+	}
 	if db.isMySQL() {
 		return fmt.Sprintf("jdbc:mysql://localhost/%s?user=%s&sslMode=DISABLED&junixsocket.file=%s"+
 			"&socketFactory=org.newsclub.net.mysql.AFUNIXDatabaseSocketFactoryCJ", c.DBName, c.User, c.Addr)
@@ -245,4 +250,28 @@ func TestJavaInboxComparesIDsWithStockClients(t *testing.T) {
 			want(t, out, stockAnswers.MatchString(out), true)
 		})
 	}
+}
+
+// leadJavaOverTCP puts a TCP port before the socket of MariaDB, on which its JDBC driver would ignore all time-outs.
+func (s *outageSite) leadJavaOverTCP(library string) {
+	if s.db.source.Driver != "mysql" || (library != "java" && library != "jdbc") {
+		return
+	}
+	c, front := must(mysql.ParseDSN(s.db.DSN)), must(net.Listen("tcp", "127.0.0.1:0"))
+	s.t.Cleanup(func() { check(front.Close()) })
+	socket := c.Addr
+	pass := func(to, from net.Conn) {
+		_, _ = io.Copy(to, from) // it ends with either connection
+		_ = to.Close()           // it may be closed already
+	}
+	go func() {
+		for client, err := front.Accept(); err == nil; client, err = front.Accept() {
+			if server, err := net.Dial("unix", socket); err == nil {
+				go pass(client, server)
+				go pass(server, client)
+			}
+		}
+	}()
+	c.Net, c.Addr = "tcp", front.Addr().String()
+	s.db.DSN = c.FormatDSN()
 }

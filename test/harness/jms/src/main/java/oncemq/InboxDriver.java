@@ -18,8 +18,12 @@ import jakarta.jms.MessageProducer;
 import jakarta.jms.Session;
 import jakarta.jms.TextMessage;
 import java.io.BufferedReader;
+import java.io.IOException;
 import java.io.InputStreamReader;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.SQLException;
@@ -60,7 +64,10 @@ public final class InboxDriver {
 
     private InboxDriver(JsonObject command) throws JMSException {
         this.command = command;
-        pool = pool(setting("DSN"));
+        String noPrimary = setting("NoPrimary"); // for a failover, the manual asks for this time-out
+        String timeout = setting("DSN").startsWith("jdbc:postgresql") ? "socketTimeout=30" : "socketTimeout=30000";
+        String url = setting("DSN");
+        pool = pool(noPrimary.isEmpty() ? url : url + (url.contains("?") ? "&" : "?") + timeout, noPrimary);
         String table = setting("Table");
         inbox = table.isEmpty() ? new Inbox(setting("Inbox")) : new Inbox(setting("Inbox"), table);
         outbox = setting("Outbox").isEmpty() ? new Outbox() : new Outbox(setting("Outbox"));
@@ -88,12 +95,32 @@ public final class InboxDriver {
         System.exit(0);
     }
 
-    static HikariDataSource pool(String url) {
-        HikariDataSource pool = new HikariDataSource();
+    /** With the path noPrimary, the pool has its default settings, and fails while that file exists. */
+    static HikariDataSource pool(String url, String noPrimary) {
+        HikariDataSource pool = new HikariDataSource() {
+            @Override
+            public Connection getConnection() throws SQLException {
+                if (!noPrimary.isEmpty() && countsAttempt(Path.of(noPrimary))) {
+                    throw new IllegalStateException("there is no primary");
+                }
+                return super.getConnection();
+            }
+        };
         pool.setJdbcUrl(url);
-        pool.setMinimumIdle(0);
-        pool.setMaximumPoolSize(2);
+        if (noPrimary.isEmpty()) {
+            pool.setMinimumIdle(0);
+            pool.setMaximumPoolSize(2);
+        }
         return pool;
+    }
+
+    private static boolean countsAttempt(Path file) {
+        try {
+            Files.write(file, new byte[1], StandardOpenOption.APPEND);
+            return true;
+        } catch (IOException missing) {
+            return false;
+        }
     }
 
     private String setting(String name) {
@@ -140,7 +167,11 @@ public final class InboxDriver {
             try {
                 body = message.getBody(String.class);
                 payment = JSON.fromJson(body, Payment.class);
-                DatabaseRetry.run(this::attempt);
+                if (setting("NoPrimary").isEmpty()) {
+                    DatabaseRetry.run(this::attempt);
+                } else {
+                    DatabaseRetry.run(pool, this::followTheManual);
+                }
             } catch (Verdict verdict) {
                 kind = verdict.kind;
             } catch (Exception e) {
@@ -152,6 +183,13 @@ public final class InboxDriver {
                 message.acknowledge();
             } catch (JMSException e) {
                 e.printStackTrace();
+            }
+        }
+
+        private void followTheManual(Connection own) throws Exception {
+            db = own;
+            if (inbox.record(db, message)) {
+                play(String.join("\n", payment.attempts().get(0)));
             }
         }
 

@@ -19,7 +19,7 @@ public final class OutboxDriver {
     private OutboxDriver() {}
 
     public static void main(String[] args) throws Exception {
-        DataSource pool = InboxDriver.pool(args[1]);
+        DataSource pool = InboxDriver.pool(args[1], System.getenv().getOrDefault("ONCEMQ_TEST_NO_PRIMARY", ""));
         Outbox outbox = new Outbox(args[2]);
         BufferedReader input = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         for (String line = input.readLine(); line != null; line = input.readLine()) {

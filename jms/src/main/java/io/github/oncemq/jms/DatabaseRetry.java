@@ -1,5 +1,6 @@
 package io.github.oncemq.jms;
 
+import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.SQLNonTransientConnectionException;
 import java.sql.SQLNonTransientException;
@@ -9,6 +10,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.regex.Pattern;
+import javax.sql.DataSource;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -22,6 +24,13 @@ public final class DatabaseRetry {
     public interface Transaction<E extends Exception> {
         /** Runs the transaction once. */
         void run() throws E;
+    }
+
+    /** The statements of a transaction. */
+    @FunctionalInterface
+    public interface Work<E extends Exception> {
+        /** Runs them once, and neither commits nor closes the connection. */
+        void run(Connection connection) throws SQLException, E;
     }
 
     private static final Logger LOG = LoggerFactory.getLogger(DatabaseRetry.class);
@@ -73,15 +82,43 @@ public final class DatabaseRetry {
                 transaction.run();
                 return;
             } catch (Exception e) {
-                if (!isTransient(e) || !pause(limit)) {
+                if (!awaitRetry(e, limit)) {
                     throw e;
                 }
-                LOG.warn("Trying the database again after {}", String.valueOf(sqlCause(e)));
             }
         }
     }
 
-    private static boolean pause(long limitMillis) {
+    /**
+     * Like {@link #run(Transaction)}, but also takes a connection, commits, and rolls back after any exception. It
+     * waits out every failure to connect, and drops a connection that leads to a read-only server, as after a failover.
+     */
+    public static <E extends Exception> void run(DataSource database, Work<E> work) throws SQLException, E {
+        for (long limit = FIRST_PAUSE_MILLIS; true; limit = Math.min(2 * limit, MAX_PAUSE_MILLIS)) {
+            try (Connection connection = connect(database)) {
+                Table.commit(connection, work);
+                return;
+            } catch (Exception e) {
+                if (!awaitRetry(e, limit)) {
+                    throw e;
+                }
+            }
+        }
+    }
+
+    private static Connection connect(DataSource database) throws SQLException {
+        try {
+            return database.getConnection();
+        } catch (SQLException | RuntimeException e) { // no message is to blame
+            throw new SQLException("cannot connect: " + e, "08001", e);
+        }
+    }
+
+    private static boolean awaitRetry(Exception error, long limitMillis) {
+        if (!isTransient(error)) {
+            return false;
+        }
+        LOG.warn("Trying the database again after {}", String.valueOf(sqlCause(error)));
         try {
             // The jitter separates the parties to a deadlock.
             Thread.sleep(ThreadLocalRandom.current().nextLong(limitMillis / 2, limitMillis));

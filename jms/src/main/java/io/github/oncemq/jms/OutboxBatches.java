@@ -12,6 +12,7 @@ import java.util.stream.Collectors;
 final class OutboxBatches {
     static final int MAX_ROWS = 256;
     private static final int ENOUGH_BYTES = 4 << 20;
+    private static final int UNSAFE_UPDATE = 1175; // how MySQL with sql_safe_updates refuses a join
 
     private OutboxBatches() {}
 
@@ -84,6 +85,18 @@ final class OutboxBatches {
             return;
         }
         // A list can cause a table scan here, which waits for uncommitted rows.
+        String sent = seqs.stream().map(seq -> "SELECT " + seq + " AS n").collect(Collectors.joining(" UNION ALL "));
+        try {
+            table.execute("DELETE {table} FROM (" + sent + ") AS sent STRAIGHT_JOIN {table} {by seq} WHERE seq = sent.n");
+        } catch (SQLException e) {
+            if (e.getErrorCode() != UNSAFE_UPDATE) {
+                throw e;
+            }
+            deleteOneByOne(table, seqs);
+        }
+    }
+
+    private static void deleteOneByOne(Table table, Set<Long> seqs) throws SQLException {
         table.prepare("DELETE FROM {table} WHERE seq = ?", statement -> {
             for (long seq : seqs) {
                 statement.setLong(1, seq);

@@ -38,9 +38,16 @@ final class OutboxLocks {
             + "WHEN count(*) * 2 >= current_setting('max_locks_per_transaction')::bigint "
             + "* current_setting('max_connections')::int THEN true ELSE pg_try_advisory_xact_lock(?) END";
 
+    /** How long a relay waits for its lock, and how long the server waits for the relay that has it. */
+    private static final int WAIT_SECONDS = 10;
+    private static final int IDLE_SECONDS = 30;
+
     private static final String LOCK_RELAY = "SELECT (current_setting('transaction_read_only') = 'on')::int, "
             + "pg_advisory_xact_lock(?) FROM (SELECT set_config('lock_timeout', ?, true), "
             + "set_config('idle_in_transaction_session_timeout', ?, true), "
+            // Only this limit applies while the server sends a large batch. It works on Linux since PostgreSQL 12.
+            + "CASE WHEN version() LIKE '%linux%' AND current_setting('tcp_user_timeout', true) IS NOT NULL "
+            + "THEN set_config('tcp_user_timeout', ?, true) END, "
             + "set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true) OFFSET 0) AS s";
 
     private OutboxLocks() {}
@@ -77,20 +84,21 @@ final class OutboxLocks {
     }
 
     /**
-     * Makes relays take turns, and lets the server end the session of one that falls silent. On PostgreSQL it also
-     * rules out plans that read blocked rows, and ends the wait before the relay would give up its connection. That
-     * server would otherwise keep a waiting session for each attempt.
+     * Makes relays take turns, and lets the server end the session of one that falls silent. The wait ends before the
+     * relay would give up its connection, or the server would keep a waiting session for each attempt. On PostgreSQL
+     * it also rules out plans that read blocked rows.
      */
     static void lockRelay(Table table) throws SQLException {
         if (!table.isPostgres()) {
-            table.changeSession("SET @oncesql_wait = @@session.wait_timeout, SESSION wait_timeout = "
-                    + OutboxRelay.SILENCE_MILLIS / 1000, "SET SESSION wait_timeout = @oncesql_wait");
+            table.changeSession("SET @oncesql_idle = @@wait_timeout, @oncesql_wait = @@innodb_lock_wait_timeout, "
+                    + "wait_timeout = " + IDLE_SECONDS + ", innodb_lock_wait_timeout = " + WAIT_SECONDS,
+                    "SET wait_timeout = @oncesql_idle, innodb_lock_wait_timeout = @oncesql_wait");
             table.execute(LOCK_SLOT, RELAY);
             return;
         }
-        String wait = OutboxRelay.SILENCE_MILLIS * 2 / 3 + "ms";
-        String idle = OutboxRelay.SILENCE_MILLIS + "ms";
-        if (table.number(LOCK_RELAY, RELAY ^ keyOf(table.name), wait, idle) == 1) { // its table may stay empty for ever
+        String wait = WAIT_SECONDS + "s";
+        String idle = IDLE_SECONDS + "s";
+        if (table.number(LOCK_RELAY, RELAY ^ keyOf(table.name), wait, idle, idle) == 1) { // no write may come to tell
             throw new SQLException("the relay cannot work in a read-only transaction", "25006");
         }
     }

@@ -8,6 +8,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import javax.sql.DataSource;
 import org.slf4j.Logger;
@@ -21,9 +22,8 @@ import org.slf4j.LoggerFactory;
  * {@link Outbox#status}. A message for a temporary address that is gone is logged and deleted.
  */
 public final class OutboxRelay implements AutoCloseable {
-    /** After this long without an answer, the relay and the database each take the other for lost. */
-    static final int SILENCE_MILLIS = 30_000;
-    static final long SILENCE_NANOS = TimeUnit.MILLISECONDS.toNanos(SILENCE_MILLIS);
+    /** The relay then takes a silent connection for lost. */
+    static final int SILENCE_MILLIS = 15_000;
 
     private static final Logger LOG = LoggerFactory.getLogger(OutboxRelay.class);
     private static final long POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(250);
@@ -31,6 +31,7 @@ public final class OutboxRelay implements AutoCloseable {
     private static final long CLOSE_MILLIS = 10_000;
     /** After a retry in vain, the relay keeps to other rows for this many times as long as that took. */
     private static final int REST = 4;
+    private static final int POOL_PROBES = 3;
 
     private final DataSource database;
     private final String tableName;
@@ -38,7 +39,8 @@ public final class OutboxRelay implements AutoCloseable {
     private final Courier courier;
     private final Thread thread = new Thread(this::run, "oncemq-outbox-relay");
     private final ScheduledThreadPoolExecutor timer =
-            new ScheduledThreadPoolExecutor(1, work -> new Thread(work, "oncemq-outbox-timer"));
+            new ScheduledThreadPoolExecutor(1 + POOL_PROBES, OutboxRelay::newDaemon);
+    private final Semaphore probes = new Semaphore(POOL_PROBES);
     private volatile boolean closed;
 
     // The relay marks a row that cannot go. It retries such rows in rounds, with one batch for each address.
@@ -54,6 +56,14 @@ public final class OutboxRelay implements AutoCloseable {
         broker = new RelayConnection(factory);
         courier = new Courier(broker);
         timer.setRemoveOnCancelPolicy(true);
+        timer.setKeepAliveTime(1, TimeUnit.MINUTES);
+        timer.allowCoreThreadTimeOut(true);
+    }
+
+    private static Thread newDaemon(Runnable work) {
+        Thread daemon = new Thread(work, "oncemq-outbox-timer");
+        daemon.setDaemon(true); // a driver may ignore an interrupt while it connects
+        return daemon;
     }
 
     void start() {
@@ -97,7 +107,25 @@ public final class OutboxRelay implements AutoCloseable {
             }
             LOG.warn("The relay of {} will try again after {}", tableName, e.toString());
             broker.endSessions();
+            if (e instanceof SQLException) {
+                probePool();
+            }
             return ROUND_NANOS;
+        }
+    }
+
+    /** A pool tests a connection when it lends it, and takes seconds for each silent one. This finds several at once. */
+    private void probePool() {
+        for (int idle = probes.drainPermits(); idle > 0; idle--) {
+            timer.execute(() -> {
+                try {
+                    database.getConnection().close();
+                } catch (SQLException | RuntimeException e) {
+                    LOG.debug("The relay of {} has got no connection", tableName, e);
+                } finally {
+                    probes.release();
+                }
+            });
         }
     }
 

@@ -28,7 +28,7 @@ final class RelayTurn implements AutoCloseable {
 
     /** Returns if the relay still holds its lock. */
     synchronized void confirm() throws SQLException {
-        while (lost == null && System.nanoTime() - confirmedAt > OutboxRelay.SILENCE_NANOS / 2) {
+        while (lost == null && System.nanoTime() - confirmedAt > 2 * PING_NANOS) {
             ping();
         }
         if (lost != null) {

@@ -5,6 +5,7 @@ import java.sql.Connection;
 import java.sql.PreparedStatement;
 import java.sql.ResultSet;
 import java.sql.SQLException;
+import java.sql.Statement;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.regex.Pattern;
@@ -26,16 +27,21 @@ final class Table {
     final String name;
     final Dialect dialect;
     private final Connection connection;
-    private String undo; // see changeSession
+    private final List<String> undo; // see changeSession
 
     /** Joins the connection's transaction. */
     Table(Connection connection, String name) throws SQLException {
+        this(connection, name, List.of());
+    }
+
+    private Table(Connection connection, String name, List<String> undo) throws SQLException {
         if (connection.getAutoCommit()) {
             throw new IllegalStateException("the connection is in auto-commit mode, so " + name + " would not be "
                     + "committed together with your work: call setAutoCommit(false), or use @Transactional");
         }
         this.connection = connection;
         this.name = name;
+        this.undo = undo;
         dialect = Dialect.of(connection.getMetaData().getDatabaseProductName());
     }
 
@@ -56,50 +62,52 @@ final class Table {
             throws SQLException {
         try (Connection connection = database.getConnection();
                 SilenceLimit limit = new SilenceLimit(connection, silenceMillis)) {
-            boolean autoCommit = connection.getAutoCommit(); // not every pool restores it
-            connection.setAutoCommit(false);
-            Table table = null;
+            List<R> result = new ArrayList<>();
+            List<String> undo = new ArrayList<>();
             try {
-                table = new Table(connection, name);
-                R result = work.apply(table);
-                connection.commit();
-                table.restoreSession();
-                connection.setAutoCommit(autoCommit);
-                return result;
-            } catch (SQLException | RuntimeException | Error e) {
-                try {
-                    if (DatabaseRetry.isReadOnly(e)) {
-                        connection.abort(Runnable::run); // the rollback fails, and so the pool drops the connection
-                    }
-                    connection.rollback();
-                    if (table != null) {
-                        table.restoreSession();
-                    }
-                    connection.setAutoCommit(autoCommit);
-                } catch (SQLException undoing) {
-                    e.addSuppressed(undoing);
-                }
-                throw e;
+                commit(connection, inside -> result.add(work.apply(new Table(inside, name, undo))));
+            } finally {
+                restoreSession(connection, undo);
             }
+            return result.get(0);
+        }
+    }
+
+    /** Does some work in a transaction, and commits unless that throws. */
+    static <E extends Exception> void commit(Connection connection, DatabaseRetry.Work<E> work) throws SQLException, E {
+        boolean autoCommit = connection.getAutoCommit(); // not every pool restores it
+        connection.setAutoCommit(false);
+        try {
+            work.run(connection);
+            connection.commit();
+            connection.setAutoCommit(autoCommit);
+        } catch (Exception | Error e) {
+            try {
+                if (DatabaseRetry.isReadOnly(e)) {
+                    connection.abort(Runnable::run); // the rollback fails, and so the pool drops the connection
+                }
+                connection.rollback();
+                connection.setAutoCommit(autoCommit);
+            } catch (SQLException undoing) {
+                e.addSuppressed(undoing);
+            }
+            throw e;
         }
     }
 
     /** Runs a statement that outlasts the transaction, and another after its end. Only for {@link #inTransaction}. */
     void changeSession(String change, String undoing) throws SQLException {
         execute(change);
-        undo = undoing;
+        undo.add(undoing);
     }
 
-    private void restoreSession() throws SQLException {
-        if (undo == null) {
-            return;
-        }
-        try {
-            execute(undo);
-            undo = null;
-        } catch (SQLException e) {
-            connection.abort(Runnable::run); // the pool must not lend it out with the setting
-            throw e;
+    private static void restoreSession(Connection connection, List<String> undo) throws SQLException {
+        for (String sql : undo) {
+            try (Statement statement = connection.createStatement()) {
+                statement.execute(sql);
+            } catch (SQLException e) {
+                connection.abort(Runnable::run); // the pool must not lend it out with the setting
+            }
         }
     }
 

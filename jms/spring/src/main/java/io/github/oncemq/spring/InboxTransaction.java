@@ -9,6 +9,7 @@ import java.util.concurrent.Semaphore;
 import javax.sql.DataSource;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DataSourceUtils;
+import org.springframework.transaction.CannotCreateTransactionException;
 import org.springframework.transaction.PlatformTransactionManager;
 import org.springframework.transaction.TransactionDefinition;
 import org.springframework.transaction.TransactionStatus;
@@ -47,7 +48,7 @@ final class InboxTransaction {
     }
 
     private void runNow(Message message, DatabaseRetry.Transaction<JMSException> work) throws JMSException {
-        TransactionStatus status = manager.getTransaction(definition);
+        TransactionStatus status = begin();
         try {
             if (!TransactionSynchronizationManager.hasResource(jdbc.getDataSource())) {
                 throw new IllegalStateException("@Inbox needs the transaction manager of the primary DataSource, not "
@@ -63,6 +64,16 @@ final class InboxTransaction {
             throw e;
         }
         manager.commit(status);
+    }
+
+    /** No message is to blame if a data source fails, even with an exception of its own. */
+    private TransactionStatus begin() {
+        try {
+            return manager.getTransaction(definition);
+        } catch (CannotCreateTransactionException e) {
+            String text = String.valueOf(e.getMostSpecificCause());
+            throw new CannotCreateTransactionException(e.getMessage(), new SQLException(text, "08001", e));
+        }
     }
 
     /** The first error decides whether the message is at fault, so a failed rollback must not replace it. */

@@ -18,6 +18,7 @@ import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicInteger;
 import javax.sql.DataSource;
 import liquibase.integration.spring.SpringLiquibase;
 import org.flywaydb.core.Flyway;
@@ -174,6 +175,37 @@ class DatabaseSetupTest {
                     context.getBean(JmsTemplate.class).convertAndSend(queue, "bills");
                     Nodes.await(() -> jdbc.queryForObject("SELECT count(*) FROM oncemq_outbox", Integer.class) == 1);
                 });
+    }
+
+    @Test
+    void inboxWaitsForADataSourceThatThrowsItsOwnException() {
+        AtomicInteger failures = new AtomicInteger();
+        DataSource lookUp = new DriverManagerDataSource(URL) {
+            @Override
+            public Connection getConnection() throws SQLException {
+                if (failures.getAndDecrement() > 0) {
+                    throw new IllegalStateException("there is no primary");
+                }
+                return super.getConnection();
+            }
+        };
+        application.withPropertyValues("oncemq.outbox.relay-enabled=false").withBean(DataSource.class, () -> lookUp)
+                .withBean(Witness.class).run(context -> {
+                    failures.set(4);
+                    context.getBean(JmsTemplate.class).convertAndSend(queue, "bills");
+                    assertThat(context.getBean(Witness.class).redelivered.join()).isFalse();
+                });
+    }
+
+    /** It tells whether its first message had failed before. */
+    static class Witness {
+        final CompletableFuture<Boolean> redelivered = new CompletableFuture<>();
+
+        @JmsListener(destination = "${queue}")
+        @Inbox("witness")
+        void on(Message message) throws JMSException {
+            redelivered.complete(message.getJMSRedelivered());
+        }
     }
 
     @Test
