@@ -250,7 +250,7 @@ func ExampleTx_Prepare() {
 	cluster, c, s, end := shop()
 	defer end()
 	tx := must(s.Begin(ctx))
-	check(tx.Send(ctx, must(s.Sender(ctx, "orders")), oncemq.NewText("pears")))
+	check(tx.Send(ctx, must(tx.Session().Sender(ctx, "orders")), oncemq.NewText("pears")))
 	check(tx.Prepare(ctx, oncemq.XID("sale-17")))
 	cluster.Nodes[0].Kill()
 	check(cluster.Nodes[0].Start())

@@ -79,7 +79,8 @@ func (p *sharedSenders) send(ctx context.Context, d *driver, address string, m *
 	var to *sharedSender
 	var freed <-chan struct{}
 	for {
-		if d.do(func() { to, freed = p.borrow(d, address) }); to != nil {
+		d.do(func() { to, freed = p.borrow(d, address) })
+		if to != nil {
 			break
 		}
 		select {
@@ -120,7 +121,8 @@ func (p *sharedSenders) borrow(d *driver, address string) (*sharedSender, <-chan
 
 // giveBack ends what borrow has begun. Called with mu held.
 func (p *sharedSenders) giveBack(to *sharedSender) {
-	if to.calls--; to.calls == 0 && p.freed != nil {
+	to.calls--
+	if to.calls == 0 && p.freed != nil {
 		close(p.freed)
 		p.freed = nil
 	}

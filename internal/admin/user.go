@@ -42,7 +42,7 @@ type User struct {
 	// Digest is true if the user may use Open MQ's digest login.
 	Digest bool `json:"openmq_digest,omitempty"`
 	// OldPassword is true while the user's previous password logs in too.
-	OldPassword bool `json:"old_password"`
+	OldPassword bool `json:"old_password,omitempty"`
 	// Changed is when the user was created or last changed.
 	Changed time.Time `json:"changed"`
 	Access

@@ -5,7 +5,6 @@ import (
 	"container/list"
 	"context"
 	"errors"
-	"log/slog"
 	"net"
 	"runtime/debug"
 	"sync"
@@ -323,13 +322,4 @@ func (c *conn) clientName() string {
 		return c.name
 	}
 	return c.driver.ClientName()
-}
-
-// clientLog returns the logger for events about a client that has logged in.
-func (c *conn) clientLog() *slog.Logger {
-	log := c.s.log.With("protocol", c.protocol.String(), "user", c.principal, "peer", c.socket.RemoteAddr().String())
-	if name := c.clientName(); name != "" {
-		return log.With("client_name", name)
-	}
-	return log
 }

@@ -89,7 +89,7 @@ func (c *conn) logEnd(why error) {
 		log.Info("the node has ended a connection before its login", "event", "connection.rejected")
 	default:
 		log.Info("the node has ended a client's connection", "event", "connection.ended",
-			"protocol", c.protocol.String(), "user", c.principal)
+			"protocol", c.protocol.String(), "user", c.principal, "client_name", c.clientName())
 	}
 	if c.opened {
 		log.Debug("a client's connection has ended", "event", "connection.closed", "user", c.principal)

@@ -79,7 +79,7 @@ func (c *conn) handshake(ctx context.Context) (h protocol.Handshake, rest []byte
 		switch {
 		case status == protocol.LoggedIn && login.principal != "":
 			c.principal = cmp.Or(c.listener.principal, login.principal)
-			c.loginKind = login.kind()
+			c.loginKind, c.password = login.kind(), login.password
 			c.credential = login.external.Credential
 			c.holdExternal(ctx, login.external)
 			return h, buf, c.holdCertificate(ctx, login)
@@ -107,7 +107,8 @@ func (c *conn) dismiss(h protocol.Handshake) {
 // fault logs and counts that the connection is closed because its client has broken the protocol.
 func (c *conn) fault(reason string) {
 	c.s.log.Warn("a client sent invalid data, and its connection is closed", "event", "connection.fault",
-		"protocol", c.protocol.String(), "user", c.principal, "peer", c.socket.RemoteAddr().String(), "error", reason)
+		"protocol", c.protocol.String(), "user", c.principal, "peer", c.socket.RemoteAddr().String(), "error", reason,
+		"client_name", c.clientName())
 	c.s.mu.Lock()
 	defer c.s.mu.Unlock()
 	c.s.faults[c.protocol.String()]++
@@ -116,14 +117,15 @@ func (c *conn) fault(reason string) {
 // refused logs a refusal whose reason the client's library does not show.
 func (c *conn) refused(reason string) {
 	c.s.log.Warn("a request was refused, and the client cannot show why", "event", "connection.refusal",
-		"protocol", c.protocol.String(), "user", c.principal, "peer", c.socket.RemoteAddr().String(), "error", reason)
+		"protocol", c.protocol.String(), "user", c.principal, "peer", c.socket.RemoteAddr().String(), "error", reason,
+		"client_name", c.clientName())
 }
 
 // unanswered logs the committed transactions that a reconnecting client may have reported as rolled back.
 func (c *conn) unanswered(transactions []string) {
 	c.s.log.Warn("a client has reconnected without its token, and may have taken a commit for a rollback",
 		"event", "transaction.unanswered", "user", c.principal, "peer", c.socket.RemoteAddr().String(),
-		"transactions", cmp.Or(strings.Join(transactions, ","), "unknown"))
+		"transactions", cmp.Or(strings.Join(transactions, ","), "unknown"), "client_name", c.clientName())
 }
 
 // lingerAndDiscard gives a refused peer time to read the reason. It discards the peer's input, because closing

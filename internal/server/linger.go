@@ -66,7 +66,8 @@ func (c *conn) finish() {
 	}
 	if err := x.linger(); err != nil && presettled && !x.delivered() {
 		c.s.log.Warn("a client may have lost messages that were consumed when they were sent", "event", "connection.unsent",
-			"protocol", c.protocol.String(), "user", c.principal, "peer", c.socket.RemoteAddr().String(), "reason", err)
+			"protocol", c.protocol.String(), "user", c.principal, "peer", c.socket.RemoteAddr().String(), "reason", err,
+			"client_name", c.clientName())
 	}
 }
 

@@ -105,3 +105,19 @@ func TestOnlyANamedSettingShortensAHistory(t *testing.T) {
 	b.policy("#", number(command.History, 0))
 	b.wantRecords("a.q")
 }
+
+func TestHistoryKnowsWhenTheClusterWasRestored(t *testing.T) {
+	b := newBroker(t)
+	b.policy("q", number(command.History, hour))
+	b.stockHistory("q", 1)
+	if restored := b.m.History("q").Restored; restored != 0 {
+		t.Fatalf("a new cluster was restored at %d", restored)
+	}
+	b.tick(5000)
+	before := b.wall
+	id, timeline, _ := b.m.Cluster()
+	b.system(&command.ClusterInit{Cluster: id, Timeline: timeline + 1, Voters: ids(1)})
+	if h := b.m.History("q"); h.Restored < before || h.CompleteSince != 0 {
+		t.Fatalf("after a restore at %d, the history is %+v", before, h)
+	}
+}

@@ -135,3 +135,18 @@ func TestUserOfANewerVersion(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 }
+
+func TestRetainingRevivesNoPasswordThatHasEnded(t *testing.T) {
+	b := newBroker(t)
+	keysOf := func(password byte) command.ScramKeys {
+		return command.ScramKeys{Iterations: minIterations, Stored256: [32]byte{password}}
+	}
+	late := keysOf(2)
+	late.Previous.Stored256, late.Retained.Server256 = keysOf(1).Stored256, [32]byte{1}
+	b.do(1, &command.UserPut{Rule: command.UserNew, Name: "shop", Keys: keysOf(1)})
+	b.do(1, &command.UserPut{Rule: command.UserChange, Name: "shop", Keys: keysOf(3)})
+	b.do(1, &command.UserPut{Rule: command.UserChange, Name: "shop", Keys: late})
+	if u, _ := b.m.User("shop"); u.Keys != keysOf(3) {
+		t.Fatal("a change that was prepared for the first password has replaced the later one")
+	}
+}

@@ -42,6 +42,7 @@ export function loginPage(reason, done) {
     h("div", { class: "card" }, padded(h("h1", {}, "Log in to the console"), reason && notice("info", reason), slot,
       me.sign_on && button("Single sign-on", signOn),
       other, me.dev && button("Continue without logging in", () => location.reload()))),
-    h("p", { class: "muted" }, mono("oncemq cluster init"), " printed the password of the user admin. ",
+    h("p", { class: "muted" }, "The first password of the user admin is in the file that the setting ",
+      mono("admin-password-file"), " names. ",
       "If the node has no user yet, log in with the token in its file ", mono("admin.token"), "."));
 }

@@ -129,7 +129,9 @@ async function send(source, request, plan, progress) {
  */
 async function adviceOn(source, plan, picked) {
   const began = `${plan.user} began this replay at ${moment(plan.began)}`;
-  if (plan.state === "complete") return [notice("warning", `${began}, and it is complete. To repeat it, name it anew.`)];
+  if (plan.state === "complete") {
+    return [notice("warning", `${began}, and it is complete. To send its messages again, choose another name.`)];
+  }
   const leftOut = Object.entries(plan.other_reasons ?? {}).map(([reason, n]) => `${number(n)} ${reason}`).join(", ");
   const notes = [
     plan.existed && `${began}. It continues after ${number(plan.sent)} sent.`,
@@ -146,7 +148,8 @@ async function adviceOn(source, plan, picked) {
     plan.repeats && "An earlier replay has sent some of these messages too.",
     await unreadWarning(plan.to),
   ];
-  return [...notes.map((text) => text && notice("info", text)), ...warnings.map((text) => text && notice("warning", text))];
+  return [...notes.map((text) => text && notice("info", text)),
+    ...warnings.map((text) => text && notice("warning", text))];
 }
 
 /**
