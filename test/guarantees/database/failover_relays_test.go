@@ -30,7 +30,7 @@ var relayFailovers = []struct {
 	{"silent", "Connections fall silent while the table is empty, and new ones work.", relayLeavesSilentConnections},
 	{"silent-locked", "They do so while the relay has its lock, and the server keeps that session.", relayIsCutOff},
 	{"frozen", "Another relay takes over from a frozen one, which stops its batch when it thaws.", relayIsFrozen},
-	{"locked-out", "A relay warns if the lock is never freed, as by a frozen relay of an earlier release.", relayIsLockedOut},
+	{"locked-out", "A relay warns if the lock is never freed, as by a frozen older release.", relayIsLockedOut},
 	{"no-primary", "The program's own connect, which has worked, fails for a while.", relayWaitsForItsConnect},
 }
 
