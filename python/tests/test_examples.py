@@ -8,6 +8,9 @@ import unittest
 from oncemq._identity import Onward, Place, Sending, decide
 from oncemq.sql._classify import is_transient
 
+# The classes of a driver whose package nobody knows.
+OperationalError = type("OperationalError", (type("DatabaseError", (type("Error", (Exception,), {}),), {}),), {})
+
 
 def driver_error(example):
     """Return an error with the shape that the database's usual driver gives it."""
@@ -35,3 +38,17 @@ class Examples(unittest.TestCase):
     def test_sql_errors_that_count_a_failure(self):
         for example in self.read("sql-errors.json"):
             self.assertEqual(is_transient(driver_error(example)), not example.get("counts"), example["name"])
+
+    def test_errors_of_an_unknown_driver_are_judged_by_their_codes(self):
+        for example in self.read("sql-errors.json"):
+            shapes = {
+                "postgresql": [(example.get("state"), "text"), ({"C": example.get("state")},)],
+                "mysql": [(example.get("number"), "text")],
+            }
+            for arguments in shapes.get(example["database"], []):
+                self.assertEqual(is_transient(OperationalError(*arguments)), not example["counts"], example["name"])
+
+    def test_operational_error_without_a_code_is_a_lost_connection_except_on_sqlite(self):
+        self.assertTrue(is_transient(OperationalError("the server has gone")))
+        self.assertFalse(is_transient(sqlite3.OperationalError("Could not decode to UTF-8")))
+        self.assertFalse(is_transient(type("DatabaseError", (Exception,), {})(1213)))  # a program's own

@@ -8,8 +8,8 @@ from .._errors import Reject, RetryLater
 from .._handler import NOT_ASYNC, Fatal, check_result
 from .._message import Message
 from .._pool import log
-from ._classify import excuse, has_sqlstate, is_forbidden, is_mysql_rollback, is_transient
-from ._connections import is_closed
+from ._classify import excuse, has_sqlstate, is_forbidden, is_mysql_rollback, is_oversized, is_transient
+from ._connections import is_closed, transaction
 from ._database import Asyncpg, Database, Dialect, Django, NoTransaction, SQLAlchemy
 from ._hooks.asyncpg import follow_asyncpg
 from ._hooks.drivers import follow_driver, postpone_close
@@ -17,10 +17,14 @@ from ._hooks.frameworks import follow_django, follow_sqlalchemy, keep_session
 from ._hooks.methods import Hooks
 from ._ledger import Entry
 from ._outbox_id import ids_for
-from ._watch import Fate, Watch, is_idle, rolled_back
+from ._watch import Fate, Watch, is_idle, rolled_back, size_of
 
 Borrow = Callable[[], contextlib.AbstractAsyncContextManager[Database]]
 """Lends a connection for one transaction."""
+
+
+class Oversized(ValueError):
+    """The work has lost its connection by its own fault, so this counts a failure."""
 
 
 class Attempt:
@@ -44,7 +48,7 @@ class Attempt:
         """Return whether the message was new. Raises Reject, RetryLater, Fatal, or the error of the work."""
         with Hooks() as lasting:
             try:
-                async with borrow() as database, database.transaction():
+                async with borrow() as database, transaction(database):
                     keep_session(lasting, database)
                     return await self._transact(database)
             except Exception as error:
@@ -60,7 +64,10 @@ class Attempt:
 
     async def _transact(self, database: Database) -> bool:
         entry, watch = self._entry, self.watch
-        if not await entry.claim(database):
+        is_new = await entry.claim(database)
+        if database.first_answer:  # the work may end the transaction, which would look as if it had not begun
+            database.first_answer.cancel()
+        if not is_new:
             self.lost_sends = await entry.lost_sends(database)
             return False
         self._claimed = True
@@ -72,7 +79,10 @@ class Attempt:
             await database.flush()
             self._returned = True
             await self._finish(database)
-        except Exception:
+        except Exception as error:
+            size = max(watch.largest, size_of(getattr(error, "params", None)))  # the hooks do not see a Session's flush
+            if is_oversized(error, size, database.max_packet):
+                raise Oversized(f"a statement is too large for max_allowed_packet, {database.max_packet:,}") from error
             self._lost = is_closed(driver) and not self._ended
             if database.dialect is Dialect.MYSQL and not watch.may_have_ended:
                 watch.outage = watch.outage or "probably a deadlock"
@@ -147,7 +157,7 @@ class Attempt:
     def _excuse(self, error: Exception) -> Exception | None:
         """Return the error to raise instead, if any."""
         watch = self.watch
-        if isinstance(error, Reject | RetryLater | Fatal):
+        if isinstance(error, Reject | RetryLater | Fatal | Oversized):
             return None
         if not self._claimed:
             hidden = is_forbidden(error) or has_sqlstate(error, "42P01")

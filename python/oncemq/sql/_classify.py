@@ -1,5 +1,6 @@
 """Which database errors are not the fault of the message being handled. testdata/sql-errors.json has examples."""
 
+import re
 import sys
 
 from .._errors import Error, RetryLater
@@ -17,9 +18,10 @@ _POSTGRES = (
     *("XX001", "XX002"),  # corruption
 )
 # Error numbers, because not every driver gives the SQLSTATE.
+_MYSQL_READ_ONLY = {1036, 1290, 1792, 1836}
 _MYSQL = {
     *(1020, 1205, 1206, 1213, 1412, 1615, 3100, 3101, 3572),  # conflicts
-    *(1036, 1290, 1792, 1836),  # read-only
+    *_MYSQL_READ_ONLY,
     *(3, 1021, 1024, 1026, 1030, 1114, 1180, 1598, 1712, 1932),  # disk and storage engine
     *(1037, 1038, 1040, 1041, 1135, 1203, 1226, 1461, 1637),  # resources
     *(1044, 1045, 1142, 1143, 1227, 1370),  # permission
@@ -45,6 +47,10 @@ _LIBRARY_MISTAKES = {
 _CURABLE = {"OSError", "UnicodeError", "PendingRollbackError"}
 
 
+class ReadOnly(Error):
+    """A relay's connection leads to a server that takes no writes."""
+
+
 def is_transient(error: BaseException) -> bool:
     """Return whether a conflict or the database's state has caused the error, unless it is one of this package's."""
     for cause in _causes(error):
@@ -62,8 +68,25 @@ def is_transient(error: BaseException) -> bool:
         if "asyncpg" in packages_of(cause):  # its InterfaceError also stands for wrong arguments
             return "connection is closed" in str(cause) or "released back to the pool" in str(cause)
         if _is_from(cause, Dialect.POSTGRES):  # without a SQLSTATE, the server has not answered
-            return any(base.__name__ in ("OperationalError", "InterfaceError") for base in type(cause).__mro__)
-    return False
+            return not _class_names(cause).isdisjoint(("OperationalError", "InterfaceError"))
+    # No cause has a code. DB-API's OperationalError then stands for a lost connection, of which SQLite has none.
+    last = [cause for cause in _causes(error) if _is_dbapi(cause)][-1:]
+    return any("OperationalError" in _class_names(each) and not _is_from(each, Dialect.SQLITE) for each in last)
+
+
+def is_read_only(error: BaseException) -> bool:
+    """Return whether the server has refused to write."""
+    numbers = map(mysql_number, _causes(error))
+    return isinstance(error, ReadOnly) or has_sqlstate(error, "25006") or not _MYSQL_READ_ONLY.isdisjoint(numbers)
+
+
+def is_oversized(error: BaseException, size: int, max_packet: int) -> bool:
+    """Return whether MySQL has closed the connection because a statement of about that size was too large.
+
+    The driver may still be writing, and then sees only a lost connection. Its escapes can double the size.
+    """
+    numbers = set(map(mysql_number, _causes(error)))
+    return 1153 in numbers or (0 < max_packet < 2 * size and not numbers.isdisjoint((2006, 2013, 2055)))
 
 
 def transient_in_hand() -> BaseException | None:
@@ -94,30 +117,46 @@ def has_sqlstate(error: BaseException, state: str) -> bool:
 
 
 def _sqlstate(error: BaseException) -> str:
-    if "pg8000" in packages_of(error) and error.args and isinstance(error.args[0], dict):
-        return str(error.args[0].get("C"))
+    first = next(iter(error.args), None) if _is_dbapi(error) else None
+    if isinstance(first, dict):  # the fields of PostgreSQL's answer, as in pg8000
+        return str(first.get("C"))
+    if isinstance(first, str) and len(error.args) > 1 and re.fullmatch("[0-9A-Z]{5}", first):  # as in ODBC
+        return first
     return str(getattr(error, "sqlstate", None) or getattr(error, "pgcode", None) or "")
 
 
-def excuse(error: Exception, problem: str) -> Fatal | RetryLater:
-    """Return what to raise for an error that no message can have caused: Fatal unless waiting may cure it."""
+def excuse(error: Exception, problem: str, has_worked: bool = False) -> Fatal | RetryLater:
+    """Return what to raise for an error that no message can have caused: Fatal unless waiting may cure it.
+
+    If the same call has worked before, it is no mistake in the program, whatever its exception.
+    """
     if isinstance(error, Fatal):
         return Fatal(f"{problem}: {error}")
-    names = {base.__name__ for base in type(error).__mro__}
+    names = _class_names(error)
     mistake = isinstance(error, _MISTAKES) or names & _LIBRARY_MISTAKES
     if type(error) is RuntimeError and not (error.__cause__ or error.__context__):  # as for Flask's missing context
         mistake = True
-    if mistake and not names & _CURABLE and not is_transient(error):
+    if mistake and not has_worked and not names & _CURABLE and not is_transient(error):
         return Fatal(f"{problem}: {type(error).__name__}: {error}")
     return RetryLater(f"{problem}: {error}")
 
 
 def mysql_number(error: BaseException) -> int | None:
-    """Return the number of an error from a driver of MySQL or MariaDB."""
-    if not _is_from(error, Dialect.MYSQL):
+    """Return the number of an error from a driver of MySQL or MariaDB. The other databases have no numbers."""
+    if not _is_from(error, Dialect.MYSQL) and not _is_dbapi(error):
         return None
     number = getattr(error, "errno", None) or next(iter(error.args), None)
     return number if isinstance(number, int) else None
+
+
+def _is_dbapi(error: BaseException) -> bool:
+    """Return whether the error has one of the classes that every driver must have."""
+    names = _class_names(error)
+    return "Error" in names and not names.isdisjoint(("DatabaseError", "InterfaceError"))
+
+
+def _class_names(error: BaseException) -> set[str]:
+    return {base.__name__ for base in type(error).__mro__}
 
 
 def _is_from(error: BaseException, dialect: Dialect) -> bool:

@@ -3,18 +3,24 @@
 import asyncio
 import contextlib
 import inspect
+import math
 import os
 import threading
+import time
 import weakref
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Iterator
 from typing import Any
 
+from .._errors import RetryLater
 from .._handler import Fatal
-from ._classify import excuse
+from ._classify import excuse, is_read_only
 from ._database import Database, adapt, is_connection, packages_of, resolved
 from ._hooks.private import pool_of
 from ._hooks.psycopg2 import free_place, note_pools
 from ._sharing import Shared
+from ._silence import FirstAnswer, Limit
+
+_FIRST_ANSWER = 20.0  # seconds
 
 _closed: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()  # by id, from close_connection
 
@@ -36,26 +42,66 @@ class Connections:
         self._awaited = awaited
         self._threads = threading.local()
         self._tasks: dict[object, _Slot] = {}
+        self._has_worked = False
+        self._silent_since = -math.inf  # when a connection last took the whole of _FIRST_ANSWER
 
     @contextlib.asynccontextmanager
     async def use(self) -> AsyncIterator[Database]:
         """Lend a connection for one transaction. Raises RetryLater if there is none now, and Fatal for a mistake."""
         slot = self._slot()
+        driver = None
         try:
             try:
                 database = adapt(await slot.open(self._connect, self._awaited), self._awaited)
             except Exception as error:
-                raise excuse(error, "cannot connect to the database") from error
+                raise excuse(error, "cannot connect to the database", self._has_worked) from error
+            driver = await self._driver_of(database)
             database.source = self._connect
-            yield database
+            with self._first_answer(driver) as database.first_answer:
+                yield database
         except Shared:
             slot.forget()
             raise
         except BaseException as error:
-            await slot.close(error)
+            with Limit(driver, _FIRST_ANSWER):
+                await slot.close(error)
             raise
         if database.pooled or slot.borrowed or is_closed(database.db):
-            await slot.close(None)
+            with Limit(driver, _FIRST_ANSWER):  # a pool may reset it
+                await slot.close(None)
+
+    async def _driver_of(self, database: Database) -> object:
+        """SQLAlchemy and Django connect only now. Until that has worked, the caller judges their errors."""
+        try:
+            driver = await database.connected_driver()
+        except Exception as error:
+            if isinstance(error, Fatal) or not self._has_worked:
+                raise
+            raise RetryLater(f"cannot connect to the database: {error}") from error
+        self._has_worked = True
+        return driver
+
+    @contextlib.contextmanager
+    def _first_answer(self, driver: object) -> Iterator[Limit]:
+        """After one silent connection, a pool may have many more. So the limit starts short, and grows back."""
+        seconds = min(1 + (time.monotonic() - self._silent_since) / 10, _FIRST_ANSWER)
+        with FirstAnswer(driver, seconds) as limit, no_answer(limit):
+            try:
+                yield limit
+            finally:
+                if limit.has_passed and seconds == _FIRST_ANSWER:
+                    self._silent_since = time.monotonic()
+
+    def takes_whole_pool(self, database: Database) -> bool:
+        """Return whether use keeps a pool's connection for the caller, and that may be the pool's only one."""
+        if not self._slot().keeps_one:
+            return False
+        db, lender = database.db, getattr(self._connect, "__self__", None)
+        if hasattr(db, "in_atomic_block"):  # Django
+            return getattr(getattr(db, "pool", None), "max_size", None) == 1
+        if hasattr(db, "driver_connection"):  # a pool of SQLAlchemy, or an engine's raw_connection
+            return getattr(getattr(lender, "pool", lender), "size", lambda: 1)() == 1
+        return bool(getattr(db, "pool_name", None)) and getattr(lender, "pool_size", 1) == 1  # MySQL's connector
 
     def _slot(self) -> "_Slot":
         if not self._awaited:
@@ -66,6 +112,29 @@ class Connections:
         if task and task not in self._tasks:
             task.add_done_callback(lambda _: self._tasks.pop(task).drop())
         return self._tasks.setdefault(task, _Slot())
+
+
+@contextlib.contextmanager
+def no_answer(limit: Limit) -> Iterator[None]:
+    """Replace the driver's error for a connection that the limit has ended."""
+    try:
+        yield
+    except Exception as error:
+        if limit.has_passed:
+            raise RetryLater("the database has not answered in time, so its connection was given up") from error
+        raise
+
+
+@contextlib.asynccontextmanager
+async def transaction(database: Database) -> AsyncIterator[None]:
+    """Do Database.transaction, and keep a read-only connection out of its pool. A new one may lead to the primary."""
+    async with database.transaction():
+        try:
+            yield
+        except Exception as error:
+            if (database.source or database.pooled) and is_read_only(error):  # the caller may need its own again
+                await database.discard()
+            raise
 
 
 def is_closed(connection: Any) -> bool:
@@ -117,6 +186,10 @@ class _Slot:
     @property
     def borrowed(self) -> bool:
         return self._give_back is not None
+
+    @property
+    def keeps_one(self) -> bool:
+        return self._db is not None
 
     async def open(self, connect: Callable[[], Any], awaited: bool) -> Any:
         if self._db is not None:

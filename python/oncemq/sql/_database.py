@@ -8,6 +8,7 @@ import contextlib
 import enum
 import inspect
 import itertools
+import math
 import re
 import weakref
 from collections.abc import AsyncIterator, Callable, Mapping
@@ -17,6 +18,7 @@ from .._errors import Error
 from .._handler import Fatal
 from ._hooks.private import behind_pool_proxy, stop_asyncpg_cache
 from ._sharing import exclusive
+from ._silence import Limit
 
 IDLE = 0  # libpq's PQTRANS_IDLE
 _TEXT_FORMAT = 0  # libpq's; a query with binary results can have only one statement
@@ -122,12 +124,16 @@ class Database:
     """Whether closing the application's object is cheap, and clears a cache."""
     explicit = False
     """Whether the last transaction had to be begun by a statement, because the connection is in autocommit mode."""
+    max_packet = 0
+    """MySQL's max_allowed_packet, once an inbox has asked for it."""
 
     def __init__(self, db: Any, dialect: Dialect | None = None) -> None:
         self.db = db
         self.dialect = dialect or self._find_dialect()
         self.source: object = None
         """The application's function that has returned db, if any."""
+        self.first_answer: Limit | None = None
+        """It is set for a connection of that function."""
 
     def _find_dialect(self) -> Dialect:
         return Dialect.named(*packages_of(self._driver_of(self.db)), *self._packages_of_cursor())
@@ -154,6 +160,21 @@ class Database:
     async def driver(self) -> Any:
         """Return the driver's own connection."""
         return self._driver_of(self.db)
+
+    async def connected_driver(self) -> Any:
+        """Return the driver's own connection, which a framework may still have to open. Raises Shared."""
+        with exclusive(self.blocking_db()):
+            return await self.driver()
+
+    async def discard(self) -> None:
+        """Make the connection useless, so that its pool opens another. It raises nothing."""
+        with contextlib.suppress(Exception), Limit(await self.driver(), math.inf) as line:
+            if hasattr(self.db, "invalidate"):  # from a pool of SQLAlchemy
+                self.db.invalidate()
+            elif getattr(self.db, "pool_name", None):  # close would only give it back
+                self.db.reconnect()
+            else:
+                line.cut()
 
     async def _dbapi(self) -> Any:
         """Return the connection that knows whether it is in autocommit mode."""
@@ -291,6 +312,10 @@ class Asyncpg(Database):
     async def driver(self) -> Any:
         return behind_pool_proxy(inspect.unwrap(self.db))
 
+    async def discard(self) -> None:
+        with contextlib.suppress(Exception):
+            self.db.terminate()
+
     async def _execute_script(self, script: str) -> None:
         await self.db.execute(script)
 
@@ -366,6 +391,10 @@ class SQLAlchemy(Database):
         result = await resolved((await self._connection()).execute(named, values))
         return Result([tuple(row) for row in result] if result.returns_rows else [], result.rowcount)
 
+    async def discard(self) -> None:
+        with contextlib.suppress(Exception):
+            await resolved((await self._connection()).invalidate())
+
     async def _prepares_all(self) -> bool:
         return "asyncpg" in packages_of(await self.driver()) or await super()._prepares_all()
 
@@ -387,6 +416,10 @@ class Django(Database):
         return "%s"
 
     async def driver(self) -> Any:
+        return self.db.connection
+
+    async def connected_driver(self) -> Any:
+        self.db.cursor().close()
         return self.db.connection
 
     async def autocommits(self) -> bool:

@@ -195,8 +195,8 @@ class Inbox(_Core):
         """Return a handler for Client.consume that does what handle does, and waits through outages of the database.
 
         connect returns a connection or session, or a context manager for one. What comes from a pool goes back after
-        each message. Each thread keeps any other connection until an error. If connect can never work, consume ends
-        with a TypeError.
+        each message. Each thread keeps any other connection until an error. If connect has never worked and raises
+        what looks like a mistake in the program, consume ends with a TypeError.
         """
         handle = self._handler(connect, work)
         return lambda tx, message: block(handle, tx, message)

@@ -6,15 +6,12 @@ from ._database import Database, Dialect
 from ._table import IN_MYSQL_SCHEMA, Table
 
 # These keys are locked like groups. No order key is negative.
-_RELAY = -1
+RELAY = -1
 _ALL_GROUPS = -2  # taken shared with each group's lock, or exclusively to lock all groups
 _ESCALATION = -3  # held by the one transaction that may wait for _ALL_GROUPS
 
 _ESCALATE_AT = 500  # group locks; all transactions share PostgreSQL's small lock table
 _NEEDS_PRIVILEGE = 1227
-
-_LOCK_RELAY = """SELECT pg_advisory_xact_lock(?), set_config('enable_seqscan', 'off', true) AS seqscan,
-    set_config('enable_bitmapscan', 'off', true) AS bitmapscan"""
 
 # It counts its calls in a setting that lasts as long as the locks do, and that is -1 once all groups are locked.
 _LOCK_GROUP = """SELECT
@@ -70,14 +67,6 @@ async def lock(database: Database, table: Table, key: int) -> None:
     elif database.dialect is Dialect.MYSQL:
         slot = key if key < 0 else key % 2**16
         await table.run(database, "INSERT INTO {table}_locks VALUES (?) ON DUPLICATE KEY UPDATE slot = slot", slot)
-
-
-async def lock_relay(database: Database, table: Table) -> None:
-    """Make relays take turns until the transaction ends. On PostgreSQL, also rule out plans that read blocked rows."""
-    if database.dialect is Dialect.POSTGRES:
-        await table.run(database, _LOCK_RELAY, _RELAY ^ order_key(table.name))
-    else:
-        await lock(database, table, _RELAY)
 
 
 async def lock_group(database: Database, table: Table, key: int) -> None:

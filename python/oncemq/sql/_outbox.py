@@ -122,8 +122,8 @@ class Outbox(OutboxCore):
     def relay(self, client: Client, connect: Callable[[], Any], *, poll: float = 0.1) -> None:
         """Send the table's messages, and look for new ones every poll seconds, until client.stop or SIGTERM.
 
-        connect returns or lends a connection or session. A mistake in it raises TypeError, and other errors are logged
-        and retried. Several relays may run, in Python or Go, and take turns.
+        connect returns or lends a connection or session. Until it has worked, a mistake in it raises TypeError. Other
+        errors are logged and retried. Several relays may run, in any language, and take turns.
 
         A message that the broker refuses stays in the table with the rest of its group, and holds up no other address.
         One for a temporary address that is gone is logged and deleted.

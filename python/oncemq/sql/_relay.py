@@ -10,12 +10,13 @@ from .._core import ClientCore
 from .._deadline import Deadline, back_off
 from .._handler import Fatal
 from .._pool import log
-from ._connections import Connections
-from ._database import Database, Dialect
-from ._locks import lock_relay
+from ._connections import Connections, no_answer, transaction
+from ._database import Dialect
 from ._outbox_schema import OutboxTable
 from ._relay_rows import BATCH_ROWS, Batch, Fate, Row, Selection, next_blocked, read_batch, settle
 from ._relay_send import MAX_REMEMBERED, Courier
+from ._relay_turn import Turn
+from ._silence import SILENCE, Limit
 
 _REST = 4  # how many times as long as an unsuccessful retry took the relay then keeps to other rows
 
@@ -36,11 +37,12 @@ class Relay:
         self._connections = connections
         self._poll = poll
         self._courier = Courier(client)
+        self._holds_pool = False  # whether it has logged that it keeps a pool's connection
         self._marks = False  # whether the table's rows can be marked
         self._warned = False  # whether it has logged that they cannot
         self._skip_to = 0  # if they cannot, the seq up to which it takes all rows as blocked
         self._retry_at = 0.0  # when the round goes on, or the next begins
-        self._turn = ""  # the address that was retried last in this round
+        self._retried = ""  # the address that was retried last in this round
         self._flowing: collections.deque[str] = collections.deque()  # addresses that take their blocked rows again
         self._resume: dict[str, int] = {}  # where to try an address's rows if its first ones are still refused
 
@@ -70,8 +72,8 @@ class Relay:
     async def _pass(self) -> bool:
         """Move one batch of new rows, and then blocked rows if it is their turn. Return whether more may be ready."""
         if not self._marks:
-            async with self._transaction() as database:
-                self._marks = await self._table.can_mark(database)
+            async with self._transaction() as turn:
+                self._marks = await self._table.can_mark(turn.database)
         if not self._marks:
             return await self._sweep()
         rows = (await self._move(Selection())).rows
@@ -83,12 +85,12 @@ class Relay:
         return bool(rows or self._flowing)
 
     async def _continue_round(self) -> None:
-        async with self._transaction() as database:
-            address = await next_blocked(database, self._table, self._turn)
-        if not (address or self._turn) or len(self._resume) >= MAX_REMEMBERED:
+        async with self._transaction() as turn:
+            address = await next_blocked(turn.database, self._table, self._retried)
+        if not (address or self._retried) or len(self._resume) >= MAX_REMEMBERED:
             self._resume.clear()
             self._courier.closed.clear()
-        self._turn = address
+        self._retried = address
         if not address:
             self._retry_at = self._next_round()
         elif address not in self._flowing:
@@ -146,22 +148,30 @@ class Relay:
     async def _move(self, selection: Selection) -> Batch:
         """Send a batch, and record the fates of its rows in the table."""
         step = 1 if selection.address else BATCH_ROWS
-        async with self._transaction() as database:
-            await lock_relay(database, self._table)
-            batch = await read_batch(database, self._table, selection)
-            if database.dialect is not Dialect.SQLITE or not batch.rows:
-                await self._courier.deliver(batch.rows, step)
-                await settle(database, self._table, selection, batch.rows)
+        async with self._transaction() as turn, turn.locked(self._table):
+            batch = await read_batch(turn, self._table, selection)
+            if turn.database.dialect is not Dialect.SQLITE or not batch.rows:
+                await self._courier.deliver(turn, batch.rows, step)
+                await settle(turn.database, self._table, selection, batch.rows)
                 return batch
-        await self._courier.deliver(batch.rows, step)  # SQLite's transaction would lock out writers meanwhile
-        async with self._transaction() as database:
-            await settle(database, self._table, selection, batch.rows)
+        await self._courier.deliver(turn, batch.rows, step)  # SQLite's transaction would lock out writers meanwhile
+        async with self._transaction() as turn:
+            await settle(turn.database, self._table, selection, batch.rows)
         return batch
 
     @contextlib.asynccontextmanager
-    async def _transaction(self) -> AsyncIterator[Database]:
-        async with self._connections.use() as database, database.transaction():
-            yield database
+    async def _transaction(self) -> AsyncIterator[Turn]:
+        async with self._connections.use() as database:
+            with Limit(await database.driver(), SILENCE) as limit, no_answer(limit):
+                async with transaction(database):
+                    yield Turn(database, limit)
+        if not self._holds_pool and self._connections.takes_whole_pool(database):
+            self._holds_pool = True
+            log.warning(
+                "the relay of %s keeps a pool's connection for as long as it runs, so other code needs a second: "
+                "enlarge the pool, or let connect return a context manager",
+                self._table.name,
+            )
 
 
 def _any_done(rows: list[Row]) -> bool:

@@ -6,12 +6,16 @@ import re
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from ._classify import mysql_number
 from ._database import Database, Dialect, text_of
 from ._outbox_schema import OutboxTable
+from ._relay_turn import Turn, transfer_time
+from ._silence import SILENCE
 
 BATCH_ROWS = 256
 _BATCH_BYTES = 4 << 20  # from which a batch takes no more rows
 _MAX_LABEL = 255
+_UNSAFE_UPDATE = 1175  # from MySQL's sql_safe_updates
 
 _COLUMNS = "SELECT seq, order_key, length(message) AS size"
 _MARK = """UPDATE {table} {by_seq} SET blocked_address = ?, blocked_reason = ?, blocked_group = order_key
@@ -69,8 +73,9 @@ class Batch(NamedTuple):
     more: bool
 
 
-async def read_batch(database: Database, table: OutboxTable, selection: Selection) -> Batch:
+async def read_batch(turn: Turn, table: OutboxTable, selection: Selection) -> Batch:
     """Return the first rows of the selection."""
+    database = turn.database
     template, arguments = _query(database.dialect, selection)
     found = (await table.run(database, template, *arguments)).rows
     heads = {}
@@ -81,6 +86,7 @@ async def read_batch(database: Database, table: OutboxTable, selection: Selectio
             total += size
     if not heads:
         return Batch([], False)
+    turn.limit.renew(SILENCE + transfer_time(total))
     # On SQLite, another relay may have deleted some meanwhile.
     query = "SELECT seq, message FROM {table} {by_seq} WHERE seq IN " + _numbers(list(heads)) + " ORDER BY seq"
     rows = [Row(seq, *heads[seq], bytes(sections)) for seq, sections in (await table.run(database, query)).rows]
@@ -127,10 +133,23 @@ async def settle(database: Database, table: OutboxTable, selection: Selection, r
             marks[row.address, row.reason].append(row.seq)
     for (address, reason), numbers in marks.items():
         await table.run(database, _MARK + _numbers(numbers), label(address), label(reason), label(reason))
-    # On MariaDB, a list can cause a table scan, which waits for uncommitted rows.
-    step = 1 if database.dialect is Dialect.MYSQL else BATCH_ROWS
-    for at in range(0, len(done), step):
-        await table.run(database, "DELETE FROM {table} WHERE seq IN " + _numbers(done[at : at + step]))
+    if done and database.dialect is Dialect.MYSQL:
+        await _delete_on_mysql(database, table, done)
+    elif done:
+        await table.run(database, "DELETE FROM {table} WHERE seq IN " + _numbers(done))
+
+
+async def _delete_on_mysql(database: Database, table: OutboxTable, numbers: list[int]) -> None:
+    """Join the rows by their key. A list can cause a table scan, which waits for uncommitted rows."""
+    sent = " UNION ALL ".join(f"SELECT {number:d} AS n" for number in numbers)
+    join = f"({sent}) AS sent STRAIGHT_JOIN {{table}} {{by_seq}}"
+    try:
+        await table.run(database, f"DELETE {{table}} FROM {join} WHERE seq = sent.n")
+    except Exception as error:
+        if mysql_number(error.__cause__ or error) != _UNSAFE_UPDATE:
+            raise
+        for number in numbers:
+            await table.run(database, "DELETE FROM {table} WHERE seq = ?", number)
 
 
 def label(text: str) -> str:

@@ -9,10 +9,11 @@ from .._pool import log
 from .._sections import target_of
 from ._relay_message import aged
 from ._relay_rows import BATCH_ROWS, Fate, Row, label
+from ._relay_turn import Turn, transfer_time
 
 MAX_REMEMBERED = 10_000
 """The most addresses of which a relay remembers something. Forgetting only costs attempts."""
-_PATIENCE = 5.0  # seconds for a commit, and one more for each MiB
+_PATIENCE = 5.0  # seconds for a commit, beyond its transfer_time
 _DUPLICATE = "amqp:precondition-failed"  # from an address with on-duplicate=reject
 
 
@@ -32,7 +33,7 @@ class Courier:
         """By the label of an address."""
         self._client = client
 
-    async def deliver(self, batch: list[Row], step: int) -> None:
+    async def deliver(self, turn: Turn, batch: list[Row], step: int) -> None:
         """Give each row a fate. Start with step rows at once, and double that while the broker takes them.
 
         After a refusal it goes on with single rows, to find the cause.
@@ -44,7 +45,7 @@ class Courier:
                 row.block(Fate.REFUSED, f"the message is unreadable: {error}")
         while rows := self._sendable(batch)[:step]:
             try:
-                await self._send(rows)
+                await self._send(turn, rows)
             except RolledBack as error:
                 if error.condition == FORCED:  # no row is to blame
                     raise
@@ -73,12 +74,14 @@ class Courier:
                 blocked.add(row.order)
         return rows
 
-    async def _send(self, rows: list[Row]) -> None:
+    async def _send(self, turn: Turn, rows: list[Row]) -> None:
         sends = [Send(row.address, aged(row.sections, row.age_millis), hurried=True) for row in rows]
+        patience = _PATIENCE + transfer_time(sum(len(row.sections) for row in rows))
+        await turn.keep_for(patience)
         tx = self._client.begin()
         for send in sends:
             tx.add(send)
-        await tx.commit(_PATIENCE + sum(len(row.sections) for row in rows) / 2**20)
+        await tx.commit(patience)
 
     def _judge(self, row: Row, refusal: RolledBack) -> None:
         if refusal.condition == _DUPLICATE:

@@ -91,7 +91,8 @@ class Rows:
             self._scope = [text_of(role), text_of(path)]
             return key in self.added
         if database.dialect is Dialect.MYSQL and self.marks:  # the work may run USE
-            schema = (await database.execute("SELECT COALESCE(DATABASE(), '')")).rows[0][0]
+            session = await database.execute("SELECT COALESCE(DATABASE(), ''), @@max_allowed_packet")
+            schema, database.max_packet = session.rows[0]
             self.table = self.table.pinned_to(text_of(schema))
         await self.add(database, {key: self.marker})
         if key in self.added:
@@ -199,7 +200,9 @@ class Rows:
         return True
 
     async def _replace_marker(self, database: Database, key: Key, at: int) -> bool:
-        return (await self.table.run(database, _UPDATE + " AND handled_at = ?", at, *key, self.marker)).changed == 1
+        # Without the sum, MariaDB may use the index on the age, where unrelated messages would wait for each other.
+        update = _UPDATE + " AND handled_at + 0 = ?"
+        return (await self.table.run(database, update, at, *key, self.marker)).changed == 1
 
     async def _finish_at_once(self, database: Database, key: Key, rows: dict[Key, int]) -> bool:
         write = _UPSERT_MARKED if self._has_usual_key else _UPDATE_MARKED

@@ -59,13 +59,17 @@ class Watch:
         """Whether check has raised."""
         self.resting = False
         """Whether statements pass unseen, because they are its own or the function has ended."""
+        self.largest = 0
+        """On MySQL, about the bytes of the largest statement."""
         self._has_marker = has_marker
         self._must_ask = False
         self._in_script = False  # the last text may have had several statements
         self._commits: object = None  # MySQL's counters, if a routine has run since they were read
 
-    async def before(self, database: Database, statement: str) -> None:
+    async def before(self, database: Database, statement: str, parameters: object = None) -> None:
         """Raise NoTransaction if the statement, which is about to run on the database, must not."""
+        if database.dialect is Dialect.MYSQL:
+            self.largest = max(self.largest, size_of([statement, parameters]))
         if self.resting or self.fate is Fate.COMMITTED:
             return
         self.has_seen_statements = True
@@ -172,6 +176,17 @@ def _read(text: str) -> tuple[str, bool, bool]:
     assert verb  # it matches an empty text too
     statements = text[verb.start(1) :].rstrip("; \r\n\t")
     return verb[1].upper(), ";" in statements, bool(_ROLLBACK.match(statements))
+
+
+def size_of(value: object) -> int:
+    """Return the bytes of the texts and binaries in a statement's parameters."""
+    if isinstance(value, dict):
+        value = list(value.values())
+    if isinstance(value, list | tuple):
+        return sum(map(size_of, value))
+    if isinstance(value, str):
+        return len(value.encode(errors="replace"))
+    return len(value) if isinstance(value, bytes | bytearray | memoryview) else 0
 
 
 def rolled_back() -> NoTransaction:

@@ -19,7 +19,7 @@ from importlib import import_module
 import integrations
 import oncemq.aio
 import oncemq.sql
-from libraries import open_library, run_aside
+from libraries import open_library, run_aside, with_primary
 from oncemq._waiting import block
 
 logging.disable()  # most scenarios cause errors
@@ -44,7 +44,7 @@ async def entered(manager):
 class Worker:
     def __init__(self, command):
         self.command = command
-        self.library = open_library(command["Library"], command["Database"], command["DSN"])
+        self.library = open_library(command["Library"], command["Database"], command["DSN"], bool(command["NoPrimary"]))
         sql = import_module("oncemq.sql.aio") if self.library.awaited else oncemq.sql
         self.inbox = sql.Inbox(command["Inbox"], table=command["Table"] or "oncemq_inbox")
         self.outbox = sql.Outbox(table=command["Outbox"] or "oncemq_outbox")
@@ -72,7 +72,10 @@ class Worker:
                 with contextlib.closing(self.library.connect()) as db:
                     self.inbox.create_table(db)
             self.function = adapt(self.work)
-            self.behind_inbox = self.inbox.handler(self.library.connect, self.function)
+            connect = self.library.connect
+            if command["NoPrimary"]:
+                connect = with_primary(connect, command["NoPrimary"])
+            self.behind_inbox = self.inbox.handler(connect, self.function)
             options = {"subscription": command["Subscription"] or None, "concurrency": command["Concurrency"]}
             async with self.own:
                 await done(client.consume(command["From"], adapt(self.handle), **options))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/oncemq/oncemq/test/harness/cluster"
 	"github.com/oncemq/oncemq/test/harness/oldversions"
+	"github.com/oncemq/oncemq/test/harness/stomp"
 )
 
 // integrations has the packages of integrations.txt.
@@ -32,6 +33,8 @@ func (d drivers) of(w way) *driver {
 		key = "go"
 	} else if w.isJava() {
 		key = "java"
+	} else if w.isNode() {
+		key = "node"
 	}
 	switch {
 	case d.started[key] != nil:
@@ -47,6 +50,9 @@ func (d drivers) of(w way) *driver {
 func driverCommand(t *testing.T, commit string, w way) *exec.Cmd {
 	if w.isJava() {
 		return javaCommand(t, "oncemq.InboxDriver")
+	}
+	if w.isNode() {
+		return stomp.Node(t, "driver.js")
 	}
 	if w.isGo() && commit != "" {
 		return exec.Command(buildWithRelease(commit, "driver", goDriverSource()))

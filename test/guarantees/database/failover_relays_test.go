@@ -42,6 +42,15 @@ var failoverRelays = []way{
 	{"go", "mysql8"},
 	{"java", "postgres"},
 	{"java", "mariadb"},
+	{"python", "postgres"},
+	{"psycopg/connection", "postgres"},
+	{"psycopg/sqlalchemy", "postgres"},
+	{"psycopg_pool", "postgres"},
+	{"asyncpg", "postgres"},
+	{"sqlalchemy", "postgres"},
+	{"python", "mariadb"},
+	{"python", "mysql8"},
+	{"node-pg", "postgres"},
 }
 
 // relayFailoverLack returns why a relay cannot play one of relayFailovers, or "" if it can.

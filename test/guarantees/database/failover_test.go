@@ -33,10 +33,30 @@ var failoverWays = []way{
 	{"mysql", "mariadb"},
 	{"jdbc", "postgres"},
 	{"jdbc", "mariadb"},
+	{"psycopg", "postgres"},
+	{"psycopg/connection", "postgres"},
+	{"psycopg/queue-pool", "postgres"},
+	{"psycopg2/getconn", "postgres"},
+	{"psycopg-async/connection", "postgres"},
+	{"asyncpg/acquire", "postgres"},
+	{"sqlalchemy", "postgres"},
+	{"sqlalchemy-async", "postgres"},
+	{"django/pool", "postgres"},
+	{"pymysql", "mariadb"},
+	{"mysql-connector/pool", "mariadb"},
+	{"sqlalchemy", "mariadb"},
+	{"node/pg", "postgres"},
+	{"node/drizzle", "postgres"},
+	{"node/knex", "postgres"},
 }
 
 // failoverLack returns why a way cannot play one of inboxFailovers, or "" if it can.
-func failoverLack(_ string, _ way) string { return "" }
+func failoverLack(row string, w way) string {
+	if row == "no-primary" && w.isNode() && w.library != "node/pg" {
+		return "With record, the program connects by itself, and classifies its own exceptions."
+	}
+	return ""
+}
 
 func TestInboxesGoOnAfterAFailover(t *testing.T) {
 	testkit.LongOnly(t)

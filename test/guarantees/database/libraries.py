@@ -1,7 +1,11 @@
-"""Each way in which driver.py reaches a database. A pool has two connections, so a leak stops its workers."""
+"""Each way in which driver.py reaches a database. A pool has two connections, so a leak stops its workers.
+
+For a failover, pools have their default settings instead.
+"""
 
 import contextlib
 import functools
+import os
 import sqlite3
 import uuid
 from importlib import import_module
@@ -20,9 +24,21 @@ def library(*names):
     return register
 
 
-def open_library(name, database, dsn):
+def open_library(name, database, dsn, failover=False):
     """The name may end with a tracer, which the process has installed already."""
-    return LIBRARIES[name.partition("+")[0]](database, dsn)
+    return LIBRARIES[name.partition("+")[0]](database, dsn, failover=failover)
+
+
+def with_primary(connect, no_primary):
+    """Return a function of the program, which adds a byte to the file no_primary and fails while that exists."""
+
+    def own():
+        with contextlib.suppress(FileNotFoundError), open(os.open(no_primary, os.O_WRONLY | os.O_APPEND), "w") as file:
+            file.write(".")
+            raise RuntimeError("no primary is elected yet")
+        return connect()
+
+    return own
 
 
 def run_aside(database, dsn, statement):
@@ -37,7 +53,8 @@ def run_aside(database, dsn, statement):
 class Library:
     awaited = False
 
-    def __init__(self, variant, database, dsn):
+    def __init__(self, variant, database, dsn, failover):
+        self.failover = failover
         self.variant = variant
         self.database = database
         self.dsn = dsn
@@ -45,6 +62,10 @@ class Library:
 
     def load(self):
         """Import and prepare. It runs on the main thread, because concurrent imports can fail."""
+
+    def small(self, **settings):
+        """Return the settings of a pool."""
+        return {} if self.failover else settings
 
     def connector(self):
         """Return a context manager, within which the attribute connect works."""
@@ -79,13 +100,17 @@ class PyMySQL(Library):
         options = dict(parse_qsl(url.query), database=url.path[1:], autocommit=self.variant == "autocommit")
         if self.variant == "dict-row":
             options["cursorclass"] = import_module("pymysql.cursors").DictCursor
+        if self.failover:  # as the manual says
+            options["read_timeout"] = 20
         self.connect = functools.partial(import_module("pymysql").connect, **options)
 
 
 class OtherMariaDB(Library):
-    def __init__(self, module, database, dsn, pooled=False):
+    def __init__(self, module, database, dsn, failover, pooled=False):
         url = urlsplit(dsn)
         options = dict(parse_qsl(url.query), database=url.path[1:], user="root")
+        if failover:  # its pool tests one connection after the other
+            options["read_timeout"] = 5
         if module == "mysql.connector":
             options["raise_on_warnings"] = True  # as in its manual's example
         self.connect = functools.partial(import_module(module).connect, **options)
@@ -148,7 +173,7 @@ class Psycopg(Library):
     def connector(self):
         if self.variant not in ("connection", "getconn"):
             return super().connector()
-        pool = self.new_pool(self.dsn, min_size=1, max_size=2, num_workers=1, timeout=600, open=False)
+        pool = self.new_pool(self.dsn, open=False, **self.small(min_size=1, max_size=2, num_workers=1, timeout=600))
         self.connect = getattr(pool, self.variant)
         return pool
 
@@ -165,7 +190,8 @@ class QueuePool(Library):
 
     def load(self):
         plain = open_library("psycopg", self.database, self.dsn)
-        self.pool = import_module("sqlalchemy.pool").QueuePool(plain.connect, pool_size=4, max_overflow=0, timeout=600)
+        settings = self.small(pool_size=4, max_overflow=0, timeout=600)
+        self.pool = import_module("sqlalchemy.pool").QueuePool(plain.connect, **settings)
         self.connect = self.pool.connect
 
     @contextlib.contextmanager
@@ -191,7 +217,7 @@ class Asyncpg(Library):
     def connector(self):
         if not self.variant:
             return super().connector()
-        pool = self.asyncpg.create_pool(self.dsn, min_size=1, max_size=2)
+        pool = self.asyncpg.create_pool(self.dsn, **self.small(min_size=1, max_size=2))
         self.connect = pool.acquire
         return pool
 
@@ -212,7 +238,9 @@ class SQLAlchemy(Library):
 
     def create(self):
         url = self.dsn.replace("postgres:", "postgresql+psycopg:")
-        options = {"pool_size": 2, "max_overflow": 0, "pool_timeout": 600}
+        options = self.small(pool_size=2, max_overflow=0, pool_timeout=600)
+        if self.failover and url.startswith("mysql"):
+            options["connect_args"] = {"read_timeout": 20}
         if self.database == "sqlite":
             url = f"sqlite:///{url}?timeout=600"
         engine = self.sqlalchemy.create_engine(url, **options)
@@ -247,7 +275,8 @@ class AsyncSQLAlchemy(SQLAlchemy):
             url = f"sqlite+aiosqlite:///{self.dsn}?timeout=600"
         if self.database == "pgbouncer" and not self.variant:  # as SQLAlchemy's manual asks
             arguments = {"prepared_statement_cache_size": 0, "prepared_statement_name_func": lambda: uuid.uuid4().hex}
-        engine = module.create_async_engine(url, pool_size=2, max_overflow=0, pool_timeout=600, connect_args=arguments)
+        options = self.small(pool_size=2, max_overflow=0, pool_timeout=600)
+        engine = module.create_async_engine(url, connect_args=arguments, **options)
         return engine, module.async_sessionmaker(engine)
 
 
@@ -270,7 +299,7 @@ class Django(Library):
             backend, options = "mysql", dict(parse_qsl(url.query))
         if self.variant:
             options = {"host": url.hostname, "port": url.port, "user": url.username, "password": url.password}
-            options["pool"] = {"min_size": 1, "max_size": 4, "num_workers": 1, "timeout": 600}
+            options["pool"] = self.small(min_size=1, max_size=4, num_workers=1, timeout=600) or True
         own = {"ENGINE": "django.db.backends." + backend, "NAME": name, "OPTIONS": options}
         import_module(own["ENGINE"] + ".base")
         self.connections = import_module("django.db").connections

@@ -1,67 +1,24 @@
 // An outbox for the tests in relays_test.go and node_test.go: outbox_driver.js BROKER LIBRARY DATABASE TABLE.
-// It answers each line of its input with one line. LIBRARY is pg, knex or drizzle, and begins the transactions.
+// It answers each line of its input with one line.
 import { createInterface } from "node:readline";
-import { classify, connect, Inbox, Outbox } from "oncemq";
-import pg from "pg";
+import { Inbox, Outbox } from "oncemq";
+import { connectTo, openLibrary } from "./libraries.js";
 
-/** @import { Handler, Message, QueryFunction } from "oncemq" */
-/** @typedef {(work: (query: QueryFunction) => Promise<void>) => Promise<void>} Transact */
-
-const [urls, library, connectionString, table] = process.argv.slice(2);
-const pool = new pg.Pool({ connectionString });
-pool.on("error", () => {}).on("connect", (db) => db.on("error", () => {}));
+const [urls, name, dsn, table] = process.argv.slice(2);
+const { pool, transact, handler } = await openLibrary(name, dsn, process.env.ONCEMQ_TEST_NO_PRIMARY);
 const outbox = new Outbox({ table });
 const inbox = new Inbox("ledger");
 
-/** @type {Record<string, () => Promise<Transact>>} */
-const LIBRARIES = {
-  pg: async () => async (work) => {
-    const db = await pool.connect();
-    try {
-      await db.query("BEGIN");
-      await work((text, values) => db.query(text, values));
-      await db.query("COMMIT");
-      db.release();
-    } catch (error) {
-      db.release(true);
-      throw error;
-    }
-  },
-  async knex() {
-    const { default: knex } = await import("knex");
-    const orm = knex({ client: "pg", connection: connectionString, log: { warn: console.error } });
-    return (work) => orm.transaction((trx) => work((text, values) => trx.raw(text.replace(/\$\d+/g, "?"), values)));
-  },
-  async drizzle() {
-    const { sql } = await import("drizzle-orm");
-    const orm = (await import("drizzle-orm/node-postgres")).drizzle(pool);
-    return (work) => orm.transaction((trx) => work((text, values) => {
-      const parts = text.split(/\$\d+/);
-      return trx.execute(sql(Object.assign(parts, { raw: parts }), ...values));
-    }));
-  },
-};
-const transact = await LIBRARIES[library]();
-
-function open() {
-  return connect(urls, { silence: 120_000, onError: ({ message }) => console.error(message) });
-}
-
 /**
  * Returns a handler that books each message in the table ledger, and sends it on unless next is "-".
- * @type {(queue: string, next: string) => Handler}
+ * @type {(queue: string, next: string) => import("oncemq").Handler}
  */
 function booking(queue, next) {
-  /** @type {(query: QueryFunction, message: Message) => Promise<void>} */
-  const book = async (query, message) => {
+  return handler(inbox, async (query, message) => {
     const values = [queue, message.groupId ?? "", Number(message.subject)];
     await query("INSERT INTO ledger (queue, writer, n) VALUES ($1, $2, $3)", values);
     if (next !== "-") await outbox.add(query, next, message);
-  };
-  if (library === "pg") return inbox.handler(pool, (db, message) => book((text, all) => db.query(text, all), message));
-  return (_, message) => transact(async (query) => {
-    if (await inbox.record(query, message)) await book(query, message);
-  }).catch((error) => Promise.reject(classify(error)));
+  });
 }
 
 /** @type {Record<string, (...words: string[]) => Promise<unknown>>} */
@@ -73,10 +30,10 @@ const COMMANDS = {
     }
   }),
   async relay() {
-    void outbox.relay(await open(), pool);
+    void outbox.relay(await connectTo(urls), pool);
   },
   async work(queue, next) {
-    void (await open()).consume(queue, booking(queue, next), { concurrency: 2 });
+    void (await connectTo(urls)).consume(queue, booking(queue, next), { concurrency: 2 });
   },
   async status() {
     const status = await outbox.status(pool);

@@ -8,15 +8,18 @@ import contextlib
 import dataclasses
 import importlib
 import json
+import os
 import sys
 import threading
 from urllib.parse import parse_qsl, urlsplit
 
 import oncemq.sql
+from libraries import with_primary
 from oncemq import _channel
 
 urls, library, where, table = sys.argv[1:]
 _channel.SILENCE = 120  # a silent node is only slow
+NO_PRIMARY = os.environ.get("ONCEMQ_TEST_NO_PRIMARY")  # it also asks for the default settings of a pool
 
 
 def messages(group, first, count):
@@ -30,13 +33,29 @@ def as_json(status):
 
 
 def connect():
-    module = importlib.import_module(library)
+    module = importlib.import_module(library.partition("/")[0])
     if library == "sqlite3":
         return module.connect(where, timeout=60)
     if library == "pymysql":
         url = urlsplit(where)
-        return module.connect(database=url.path[1:], **dict(parse_qsl(url.query)))
+        options = {"read_timeout": 30, "ssl_disabled": True} if NO_PRIMARY else {}  # the test reads the answers
+        return module.connect(database=url.path[1:], **dict(parse_qsl(url.query)), **options)
     return module.connect(where)
+
+
+def for_relay(lend):
+    return with_primary(lend, NO_PRIMARY) if NO_PRIMARY else lend
+
+
+def blocking_pool():
+    """Return the relay's function that lends a connection."""
+    if library == "psycopg/connection":
+        return importlib.import_module("psycopg_pool").ConnectionPool(where, open=True).connection
+    if library == "psycopg/sqlalchemy":
+        url = "postgresql+psycopg://" + where.partition("://")[2]
+        engine = importlib.import_module("sqlalchemy").create_engine(url)
+        return importlib.import_module("sqlalchemy.orm").sessionmaker(engine)
+    return connect
 
 
 def run_blocking():
@@ -52,7 +71,8 @@ def run_blocking():
                         outbox.add(db, address, message)
                     db.commit()
                 case ["relay"]:
-                    threading.Thread(target=outbox.relay, args=[oncemq.connect(urls), connect], daemon=True).start()
+                    arguments = [oncemq.connect(urls), for_relay(blocking_pool())]
+                    threading.Thread(target=outbox.relay, args=arguments, daemon=True).start()
                 case ["status"]:
                     answer = as_json(outbox.status(db))
         print(answer, flush=True)
@@ -61,10 +81,11 @@ def run_blocking():
 async def open_pool():
     """Return a function that lends a connection, and one that begins a transaction on that."""
     if library == "asyncpg":
-        pool = await importlib.import_module("asyncpg").create_pool(where, min_size=1)
+        pool = await importlib.import_module("asyncpg").create_pool(where, **({} if NO_PRIMARY else {"min_size": 1}))
         return pool.acquire, lambda db: db.transaction()
     if library == "psycopg_pool":
-        pool = importlib.import_module("psycopg_pool").AsyncConnectionPool(where, min_size=2, open=False)
+        options = {} if NO_PRIMARY else {"min_size": 2}
+        pool = importlib.import_module("psycopg_pool").AsyncConnectionPool(where, open=False, **options)
         await pool.open()
         return pool.connection, lambda db: db.transaction()
     sqlalchemy = importlib.import_module("sqlalchemy.ext.asyncio")
@@ -87,7 +108,7 @@ async def run_async():
                         for message in messages(*which):
                             await outbox.add(db, address, message)
                 case ["relay"]:
-                    relays.append(asyncio.create_task(outbox.relay(await oncemq.aio.connect(urls), lend)))
+                    relays.append(asyncio.create_task(outbox.relay(await oncemq.aio.connect(urls), for_relay(lend))))
                 case ["status"]:
                     answer = as_json(await outbox.status(db))
         print(answer, flush=True)

@@ -34,7 +34,10 @@ func (w way) isGo() bool { return w.uses("pgx", "mysql", "sqlite") }
 
 func (w way) isJava() bool { return w.uses("jdbc") }
 
-func (w way) isPython() bool { return !w.isGo() && !w.isJava() }
+// isNode holds for the libraries of libraries.js, which play only the rows of failover_test.go.
+func (w way) isNode() bool { return w.uses("node") }
+
+func (w way) isPython() bool { return !w.isGo() && !w.isJava() && !w.isNode() }
 
 func (w way) isMySQLOrMariaDB() bool { return w.database == "mariadb" || mysqld[w.database] != "" }
 

@@ -23,7 +23,7 @@ def follow_django(hooks: Hooks, watch: Watch, database: Database) -> None:
     def report(execute: Callable[..., object], statement: object, *rest: object) -> object:
         if is_closed(first):
             watch.note_lost_connection()
-        block(watch.before, database, statement_text(statement))
+        block(watch.before, database, statement_text(statement), rest[0])
         return execute(statement, *rest)
 
     def close() -> None:

@@ -1,0 +1,145 @@
+"""Giving up a database connection that has fallen silent, as after a failover.
+
+A thread shuts down the connection's socket, so that the driver's call fails as for any lost connection, and its pool
+replaces it. Only psycopg, psycopg2 and asyncpg have a public way to do that. With other drivers a limit does nothing.
+"""
+
+import asyncio
+import contextlib
+import functools
+import math
+import os
+import socket
+import sys
+import threading
+import time
+from collections.abc import Callable
+from typing import Any, Self
+
+SILENCE = 30
+"""The seconds that a relay waits for the database, and the database for a relay that has the lock."""
+_TICK = 0.25
+_BYTES_RECEIVED = slice(128, 136)  # in Linux's struct tcp_info
+
+
+class Limit:
+    """Ends a driver's connection after some seconds, unless its with block has ended. Any thread may call it."""
+
+    def __init__(self, driver: Any, seconds: float) -> None:
+        self.has_passed = False
+        """Whether it has ended the connection."""
+        self._driver = driver
+        self._end = time.monotonic() + seconds
+        self._socket: int | None = None  # a duplicate, because the number of a closed one may be used again
+        self._terminate: Callable[[], object] | None = None
+
+    def __enter__(self) -> Self:
+        if hasattr(self._driver, "is_in_transaction") and hasattr(self._driver, "terminate"):  # asyncpg
+            self._terminate = functools.partial(asyncio.get_running_loop().call_soon_threadsafe, self._driver.terminate)
+        elif hasattr(getattr(self._driver, "info", None), "transaction_status"):  # psycopg and psycopg2
+            with contextlib.suppress(Exception):  # it may be closed
+                self._socket = socket.dup(self._driver.fileno())
+        if self._terminate or self._socket is not None:
+            _watchdog.add(self)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.cancel()
+
+    def renew(self, seconds: float) -> None:
+        """Start again."""
+        self._end = time.monotonic() + seconds
+
+    def cancel(self) -> None:
+        """Leave the connection alone from now on."""
+        with _watchdog.lock:
+            _watchdog.limits.discard(self)
+            if self._socket is not None:
+                socket.close(self._socket)
+                self._socket = None
+
+    def check(self) -> None:
+        """End the connection if its time is up. The caller has the watchdog's lock."""
+        if time.monotonic() < self._end:
+            return
+        self._end = math.inf
+        with contextlib.suppress(Exception):  # the connection or its event loop may be closed
+            if self._is_silent():
+                self.has_passed = True
+                self.cut()
+
+    def _is_silent(self) -> bool:
+        return True
+
+    def cut(self) -> None:
+        """End the connection now."""
+        if self._terminate:
+            self._terminate()
+        elif self._socket is not None:
+            with self._open_socket() as line:
+                line.shutdown(socket.SHUT_RDWR)
+
+    def _open_socket(self) -> socket.socket:
+        assert self._socket is not None
+        return socket.socket(fileno=socket.dup(self._socket))
+
+
+class FirstAnswer(Limit):
+    """Limits only the wait for the answer to BEGIN. A driver sends that with a statement which may wait for a lock.
+
+    With psycopg and psycopg2, only Linux tells whether anything has arrived, and only for TCP.
+    """
+
+    _before: bytes | None = None
+
+    def __enter__(self) -> Self:
+        super().__enter__()
+        self._before = self._received()
+        return self
+
+    def _is_silent(self) -> bool:
+        if self._terminate:
+            return not self._driver.is_in_transaction()
+        return bool(self._before) and self._received() == self._before
+
+    def _received(self) -> bytes | None:
+        if self._socket is None or sys.platform != "linux":
+            return None
+        with contextlib.suppress(OSError), self._open_socket() as line:
+            return line.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _BYTES_RECEIVED.stop)[_BYTES_RECEIVED]
+        return None
+
+
+class _Watchdog:
+    """Its thread runs while there are limits."""
+
+    def __init__(self) -> None:
+        self.reset()
+
+    def reset(self) -> None:
+        """A forked child has no thread, and must not end its parent's connections."""
+        self.lock = threading.Lock()
+        self.limits: set[Limit] = set()
+        self._is_running = False
+
+    def add(self, limit: Limit) -> None:
+        with self.lock:
+            if not self._is_running:
+                threading.Thread(target=self._run, name="oncemq-sql-watchdog", daemon=True).start()
+                self._is_running = True
+            self.limits.add(limit)
+
+    def _run(self) -> None:
+        while True:
+            time.sleep(_TICK)
+            with self.lock:
+                for limit in self.limits:
+                    limit.check()
+                if not self.limits:
+                    self._is_running = False
+                    return
+
+
+_watchdog = _Watchdog()
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_watchdog.reset)

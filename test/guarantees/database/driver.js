@@ -1,0 +1,36 @@
+// The driver for Node.js. docs/internals/testing/databases.md has its protocol, of which it knows "book" and "run".
+import { createInterface } from "node:readline";
+import { Inbox } from "oncemq";
+import { connectTo, openLibrary } from "./libraries.js";
+
+/** @type {(command: Record<string, any>, signal: AbortSignal) => Promise<void>} */
+async function serve(command, signal) {
+  const { handler, end } = await openLibrary(command.Library.replace("node/", ""), command.DSN, command.NoPrimary);
+  const client = await connectTo(command.Nodes);
+  const work = handler(new Inbox(command.Inbox), async (query, message) => {
+    const { Account, N, Attempts } = JSON.parse(String(message.body));
+    for (const step of Attempts[0]) {
+      if (step === "book") await query("INSERT INTO bookings (account, n) VALUES ($1, $2)", [Account, N]);
+      else await query(step.replace(/^run /, ""), []);
+    }
+  });
+  try {
+    await client.consume(command.From, work, { concurrency: command.Concurrency, signal });
+  } finally {
+    await Promise.all([client.close(), end()]);
+  }
+}
+
+/** @type {Map<string, AbortController>} */
+const workers = new Map();
+for await (const line of createInterface(process.stdin)) {
+  const command = JSON.parse(line);
+  if (!command.From) {
+    workers.get(command.Worker)?.abort();
+    continue;
+  }
+  const stop = new AbortController();
+  workers.set(command.Worker, stop);
+  void serve(command, stop.signal).then(() => "", String)
+    .then((error) => console.log(JSON.stringify({ Worker: command.Worker, Error: error })));
+}
