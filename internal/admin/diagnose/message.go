@@ -67,8 +67,7 @@ func summarize(queue string, m *admin.Message, decoded *oncemq.Message, body str
 func summarizeRecord(s *admin.MessageSummary, address string, overlay []byte) {
 	r, _ := forward.RecordOf(overlay)
 	s.From, s.Reason = address, r.Reason.String()
-	s.Selector = fmt.Sprintf(`"m.%[1]sincarnation" = %d AND "m.%[1]sposition" = %[3]d`,
-		forward.RecordPrefix, r.Incarnation, r.Position)
+	s.Selector = r.Selector()
 	if r.SubscriptionID != 0 {
 		s.SubscriptionID = strconv.FormatUint(r.SubscriptionID, 16)
 	}

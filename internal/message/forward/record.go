@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/message"
@@ -196,7 +197,18 @@ func Times(note []byte) (wall, steady int64) {
 // RecordPrefix begins the names of the annotations in which browsers and selectors see a record.
 const RecordPrefix = "x-opt-history-"
 
-const reasonAnnotation = RecordPrefix + "reason"
+const (
+	reasonAnnotation = RecordPrefix + "reason"
+	keyAnnotation    = RecordPrefix + "key"
+)
+
+// key identifies the message as text, because selectors round the positions of high priorities.
+func (r *Record) key() string {
+	return strconv.FormatUint(r.Incarnation, 10) + "/" + strconv.FormatUint(r.Position, 10)
+}
+
+// Selector returns a selector for the records of this message: one, or one for each subscription.
+func (r *Record) Selector() string { return `"m.` + keyAnnotation + `" = '` + r.key() + "'" }
 
 // Overlay returns the overlay that a message had when it left, with the record added. Every annotation is present, even
 // if it is empty, so that none of a sender's or a consumer's can pass for the broker's.
@@ -208,6 +220,7 @@ func (r *Record) Overlay(before message.Encoded) []byte {
 	m.Long(RecordPrefix+"arrived", r.Arrived)
 	m.Ulong(RecordPrefix+"incarnation", r.Incarnation)
 	m.Ulong(RecordPrefix+"position", r.Position)
+	m.Text(keyAnnotation, r.key())
 	m.Uint(RecordPrefix+"attempts", r.Attempts)
 	m.Text(RecordPrefix+"user", r.User)
 	m.Text(RecordPrefix+"client", r.Client)

@@ -224,7 +224,7 @@ export function askReplayOf(source, records) {
     return toast("A moved or dead-lettered message is in another queue now. Retry or move it there.", "warning");
   }
   const reason = [...new Set(records.map((m) => m.reason))].join(",");
-  const selector = records.map((m) => `(${m.selector})`).join(" OR ");
+  const selector = records.map((m) => m.selector).join(" OR ");
   const picked = { id, reason, selector, since: "", until: "", name: `selected-${Date.now()}` };
   const about = `This sends copies of the ${count(records.length, "selected message")}.`;
   return askReplay(source, { about, fields: [workField, toField], picked });

@@ -151,7 +151,7 @@ export function drawChain(chain, { links }) {
  */
 export function drawMatches(chain) {
   if (chain.steps.length === 0) {
-    return empty("No message contains it", "Check the spelling, and see where the search looked.", "search");
+    return empty("No message found", "None has this ID or contains this text, where the search could look.", "search");
   }
   return h("ul", { class: "chain" }, chain.steps.map((step) => h("li", {}, box(step, true),
     step.message.id && h("p", {}, h("a", { href: href(["trace"], { id: step.message.id }) }, "Trace this message")))));
