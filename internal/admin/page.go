@@ -216,6 +216,9 @@ func condition(items reflect.Value, where string) (func(int) bool, error) {
 	}
 	cells, numeric, err := column(items, m[1])
 	want := cell{text: m[3]}
+	if f, _ := field(items, m[1]); err == nil && f.Type.Kind() == reflect.Bool {
+		want.text = strings.NewReplacer("yes", "true", "no", "false").Replace(m[3]) // as tables print them
+	}
 	switch {
 	case err != nil:
 	case numeric && m[2] == "~":

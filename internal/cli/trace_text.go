@@ -51,6 +51,9 @@ func matchesText(steps []trace.ChainStep) string {
 	for i := range steps {
 		s.line(localTime(steps[i].Message.Arrived), "", titleOf(&steps[i]))
 		s.line("", "", "body: "+strings.Join(strings.Fields(steps[i].Message.Body), " "))
+		if steps[i].Match == trace.Property {
+			s.line("", "", "properties: "+strings.TrimPrefix(fmt.Sprint(steps[i].Message.Properties), "map"))
+		}
 		s.tell(steps[i:i+1], "")
 	}
 	return s.String()
@@ -228,6 +231,9 @@ func coverageText(chain *trace.Chain) (text string) {
 	add("history is off in ", chain.HistoryOff)
 	add("history is empty in ", empty)
 	add("history reaches back to ", reaching)
+	if !chain.Restored.IsZero() {
+		text += "history lacks what happened between the backup and the restore at " + localTime(chain.Restored) + "\n"
+	}
 	if len(chain.Hidden) > 0 {
 		text += hiddenRecords(chain.Hidden...) + "\n"
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 
@@ -70,7 +71,7 @@ func oldPasswordWarning(c *call, user string) string {
 			return fmt.Sprintf("the connections are not checked, because node %d does not answer", x.Node)
 		}
 		if x.OldPassword {
-			old = append(old, quoteIfUnsafe(x.Name+" at "+x.Address))
+			old = append(old, quoteIfUnsafe(cmp.Or(x.Name, x.ID)+" at "+x.Address))
 		}
 	}
 	if len(old) == 0 {

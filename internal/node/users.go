@@ -149,7 +149,8 @@ func (u *users) newKeys(ctx context.Context, name string, s admin.Secret, old *r
 	}
 	keys, ok := auth.Retaining(keys, &old.keys)
 	if !ok {
-		return keys, fmt.Errorf("%w: the user has two already; first end the old one with --discard-old", auth.ErrPassword)
+		return keys, fmt.Errorf("%w: the user has two already; once no program has the old one, end it with --discard-old; "+
+			"if the new one was a mistake, set the old one again without --retain-current", auth.ErrPassword)
 	}
 	return keys, nil
 }

@@ -27,6 +27,8 @@ type Chain struct {
 	// others, the shortest first. Both begin with the addresses of the steps.
 	HistoryOff []string       `json:"history_off"`
 	Reach      []HistoryReach `json:"reach"`
+	// Restored is set if the cluster was restored within that reach. What left between the backup and then is missing.
+	Restored time.Time `json:"restored,omitzero"`
 	// NotSearched lists the addresses that the caller may view but not browse.
 	NotSearched []SkippedQueue `json:"not_searched"`
 	// Hidden names the searched addresses that have records which the caller may not read, whatever their IDs.

@@ -90,7 +90,10 @@ func describeCoverage(found *Result, who state.Reader, p Presenter) *Chain {
 	}
 	for _, h := range found.Histories {
 		if h.Retention != 0 {
-			chain.Reach = append(chain.Reach, HistoryReach{h.Name, apivalue.Time(max(h.Oldest, h.CompleteSince, h.Restored))})
+			chain.Reach = append(chain.Reach, HistoryReach{h.Name, apivalue.Time(max(h.Oldest, h.CompleteSince))})
+			if h.Restored > max(h.Oldest, h.CompleteSince) {
+				chain.Restored = apivalue.Time(h.Restored)
+			}
 		} else if !command.IsTemporary(h.Name) {
 			chain.HistoryOff = append(chain.HistoryOff, h.Name)
 		}

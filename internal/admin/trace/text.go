@@ -123,14 +123,17 @@ func (t *Text) isInBody(encoded []byte) (found, readable bool) {
 // examineText adds a message to the result if it has the text, and is among the newest that do.
 func (s *search) examineText(x *state.Searchable, position uint64, head, note []byte) error {
 	record := forward.DecodeRecord(note)
+	if x.IsHistory && !x.Records.Allows(&record) {
+		s.result.Searched-- // its content is not searched
+		return nil
+	}
 	size, arrived := s.heads.Last(x)
 	left := arrived
 	if x.IsHistory {
 		arrived, left = cmp.Or(record.Arrived, record.Time), record.Time
 	}
 	const precision = 999 // ms; arrivals are rounded down to the second
-	inPeriod := max(left, arrived+precision) >= s.Text.Since && (s.Text.Until == 0 || arrived < s.Text.Until)
-	if !inPeriod || (x.IsHistory && !x.Records.Allows(&record)) {
+	if max(left, arrived+precision) < s.Text.Since || (s.Text.Until != 0 && arrived >= s.Text.Until) {
 		return nil
 	}
 	step := Step{Address: x.Name, Incarnation: x.Incarnation, Record: record, position: position, arrived: arrived}

@@ -39,7 +39,8 @@ func TestOldPasswordLogsInOnlyWhileItIsRetained(t *testing.T) {
 		c.want(passwd(secondPassword, "--retain-current"), "works until")
 		c.wantLogins("shop", firstPassword, secondPassword)
 	}
-	c.want(passwd(thirdPassword, "--retain-current"), "first end the old one")
+	c.want(c.run(c.nodes[0], "", "conn ls --where old_password=yes"), "shop")
+	c.want(passwd(thirdPassword, "--retain-current"), "has two already")
 	c.want(c.run(c.nodes[0], "", "user passwd shop --discard-old"), "have logged in with an old password", "only the newest")
 	c.wantLogins("shop", secondPassword)
 	c.want(passwd(secondPassword, "--retain-current"), "new password")

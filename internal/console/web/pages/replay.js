@@ -175,7 +175,7 @@ async function preview(source, typed, plan, { picked, closeForm }) {
   ask({
     title: `Replay ${count(left, "message")} to ${targetOf(request, plan)}?`,
     label: request.partial && !picked ? "Replay what is there" : "Replay", about, after: [...advice, progress],
-    loss: "Closing this dialog stops the replay, but takes no copy back.",
+    loss: !picked && "Closing this dialog stops the replay, but takes no copy back.",
     command: () => commandOf(source, request),
     run: async () => {
       const report = await send(source, request, plan, progress);
@@ -225,7 +225,8 @@ export function askReplayOf(source, records) {
   }
   const reason = [...new Set(records.map((m) => m.reason))].join(",");
   const selector = records.map((m) => m.selector).join(" OR ");
-  const picked = { id, reason, selector, since: "", until: "", name: `selected-${Date.now()}` };
+  const subscription = records[0].from.slice(`${source}::`.length);
+  const picked = { subscription, id, reason, selector, since: "", until: "", name: `selected-${Date.now()}` };
   const about = `This sends copies of the ${count(records.length, "selected message")}.`;
   return askReplay(source, { about, fields: [workField, toField], picked });
 }

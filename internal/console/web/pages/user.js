@@ -53,6 +53,13 @@ function limitsCard(u) {
     }))));
 }
 
+/** @param {API.User} u */
+async function passwordsOf(u) {
+  if (!u.old_password) return u.password ? "has a password" : "has no password";
+  const { total } = await get(["connections"], { where: [`user=${u.name}`, "old_password=true"], limit: 1 });
+  return `has an old and a new password; ${count(total, "connection")} logged in with the old one`;
+}
+
 /** @param {string} user */
 async function load(user) {
   /** @type {[{users: API.User[]}, {grants: API.Granted[]}]} */
@@ -62,7 +69,7 @@ async function load(user) {
   return [
     heading(u.name, {
       up: [["Users", href(["users"])]], badges: u.roles?.map((role) => badge(role, "info")),
-      about: `${count(u.usage.connections, "connection")}; ${u.password ? "has a password" : "has no password"}`,
+      about: `${count(u.usage.connections, "connection")}; ${await passwordsOf(u)}`,
       actions: [
         h("a", { class: "button", href: href(["users", "check"], { user }) }, "Check a permission"),
         button("Set password", () => actions.askPassword(u), { lacks: lacks("manage") }),

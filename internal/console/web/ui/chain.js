@@ -89,6 +89,8 @@ function box(step, links) {
         !step.sent && transactionID(step)),
       step.prepared && h("p", {}, "A prepared transaction has received it, and is not decided yet"),
       step.replay && h("p", { class: "muted" }, `A copy from the replay ${step.replay}`),
+      step.match === "property" &&
+        h("p", {}, mono(Object.entries(m.properties).map(([key, value]) => `${key}=${value}`).join(" ").slice(0, 300))),
       pastOf(step).map((text) => h("p", { class: "muted" }, text)),
       step.via !== "moved" && m.body && !m.body.includes("\ufffd") && mono(m.body.replace(/\s+…$/, ""))));
 }
@@ -170,6 +172,7 @@ export function coverage(chain) {
     ["History reaches back to", reach.length > 0 && [
       shown.map((r) => h("div", { class: "reach spread" }, name(r.queue), h("time", {}, moment(r.since)))),
       reach.length > shown.length && muted(`and ${number(reach.length - shown.length)} more`)]],
+    ["History lacks", chain.restored && `What happened between the backup and the restore at ${moment(chain.restored)}`],
     ["History is empty in", firstFew(chain.reach.filter((r) => !r.since).map((r) => r.queue))],
     ["History is off in", firstFew(chain.history_off)],
     ["You may not browse", firstFew(chain.not_searched.map((skipped) => skipped.queue))],
