@@ -4,7 +4,7 @@ import { BadHandler, checkOptions, checkResult, describe, Reject, RetryLater } f
 import { consumerKeys, Entry } from "./inbox-rows.js";
 import type { Message } from "./message.js";
 import { isTransient, sqlState } from "./sql-errors.js";
-import { borrow, limited, type Loan } from "./sql-pool.js";
+import { begin, borrow, limited, type Loan } from "./sql-pool.js";
 import { checkTable, joinTransaction, type QueryFunction, queryOf } from "./sql-query.js";
 import { type Transaction, Work } from "./transaction.js";
 
@@ -113,7 +113,7 @@ async function inTransaction(pool: DatabasePool, work: (db: Database) => Promise
   const { db } = loan;
   let isReusable = false;
   try {
-    await limited(db.query("BEGIN")).catch(retryLater); // any later statement may have to wait for a lock
+    await begin(pool, db).catch(retryLater); // any later statement may have to wait for a lock
     try {
       await work(db);
       // PostgreSQL answers the COMMIT of a failed transaction with ROLLBACK, and no error.

@@ -21,7 +21,7 @@ const MARGIN_MS = 15_000;
 const LOCK = `SELECT current_setting('transaction_read_only') AS read_only, pg_advisory_xact_lock($1)
   FROM (SELECT set_config('lock_timeout', '${LOCK_WAIT_MS}', true),
     set_config('idle_in_transaction_session_timeout', '${SILENCE_MS}', true),
-    CASE WHEN current_setting('tcp_user_timeout', true) > '' THEN
+    CASE WHEN version() LIKE '%linux%' AND current_setting('tcp_user_timeout', true) > '' THEN
       set_config('tcp_user_timeout', '${SILENCE_MS}', true) END,
     set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true) OFFSET 0) AS s`;
 

@@ -28,12 +28,42 @@ export class Loan {
   }
 }
 
+/** A new connection may have fallen silent, or the pool may be busy. So it asks again, but keeps its place. */
 export async function borrow(pool: DatabasePool, stopping?: Deadline): Promise<Loan> {
-  const loan = pool.connect().then((db) => new Loan(db));
+  const tries: Promise<Loan>[] = [];
+  let loan: Loan | undefined;
+  let timer: NodeJS.Timeout | undefined;
+  const first = new Promise<Loan>((resolve, reject) => {
+    const ask = () => {
+      const next = pool.connect().then((db) => new Loan(db));
+      tries.push(next);
+      next.then(resolve, reject);
+    };
+    ask();
+    timer = setInterval(ask, SILENCE_MS);
+  });
   try {
-    return await limited(loan, SILENCE_MS, stopping);
-  } catch (error) {
-    loan.then((late) => late.giveBack(true), () => {});
-    throw error;
+    loan = await limited(first, Infinity, stopping);
+    return loan;
+  } finally {
+    clearInterval(timer);
+    for (const other of tries) other.then((late) => late === loan || late.giveBack(true), () => {});
+  }
+}
+
+/** A busy PgBouncer looks like silence, and lets its clients wait for up to 120 s. */
+const BUSY_MS = 130_000;
+/** By pool, since when no BEGIN has got a prompt answer. */
+const slowSince = new WeakMap<DatabasePool, number>();
+
+/** Begins a transaction. It takes a connection for silent, until a minute of that makes a busy server more likely. */
+export async function begin(pool: DatabasePool, db: PoolClient): Promise<void> {
+  const asked = performance.now();
+  const since = slowSince.get(pool) ?? asked;
+  try {
+    await limited(db.query("BEGIN"), asked - since < 2 * SILENCE_MS ? SILENCE_MS : BUSY_MS);
+  } finally {
+    if (performance.now() - asked < SILENCE_MS / 2) slowSince.delete(pool);
+    else slowSince.set(pool, since);
   }
 }

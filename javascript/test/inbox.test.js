@@ -190,3 +190,23 @@ test("a running statement that no other follows is committed, unless it fails", 
   });
   assert.equal(await booked(), 5);
 });
+
+test("a handler keeps its place in a busy pool, and gives back the connections that it need not have", async (t) => {
+  const { pool, attempt, booked } = await setUp(t);
+  const taken = await Promise.all(Array.from({ length: 10 }, () => pool.connect()));
+  /** @type {Promise<() => void>} */
+  const asksAgain = new Promise((resolve) => {
+    const { setInterval } = globalThis;
+    t.mock.method(globalThis, "setInterval", (/** @type {() => void} */ run, /** @type {number} */ ms) => {
+      if (ms === 30_000) resolve(run);
+      return setInterval(run, ms);
+    });
+  });
+  const handled = attempt();
+  (await asksAgain)();
+  assert.equal(pool.waitingCount, 2);
+  for (const db of taken) db.release();
+  await handled;
+  assert.equal(await booked(), 1);
+  assert.equal(pool.idleCount, pool.totalCount);
+});

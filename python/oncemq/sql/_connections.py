@@ -20,7 +20,11 @@ from ._hooks.psycopg2 import free_place, note_pools
 from ._sharing import Shared
 from ._silence import FirstAnswer, Limit
 
-_FIRST_ANSWER = 20.0  # seconds
+# These are in seconds. A busy PgBouncer looks like silence, and lets its clients wait for up to 120.
+_FIRST_ANSWER = 20.0
+_BUSY_AFTER = 60.0
+_BUSY_ANSWER = 130.0
+_BUSY_FOR = 600.0
 
 _closed: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()  # by id, from close_connection
 
@@ -44,6 +48,8 @@ class Connections:
         self._tasks: dict[object, _Slot] = {}
         self._has_worked = False
         self._silent_since = -math.inf  # when a connection last took the whole of _FIRST_ANSWER
+        self._unanswered_since = math.inf
+        self._busy_until = -math.inf
 
     @contextlib.asynccontextmanager
     async def use(self) -> AsyncIterator[Database]:
@@ -83,14 +89,26 @@ class Connections:
 
     @contextlib.contextmanager
     def _first_answer(self, driver: object) -> Iterator[Limit]:
-        """After one silent connection, a pool may have many more. So the limit starts short, and grows back."""
+        """After one silent connection, a pool may have many more. So the limit starts short, and grows back.
+
+        If no connection has answered for a minute, the server is more likely busy, and gets a long limit for a while.
+        """
         seconds = min(1 + (time.monotonic() - self._silent_since) / 10, _FIRST_ANSWER)
+        if time.monotonic() < self._busy_until:
+            seconds = _BUSY_ANSWER
         with FirstAnswer(driver, seconds) as limit, no_answer(limit):
             try:
                 yield limit
             finally:
-                if limit.has_passed and seconds == _FIRST_ANSWER:
-                    self._silent_since = time.monotonic()
+                self._note_wait(seconds, answered=not limit.has_passed)
+
+    def _note_wait(self, seconds: float, *, answered: bool) -> None:
+        now = time.monotonic()
+        self._unanswered_since = math.inf if answered else min(self._unanswered_since, now)
+        if now - self._unanswered_since > _BUSY_AFTER:
+            self._busy_until = now + _BUSY_FOR
+        if not answered and seconds == _FIRST_ANSWER:
+            self._silent_since = now
 
     def takes_whole_pool(self, database: Database) -> bool:
         """Return whether use keeps a pool's connection for the caller, and that may be the pool's only one."""

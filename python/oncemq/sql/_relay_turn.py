@@ -24,7 +24,7 @@ _MARGIN = 15  # seconds that must be left of the server's patience when a wait f
 _LOCK = f"""SELECT current_setting('transaction_read_only') AS read_only, pg_advisory_xact_lock(?) FROM (SELECT
     set_config('lock_timeout', '{_LOCK_WAIT}s', true),
     set_config('idle_in_transaction_session_timeout', '{SILENCE}s', true),
-    CASE WHEN current_setting('tcp_user_timeout', true) > ''
+    CASE WHEN position('linux' IN version()) > 0 AND current_setting('tcp_user_timeout', true) > ''
         THEN set_config('tcp_user_timeout', '{SILENCE}s', true) END,
     set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true) OFFSET 0) AS s"""
 # MySQL has only settings of the session.
