@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/cli/bench"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/bench/interleave"
@@ -24,25 +25,27 @@ var traceMessages = flag.Int("trace.messages", 1_000_000, "messages among which 
 // half are their receipts, which wait. A quiet client of the same node commits alone and beside each search. The
 // results are medians, so run it with -benchtime 5x.
 func BenchmarkTrace(b *testing.B) {
-	timeSearches(b, func(order int) (args []string, want string) {
+	random := bench.Body(1024)
+	timeSearches(b, func(int) []byte { return random }, func(order int) (args []string, want string) {
 		return []string{fmt.Sprint("order-", order)}, fmt.Sprintf("receipt-%d in receipts", order)
 	})
 }
 
 // BenchmarkTextSearch is BenchmarkTrace for a text that is in one body. It therefore reads all others too.
 func BenchmarkTextSearch(b *testing.B) {
-	timeSearches(b, func(order int) (args []string, want string) {
+	body := func(order int) []byte { return []byte(strings.Repeat("Two pears, and a fig. ", 46) + customerOf(order)) }
+	timeSearches(b, body, func(order int) (args []string, want string) {
 		return []string{"--text", customerOf(order)}, fmt.Sprintf("order-%d in orders (found by its body)", order)
 	})
 }
 
 func customerOf(order int) string { return fmt.Sprintf("Customer %d;", order) }
 
-func timeSearches(b *testing.B, search func(order int) (args []string, want string)) {
+func timeSearches(b *testing.B, body func(order int) []byte, search func(order int) (args []string, want string)) {
 	leader := cluster.StartWith(b, localcluster.Config{Dir: b.TempDir(), Nodes: 3}).Leader()
 	cluster.CLI(b, leader.Admin, "", "policy", "set", "orders", "history=1h")
 	orders := *traceMessages / 2
-	processOrders(b, leader, orders)
+	processOrders(b, leader, orders, body)
 	quiet := newCommitter(b, leader)
 	quiet.median(3 * time.Second) // the nodes are still compacting, which would flatter the ratio
 	results := map[string][]float64{}
@@ -79,9 +82,9 @@ func timeSearches(b *testing.B, search func(order int) (args []string, want stri
 }
 
 // processOrders sends orders of 1 KiB, and turns them into receipts in transactions of ten.
-func processOrders(b *testing.B, at *cluster.Node, orders int) {
+func processOrders(b *testing.B, at *cluster.Node, orders int, body func(order int) []byte) {
 	const workers, batch = 20, 10
-	ctx, client, body := b.Context(), connectTo(b, at), strings.Repeat("Two pears, and a fig. ", 46)
+	ctx, client := b.Context(), connectTo(b, at)
 	open := func(address string) (*oncemq.Session, *oncemq.Sender) {
 		s, err := client.OpenSession(ctx, nil)
 		testkit.Must(b, err)
@@ -122,7 +125,7 @@ func processOrders(b *testing.B, at *cluster.Node, orders int) {
 	_, out := open("orders")
 	for n := range orders {
 		_, err := out.SendAsync(ctx, &oncemq.Message{
-			ID: fmt.Sprint("order-", n), CorrelationID: fmt.Sprint("cart-", n), Data: []byte(body + customerOf(n)),
+			ID: fmt.Sprint("order-", n), CorrelationID: fmt.Sprint("cart-", n), Data: body(n),
 			Properties: map[string]any{"region": "EU", "amount": int64(n)},
 		})
 		testkit.Must(b, err)
