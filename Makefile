@@ -68,7 +68,7 @@ demo: ## Start here: run 60 s of transactions under kill -9, and check the resul
 
 setup: setup-tests setup-databases ## Set-up: install everything that the tests and the linters need
 
-setup-tests: setup-unit setup-modules build-jms jms/spring/test/target/ready $(PROTON)/ready $(RHEA)/ready setup-tools setup-pgbouncer $(BIN)/promtool ## Set-up: install only what the tests need: Java, Python and Node.js clients, databases and tools
+setup-tests: setup-unit setup-modules build-jms jms/spring/test/target/boot3/ready $(PROTON)/ready $(RHEA)/ready setup-tools setup-pgbouncer $(BIN)/promtool ## Set-up: install only what the tests need: Java, Python and Node.js clients, databases and tools
 
 # The race detector needs a C compiler, and the examples of oncesql need a database.
 setup-unit: setup-compiler setup-postgres
@@ -122,7 +122,7 @@ test/harness/jms/target/ready: test/harness/jms/pom.xml $(wildcard jms/pom.xml j
 	cd test/harness/jms && mvn -q -B package
 	touch $@
 
-STARTER_TESTS := jms/spring/test/target/ready
+STARTER_TESTS := jms/spring/test/target/boot3/ready jms/spring/test/target/boot4/ready
 
 build-spring: examples/spring/target/ready $(STARTER_TESTS) ## Build and run: install the Spring Boot starter in the local Maven repository, and build its tests and its example
 
@@ -132,8 +132,7 @@ jms/spring/target/ready: test/harness/jms/target/ready $(shell find jms/spring/s
 
 $(STARTER_TESTS): jms/spring/target/ready jms/spring/test/pom.xml $(shell find jms/spring/test/src -type f)
 	rm -rf $(@D)
-	cd jms/spring/test && mvn -q -B -P boot3 test-compile dependency:copy-dependencies
-	cd jms/spring/test && mvn -q -B -P boot4 test-compile dependency:copy-dependencies
+	cd jms/spring/test && mvn -q -B -P $(notdir $(@D)) test-compile dependency:copy-dependencies
 	touch $@
 
 examples/spring/target/ready: jms/spring/target/ready examples/spring/pom.xml $(shell find examples/spring/src -type f)

@@ -14,8 +14,8 @@ const starterTests = "../../../jms/spring/test/target"
 
 // runStarterTests runs the JUnit tests of the Spring Boot starter. The name boot is a profile of their POM.
 func runStarterTests(t *testing.T, boot string, db database) {
-	cluster.NeedSetup(t, starterTests+"/ready")
 	built, temporary := starterTests+"/"+boot, t.TempDir()
+	cluster.NeedSetup(t, built+"/ready")
 	args := slices.Concat(quickJVM, []string{
 		"-Djava.io.tmpdir=" + temporary, "-cp", built + "/test-classes:" + built + "/dependency/*",
 		"org.junit.platform.console.ConsoleLauncher", "execute", "--fail-if-no-tests", "--disable-banner",
@@ -27,7 +27,7 @@ func runStarterTests(t *testing.T, boot string, db database) {
 
 func TestSpringBootStarterPassesItsOwnTests(t *testing.T) {
 	t.Parallel()
-	for _, boot := range []string{"boot3", "boot4"} {
+	for _, boot := range testkit.ByForm([]string{"boot3"}, []string{"boot3", "boot4"}) {
 		for _, kind := range testkit.ByForm([]string{"pgx"}, []string{"pgx", "mysql"}) {
 			t.Run(boot+"/"+kind, func(t *testing.T) {
 				t.Parallel()

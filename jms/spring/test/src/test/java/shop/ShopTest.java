@@ -89,10 +89,14 @@ class ShopTest {
         return System.getenv("SPRING_DATASOURCE_URL").startsWith("jdbc:postgresql");
     }
 
+    private void awaitOutbox(String queue, int depth) {
+        Nodes.await(() -> jdbc.queryForObject("SELECT count(*) FROM oncemq_outbox", Integer.class) == 0);
+        Nodes.await(() -> cluster.depth(queue) == depth); // an earlier receive is acknowledged without a wait
+    }
+
     /** Checks that a queue has got exactly these payloads from the outbox. */
     private void assertOutboxHasSent(String queue, Object... payloads) {
-        Nodes.await(() -> jdbc.queryForObject("SELECT count(*) FROM oncemq_outbox", Integer.class) == 0);
-        assertThat(cluster.depth(queue)).isEqualTo(payloads.length);
+        awaitOutbox(queue, payloads.length);
         for (Object payload : payloads) {
             assertThat(jms.receiveAndConvert(queue)).isEqualTo(payload);
         }
@@ -169,10 +173,11 @@ class ShopTest {
             outbox.send(name, "again", message -> message.group("g").duplicateId("once"));
             outbox.send(name, "last", message -> message.group("g"));
         });
+        awaitOutbox(name, 2);
         Message first = jms.receive(name);
         assertThat(List.of(first.getObjectProperty("size"), first.getJMSCorrelationID(), first.getJMSReplyTo(),
                 first.getStringProperty("JMSXGroupID"))).containsExactly(3, "c", new JmsQueue("back"), "g");
-        assertOutboxHasSent(name, "last");
+        assertThat(jms.receiveAndConvert(name)).isEqualTo("last");
     }
 
     @Test
