@@ -129,7 +129,8 @@ func (a *api) deleteUser(w http.ResponseWriter, r *http.Request) {
 
 // errBody never quotes the request, because that contains a password.
 var errBody = errors.New(`the body must be {"password": "..."} with Content-Type application/json; {"password": ` +
-	`null} means that the user has no password; with a password, "openmq_digest" and "retain_current" may be true or false`)
+	`null} means that the user has no password; with a password, ` +
+	`"openmq_digest" and "retain_current" may be true or false`)
 
 // secretOf parses the body of a request that sets a password.
 func secretOf(r *http.Request) (s Secret, err error) {

@@ -68,7 +68,8 @@ func browseText(c *call) error {
 	if _, err := c.api.Browse(c.Context(), first, func(*admin.Message) error { return nil }); err != nil {
 		return err
 	}
-	q := admin.ChainQuery{Among: "waiting", MaxSteps: min(cmp.Or(c.number("limit"), admin.MaxChainSteps), admin.MaxChainSteps)}
+	limit := cmp.Or(c.number("limit"), admin.MaxChainSteps)
+	q := admin.ChainQuery{Among: "waiting", MaxSteps: min(limit, admin.MaxChainSteps)}
 	columns, address := messageColumns, name
 	if origin, isHistory := command.CutHistory(name); isHistory {
 		q.Among, columns, address = "history", recordColumns, origin

@@ -35,7 +35,8 @@ Passwords are read from the terminal, or from the first line of a file or standa
 are never taken from the command line, where other users could see them. The cluster stores only
 salted hashes, unless you give --openmq-digest.`, add, passwd, testLoginCommand(),
 		lister("users", "List the users", "name password roles grants | source limits openmq_digest changed old_password"),
-		inspector("USER", "user", "users", "name", "name source password openmq_digest roles grants limits changed old_password"),
+		inspector("USER", "user", "users", "name",
+			"name source password openmq_digest roles grants limits changed old_password"),
 		destructive(onCluster("roles USER ROLE...", "Replace a user's roles; - removes all", func(c *call) error {
 			return c.editAccess(func(a *admin.Access) error {
 				a.Roles = slices.DeleteFunc(c.args[1:], func(role string) bool { return role == "-" })

@@ -77,5 +77,6 @@ func oldPasswordWarning(c *call, user string) string {
 	if len(old) == 0 {
 		return ""
 	}
-	return "these connections have logged in with an old password, and their next login may fail: " + firstOf(old, len(old))
+	return "these connections have logged in with an old password, and their next login may fail: " +
+		firstOf(old, len(old))
 }

@@ -53,7 +53,9 @@ func TestTextSearchKeepsTheNewestAndCanBeNarrowed(t *testing.T) {
 	third := url.QueryEscape(time.UnixMilli(b.state.Now - 3000).UTC().Format(time.RFC3339))
 	b.commit(b.take(1, "z"))
 	b.reject("a")
-	all := []string{"o2 in DLQ.a waiting", "o4 in a waiting", "o3 in z waiting", "o2 in a dead-lettered", "o1 in z consumed"}
+	all := []string{
+		"o2 in DLQ.a waiting", "o4 in a waiting", "o3 in z waiting", "o2 in a dead-lettered", "o1 in z consumed",
+	}
 	b.want(text("body of")+"&in=^.$", all[1:]...)
 	b.want(text("body of")+"&in=DLQ", all[0])
 	if few := b.want(text("body of")+"&in=^.$&max-steps=2", all[1:3]...); !few.MoreMatches {
@@ -73,7 +75,8 @@ func TestTextSearchSaysWhatItHasNotSearched(t *testing.T) {
 	}
 	b.must(&command.AccessPut{
 		Subject: command.Subject{Name: "reader"}, Revision: command.AnyRevision, Access: b.accessOf(
-			command.Grant{Pattern: "open", Perms: command.PermBrowse}, command.Grant{Pattern: "closed", Perms: command.PermView}),
+			command.Grant{Pattern: "open", Perms: command.PermBrowse},
+			command.Grant{Pattern: "closed", Perms: command.PermView}),
 	})
 	found := b.want(text("pears"), "text in open waiting")
 	if found.Searched != 3 || found.SkippedBodies != 2 || len(found.NotSearched) != 1 ||

@@ -12,7 +12,10 @@ var slips = []struct {
 }{
 	{regexp.MustCompile(`(?i)(?:=|<>|\bin\s*\()\s*"([^"']{1,60})"`), `"%[1]s" names a property; write text as '%[1]s'`},
 	{regexp.MustCompile(`(?i)(?:[=<>]|\bin\s*\()\s*'(-?[\d.]{1,60})'`), `'%[1]s' is text; write a number as %[1]s`},
-	{regexp.MustCompile(`(?:^|[^<>])=\s*(\d{1,60})(?:$|[\s)])`), `%[1]s is a number; if it was sent as text, write '%[1]s'`},
+	{
+		regexp.MustCompile(`(?:^|[^<>])=\s*(\d{1,60})(?:$|[\s)])`),
+		`%[1]s is a number; if it was sent as text, write '%[1]s'`,
+	},
 	{regexp.MustCompile(`(?i)\blike\s*'([^'*]{0,60})\*`), `* is a plain character; write '%[1]s%%' for any ending`},
 	{regexp.MustCompile(`=\s*([\pL_][\pL\d_]{0,60})(?:$|[\s)])`), `%[1]s names a property; write text as '%[1]s'`},
 }

@@ -33,7 +33,9 @@ func BenchmarkTrace(b *testing.B) {
 
 // BenchmarkTextSearch is BenchmarkTrace for a text that is in one body. It therefore reads all others too.
 func BenchmarkTextSearch(b *testing.B) {
-	body := func(order int) []byte { return []byte(strings.Repeat("Two pears, and a fig. ", 46) + customerOf(order)) }
+	body := func(order int) []byte {
+		return []byte(strings.Repeat("Two pears, and a fig. ", 46) + customerOf(order))
+	}
 	timeSearches(b, body, func(order int) (args []string, want string) {
 		return []string{"--text", customerOf(order)}, fmt.Sprintf("order-%d in orders (found by its body)", order)
 	})

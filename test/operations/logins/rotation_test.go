@@ -41,7 +41,8 @@ func TestOldPasswordLogsInOnlyWhileItIsRetained(t *testing.T) {
 	}
 	c.want(c.run(c.nodes[0], "", "conn ls --where old_password=yes"), "shop")
 	c.want(passwd(thirdPassword, "--retain-current"), "has two already")
-	c.want(c.run(c.nodes[0], "", "user passwd shop --discard-old"), "have logged in with an old password", "only the newest")
+	c.want(c.run(c.nodes[0], "", "user passwd shop --discard-old"),
+		"have logged in with an old password", "only the newest")
 	c.wantLogins("shop", secondPassword)
 	c.want(passwd(secondPassword, "--retain-current"), "new password")
 	c.wantLogins("shop", secondPassword)
@@ -130,5 +131,6 @@ func TestPasswordChangesThroughRollingRestartsWithoutAFailedLogin(t *testing.T) 
 		}
 	}
 	c.wantLogins("shop", secondPassword)
-	t.Logf("Go, Python (AMQP), Node.js (STOMP) and ActiveMQ's client have each sent %d messages through six restarts", sent)
+	t.Logf("Go, Python (AMQP), Node.js (STOMP) and ActiveMQ's client have each sent %d messages through six restarts",
+		sent)
 }

@@ -37,7 +37,7 @@ var moreArguments = map[string]string{
 	"top": "--once", "check queue": "--max-depth 99", "msg copy": "--limit 1", "msg move": "--limit 1",
 	"msg rm": "--limit 1", "msg send": "text", "user add": "--password-file password",
 	"user passwd": "--password-file password", "msg export": "-", "backup create": "-",
-	"check cert": "--days 0", "check disk": "--min-free 0",
+	"check cert": "--days 0", "check disk": "--min-free 0", "trace": "order-17",
 	"bridge add": "--from idle --to prices", "bridge set": "--to prices",
 	"route add": "--from idle --to prices", "route set": "--to prices",
 }

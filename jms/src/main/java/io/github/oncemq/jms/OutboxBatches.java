@@ -87,7 +87,8 @@ final class OutboxBatches {
         // A list can cause a table scan here, which waits for uncommitted rows.
         String sent = seqs.stream().map(seq -> "SELECT " + seq + " AS n").collect(Collectors.joining(" UNION ALL "));
         try {
-            table.execute("DELETE {table} FROM (" + sent + ") AS sent STRAIGHT_JOIN {table} {by seq} WHERE seq = sent.n");
+            table.execute(
+                    "DELETE {table} FROM (" + sent + ") AS sent STRAIGHT_JOIN {table} {by seq} WHERE seq = sent.n");
         } catch (SQLException e) {
             if (e.getErrorCode() != UNSAFE_UPDATE) {
                 throw e;

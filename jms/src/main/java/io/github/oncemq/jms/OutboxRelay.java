@@ -114,7 +114,7 @@ public final class OutboxRelay implements AutoCloseable {
         }
     }
 
-    /** A pool tests a connection when it lends it, and takes seconds for each silent one. This finds several at once. */
+    /** A pool tests each connection that it lends, and takes seconds for a silent one. This finds several at once. */
     private void probePool() {
         for (int idle = probes.drainPermits(); idle > 0; idle--) {
             timer.execute(() -> {
