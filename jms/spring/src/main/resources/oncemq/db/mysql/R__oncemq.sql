@@ -1,3 +1,6 @@
+-- liquibase formatted sql
+-- changeset oncemq:tables runOnChange:true
+
 -- The tables of OncemQ's inbox and outbox. This script changes nothing if they exist.
 CREATE TABLE IF NOT EXISTS oncemq_inbox (
     consumer VARBINARY(255) NOT NULL,
