@@ -172,7 +172,8 @@ export function coverage(chain) {
     ["History reaches back to", reach.length > 0 && [
       shown.map((r) => h("div", { class: "reach spread" }, name(r.queue), h("time", {}, moment(r.since)))),
       reach.length > shown.length && muted(`and ${number(reach.length - shown.length)} more`)]],
-    ["History lacks", chain.restored && `What happened between the backup and the restore at ${moment(chain.restored)}`],
+    ["History lacks", chain.restored &&
+      `What happened between the backup and the restore at ${moment(chain.restored)}`],
     ["History is empty in", firstFew(chain.reach.filter((r) => !r.since).map((r) => r.queue))],
     ["History is off in", firstFew(chain.history_off)],
     ["You may not browse", firstFew(chain.not_searched.map((skipped) => skipped.queue))],
