@@ -59,6 +59,7 @@ type testClient struct {
 // newClient connects to the shared node. Its input queue dead-letters a message at the first failure.
 func newClient(t *testing.T) *testClient {
 	t.Parallel()
+	cluster.WatchHost(t, shared.Nodes()[0].Dir)
 	return newClientOn(t, shared)
 }
 

@@ -214,6 +214,7 @@ func newBroker(t testing.TB) *broker { return newBrokerFor(t, 5*time.Minute) }
 // newBrokerFor returns a broker whose context ends after that time.
 func newBrokerFor(t testing.TB, limit time.Duration) *broker {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	cluster.WatchHost(t, os.TempDir())
 	b := &broker{Cluster: oncetest.New(t, 1), ctx: ctx}
 	b.client = must(oncemq.Dial(ctx, b.URLs(), &oncemq.Config{Failover: patient}))
 	t.Cleanup(func() { b.client.Close(ctx); cancel() })

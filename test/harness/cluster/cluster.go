@@ -36,7 +36,7 @@ func Start(tb testing.TB, n int) *Cluster {
 }
 
 // StartWith is like Start, with settings. If cfg.Binary is empty, it runs the current binary. A failed test logs the
-// end of each node's log.
+// end of each node's log, and the longest stalls; see [WatchHost].
 func StartWith(tb testing.TB, cfg localcluster.Config) *Cluster {
 	tb.Helper()
 	if cfg.Binary == "" {
@@ -45,6 +45,7 @@ func StartWith(tb testing.TB, cfg localcluster.Config) *Cluster {
 			cfg.Flags = append(DiskFlags(tb), cfg.Flags...)
 		}
 	}
+	WatchHost(tb, cfg.Dir)
 	inner, err := localcluster.Start(cfg)
 	c := &Cluster{Cluster: inner, tb: tb}
 	c.Check(err)
@@ -81,6 +82,7 @@ func (c *Cluster) finish() {
 	for _, n := range c.Nodes {
 		if text, err := os.ReadFile(n.LogPath); err == nil {
 			c.tb.Logf("log of node %d:\n%s", n.ID, text[max(0, len(text)-8000):])
+			c.tb.Logf("node %d's longest stall or pause: %s", n.ID, longestStallIn(text))
 		}
 	}
 }
