@@ -82,12 +82,7 @@ func TestQuietClusterFindsADivergedNodeWhichKeepsEvidence(t *testing.T) {
 
 func TestComparingDigestsLeavesAnIdleClusterIdle(t *testing.T) {
 	testdisk.InSimulatedTime(t, func(t *testing.T) {
-		c := newCluster(t, 3, func(o *Options) {
-			realMachine(o)
-			disk := &testdisk.SmallDisk{FS: o.FS} // changes in the real disk's free space would be logged
-			disk.Free.Store(900 << 20)
-			o.FS = disk
-		})
+		c := newCluster(t, 3, realMachine)
 		passDigestPeriod()
 		c.createQueueOn(1, "compared")
 		passDigestPeriod()
