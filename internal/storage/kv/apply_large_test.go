@@ -11,19 +11,25 @@ import (
 )
 
 func TestLargeBatchHoldsRepeatedValuesOnce(t *testing.T) {
+	const inserts = 6000
 	var b Batch
 	values := [][]byte{make([]byte, 10_000), []byte("reference"), nil}
-	for i := range 6000 {
+	for i := range inserts {
 		b.Insert([]byte{byte(i % 3)}, values[i%3])
 	}
 	if len(b.full) != 1 {
 		t.Errorf("%d sections are full", len(b.full))
 	}
+	calls := 0
 	b.each(func(_ *operation, key, value []byte) {
-		if !bytes.Equal(value, values[key[0]]) {
-			t.Fatalf("key %x has %d bytes", key, len(value))
+		if want := calls % 3; !bytes.Equal(key, []byte{byte(want)}) || !bytes.Equal(value, values[want]) {
+			t.Fatalf("operation %d has the key %x and %d bytes", calls, key, len(value))
 		}
+		calls++
 	})
+	if calls != inserts {
+		t.Errorf("the batch has %d operations, want %d", calls, inserts)
+	}
 }
 
 func TestKeysThatBypassTheBufferKeepTheOrderOfChanges(t *testing.T) {

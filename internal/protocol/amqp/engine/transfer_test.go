@@ -293,13 +293,31 @@ func TestAbortStarted(t *testing.T) {
 	if !d.Written() || d.Sent() {
 		t.Fatalf("written %t, sent %t", d.Written(), d.Sent())
 	}
-	if _, ok := in.Partial(); !ok || d.Abort() {
-		t.Fatal("not partial")
+	if _, ok := in.Partial(); !ok {
+		t.Fatal("the receiver has no partial delivery")
+	}
+	if d.Abort() {
+		t.Fatal("Abort has withdrawn a delivery that had started")
 	}
 	mustSend(t, out, "b", "m")
 	n.run()
-	if len(n.server.received) != 1 || n.server.payloads[0] != "m" || d.Sent() || !d.Settled || n.client.c.Backlog() != 0 || out.Unsettled() != 1 {
-		t.Fatalf("%d received, backlog %d", len(n.server.received), n.client.c.Backlog())
+	if len(n.server.received) != 1 {
+		t.Fatalf("%d deliveries were received, want only the second", len(n.server.received))
+	}
+	if got := n.server.payloads[0]; got != "m" {
+		t.Errorf("received %q, want the second delivery", got)
+	}
+	if d.Sent() {
+		t.Error("the aborted delivery counts as sent")
+	}
+	if !d.Settled {
+		t.Error("the aborted delivery is not settled")
+	}
+	if got := n.client.c.Backlog(); got != 0 {
+		t.Errorf("%d bytes still wait to be written", got)
+	}
+	if got := out.Unsettled(); got != 1 {
+		t.Errorf("%d deliveries are unsettled, want only the second", got)
 	}
 }
 
