@@ -375,8 +375,17 @@ func TestBridgeMovesEachMessageOnceAndInOrder(t *testing.T) {
 	if *bridgeSeeds == 1 {
 		trace = os.Stdout
 	}
+	var missing []string
+	if *bridgeSeeds >= 12 {
+		missing = []string{
+			"crossed", "dead letter", "crash", "bridge blocked", "bridge outlives its leadership",
+			"halted by a forced recovery", "out.expired",
+		}
+	}
+	const maxFurtherSeeds = 200 // which run only while a situation is missing
 	seen := map[string]int{}
-	for seed := *bridgeSeed; seed < *bridgeSeed+*bridgeSeeds; seed++ {
+	end := *bridgeSeed + *bridgeSeeds
+	for seed := *bridgeSeed; seed < end || (len(missing) > 0 && seed < end+maxFurtherSeeds); seed++ {
 		w := simulateBridge(seed, trace)
 		if len(w.violations) > 0 {
 			t.Errorf("-bridge.seeds 1 -bridge.seed %d: %s", seed, w.violations[0])
@@ -384,15 +393,11 @@ func TestBridgeMovesEachMessageOnceAndInOrder(t *testing.T) {
 		for what, n := range w.coverage {
 			seen[what] += n
 		}
+		missing = slices.DeleteFunc(missing, func(what string) bool { return seen[what] > 0 })
 	}
-	for _, what := range []string{
-		"crossed", "dead letter", "crash", "bridge blocked", "bridge outlives its leadership", "halted by a forced recovery",
-		"out.expired",
-	} {
-		t.Logf("%s: %d", what, seen[what])
-		if seen[what] == 0 && *bridgeSeeds >= 12 {
-			t.Errorf("no seed had the situation %q", what)
-		}
+	t.Log(seen)
+	for _, what := range missing {
+		t.Errorf("no seed had the situation %q", what)
 	}
 }
 

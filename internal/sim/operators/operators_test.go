@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,9 +13,11 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
+const usualSeeds = 300
+
 var (
 	firstSeed = flag.Uint64("seed", 0, "the first seed")
-	seeds     = flag.Uint64("seeds", 300, "the number of seeds; a single one prints its transcript")
+	seeds     = flag.Uint64("seeds", usualSeeds, "the number of seeds; a single one prints its transcript")
 )
 
 // randomOperator returns the operator of a seed.
@@ -63,25 +66,35 @@ func simulate(t *testing.T, seed uint64, operator func(*world), counts map[strin
 	return ""
 }
 
+// situations are the events that a run of at least usualSeeds must meet.
+var situations = []string{
+	"gives up its cluster", "notices another volume", "halts as a stray", "has copied settings", "grows", "shrinks",
+	"is promoted", "is restored", "is replaced", "installs a checkpoint",
+	"is restored beside a majority", "is restored on purpose", "is lent to a drill", "lists the main site in a drill",
+	"loses the volume from which a cluster grew", "gets another member's volume", "starts before the old cluster",
+	"lists the main site in a drill of an older release",
+}
+
+// It runs further seeds until it has met all situations, because 500 random ones can miss the rarest.
 func TestThereIsOneClusterWhateverTheOperatorDoes(t *testing.T) {
+	const maxFurtherSeeds = 10_000
 	defer debug.SetGCPercent(debug.SetGCPercent(1000)) // the live heap is tiny
 	counts := map[string]int{}
-	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
+	var missing []string
+	if *seeds >= usualSeeds {
+		missing = slices.Clone(situations)
+	}
+	var ran uint64
+	for ; ran < *seeds || (len(missing) > 0 && ran < *seeds+maxFurtherSeeds); ran++ {
+		seed := *firstSeed + ran
 		if found := simulate(t, seed, randomOperator(seed), counts); found != "" {
 			t.Errorf("seed %d: %s", seed, found)
 		}
+		missing = slices.DeleteFunc(missing, func(event string) bool { return counts[event] > 0 })
 	}
-	t.Log(counts)
-	for _, event := range []string{
-		"gives up its cluster", "notices another volume", "halts as a stray", "has copied settings", "grows", "shrinks",
-		"is promoted", "is restored", "is replaced", "installs a checkpoint",
-		"is restored beside a majority", "is restored on purpose", "is lent to a drill", "lists the main site in a drill",
-		"loses the volume from which a cluster grew", "gets another member's volume", "starts before the old cluster",
-		"lists the main site in a drill of an older release",
-	} {
-		if counts[event] == 0 && *seeds >= 300 {
-			t.Errorf("in no seed a node %s", event)
-		}
+	t.Logf("%d seeds: %v", ran, counts)
+	for _, event := range missing {
+		t.Errorf("in no seed a node %s", event)
 	}
 }
 
