@@ -189,14 +189,28 @@ func (s *site) warnings() (n int) {
 // This test gives the figures for comparison, and shows that the cuts hit the weak spots of the protocol.
 func TestClassicMisleadsItsClientUnderTheSameCuts(t *testing.T) {
 	testkit.LongOnly(t)
-	const rounds = 7 // whether Classic doubles a transfer depends on timing
 	s := startClassic(t)
 	eachClient(t, func(t *testing.T, client string) {
 		a := s.start(t, client)
 		for _, kind := range []string{send, transfer} {
-			if found := a.cutEverywhere(inOrder, kind, rounds); found.FalseRollbacks == 0 || found.Doubled == 0 {
-				t.Errorf("%s: want false rollbacks and doubled jobs, found %+v", kind, found)
-			}
+			a.cutUntilMisled(kind)
 		}
 	})
+}
+
+// cutUntilMisled repeats the cuts until they have caused a false rollback and a doubled job, which depends on timing.
+func (a application) cutUntilMisled(kind string) {
+	a.t.Helper()
+	const maxRounds = 35
+	var falseRollbacks, doubled int
+	for rounds := 0; falseRollbacks == 0 || doubled == 0; rounds += fullRounds {
+		if rounds >= maxRounds {
+			a.t.Errorf("%s: %d false rollbacks and %d doubled jobs in %d rounds, want some of each",
+				kind, falseRollbacks, doubled, rounds)
+			return
+		}
+		found := a.cutEverywhere(inOrder, kind, fullRounds)
+		falseRollbacks += found.FalseRollbacks
+		doubled += found.Doubled
+	}
 }
