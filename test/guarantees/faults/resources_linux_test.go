@@ -89,22 +89,28 @@ func TestClientsAreServedDuringConnectionStorm(t *testing.T) {
 		var made atomic.Int64
 		var clients sync.WaitGroup
 		end := make(chan struct{})
-		begun := time.Now()
 		for range 8 {
 			clients.Go(func() { storm(n.AMQP, end, &made) })
 		}
-		for range 3 {
+		// A round in which the machine was too slow for a storm is repeated.
+		const wantStorms, maxRounds, minRate = 3, 20, 500
+		storms := 0
+		for round := 0; storms < wantStorms && round < maxRounds; round++ {
+			begun, before := time.Now(), made.Load()
 			sc.For(2 * time.Second)
 			sc.Commits(50, failover)
 			sc.ServesNewClient(n, failover)
+			rate := float64(made.Load()-before) / time.Since(begun).Seconds()
+			sc.Note("%.0f connections a second", rate)
+			t.Logf("%.0f connections a second", rate)
+			if rate >= minRate {
+				storms++
+			}
 		}
 		close(end)
 		clients.Wait()
-		rate := float64(made.Load()) / time.Since(begun).Seconds()
-		sc.Note("%d connections, %.0f a second", made.Load(), rate)
-		t.Logf("%.0f connections a second", rate)
-		if rate < 500 {
-			t.Errorf("%.0f connections a second: too few to test anything", rate)
+		if storms < wantStorms {
+			t.Errorf("%d of %d rounds had %d connections a second: too few to test anything", storms, maxRounds, minRate)
 		}
 		if more := grown(); more > 256<<20 {
 			t.Errorf("the node grew by %d MiB", more>>20)
