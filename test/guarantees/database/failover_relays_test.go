@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"io"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,6 +18,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/oncesql"
 )
@@ -212,20 +214,21 @@ func relayIsCutOff(c *relayCell) {
 }
 
 func relayIsFrozen(c *relayCell) {
-	c.storeRepeats()
 	frozen := c.startWorkingRelay()
 	c.whileLocked(frozen.freeze)
 	c.takeOverFrom(frozen)
 }
 
-// storeRepeats makes the broker store a batch that comes again.
-func (c *relayCell) storeRepeats() { c.b.setPolicy(c.queue, map[string]any{"duplicate-ids": 1}) }
-
 // takeOverFrom has another relay empty the table, and then leaves it to the thawed one.
+//
+// The broker forgets its duplicate IDs in between, so it would store the thawed relay's old batch. It still discards
+// what a relay rightly repeats after a commit with an unknown outcome, which a stall of the broker can cause.
 func (c *relayCell) takeOverFrom(frozen relayProcess) {
 	other := c.startRelay()
 	c.awaitEmpty()
 	check(other.Kill())
+	check(admin.Call(c.b.ctx, c.b.Nodes[0].Admin, http.MethodDelete, admin.Path("queues", c.queue, "duplicates"),
+		nil, nil))
 	check(frozen.Signal(syscall.SIGCONT))
 }
 
@@ -255,17 +258,19 @@ func relayGetsItsRowsLate(c *relayCell) {
 	// This is longer than any relay trusts its lock, and it would still wait for the answer.
 	const overdue = "pg_stat_activity JOIN pg_locks USING (pid) WHERE datname = current_database() " +
 		"AND locktype = 'advisory' AND granted AND query_start < now() - interval '12 s'"
-	c.storeRepeats()
 	c.startWorkingRelay()
+	sent := c.added
 	ended := 0
 	c.whileLocked(func() {
 		eventually(func() bool {
 			ended = c.db.count("(SELECT pg_terminate_backend(pid) FROM " + overdue + ") AS ended")
 			return ended > 0
 		})
+		// No relay may send these rows now, so duplicate detection cannot hide it if the late one does.
+		must(c.db.Exec("DELETE FROM " + c.table))
 	})
 	want(c, "sessions that were ended with the lock", ended, 1)
-	c.awaitEmpty()
+	c.added = sent
 }
 
 func relayGetsThroughABusyPooler(c *relayCell) {
@@ -313,7 +318,6 @@ func TestARelayKeepsItsLockWhileItWaitsForTheBrokerUnlessItIsFrozen(t *testing.T
 	testkit.LongOnly(t)
 	t.Parallel()
 	c := newRelayCell(t, newBroker(t), newOutageServers(t).newSite(t, "postgres", "frozen"), "go")
-	c.storeRepeats()
 	frozen := c.startRelay()
 	c.b.Nodes[0].Pause()
 	c.addRows()
