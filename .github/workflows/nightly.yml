@@ -20,7 +20,7 @@ jobs:
           persist-credentials: false
       - id: parts
         shell: bash # with pipefail
-        run: make -s long-parts | jq -Rnr '"list=\([inputs])"' >>"$GITHUB_OUTPUT"
+        run: grep -oE '^[a-z]+' test/long.txt | uniq | jq -Rnr '"list=\([inputs])"' >>"$GITHUB_OUTPUT"
 
   part:
     needs: list
@@ -31,5 +31,5 @@ jobs:
         part: ${{ fromJSON(needs.list.outputs.parts) }}
     uses: ./.github/workflows/run.yml
     with:
-      command: make ${{ matrix.part }} NIGHTLY=1
+      command: make long PARTS=${{ matrix.part }} NIGHTLY=1
       minutes: 360 # the most that a hosted runner allows

@@ -67,7 +67,7 @@ jobs:
         run: echo "key=$(go env GOVERSION)-$TOOLS" >>"$GITHUB_OUTPUT"
         env:
           TOOLS: >-
-            ${{ hashFiles('Makefile', 'test/*/*/*.mk', '**/go.sum', '**/pom.xml', '**/package.json',
+            ${{ hashFiles('test/tools.mk', '**/go.sum', '**/pom.xml', '**/package.json',
             '**/requirements.txt', 'test/harness/clients/clients.txt') }}
       - uses: actions/cache/restore@v5
         id: cache

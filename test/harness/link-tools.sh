@@ -1,11 +1,11 @@
 #!/bin/sh
 # Links the folders of tools in .cache to the user's cache, so that a new checkout does not install them again.
 # A folder's name there has a checksum of all that decides its content, so checkouts share only equal tools.
-# The Makefile runs this when it starts. If the user's cache cannot be written, the tools stay in .cache.
+# "make links" runs this. If the user's cache cannot be written, the tools stay in .cache.
 set -eu
 shared=${XDG_CACHE_HOME:-${HOME:-}/.cache}/oncemq/tools
 mkdir -p .cache "$shared" 2>/dev/null || exit 0
-versions=$(grep -hE '_VERSION +:=|@v[0-9]|==[0-9]' Makefile test/*/*/*.mk)
+versions=$(grep -hE '_VERSION +:=|@v[0-9]|==[0-9]' test/tools.mk)
 
 # link takes the folder's name, and the files that list its content.
 link() {

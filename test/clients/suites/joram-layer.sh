@@ -7,7 +7,7 @@ root=$(cd "$(dirname "$0")/../../.." && pwd)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-make -s -C "$root" jms
+make -s -C "$root" build-jms
 mvn -q -B -f "$suite/pom.xml" dependency:build-classpath -Dmdep.outputFile="$work/classpath"
 classpath=$work:$root/jms/javax/target/oncemq-jms-javax.jar:$(cat "$work/classpath")
 

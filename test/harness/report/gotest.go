@@ -49,7 +49,9 @@ type testPackage struct {
 	results []result
 }
 
-func runGoTest(c *check, args []string) error {
+func runGoTest(c *check, args []string) error { return runGoTestWith(c, os.Environ(), args) }
+
+func runGoTestWith(c *check, environment, args []string) error {
 	wd, err := os.Getwd()
 	if err != nil {
 		return err
@@ -59,6 +61,7 @@ func runGoTest(c *check, args []string) error {
 		return err
 	}
 	cmd := exec.Command(cmp.Or(os.Getenv("GO"), "go"), append([]string{"test", "-json"}, args...)...)
+	cmd.Env = environment
 	cmd.Stderr = os.Stderr
 	events, err := cmd.StdoutPipe()
 	if err != nil {
@@ -67,7 +70,7 @@ func runGoTest(c *check, args []string) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	err = newGoTest(c, os.Stdout, dir, os.Environ(), args).read(events)
+	err = newGoTest(c, os.Stdout, dir, environment, args).read(events)
 	if err != nil {
 		err = errors.Join(err, cmd.Process.Kill())
 	}

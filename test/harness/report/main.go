@@ -4,7 +4,10 @@
 //	report run COMMAND...      run a whole check, and summarize the results that its parts record
 //	report test ARGUMENT...    run "go test"; a flag and its value must be joined by "="
 //	report make TARGET...      make each target, and show its output only if it fails
-//	report parts PART...       make the steps that have not passed yet; each PART is "NAME STEP..."
+//	report unit GROUP...       run groups of the product's tests
+//	report long [PART...]      make the steps of all parts of test/long.txt, or of some
+//	report long-continue ...   the same, without the steps that have passed
+//	report list NAME           print the packages of quick, processes or rest; or the plan of unit and long
 //
 // The results and the output of the last check stay in .cache/check. The exit code is 1 if anything failed.
 package main
@@ -14,11 +17,14 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"strings"
+
+	"github.com/oncemq/oncemq/test/harness/checkout"
 )
 
 func main() {
-	if len(os.Args) < 3 {
-		fmt.Fprintln(os.Stderr, "usage: report run|test|make|parts ARGUMENT...")
+	if len(os.Args) < 2 {
+		fmt.Fprintln(os.Stderr, "usage: report run|test|make|unit|long|long-continue|list ARGUMENT...")
 		os.Exit(2)
 	}
 	err := dispatch(os.Args[1], os.Args[2:])
@@ -32,12 +38,16 @@ func main() {
 }
 
 func dispatch(verb string, args []string) error {
+	if verb == "list" {
+		return printList(strings.Join(args, " "))
+	}
 	parts := map[string]func(*check, []string) error{
-		"run": runCommand, "test": runGoTest, "make": runMake, "parts": runParts,
+		"run": runCommand, "test": runGoTest, "make": runMake, "unit": runUnit,
+		"long": startLong, "long-continue": continueLong,
 	}
 	part, ok := parts[verb]
 	if !ok {
-		return fmt.Errorf("unknown command %q; use run, test, make or parts", verb)
+		return fmt.Errorf("unknown command %q; use run, test, make, unit, long, long-continue or list", verb)
 	}
 	c, err := joinCheck()
 	if err != nil {
@@ -61,7 +71,23 @@ func dispatch(verb string, args []string) error {
 	return failure
 }
 
+func printList(name string) error {
+	root, err := checkout.Root()
+	if err != nil {
+		return err
+	}
+	lines, err := list(os.DirFS(root), name)
+	if err != nil {
+		return err
+	}
+	fmt.Println(strings.Join(lines, "\n"))
+	return nil
+}
+
 func runCommand(_ *check, args []string) error {
+	if len(args) == 0 {
+		return errors.New("run needs a command")
+	}
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Stdout = os.Stdout
 	cmd.Stderr = os.Stderr

@@ -51,7 +51,7 @@ func makeTarget(c *check, target string) error {
 	r.Outcome = failed
 	r.Command = command
 	if seed := os.Getenv("SEED"); seed != "" {
-		r.Command += " SEED=" + seed // make would choose a new one
+		r.Command += " SEED=" + seed // the step would choose a new one
 	}
 	output, err := os.ReadFile(log.Name())
 	lines := slices.Collect(strings.Lines(string(output)))

@@ -1,10 +1,15 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -13,9 +18,75 @@ import (
 // It outlasts a check, and "make long" deletes it.
 const passedDir = ".cache/long"
 
-// runParts makes the steps that have not passed in an earlier check, also after one has failed. It then prints each
-// part's time and result. A part is a name and its make targets, with spaces between them.
-func runParts(c *check, parts []string) error {
+// partsFile lists the parts of the long check, and describes its own form.
+const partsFile = "test/long.txt"
+
+// longPart is a part of the long check. Its steps are make targets.
+type longPart struct {
+	name  string
+	steps []string
+}
+
+// readParts returns all parts. They have their nightly steps only in a nightly run.
+func readParts(checkout fs.FS) (parts []longPart, err error) {
+	text, err := fs.ReadFile(checkout, partsFile)
+	for line := range strings.Lines(string(text)) {
+		always, nightly, _ := strings.Cut(line, "nightly:")
+		words := strings.Fields(always)
+		if len(words) == 0 || words[0] == "#" {
+			continue
+		}
+		if os.Getenv("ONCEMQ_NIGHTLY") != "" {
+			words = append(words, strings.Fields(nightly)...)
+		}
+		if len(parts) == 0 || parts[len(parts)-1].name != words[0] {
+			parts = append(parts, longPart{name: words[0]})
+		}
+		last := &parts[len(parts)-1]
+		last.steps = append(last.steps, words[1:]...)
+	}
+	return parts, err
+}
+
+// selectParts returns the parts with these names, or all if there is no name.
+func selectParts(c *check, names []string) (selected []longPart, err error) {
+	all, err := readParts(os.DirFS(c.Root))
+	if err != nil || len(names) == 0 {
+		return all, err
+	}
+	for _, name := range names {
+		i := slices.IndexFunc(all, func(p longPart) bool { return p.name == name })
+		if i < 0 {
+			return nil, fmt.Errorf("%s has no part %q", partsFile, name)
+		}
+		selected = append(selected, all[i])
+	}
+	return selected, nil
+}
+
+// startLong forgets which steps have passed, and runs the parts. A wrong name does not cost the last run's progress.
+func startLong(c *check, names []string) error {
+	if _, err := selectParts(c, names); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(filepath.Join(c.Root, passedDir)); err != nil {
+		return err
+	}
+	return continueLong(c, names)
+}
+
+// continueLong makes the steps that have not passed in an earlier check, one at a time, also after one has failed.
+// It then prints each part's time and result.
+func continueLong(c *check, names []string) error {
+	parts, err := selectParts(c, names)
+	if err != nil {
+		return err
+	}
+	// The steps of one run share its seed.
+	seed := cmp.Or(os.Getenv("SEED"), strconv.Itoa(1_000_000+rand.IntN(2_000_000_000)))
+	if err := os.Setenv("SEED", seed); err != nil {
+		return err
+	}
 	if err := os.MkdirAll(filepath.Join(c.Root, passedDir), 0o755); err != nil {
 		return err
 	}
@@ -23,9 +94,8 @@ func runParts(c *check, parts []string) error {
 	var total time.Duration
 	var failures error
 	for _, part := range parts {
-		name, steps, _ := strings.Cut(part, " ")
-		took, verdict, err := runPart(c, strings.Fields(steps))
-		fmt.Fprintf(&table, "%8s  %-12s %s\n", clock(took), name, verdict)
+		took, verdict, err := runPart(c, part.steps)
+		fmt.Fprintf(&table, "%8s  %-12s %s\n", clock(took), part.name, verdict)
 		total += took
 		failures = errors.Join(failures, err)
 	}

@@ -5,7 +5,7 @@
 // then runs in the release's fast form, and the examples and guides that this skips run in their long form. Those
 // that kill a database for minutes need NIGHTLY=1. A subtest has the last word of its package's path:
 //
-//	make long-part-behaviour
+//	make long PARTS=behaviour
 //	cd test && ONCEMQ_LONG=1 go test -timeout 0 -v ./release/behaviour -run 'TestLastRelease/^(amqp|guides)$'
 //
 // exceptions.txt lists each test that is left out, with its reason. The released harness is compiled with today's

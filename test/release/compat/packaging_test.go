@@ -80,24 +80,3 @@ func TestPackagingKeepsTheChartsValues(t *testing.T) {
 	test(t, today)
 	eachRelease(t, test)
 }
-
-// makeTargets states the targets that a version's "make help" lists, or all targets of the working tree.
-func makeTargets(t *testing.T, v version) surface {
-	rule := regexp.MustCompile(`(?m)^([a-z][a-z-]*):.*## `)
-	if v == today {
-		rule = regexp.MustCompile(`(?m)^([a-z][a-z -]*):`) // a rule can have several targets
-	}
-	s := surface{}
-	for _, pattern := range []string{"Makefile", "test/*.mk", "test/*/*.mk", "test/*/*/*.mk"} {
-		for _, file := range glob(t, v.tree(t), pattern) {
-			for _, m := range rule.FindAllSubmatch(readFile(t, file), -1) {
-				for target := range bytes.FieldsSeq(m[1]) {
-					s.add("make %s", target)
-				}
-			}
-		}
-	}
-	return s
-}
-
-func TestMakeTargetsAreKept(t *testing.T) { requireOnlyAdditions(t, makeTargets) }

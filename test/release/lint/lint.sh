@@ -174,8 +174,7 @@ while read -r file; do
 done < <(files_since A)
 
 lint_all_java() {
-  check make -s build-jms jms/spring/test/target/boot3/ready examples/spring/target/ready \
-    build-spring-artemis setup-clients
+  check make -s setup-lint-java
   ((${#java[@]} == 0)) ||
     lint_java 'jms/jakarta/target/classes:test/harness/jms/target/classes:test/harness/jms/target/lib/*' "${java[@]}"
   lint_clients "${clients[@]}"

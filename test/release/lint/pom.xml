@@ -1,4 +1,4 @@
-<!-- Builds nothing. lint.mk runs it to copy Checkstyle and japicmp into the directory ${tools}. -->
+<!-- Builds nothing. tools.mk runs it to copy Checkstyle and japicmp into the directory ${tools}. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>oncemq</groupId>

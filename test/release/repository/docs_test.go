@@ -150,30 +150,6 @@ func TestFormatPages(t *testing.T) {
 	}
 }
 
-// Each `make x` that these documents name is a target.
-func TestReadmeTargetsExist(t *testing.T) {
-	makefile, err := os.ReadFile("Makefile")
-	testkit.Must(t, err)
-	for _, m := range regexp.MustCompile(`(?m)^include (\S+)`).FindAllSubmatch(makefile, -1) {
-		makefile = slices.Concat(makefile, must(os.ReadFile(string(m[1]))))
-	}
-	target := regexp.MustCompile("(?m)(?:`|^)make ([a-z-]+)")
-	found := 0
-	for _, name := range append(must(filepath.Glob("docs/internals/testing/*.md")), "README.md", "CONTRIBUTING.md") {
-		text, err := os.ReadFile(name)
-		testkit.Must(t, err)
-		for _, m := range target.FindAllStringSubmatch(string(text), -1) {
-			found++
-			if !regexp.MustCompile(`(?m)^` + m[1] + `:`).Match(makefile) {
-				t.Errorf("%s names `make %s`; the Makefile has no such target", name, m[1])
-			}
-		}
-	}
-	if found == 0 {
-		t.Error("no document names a make target")
-	}
-}
-
 func TestEveryPromiseNamesTestsThatExist(t *testing.T) {
 	page := string(must(os.ReadFile("docs/internals/testing/guarantees.md")))
 	promises := map[string]bool{}

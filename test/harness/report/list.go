@@ -1,0 +1,74 @@
+package main
+
+import (
+	"fmt"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+)
+
+// ownSteps are the packages under test/ whose long form needs a step of its own, with other tools or flags.
+var ownSteps = []string{"./clients/stomp", "./operations/monitoring", "./operations/kubernetes", "./release/guards"}
+
+// list returns the lines that "report list NAME" prints.
+func list(checkout fs.FS, name string) ([]string, error) {
+	switch name {
+	case "quick":
+		all, err := productPackages(checkout)
+		return without(all, matching(all, isSlow)), err
+	case "processes":
+		// .ci/run checks these two after "make test", with the tools and the packages of a release.
+		all, err := processPackages(checkout)
+		return without(all, []string{"./release/compat", "./release/install"}), err
+	case "rest":
+		return packagesWithoutStep(checkout)
+	case "plan":
+		return plan(checkout)
+	}
+	return nil, fmt.Errorf("there is no list %q; use quick, processes, rest or plan", name)
+}
+
+// processPackages returns the packages of the module test/ that have tests, as in "./clients/qpid".
+func processPackages(checkout fs.FS) (packages []string, err error) {
+	files, err := fs.Glob(checkout, "test/*/*/*_test.go")
+	for _, file := range files {
+		packages = append(packages, "."+strings.TrimPrefix(path.Dir(file), "test"))
+	}
+	return slices.Compact(packages), err
+}
+
+// packagesWithoutStep returns the packages of the module test/ that no step of the long check names.
+func packagesWithoutStep(checkout fs.FS) ([]string, error) {
+	parts, err := readParts(checkout)
+	if err != nil {
+		return nil, err
+	}
+	named := slices.Clone(ownSteps)
+	for _, part := range parts {
+		for _, step := range part.steps {
+			if folder, ok := strings.CutPrefix(step, "long/"); ok {
+				named = append(named, "./"+folder)
+			}
+		}
+	}
+	all, err := processPackages(checkout)
+	return without(all, named), err
+}
+
+// plan describes each group of unit tests, and each part of the long check.
+func plan(checkout fs.FS) (lines []string, err error) {
+	groups, err := unitGroups(checkout)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range slices.Sorted(maps.Keys(groups)) {
+		lines = append(lines, "unit "+name+": go test "+strings.Join(groups[name], " "))
+	}
+	parts, err := readParts(checkout)
+	for _, part := range parts {
+		lines = append(lines, "long "+part.name+": make "+strings.Join(part.steps, " "))
+	}
+	return lines, err
+}

@@ -1,0 +1,97 @@
+#!/usr/bin/env bash
+# The commands of "make bench-NAME". docs/reference/costs.md describes each benchmark.
+# shellcheck source=test/harness/steps/common.sh
+. test/harness/steps/common.sh
+
+# bench runs the benchmarks that match $1 once.
+bench() { alone -v -run '^$' -bench "$1" -benchtime 1x "${@:2}"; }
+
+use_binary() {
+	make build
+	export ONCEMQ=$PWD/bin/oncemq
+}
+
+needs_rabbitmq() { [ -e "$PEERS/rabbit" ] || needs "$PEERS/versions"; }
+
+# build_commit builds the binary of the commit $1 as the file $2.
+build_commit() {
+	rm -rf "$2.src"
+	mkdir -p "$2.src"
+	git archive "$1" | tar -x -C "$2.src"
+	"$GO" -C "$2.src" build -buildvcs=false -o "$PWD/$2" ./cmd/oncemq
+	rm -rf "$2.src"
+}
+
+case $1 in
+activemq)
+	needs long-clients
+	bench . ./clients/activemq -speed.nodes 1
+	bench . ./clients/activemq -speed.nodes 3
+	;;
+client-memory)
+	needs jms
+	make bench-javascript-costs
+	ONCEMQ=$PWD/bin/oncemq PYTHONPATH=python python3 test/clients/python/memory.py
+	bench 'MemoryOverCalls|FactoryMemory' ./clients/goclient ./clients/qpid
+	;;
+console)
+	needs .cache/console/ready debian-browser
+	process_test -run '^$' -bench Console -benchtime 1x ./operations/console
+	;;
+cpu) # needs perf and root; see CPU=-help
+	make build
+	binaries=(bin/oncemq)
+	for commit in $AGAINST; do
+		[ -e ".cache/against/$commit" ] || build_commit "$commit" ".cache/against/$commit"
+		binaries+=(".cache/against/$commit")
+	done
+	"$GO" -C test build -o ../.cache/bin/cpu ./bench/cpu
+	# CPU has flags as one would type them, with any quotes.
+	sh -c ".cache/bin/cpu ${CPU:-} ${binaries[*]}"
+	;;
+idle)
+	bench 'IdleConsumers|Crowd$' ./bench/commands
+	;;
+javascript) # needs root
+	use_binary
+	needs .cache/stomp/ready
+	needs_rabbitmq
+	TMPDIR=/var/tmp process_test ./clients/javascript -v -timeout 0 -run '^$' -bench Amqplib -benchtime 1x \
+		-exec 'unshare --net --pid --mount-proc --kill-child' -rabbitmq "$PEERS/rabbit"
+	;;
+javascript-costs)
+	use_binary
+	needs .cache/stomp/ready
+	process_test ./clients/javascript -v -timeout 0 -run '^$' -bench 'Encoding|Memory' -benchtime 1x
+	;;
+logins)
+	needs debian-directory
+	process_test -run '^$' -bench DirectoryFailover -benchtime 1x ./operations/logins
+	;;
+outbox)
+	needs debian-postgres debian-pgbouncer debian-mariadb .cache/proton/libraries
+	bench RelayBesideBlockedRows ./guarantees/database
+	;;
+outbox-java)
+	needs debian-postgres debian-pgbouncer debian-mariadb mysql jms
+	bench JavaRelay ./guarantees/database
+	;;
+python) # needs root
+	use_binary
+	needs .cache/proton/libraries
+	needs_rabbitmq
+	PYTHONPATH=python isolated .cache/proton/bin/python test/clients/python/compare.py "$PEERS/rabbit" \
+		--page docs/reference/costs.md
+	;;
+round-trips)
+	needs jms/spring/target/ready long-clients .cache/proton/ready
+	ONCEMQ_SETUP=1 process_test -v -run RoundTripsAreAsDocumented ./bench/distance -round-trip 200ms
+	;;
+standby)
+	process_test -v -run TestBenchmarkStandbyLatency ./operations/deployment -bench-standby
+	;;
+syncs) # needs root
+	make compare PEERS= COMPARE="-syncs 0,1ms,5ms -duration 10s ${COMPARE:-}"
+	;;
+*) unknown "$1" ;;
+esac
