@@ -15,7 +15,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 	"github.com/oncemq/oncemq/internal/testkit"
-	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
 // cluster runs replicas in this process, connected by a network in memory. Its tests run in simulated time, which
@@ -114,7 +113,7 @@ func (c *cluster) options(id command.NodeID, b *recordingMailbox) Options {
 	listener, err := c.wire.network.listen(own)
 	testkit.Must(c.t, err)
 	o := Options{
-		Listener: listener, FS: testdisk.RoomyDisk{FS: unsyncedFS{fsys.Default}}, Limits: Limits{SegmentBytes: 256 << 10},
+		Listener: listener, FS: unsyncedFS{fsys.Default}, Limits: Limits{SegmentBytes: 256 << 10},
 		Node: id, Peers: c.peers, Dir: c.dirs[id], Mailbox: b, testMachine: newCountingMachine,
 		Logger: slog.New(slog.NewTextHandler(out, nil)).With("node", uint64(id)),
 		Dial:   func(_ context.Context, address string) (net.Conn, error) { return c.wire.dial(own, address) },

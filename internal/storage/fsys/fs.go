@@ -32,7 +32,7 @@ const WriteCategoryUnspecified = vfs.WriteCategoryUnspecified
 
 var (
 	// Default is the operating system's file system.
-	Default = Tolerant(vfs.Default)
+	Default = Tolerant(testSizeFS{vfs.Default})
 	// SequentialReadsOption tells FS.Open that the file will be read from start to end.
 	SequentialReadsOption = vfs.SequentialReadsOption
 )

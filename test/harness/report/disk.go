@@ -10,7 +10,7 @@ import (
 
 const (
 	gibibyte = 1 << 30
-	// enoughFree is the free space, in bytes, above which a node with default settings keeps its history on any disk.
+	// enoughFree is the free space, in bytes, that leaves room for the tests that write most.
 	enoughFree = 5 * gibibyte
 )
 
@@ -66,6 +66,6 @@ func (d *diskWatch) warn(w io.Writer) {
 	}
 	fmt.Fprintf(w, "\nThe disk of %s had %.1f GiB free at the start, and %.1f GiB at its fullest.\n",
 		d.dir, float64(d.first)/gibibyte, float64(d.least)/gibibyte)
-	fmt.Fprintf(w, "Below %d GiB, the tests' nodes may drop history or refuse sends. Free some space, or set TMPDIR.\n",
+	fmt.Fprintf(w, "Below %d GiB, tests may run out of space. Free some space, or set TMPDIR.\n",
 		enoughFree/gibibyte)
 }

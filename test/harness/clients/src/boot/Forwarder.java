@@ -17,7 +17,7 @@ import org.springframework.jms.core.JmsTemplate;
 /**
  * A Spring Boot application with Artemis's client and the default settings, for test/bench/compare. Its listener sends
  * each message back to its queue, so the work never runs out. It reads and prints the lines of Compare.java, and starts
- * the application anew for each run.
+ * the application again for each run.
  */
 @EnableAutoConfiguration(exclude = ActiveMQAutoConfiguration.class)
 public class Forwarder {
