@@ -101,7 +101,7 @@
 //	operator       administrative commands that affect several components
 //	meter          the memory in use
 //
-// components_test.go enforces these rules:
+// The tests in the folder structure enforce these rules:
 //   - A component uses only components that come before it in this list, and has a field for each. It never holds
 //     the Machine, and does not reach one component through another. The only upward call goes from totals to
 //     meter, through an interface.

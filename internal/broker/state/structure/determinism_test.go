@@ -1,4 +1,4 @@
-package state
+package structure
 
 import (
 	"go/ast"
@@ -30,7 +30,8 @@ var forbidden = map[string]bool{
 // with float64(). [4.3]
 func TestDeterministicSyntax(t *testing.T) {
 	dirs := []string{
-		".", "./keys", "./seqnum", "./slab", "./timers", "../command", "../../message", "../../message/selector",
+		stateDir, "../keys", "../match", "../seqnum", "../slab", "../timers", "../../command", "../../../message",
+		"../../../message/selector",
 	}
 	fset := token.NewFileSet()
 	imports := compiledImports(t, fset, dirs)
@@ -59,7 +60,7 @@ func TestDeterministicSyntax(t *testing.T) {
 		conf := types.Config{Importer: imports, Error: func(error) {}}
 		conf.Check(dir, fset, files, info) //nolint:errcheck // what other modules' types are doesn't matter here
 		for _, f := range files {
-			inspect(t, fset, f, info, strings.HasPrefix(dir, "../../message"))
+			inspect(t, fset, f, info, strings.HasPrefix(dir, "../../../message"))
 		}
 	}
 }
