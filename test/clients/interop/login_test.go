@@ -39,6 +39,7 @@ func startSecuredNode(t *testing.T) *securedNode {
 	secured := &securedNode{t: t, ca: certstest.New(t)}
 	cert, key := secured.ca.Issue("server", "127.0.0.1")
 	secured.data = t.TempDir()
+	cluster.WatchHost(t, secured.data)
 	cmd := exec.Command(cluster.Binary(t), "serve", "--data", secured.data, "--listen", "127.0.0.1:0", "--peer-listen",
 		"127.0.0.1:0",
 		"--admin", "127.0.0.1:0", "--listen-tls", "127.0.0.1:0", "--tls-cert", cert, "--tls-key", key, "--tls-client-ca",

@@ -469,7 +469,7 @@ func TestFileSizeLimitStopsNode(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
-		sc.ExitsWith(n, 1, failover)
+		sc.ExitsWith(n, 1, testkit.Patience) // it must first write beyond the limit, at the host's pace
 		sc.Commits(100, failover)
 		sc.Start(n)
 	})

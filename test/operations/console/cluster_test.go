@@ -74,6 +74,7 @@ func startSecured(tb testing.TB) *secured {
 	ctx, cancel := context.WithTimeout(tb.Context(), 20*time.Minute)
 	tb.Cleanup(cancel)
 	c, dir := &secured{tb: tb, ctx: ctx, binary: cluster.Binary(tb)}, tb.TempDir()
+	cluster.WatchHost(tb, dir)
 	c.ca = certstest.New(tb)
 	cert, key := c.ca.Issue("node", "127.0.0.1")
 	addresses, err := localcluster.FreeAddrs(12)

@@ -59,6 +59,7 @@ type machine struct {
 func newDeployment(t *testing.T) *deployment {
 	t.Helper()
 	dep := &deployment{t: t, dir: t.TempDir(), machines: map[int]*machine{}, host: func(int) string { return "127.0.0.1" }}
+	cluster.WatchHost(t, dep.dir)
 	t.Cleanup(func() {
 		for _, m := range dep.machines {
 			m.stop(syscall.SIGKILL)

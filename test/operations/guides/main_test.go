@@ -82,6 +82,7 @@ func enter(t testing.TB) {
 	if noNamespaces != "" {
 		t.Skip(noNamespaces)
 	}
+	cluster.WatchHost(t, os.TempDir())
 	t.Chdir(t.TempDir())
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 }

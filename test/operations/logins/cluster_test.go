@@ -40,6 +40,7 @@ func start(t testing.TB, nodes int, settings ...string) *secured {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	t.Cleanup(cancel)
 	c, dir := &secured{TB: t, ctx: ctx, ca: certstest.New(t)}, t.TempDir()
+	cluster.WatchHost(t, dir)
 	cert, key := c.ca.Issue("server", "127.0.0.1")
 	addrs, err := localcluster.FreeAddrs(5 * nodes)
 	c.must(err)

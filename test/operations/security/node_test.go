@@ -52,6 +52,7 @@ type node struct {
 
 func start(t *testing.T, more settings) *node {
 	n := &node{t: t, ca: certstest.New(t), out: t.TempDir(), config: file(t, ""), password: rand.Text()}
+	cluster.WatchHost(t, n.out)
 	cert, key := n.ca.Issue("server", "127.0.0.1")
 	n.settings = settings{
 		"data": filepath.Join(n.out, "data"), "audit-log": filepath.Join(n.out, "audit"), "disk-reserve": "16MiB",
