@@ -35,7 +35,12 @@ to_ghcr() {
 	done
 	docker buildx imagetools create --tag "$image" "${images[@]}"
 	helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
-	helm push "dist/oncemq-$version.tgz" "oci://ghcr.io/$owner/charts"
+	# The chart in dist/ names the image that a user loads from its file. The registry's chart must name the registry's.
+	tar -xzf "dist/oncemq-$version.tgz" -C "$work"
+	sed -i "s#^image: \"\"\$#image: $image#" "$work/oncemq/values.yaml"
+	grep -Fx "image: $image" "$work/oncemq/values.yaml"
+	helm package "$work/oncemq" --destination "$work"
+	helm push "$work/oncemq-$version.tgz" "oci://ghcr.io/$owner/charts"
 }
 
 # bundle writes the archive $1, which has Maven's layout. It calls $2 with each file, to sign it.
