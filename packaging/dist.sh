@@ -8,7 +8,9 @@ packaging/version.sh
 own=$(cat packaging/VERSION)
 number=${VERSION:-$own}
 number=${number#v}
-VERSION=v$number SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
+VERSION=v$number
+# An archive of the source has no history, but its files have the commit's time.
+SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date -r packaging/VERSION +%s)}
 MAINTAINER=${MAINTAINER:-The OncemQ authors <oncemq@users.noreply.github.com>}
 export MAINTAINER VERSION SOURCE_DATE_EPOCH CGO_ENABLED=0 TZ=UTC
 host=$(go env GOHOSTARCH)
