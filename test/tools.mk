@@ -19,8 +19,11 @@ NPM     = npm install --prefix "$$(realpath $(@D))" --silent --no-audit --no-fun
 FETCH  := mvn -q -B org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy
 STARTER_TESTS := jms/spring/test/target/boot3/ready jms/spring/test/target/boot4/ready
 
-.PHONY: all unit tests lint lint-java compat long dist site jms spring spring-artemis
-.PHONY: modules clients long-clients client-programs helm mysql vulnerabilities keycloak
+NAMES := all unit tests lint lint-java compat long dist site jms spring spring-artemis
+NAMES += modules clients long-clients client-programs helm mysql vulnerabilities keycloak
+# Make would take the name of a folder, as in "make setup-test", for a target that is up to date.
+FOLDERS := $(filter-out $(NAMES),$(wildcard *))
+.PHONY: $(NAMES) $(FOLDERS)
 
 # The groups.
 
@@ -53,6 +56,9 @@ jms: test/harness/jms/target/ready
 spring: examples/spring/target/ready $(STARTER_TESTS)
 
 spring-artemis: examples/spring-artemis/target/ready
+
+$(FOLDERS):
+	$(error there is nothing to set up with the name "$@"; use one of: $(NAMES))
 
 debian-%:
 	@test/harness/apt/need.sh $*

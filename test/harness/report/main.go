@@ -49,6 +49,12 @@ func dispatch(verb string, args []string) error {
 	if !ok {
 		return fmt.Errorf("unknown command %q; use run, test, make, unit, long, long-continue or list", verb)
 	}
+	// A misspelt part must cost neither the last run's progress nor its output.
+	if strings.HasPrefix(verb, "long") {
+		if _, err := selectParts(args); err != nil {
+			return err
+		}
+	}
 	c, err := joinCheck()
 	if err != nil {
 		return err

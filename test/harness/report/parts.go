@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/oncemq/oncemq/test/harness/checkout"
 )
 
 // passedDir has a file for each step of the long check that has passed, with the time that it took.
@@ -28,8 +30,8 @@ type longPart struct {
 }
 
 // readParts returns all parts. They have their nightly steps only in a nightly run.
-func readParts(checkout fs.FS) (parts []longPart, err error) {
-	text, err := fs.ReadFile(checkout, partsFile)
+func readParts(files fs.FS) (parts []longPart, err error) {
+	text, err := fs.ReadFile(files, partsFile)
 	for line := range strings.Lines(string(text)) {
 		always, nightly, _ := strings.Cut(line, "nightly:")
 		words := strings.Fields(always)
@@ -49,8 +51,12 @@ func readParts(checkout fs.FS) (parts []longPart, err error) {
 }
 
 // selectParts returns the parts with these names, or all if there is no name.
-func selectParts(c *check, names []string) (selected []longPart, err error) {
-	all, err := readParts(os.DirFS(c.Root))
+func selectParts(names []string) (selected []longPart, err error) {
+	root, err := checkout.Root()
+	if err != nil {
+		return nil, err
+	}
+	all, err := readParts(os.DirFS(root))
 	if err != nil || len(names) == 0 {
 		return all, err
 	}
@@ -64,11 +70,8 @@ func selectParts(c *check, names []string) (selected []longPart, err error) {
 	return selected, nil
 }
 
-// startLong forgets which steps have passed, and runs the parts. A wrong name does not cost the last run's progress.
+// startLong forgets which steps have passed, and runs the parts.
 func startLong(c *check, names []string) error {
-	if _, err := selectParts(c, names); err != nil {
-		return err
-	}
 	if err := os.RemoveAll(filepath.Join(c.Root, passedDir)); err != nil {
 		return err
 	}
@@ -78,7 +81,7 @@ func startLong(c *check, names []string) error {
 // continueLong makes the steps that have not passed in an earlier check, one at a time, also after one has failed.
 // It then prints each part's time and result.
 func continueLong(c *check, names []string) error {
-	parts, err := selectParts(c, names)
+	parts, err := selectParts(names)
 	if err != nil {
 		return err
 	}

@@ -37,3 +37,15 @@ func TestLongCheckContinuesWithTheStepsThatHaveNotPassed(t *testing.T) {
 		}
 	}
 }
+
+func TestMisspeltPartKeepsTheOutputOfTheLastCheck(t *testing.T) {
+	dir := t.TempDir()
+	testkit.Must(t, os.WriteFile(filepath.Join(dir, "Makefile"), []byte("bad:\n\techo its reason; false\n"), 0o644))
+	testkit.Must(t, os.Mkdir(filepath.Join(dir, "test"), 0o755))
+	testkit.Must(t, os.WriteFile(filepath.Join(dir, partsFile), []byte("one bad\n"), 0o644))
+	output, kept := shell(t, dir, "touch test/check.mk; $REPORT long; $REPORT long misspelt; "+
+		"$REPORT long-continue misspelt; grep -r 'its reason' "+outputDir)
+	if !kept {
+		t.Errorf("the failed step's output is gone:\n%s", output)
+	}
+}

@@ -17,6 +17,7 @@ const asCommand = "REPORT_TEST_AS_COMMAND"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asCommand) != "" {
+		_ = os.Unsetenv("ONCEMQ_TEST_FIXED_DISK") // testkit has set it, which the real command does not import
 		main()
 		return
 	}

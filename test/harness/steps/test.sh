@@ -30,6 +30,10 @@ case $1 in
 # The long form of whole packages.
 
 package) # "make long/PACKAGE"
+	if ! compgen -G "test/${2:-}/*_test.go" >/dev/null; then
+		echo "test/${2:-} is no package of tests. Name one as in \"make long/clients/qpid\"." >&2
+		exit 2
+	fi
 	quick_jvm
 	needs long
 	# Most tests wait much of their time. The fault scenarios and large counts need the machine for themselves.
@@ -172,7 +176,7 @@ external) # the suites in SHARED/suites, if that folder exists
 differential)
 	differential "${BROKER:-}" "${FOR:-0}"
 	;;
-differential-*) # against artemis, openmq or activemq
+differential-artemis | differential-openmq | differential-activemq)
 	differential "${1#*-}" 17m
 	;;
 moves)

@@ -13,7 +13,7 @@ import (
 // names come from the files that they lead to.
 func makeTargets() (patterns []string) {
 	rule := regexp.MustCompile(`(?m)^([a-z][a-z -]*):`)
-	step := regexp.MustCompile(`(?m)^([a-z][a-z*-]*)\)`)
+	step := regexp.MustCompile(`(?m)^([a-z][a-z*| -]*)\)`)
 	for _, source := range []struct {
 		prefix, file string
 		name         *regexp.Regexp
