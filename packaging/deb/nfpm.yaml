@@ -11,6 +11,8 @@ description: |
   a commit in doubt. This package has the broker and its command line.
 depends: [passwd]
 scripts: {postinstall: packaging/deb/postinst, preremove: packaging/deb/prerm}
+# The files' modes must not depend on the checkout's, which may let the group write.
+umask: 0o022
 contents:
   - {src: dist/work/oncemq, dst: /usr/bin/oncemq}
   - {src: dist/share, dst: /usr/share, type: tree}
