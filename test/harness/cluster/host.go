@@ -88,7 +88,7 @@ func loadAverages() string {
 	return strings.Join(fields[:3], " ")
 }
 
-// freeSpace returns what a node on the disk of dir measures.
+// freeSpace returns the real free space on the disk of dir, which the nodes of tests do not see.
 func freeSpace(dir string) string {
 	var disk syscall.Statfs_t
 	if err := syscall.Statfs(dir, &disk); err != nil {
