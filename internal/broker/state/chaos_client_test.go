@@ -134,6 +134,9 @@ func (c *chaos) connOpen(*peer) *command.ConnOpen {
 		Attempt: uint32(c.locals) - uint32(c.n(8)/7), SoleConnection: c.trait("sole connections", 10),
 		Roles: onlyIf(c.trait("credentials", 10), c.roles()),
 	}
+	if c.trait("client names", 15) {
+		open.Name = pick(c, "billing", "orders", "x"+strings.Repeat("é", maxClientName))
+	}
 	if c.trait("protocols", 30) {
 		open.Protocol = command.Protocol(c.n(int(command.ProtocolOpenWire) + 1))
 		open.Expect = pick(c, command.ExpectAny, command.ExpectAny, command.ExpectNew, command.ExpectKnown)
