@@ -3,7 +3,6 @@ package behaviour
 import (
 	"bytes"
 	"encoding/json"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -36,8 +35,7 @@ func staysSkipped(test string) bool {
 func TestLastReleasePassesItsTestsWithTodaysProduct(t *testing.T) {
 	testkit.LongOnly(t)
 	tree := cloneRelease(t, oldversions.Commits[len(oldversions.Commits)-1])
-	release := strings.TrimSpace(string(must(os.ReadFile(tree + "/packaging/VERSION"))))
-	exceptions := readExceptions(t, release)
+	exceptions := readExceptions(t, versionOf(tree))
 	replaceProduct(t, tree)
 	setUp(t, tree)
 	for _, name := range glob(tree, blackBoxes...) {

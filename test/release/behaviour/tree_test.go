@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -25,9 +26,11 @@ var product = []string{
 // built has the results of today's set-up that the release's tests use. Read only.
 var built = []string{
 	".cache/bin", ".cache/brokers", ".cache/clients", ".cache/console", ".cache/containers", ".cache/proton",
-	".cache/released", ".cache/rhea", ".cache/stomp", "jms/*/target", "examples/*/target/lib", "examples/*/target/ready",
-	"test/harness/jms/target/lib", "test/harness/jms/target/ready",
+	".cache/released", ".cache/rhea", ".cache/stomp", "jms/*/target",
 }
+
+// ourDependency matches the name and the version of one of our jars in a POM. Its group ends before the version.
+var ourDependency = regexp.MustCompile(`(<artifactId>oncemq-[^<]+</artifactId>\s*<version>)[^<]+`)
 
 func must[T any](v T, err error) T {
 	if err != nil {
@@ -90,17 +93,19 @@ func isExternalTest(file string) bool {
 	return strings.HasSuffix(parsed.Name.Name, "_test")
 }
 
-// setUp lends today's tools and jars to the tree, and compiles the release's Java programs with them.
+// setUp lends today's tools and jars to the tree, and builds the release's Java programs.
 func setUp(t *testing.T, tree string) {
 	today := must(checkout.Root())
-	cluster.NeedSetup(t, today+"/test/harness/jms/target/lib")
+	cluster.NeedSetup(t, today+"/jms/spring/target/ready")
 	for _, name := range glob(today, built...) {
 		link := filepath.Join(tree, name)
 		testkit.Must(t, os.MkdirAll(filepath.Dir(link), 0o755))
 		testkit.Must(t, os.Symlink(filepath.Join(today, name), link))
 	}
-	for _, lib := range glob(tree, "test/harness/jms/target/lib", "examples/*/target/lib") {
-		compileJava(t, filepath.Join(tree, lib, "../.."))
+	buildJava(t, tree+"/test/harness/jms", versionOf(today), "package")
+	for _, example := range glob(tree, "examples/spring*") {
+		buildJava(t, filepath.Join(tree, example), versionOf(today),
+			"compile", "dependency:copy-dependencies", "-DoutputDirectory=target/lib", "-DincludeScope=runtime")
 	}
 	// Otherwise the tests would compile these programs in turn, while their time limits run.
 	for _, client := range []string{"imq-6.5.0", "hornetq-2.4.9", "artemis-2.57.0", "activemq-6.4.0"} {
@@ -108,16 +113,19 @@ func setUp(t *testing.T, tree string) {
 	}
 }
 
-// compileJava builds a Maven project without Maven, which would look for the release's own jar.
-func compileJava(t *testing.T, project string) {
-	for _, resources := range glob(project, "src/main/resources") {
-		testkit.Must(t, os.CopyFS(project+"/target/classes", os.DirFS(filepath.Join(project, resources))))
-	}
-	sources := strings.Fields(run(t, project, "git", "ls-files", "src/main/java/*.java"))
-	options := strings.Fields("-J-XX:TieredStopAtLevel=1 -encoding UTF-8 -parameters -cp target/lib/* -d target/classes")
-	if len(sources) > 0 { // the project may be newer than the release
-		run(t, project, "javac", append(options, sources...)...)
-	}
+// buildJava builds a Maven project as its user would after an upgrade. Our jars get the new version, and its other
+// dependencies stay, because today's copy of the project may have different ones.
+func buildJava(t *testing.T, project, version string, goals ...string) {
+	pom := filepath.Join(project, "pom.xml")
+	upgraded := ourDependency.ReplaceAll(must(os.ReadFile(pom)), []byte("${1}"+version))
+	testkit.Must(t, os.WriteFile(pom, upgraded, 0o644))
+	run(t, project, "mvn", append([]string{"-q", "-B"}, goals...)...)
+	testkit.Must(t, os.WriteFile(filepath.Join(project, "target/ready"), nil, 0o644))
+}
+
+// versionOf returns the version of the product in a tree, such as 0.7.0.
+func versionOf(tree string) string {
+	return strings.TrimSpace(string(must(os.ReadFile(tree + "/packaging/VERSION"))))
 }
 
 // glob returns the paths that match one of the patterns. Both are relative to dir.
