@@ -102,9 +102,10 @@ func setUp(t *testing.T, tree string) {
 		testkit.Must(t, os.MkdirAll(filepath.Dir(link), 0o755))
 		testkit.Must(t, os.Symlink(filepath.Join(today, name), link))
 	}
-	buildJava(t, tree+"/test/harness/jms", versionOf(today), "package")
+	upgradeDependencies(t, tree, versionOf(today))
+	buildJava(t, tree+"/test/harness/jms", "package")
 	for _, example := range glob(tree, "examples/spring*") {
-		buildJava(t, filepath.Join(tree, example), versionOf(today),
+		buildJava(t, filepath.Join(tree, example),
 			"compile", "dependency:copy-dependencies", "-DoutputDirectory=target/lib", "-DincludeScope=runtime")
 	}
 	// Otherwise the tests would compile these programs in turn, while their time limits run.
@@ -113,12 +114,18 @@ func setUp(t *testing.T, tree string) {
 	}
 }
 
-// buildJava builds a Maven project as its user would after an upgrade. Our jars get the new version, and its other
-// dependencies stay, because today's copy of the project may have different ones.
-func buildJava(t *testing.T, project, version string, goals ...string) {
-	pom := filepath.Join(project, "pom.xml")
-	upgraded := ourDependency.ReplaceAll(must(os.ReadFile(pom)), []byte("${1}"+version))
-	testkit.Must(t, os.WriteFile(pom, upgraded, 0o644))
+// upgradeDependencies gives our jars the new version in the POMs of the release's examples and manual, as a user would.
+// Their other dependencies stay, because today's examples may have different ones.
+func upgradeDependencies(t *testing.T, tree, version string) {
+	for _, name := range glob(tree, "examples/*/pom.xml", "docs/*/*.md") {
+		file := filepath.Join(tree, name)
+		upgraded := ourDependency.ReplaceAll(must(os.ReadFile(file)), []byte("${1}"+version))
+		testkit.Must(t, os.WriteFile(file, upgraded, 0o644))
+	}
+}
+
+// buildJava runs Maven's goals in a project, and marks it as set up.
+func buildJava(t *testing.T, project string, goals ...string) {
 	run(t, project, "mvn", append([]string{"-q", "-B"}, goals...)...)
 	testkit.Must(t, os.WriteFile(filepath.Join(project, "target/ready"), nil, 0o644))
 }
