@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"maps"
 	"reflect"
 	"slices"
 	"strconv"
@@ -79,8 +80,10 @@ func hasOldKeys(t reflect.Type, outer ...reflect.Type) bool {
 		return hasOldKeys(t.Elem(), outer...)
 	}
 	if t.Kind() == reflect.Struct && !slices.Contains(outer, t) {
-		for name, f := range fieldsOf(t) {
-			if plainKeys[name] != "" || hasOldKeys(f.Type, append(outer, t)...) {
+		// The search ends at its first match, so only a fixed order gives each call the same cost.
+		fields := fieldsOf(t)
+		for _, name := range slices.Sorted(maps.Keys(fields)) {
+			if plainKeys[name] != "" || hasOldKeys(fields[name].Type, append(outer, t)...) {
 				return true
 			}
 		}
