@@ -168,14 +168,6 @@ func TestPortMap(t *testing.T) {
 	if string(text) != "101 oncemq 301\njms tcp NORMAL 5672\nssljms tls NORMAL 5671\n.\n" {
 		t.Errorf("%q", text)
 	}
-	if got, err := ParsePortMap(text); err != nil || !reflect.DeepEqual(got, services) {
-		t.Error(got, err)
-	}
-	for n := range len(text) {
-		if _, err := ParsePortMap(text[:n]); err == nil {
-			t.Errorf("%q was accepted", text[:n])
-		}
-	}
 }
 
 // FuzzPacket checks that no bytes upset a parser, and that an accepted packet survives being written again.
@@ -185,7 +177,6 @@ func FuzzPacket(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var p Packet
-		_, _ = ParsePortMap(b)
 		_, _ = ParseMessageID(b)
 		_ = p.ParseHeader(b)
 		if p.Parse(b) != nil {

@@ -47,21 +47,6 @@ func (d *Delivery) dispose(state amqp.DeliveryState, settled, lazy bool) bool {
 	return true
 }
 
-// DisposeThrough calls Dispose for the link's unsettled deliveries up to and including d, like
-// CLIENT_ACKNOWLEDGE in JMS. It returns how many it disposed of.
-func (d *Delivery) DisposeThrough(state amqp.DeliveryState, settled bool) (n int) {
-	d.Link.EachUnsettled(func(x *Delivery) bool {
-		if int32(x.ID-d.ID) > 0 {
-			return false
-		}
-		if x.Dispose(state, settled) {
-			n++
-		}
-		return true
-	})
-	return n
-}
-
 // dispose merges a disposition into the pending one, or else flushes that and takes its place.
 func (c *Conn) dispose(s *Session, role amqp.Role, id uint32, state amqp.DeliveryState, settled, lazy bool) {
 	p := &c.pending

@@ -97,13 +97,14 @@ func TestDispositionsAreJoined(t *testing.T) {
 	}
 }
 
-// DisposeThrough settles a delivery and all earlier ones, with one frame for each run of adjacent IDs.
-func TestDisposeThrough(t *testing.T) {
+func TestEachRunOfAdjacentSettlementsTakesOneFrame(t *testing.T) {
 	p, l, ds := receivedN(t, 6)
 	ds[1].Dispose(&amqp.Accepted{}, true)
 	p.frames()
-	if n := ds[4].DisposeThrough(&amqp.Accepted{}, true); n != 4 {
-		t.Fatalf("%d", n)
+	for i, d := range ds[:5] {
+		if disposed := d.Dispose(&amqp.Accepted{}, true); disposed != (i != 1) {
+			t.Fatalf("Dispose of delivery %d returned %t", i, disposed)
+		}
 	}
 	p.wantFrames("0 disposition receiver 0..0 settled accepted", "0 disposition receiver 2..4 settled accepted")
 	if l.Unsettled() != 1 {

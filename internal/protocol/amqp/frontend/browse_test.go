@@ -429,7 +429,9 @@ func TestBrowserUnsettledBound(t *testing.T) {
 	if len(all) != gateway.MaxUnsettled {
 		t.Fatalf("%d messages came unsettled", len(all))
 	}
-	all[len(all)-1].d.DisposeThrough(&amqp.Accepted{}, true)
+	for _, m := range all {
+		m.d.Dispose(&amqp.Accepted{}, true)
+	}
 	r.pump()
 	testkit.Must(t, l.SetCredit(2, true))
 	c.want(strings.Join(numbers(gateway.MaxUnsettled, gateway.MaxUnsettled+2), " "))

@@ -109,7 +109,9 @@ func TestBatchDisposition(t *testing.T) {
 	all := c.want("1 2 3 4")
 	all[1].d.Dispose(&amqp.Accepted{}, true)
 	r.pump()
-	all[3].d.DisposeThrough(&amqp.Accepted{}, true)
+	for _, m := range all {
+		m.d.Dispose(&amqp.Accepted{}, true)
+	}
 	r.wantDepth("q", "0/0")
 	if l.Unsettled() != 0 {
 		t.Fatal("unsettled", l.Unsettled())
