@@ -4,14 +4,10 @@ import io.github.oncemq.jms.OncemqConnectionFactory;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import javax.net.ssl.SSLContext;
 import org.apache.qpid.jms.JmsConnectionExtensions;
 import org.apache.qpid.jms.policy.JmsDefaultDeserializationPolicy;
 import org.apache.qpid.jms.policy.JmsDefaultPrefetchPolicy;
 import org.springframework.boot.ssl.SslBundle;
-import org.springframework.boot.ssl.SslStoreBundle;
-import org.springframework.boot.ssl.jks.JksSslStoreBundle;
-import org.springframework.boot.ssl.pem.PemSslStoreBundle;
 
 /**
  * Builds the starter's factories. It is no ConnectionFactory itself, because Boot configures JMS only if it finds a
@@ -30,8 +26,6 @@ final class Broker {
     private final List<String> trusted;
     private final boolean isStrict;
     private final List<OncemqConnectionFactoryCustomizer> customizers;
-    private SslBundle contextBundle; // from which context was made
-    private SSLContext context;
 
     /** The client's name may be null. If the trusted packages are null, Qpid's own default applies. */
     Broker(OncemqConnectionDetails details, String clientName, List<String> trusted, boolean isStrict,
@@ -74,24 +68,12 @@ final class Broker {
             }
             putList(defaults, "transport.enabledProtocols", bundle.getOptions().getEnabledProtocols());
             putList(defaults, "transport.enabledCipherSuites", bundle.getOptions().getCiphers());
-            factory.setExtension(JmsConnectionExtensions.SSL_CONTEXT.toString(), (connection, node) -> sslContext());
+            factory.setExtension(JmsConnectionExtensions.SSL_CONTEXT.toString(),
+                    (connection, node) -> details.getSslBundle().createSslContext());
         }
         factory.setRemoteURI(uri.with(defaults));
         customizers.forEach(customizer -> customizer.customize(factory));
         return factory;
-    }
-
-    /** Returns one context for all connections, until Boot replaces the bundle because its files have changed. */
-    private synchronized SSLContext sslContext() {
-        SslBundle current = details.getSslBundle();
-        SslStoreBundle stores = current.getStores();
-        // These read their files once. An application's own kind may read them at each call.
-        boolean isFixed = stores instanceof PemSslStoreBundle || stores instanceof JksSslStoreBundle;
-        if (current != contextBundle || !isFixed) {
-            context = current.createSslContext();
-            contextBundle = current;
-        }
-        return context;
     }
 
     private static void putList(Map<String, String> options, String name, String[] values) {
