@@ -186,11 +186,14 @@ func describeHolders(p *state.Problem) (text string) {
 	return text
 }
 
-// client prefers the name that a program has given itself, because a client ID is often random.
+// client begins with a program's name, because a client ID is often random. The ID tells its instances apart.
 func client(c *state.StalledConsumer, program Program) string {
 	text := fmt.Sprintf("client %q", cmp.Or(program.Name, c.Conn.ContainerID))
 	if program.Address != "" {
 		text += " at " + program.Address
+	}
+	if program.Name != "" && c.Conn.ContainerID != "" {
+		text += fmt.Sprintf(" (ID %q)", c.Conn.ContainerID)
 	}
 	return text
 }

@@ -90,10 +90,9 @@ func (x incident) send(address string, count int) {
 	}
 }
 
-// follow waits until why names the culprit, and runs its command with that verb in a shell.
-func (x incident) follow(why, culprit, verb string) {
+// awaitWhy returns the first answer of why that names the culprit.
+func (x incident) awaitWhy(why, culprit string) (text string) {
 	x.Helper()
-	var text string
 	testkit.Await(x, why+" names "+culprit, func() bool {
 		if x.beforeWhy != nil {
 			x.beforeWhy()
@@ -101,6 +100,13 @@ func (x incident) follow(why, culprit, verb string) {
 		text = run(x.T, x.c, why)
 		return strings.Contains(text, culprit)
 	})
+	return text
+}
+
+// follow waits until why names the culprit, and runs its command with that verb in a shell.
+func (x incident) follow(why, culprit, verb string) {
+	x.Helper()
+	text := x.awaitWhy(why, culprit)
 	line := regexp.MustCompile(`(?m)oncemq ` + verb + ` .*$`).FindString(text)
 	if line == "" {
 		x.Fatalf("%s does not advise %s:\n%s", why, verb, text)
@@ -181,8 +187,9 @@ func closeHungClient(x incident) {
 
 func timeOutHungClient(x incident) {
 	x.send("jobs", 1)
-	x.receive(x.receiver(x.session(&oncemq.Config{Name: "packer"}), "jobs", nil))
+	x.receive(x.receiver(x.session(&oncemq.Config{Name: "packer", ClientID: "packer-7"}), "jobs", nil))
 	other := x.receiver(x.s, "jobs", nil)
+	x.awaitWhy("queue why jobs", `(ID "packer-7")`)
 	x.follow("queue why jobs", `client "packer" at 127.0.0.1:`, "queue update")
 	x.receive(other)
 }
