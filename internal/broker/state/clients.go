@@ -64,7 +64,7 @@ type conn struct {
 	local    uint64 // the gateway node's own number for it
 	client   *client
 	account  *account // of its user
-	nonce    [16]byte // identifies the client process; noNonce if the client cannot resume
+	nonce    [16]byte // identifies the client process; noNonce if it has sent none
 	attempt  uint32   // rises with each connection that the process opens
 	sole     bool     // the client asked to be the only connection with its container ID
 	watches  bool     // it is in watcherIndex

@@ -53,7 +53,8 @@ func qpidOptions(s settings) []string {
 	if s.silence == 0 {
 		return nil
 	}
-	return []string{fmt.Sprint("amqp.idleTimeout=", s.silence.Milliseconds())}
+	// Qpid leaves after one to two such periods.
+	return []string{fmt.Sprint("amqp.idleTimeout=", s.silence.Milliseconds()*3/4)}
 }
 
 // factory returns our JMS factory, with further options for a login.

@@ -32,7 +32,7 @@ const (
 )
 
 const heading = "| Client and login | Killed, no TLS or login | Second time | Killed | Second time " +
-	"| Silent | Silent, with a setting of 1 s |\n|---|---|---|---|---|---|---|\n"
+	"| Silent | Silent, with the short setting |\n|---|---|---|---|---|---|---|\n"
 
 // row has a client's waits in ms, for each column and round.
 type row [columns][]float64

@@ -63,6 +63,7 @@ func TestLayerFailsOver(t *testing.T) {
 		{"a commit needs no second connection", commitUsesOwnConnection},
 		{"rollback reports a committed transaction", rollbackReportsCommit},
 		{"a stopping node does not call the ExceptionListener", stopIsSilent},
+		{"a failover replaces a connection that the cluster still has", failoverReplacesConnection},
 		{"a commit leaves a frozen node", commitLeavesFrozenNode},
 	} {
 		if !t.Run(test.name, func(t *testing.T) { test.run(t, broker, broker.Follower(0)) }) {
@@ -152,6 +153,25 @@ func stopIsSilent(t *testing.T, broker *cluster.Cluster, gateway *cluster.Node) 
 		t.Errorf("the ExceptionListener was called %d times", n)
 	}
 	gateway.StartAndWait()
+}
+
+func failoverReplacesConnection(t *testing.T, broker *cluster.Cluster, gateway *cluster.Node) {
+	r := layered(t, proxyURI(broker, gateway, "jms.clientID=replaced"))
+	r.do("tx", "session", "transacted")
+	r.do("tx", "send", "replaced", "m1")
+	r.do("tx", "commit")
+	r.receives("tx", "replaced", "m1", false)
+	before := gateway.Proxy.Accepted()
+	gateway.Proxy.SetBoth(faultproxy.Conditions{Stall: true, StallClose: true}) // the node keeps it for 40 s
+	defer gateway.Proxy.SetBoth(faultproxy.Conditions{})
+	r.await("restored", 1)
+	if gateway.Proxy.Accepted() > before {
+		t.Error("the other nodes refused the program, so it tried the silent node again")
+	}
+	r.start("tx", "commit").rolledBack()
+	r.receives("tx", "replaced", "m1", true)
+	r.do("tx", "commit")
+	r.closeIntact()
 }
 
 // commitLeavesFrozenNode would fail with Qpid's defaults, which connect to the frozen node again.

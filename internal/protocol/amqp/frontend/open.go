@@ -47,14 +47,13 @@ func (c *conn) onOpen(o *amqp.Open) {
 		// Claims decide between a bridge's connections, so a new one need not wait until the old one has timed out.
 		nonce, hello.Sole = message.UUID(raw), false
 	}
-	if id, ok := nonce.(message.UUID); ok && id != (message.UUID{}) &&
-		symbolIn(o.DesiredCapabilities, amqp.CapOncemqClient) {
+	if id, ok := nonce.(message.UUID); ok && id != (message.UUID{}) {
 		attempt, _ := o.Properties.Lookup(string(amqp.PropAttempt))
 		n, _ := unsigned(attempt)
 		hello.Nonce = id
 		hello.Attempt = uint32(n)
-		hello.Heartbeats = true
-		c.resumable = true
+		c.resumable = symbolIn(o.DesiredCapabilities, amqp.CapOncemqClient)
+		hello.Heartbeats = c.resumable
 	}
 	declared, _ := o.Properties.Lookup(string(amqp.PropReconnects))
 	if c.resumable && declared != false {

@@ -175,6 +175,36 @@ func TestLaterAttemptEndsThePreviousConnection(t *testing.T) {
 	q.none(engine.Closed)
 }
 
+func TestNonceReplacesASoleConnectionThatCannotResume(t *testing.T) {
+	attempt := func(nonce byte, number uint32) func(*amqp.Open) {
+		return func(o *amqp.Open) {
+			resumableClient(nonce, number)(o)
+			o.DesiredCapabilities = []message.Symbol{amqp.CapSoleConnection}
+		}
+	}
+	r := newRig(t)
+	lost := r.open("a", attempt(1, 1))
+	current := r.open("a", attempt(1, 3))
+	lost.find(engine.Closed)
+	if symbolIn(current.cl.Remote().OfferedCapabilities, amqp.CapOncemqClient) {
+		t.Error("the broker offers a capability that the client has not asked for")
+	}
+	for condition, change := range map[message.Symbol]func(*amqp.Open){
+		amqp.ErrCondConnectionForced: attempt(1, 2), // has been delayed
+		amqp.ErrCondInvalidField:     attempt(2, 4), // comes from another process
+	} {
+		refused := r.connect()
+		o := amqp.NewOpen("a")
+		change(o)
+		testkit.Must(t, refused.cl.Open(*o))
+		if ev := refused.find(engine.Closed); ev.Err == nil || ev.Err.AMQP.Condition != condition {
+			t.Errorf("got %v, want %s", ev.Err, condition)
+		}
+	}
+	current.begin()
+	current.none(engine.Closed)
+}
+
 // The end of the node's epoch closes whole connections, never single links (C12).
 func TestEndOfEpochClosesConnections(t *testing.T) {
 	r := newRig(t)

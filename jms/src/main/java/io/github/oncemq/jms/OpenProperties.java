@@ -5,6 +5,8 @@ import java.io.File;
 import java.net.URI;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.UUID;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.BiFunction;
 import org.apache.qpid.jms.JmsConnectionExtensions;
 import org.apache.qpid.jms.meta.JmsConnectionInfo;
@@ -23,10 +25,14 @@ final class OpenProperties {
             ours.put("oncemq:reconnects", true); // a slow node may send it away
         }
         ours.put("oncemq:name", name == null ? programName() : name);
+        // With these two, an attempt replaces the lost connection, whose client ID the cluster may still hold.
+        ours.put("oncemq:nonce", UUID.randomUUID());
+        AtomicLong attempts = new AtomicLong();
         BiFunction<Connection, URI, Object> application =
                 info.getExtensionMap().get(JmsConnectionExtensions.AMQP_OPEN_PROPERTIES);
         info.getExtensionMap().put(JmsConnectionExtensions.AMQP_OPEN_PROPERTIES, (connection, node) -> {
             Map<Object, Object> properties = new HashMap<>(ours);
+            properties.put("oncemq:attempt", attempts.incrementAndGet());
             Object more = application == null ? null : application.apply(connection, node);
             if (more != null) {
                 properties.putAll((Map<?, ?>) more);
