@@ -174,7 +174,8 @@ func (t *consumerTable) onRedeliver(r *request, p *openmq.Packet) {
 		for _, pair := range t.pairs {
 			if k := t.byID[pair.Consumer]; k != nil {
 				k.lastRecovered = pair.ID
-				if t.c.isOurs(tx) {
+				// The client restarts the session before ROLLBACK, so later messages would overtake the transaction's.
+				if t.c.isOurs(tx) && k.s.stopped {
 					k.s.awaitRollback(tx)
 				}
 			}

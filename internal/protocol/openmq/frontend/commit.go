@@ -97,6 +97,8 @@ func (x *transaction) reportRollback(r *request, cause gateway.Cause) {
 		r.fail(openmq.StatusTimeout, describe(cause))
 		return
 	}
+	// The client would fail to drop a message that arrives now, and then acknowledge it for a closed consumer.
+	x.consumer.s.awaitRollback(x.id)
 	r.begin(openmq.StatusGone).Properties.AddString("JMQReason", describe(cause)).AddBool("JMQRemote", true).
 		AddString("JMQRemoteConsumerIDs", strconv.FormatInt(open[0].id, 10))
 	r.send()

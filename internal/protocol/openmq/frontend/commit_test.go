@@ -181,10 +181,10 @@ func TestRefusedCommitMakesTheClientReopenItsConsumers(t *testing.T) {
 	if !reply.Properties.Bool("JMQRemote") || !reply.Properties.Has("JMQRemoteConsumerIDs") {
 		t.Fatal("the reply names no consumer, so the client would start no new transaction")
 	}
+	p.expect("") // the client may fail to drop a message that arrives before it has closed the consumer
 	p.must(newPacket(openmq.Stop, "SessionID", p.session))
 	p.closeConsumer(id, got[0])
 	p.tell(step(openmq.RollbackTransaction, tx))
-	p.received()
 	p.consumer("in", queue)
 	p.tell(newPacket(openmq.Start, "SessionID", p.session))
 	p.expect("1* 2 3")
@@ -216,6 +216,8 @@ func TestMessagesDoNotSpinInATimedOutTransaction(t *testing.T) {
 	p.acknowledge(tx, p.expect("1*")[0])
 	p.expect("")
 	p.refused(step(openmq.CommitTransaction, tx), openmq.StatusGone, "tx-idle-timeout")
+	p.expect("")
+	b.Wait(rollbackWait) // for a client that never rolls back
 	p.expect("1*")
 }
 

@@ -148,7 +148,11 @@ func (d *driver) Commit() error {
 	tx := d.tx
 	d.tx = 0
 	d.exchange(append(d.ask(step(openmq.EndTransaction, tx)), d.ask(step(openmq.PrepareTransaction, tx))...))
-	return d.doAll(step(openmq.CommitTransaction, tx))
+	err := d.doAll(step(openmq.CommitTransaction, tx))
+	if errors.Is(err, gatewaytest.ErrRolledBack) {
+		d.tell(step(openmq.RollbackTransaction, tx)) // as the client does
+	}
+	return err
 }
 
 func (d *driver) Rollback() error {

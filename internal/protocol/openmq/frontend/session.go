@@ -156,12 +156,11 @@ func (s *session) review() {
 	}
 }
 
-// awaitRollback keeps a stopped session from getting messages until a transaction is rolled back. The client restarts
-// the session before it sends ROLLBACK, so later messages would overtake those of the transaction.
+// awaitRollback keeps the session from getting messages until the client rolls a transaction back, or for rollbackWait.
 func (s *session) awaitRollback(tx int64) {
-	if s.stopped {
-		s.rollback, s.pausedAt = tx, s.c.gw.Now()
-	}
+	s.rollback, s.pausedAt = tx, s.c.gw.Now()
+	s.c.gw.WakeBy(s.pausedAt.Add(rollbackWait))
+	s.review()
 }
 
 // rolledBack ends the wait of awaitRollback.
