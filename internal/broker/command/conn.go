@@ -130,11 +130,11 @@ const (
 	// EndSilent means that the idle timeout expired. The grace period is 60 s, and the delivery-count
 	// increases.
 	EndSilent
-	// EndForced means that the gateway node closed the connection for its own reasons. The grace period is 60
-	// s. The delivery-count increases, but that does not count towards the redelivery limit (C13).
+	// EndForced means that the gateway node closed the connection for its own reasons, or that the client found the
+	// node silent. The grace period is 60 s. The delivery-count increases, but no failure is counted (C13).
 	EndForced
 	// EndFailed means that the client sent Close with an error. It is like EndClosed, except that the client
-	// may reconnect and resend its messages. Qpid JMS does that if its node was unresponsive.
+	// may reconnect and resend its messages.
 	EndFailed
 )
 

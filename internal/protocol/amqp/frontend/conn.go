@@ -174,6 +174,9 @@ func (c *conn) onClosed(err *engine.Error) {
 	switch {
 	case err == nil:
 		c.gw.CloseAndAnswer(command.EndClosed, answer)
+	case err.Remote && err.AMQP.Condition == amqp.ErrCondResourceLimitExceeded && !c.resumable:
+		// The client's idle time-out has passed. Its application may have seen any of the deliveries, as after a loss.
+		c.gw.CloseAndAnswer(command.EndForced, answer)
 	case err.Remote:
 		c.gw.CloseAndAnswer(command.EndFailed, answer)
 	case errors.Is(err, engine.ErrIdle):

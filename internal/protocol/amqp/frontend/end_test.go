@@ -99,6 +99,25 @@ func TestCauseOfTheEnd(t *testing.T) {
 	}
 }
 
+// Qpid JMS closes the connection when its node has been silent for too long, and then fails over.
+func TestCloseAfterTheClientsIdleTimeOutRaisesTheDeliveryCount(t *testing.T) {
+	for condition, want := range map[message.Symbol]uint32{
+		amqp.ErrCondResourceLimitExceeded: 1, amqp.ErrCondInternalError: 0,
+	} {
+		r := newRig(t)
+		p, s := r.fill("q", "1")
+		p.receiver(s, "q", 1)
+		p.want("1")
+		_ = p.cl.Close(&amqp.Error{Condition: condition})
+		r.pump()
+		next := r.open("next")
+		next.receiver(next.begin(), "q", 1)
+		if got := next.want("1")[0].head.DeliveryCount; got != want {
+			t.Errorf("after a close with %s, the delivery-count is %d, want %d", condition, got, want)
+		}
+	}
+}
+
 // A request's reply-to is checked as if the requester were sending to it (amqp-extensions.md).
 func TestReplyToNeedsTheRequestersSendPermission(t *testing.T) {
 	r := newRig(t, settings{Authorize: func(_ string, right command.Permission, address string) bool {
