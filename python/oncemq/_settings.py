@@ -103,7 +103,7 @@ def _program_name() -> str:
     script = sys.argv[0] if sys.argv else ""
     if script in ("", "-", "-c", "-m"):
         script = sys.executable or ""
-    folder, name = os.path.split(script)
+    folder, name = os.path.split(os.path.normpath(script))
     if name == "__main__.py":  # python -m PACKAGE
         name = os.path.basename(folder) or name
     return name.encode(errors="ignore")[:32].decode(errors="ignore")

@@ -82,7 +82,8 @@ class ClientTest(unittest.TestCase):
         self.assertRaises(BlockingIOError, slow.accept)  # there was no second attempt
 
     def test_default_name_is_the_start_of_the_programs_base_name(self):
-        for program, name in [("/srv/till/__main__.py", "till"), ("/srv/x" + "€" * 20 + ".py", "x" + "€" * 10)]:
+        names = {"/srv/till/__main__.py": "till", "shop/": "shop", "/srv/x" + "€" * 20 + ".py": "x" + "€" * 10}
+        for program, name in names.items():
             with mock.patch("sys.argv", [program, "secret"]), oncemq.connect(cluster.urls):
                 listed = cluster.run("conn", "ls", "-o", "json")
             self.assertRegex(listed, f'"name": ?"{name}"')

@@ -41,14 +41,16 @@ final class OpenProperties {
         });
     }
 
-    /** Returns the first 32 bytes of the base name of the jar or the main class, in ASCII. It has no argument. */
+    /** Returns the first 32 bytes of the base name of the jar, source file or main class, in ASCII. */
     private static String programName() {
         String command = System.getProperty("sun.java.command", "java");
         String classPath = System.getProperty("java.class.path", "");
         // With -jar, the class path is that file, whose path may have spaces.
         boolean runsJar = !classPath.isEmpty() && (command + " ").startsWith(classPath + " ");
         String mainClass = command.split(" ", 2)[0];
-        String name = runsJar ? new File(classPath).getName() : mainClass.substring(mainClass.lastIndexOf('.') + 1);
+        // With "java Worker.java", the main class is the JDK's launcher.
+        String file = System.getProperty("jdk.launcher.sourcefile", runsJar ? classPath : null);
+        String name = file != null ? new File(file).getName() : mainClass.substring(mainClass.lastIndexOf('.') + 1);
         return name.substring(0, Math.min(name.length(), 32)).replaceAll("[^ -~]", "?");
     }
 
