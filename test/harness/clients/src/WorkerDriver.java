@@ -69,8 +69,7 @@ public final class WorkerDriver {
                     say("connected " + current.factory.getClass().getMethod("hasConnection").invoke(current.factory));
                 case "stop" -> current.stop();
                 case "interrupt" -> {
-                    current.interrupted = true;
-                    current.committing.interrupt();
+                    current.interruptCommit();
                     current.stop();
                 }
                 default -> STEPS.get(words[0]).add(rest);
@@ -90,6 +89,18 @@ public final class WorkerDriver {
         } catch (InterruptedException e) {
             throw new IllegalStateException(e);
         }
+    }
+
+    private synchronized void interruptCommit() {
+        interrupted = true;
+        if (committing != null) {
+            committing.interrupt();
+        }
+    }
+
+    /** Keeps a late interrupt from the next receive, after which plain Qpid JMS can wait for ever in rollback. */
+    private synchronized void committed() {
+        committing = null;
     }
 
     private synchronized void stop() {
@@ -389,6 +400,7 @@ public final class WorkerDriver {
         private String tryCommit() {
             try {
                 session.commit();
+                committed();
                 return "committed";
             } catch (JMSException | RuntimeException e) {
                 say("error " + e);
