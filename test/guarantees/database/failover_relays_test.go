@@ -280,10 +280,10 @@ func relayGetsThroughABusyPooler(c *relayCell) {
 	within(c, busyLimit, "the table is empty", c.isEmpty)
 }
 
-// The server is then still writing, which is not idle.
+// The server is then still writing, which is not idle. The test runs alone, because beside the tables of failovers
+// the send of this row can exceed the relay's time limit.
 func TestARelayThatIsFrozenWhileItReadsALargeRowLosesItsLock(t *testing.T) {
 	testkit.LongOnly(t)
-	t.Parallel()
 	c := newRelayCell(t, newBroker(t), newOutageServers(t).newSite(t, "postgres", "frozen"), "go")
 	happened := c.outage.network.beforeAnswer(c.queue, c.startRelay().freeze)
 	add(c.b.ctx, c.goProgram(0).Outbox, &oncemq.Message{To: c.queue, Data: make([]byte, 40<<20)})

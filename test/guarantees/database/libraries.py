@@ -155,7 +155,8 @@ class Psycopg2(Library):
             if self.variant == "getconn":
                 pool = self.pools.ThreadedConnectionPool(1, 4, self.dsn, **self.limits)  # it raises instead of waiting
                 stack.callback(pool.closeall)
-                self.connect = pool.getconn
+                # with_primary hides the pool. The inbox then finds it only if getconn is looked up at each call.
+                self.connect = (lambda: pool.getconn()) if self.failover else pool.getconn
             yield
 
     def run(self, db, statement):
