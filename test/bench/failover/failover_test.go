@@ -65,9 +65,9 @@ func (r *row) measure(round int, c client, plain, secured *site) {
 	kinds := []string{"killed, no TLS", "killed, TLS", "silent, default", "silent, short"}
 	switch {
 	case c.coldNodes:
-		kinds = kinds[1:2]
+		kinds = []string{"killed, TLS"}
 	case c.atFollower:
-		kinds = kinds[2:3]
+		kinds = []string{"silent, default"}
 	}
 	for _, kind := range interleave.Order(round, kinds) {
 		if must(regexp.MatchString(*only, c.name+", "+kind)) {
