@@ -37,6 +37,7 @@ func TestLastReleasePassesItsTestsWithTodaysProduct(t *testing.T) {
 	tree := cloneRelease(t, oldversions.Commits[len(oldversions.Commits)-1])
 	exceptions := readExceptions(t, versionOf(tree))
 	replaceProduct(t, tree)
+	dropRewordedLines(t, tree)
 	setUp(t, tree)
 	for _, name := range glob(tree, blackBoxes...) {
 		if slices.Contains(exceptions[name], wholePackage) {

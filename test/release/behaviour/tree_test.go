@@ -20,13 +20,21 @@ import (
 // product has the paths that come from today's tree, as patterns of git. Read only.
 var product = []string{
 	":(glob)*.go", "cmd", "internal", "onceotel", "oncesql", "oncetest", "go.mod", "go.sum", "test/go.mod", "test/go.sum",
-	"jms", "python", ":!python/tests", "javascript", ":!javascript/test", "package.json", "packaging",
+	"jms", ":!jms/spring/test", "python", ":!python/tests", "javascript", ":!javascript/test", "package.json",
+	"packaging",
 }
 
 // built has the results of today's set-up that the release's tests use. Read only.
 var built = []string{
-	".cache/bin", ".cache/brokers", ".cache/clients", ".cache/console", ".cache/containers", ".cache/proton",
-	".cache/released", ".cache/rhea", ".cache/stomp", "jms/*/target",
+	".cache/bin", ".cache/brokers", ".cache/clients", ".cache/console", ".cache/containers", ".cache/mysql",
+	".cache/proton", ".cache/released", ".cache/rhea", ".cache/stomp", "jms/*/target",
+}
+
+// reworded has, by page, a line of output in the release's manual that is advice for people and has changed since.
+// One test runs many pages in one script, so an exception for it would hide all the others. Read only.
+var reworded = map[string]string{
+	// The next lines say the same, with the numbers.
+	"docs/operations/troubleshooting.md": "- it is full, so sends are refused or held back\n",
 }
 
 // ourDependency matches the name and the version of one of our jars in a POM. Its group ends before the version.
@@ -103,9 +111,10 @@ func setUp(t *testing.T, tree string) {
 		testkit.Must(t, os.Symlink(filepath.Join(today, name), link))
 	}
 	upgradeDependencies(t, tree, versionOf(today))
-	buildJava(t, tree+"/test/harness/jms", "package")
+	buildJava(t, tree+"/test/harness/jms", "target", "package")
+	buildJava(t, tree+"/jms/spring/test", "target/boot3", "-P", "boot3", "test-compile", "dependency:copy-dependencies")
 	for _, example := range glob(tree, "examples/spring*") {
-		buildJava(t, filepath.Join(tree, example),
+		buildJava(t, filepath.Join(tree, example), "target",
 			"compile", "dependency:copy-dependencies", "-DoutputDirectory=target/lib", "-DincludeScope=runtime")
 	}
 	// Otherwise the tests would compile these programs in turn, while their time limits run.
@@ -114,20 +123,32 @@ func setUp(t *testing.T, tree string) {
 	}
 }
 
-// upgradeDependencies gives our jars the new version in the POMs of the release's examples and manual, as a user would.
+// dropRewordedLines removes the lines of reworded from the release's manual.
+func dropRewordedLines(t *testing.T, tree string) {
+	for page, line := range reworded {
+		file := filepath.Join(tree, page)
+		before, after, found := strings.Cut(string(must(os.ReadFile(file))), line)
+		if !found {
+			t.Fatalf("the release's %s does not show %q: remove it from reworded", page, line)
+		}
+		testkit.Must(t, os.WriteFile(file, []byte(before+after), 0o644))
+	}
+}
+
+// upgradeDependencies gives our jars the new version in the POMs of the release's programs and manual, as a user would.
 // Their other dependencies stay, because today's examples may have different ones.
 func upgradeDependencies(t *testing.T, tree, version string) {
-	for _, name := range glob(tree, "examples/*/pom.xml", "docs/*/*.md") {
+	for _, name := range glob(tree, "examples/*/pom.xml", "jms/spring/test/pom.xml", "docs/*/*.md") {
 		file := filepath.Join(tree, name)
 		upgraded := ourDependency.ReplaceAll(must(os.ReadFile(file)), []byte("${1}"+version))
 		testkit.Must(t, os.WriteFile(file, upgraded, 0o644))
 	}
 }
 
-// buildJava runs Maven's goals in a project, and marks it as set up.
-func buildJava(t *testing.T, project string, goals ...string) {
+// buildJava runs Maven's goals in a project, and marks its folder output as set up.
+func buildJava(t *testing.T, project, output string, goals ...string) {
 	run(t, project, "mvn", append([]string{"-q", "-B"}, goals...)...)
-	testkit.Must(t, os.WriteFile(filepath.Join(project, "target/ready"), nil, 0o644))
+	testkit.Must(t, os.WriteFile(filepath.Join(project, output, "ready"), nil, 0o644))
 }
 
 // versionOf returns the version of the product in a tree, such as 0.7.0.
