@@ -22,6 +22,9 @@ type churn struct {
 	rng   *rand.Rand
 	alive map[int]*machine // the current members
 	next  int              // the ID of the next node to join
+	// spare is the client address for the next node. A client learns addresses only when it connects, so it would lose
+	// the cluster if all nodes moved to new ones while it stayed connected.
+	spare string
 }
 
 // Members are replaced, killed, corrupted and drained, and leadership moves. Every kind of fault happens once
@@ -44,6 +47,7 @@ func TestMembersUnderFaults(t *testing.T) {
 		x.alive[id] = dep.join(x.alive[1], id)
 	}
 	x.awaitVoters("three voters")
+	x.spare = dep.addMachine(x.next).amqp
 	l := dep.load()
 	faults := []struct {
 		name string
@@ -153,6 +157,7 @@ func (x *churn) replaceRunning(m *machine) {
 func (x *churn) joinInPlaceOf(old *machine) {
 	x.t.Helper()
 	m := x.addMachine(x.next)
+	m.amqp, x.spare = x.spare, old.amqp
 	x.next++
 	x.replace(x.other(old), m, old.number)
 	delete(x.alive, old.number)
