@@ -171,8 +171,7 @@ func runUnit(c *check, names []string) error {
 		if !ok {
 			return fmt.Errorf("there is no group %q of unit tests; \"report list plan\" prints them", name)
 		}
-		// Most tests make much garbage beside a small heap. A GOGC of the caller comes later, and so wins.
-		environment := append([]string{"GOGC=400"}, os.Environ()...)
+		environment := os.Environ()
 		if slices.Contains(args, "-race") {
 			environment = slices.DeleteFunc(environment, func(v string) bool { return v == "CGO_ENABLED=0" })
 			environment = append(environment, "CGO_ENABLED=1", "GORACE=atexit_sleep_ms=0")
