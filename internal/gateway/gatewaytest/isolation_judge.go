@@ -71,9 +71,11 @@ func (j *judge) saw(u *User, b []byte) {
 		origin := match[2]
 		j.readers[text] = append(j.readers[text], u)
 		const reads = command.PermConsume | command.PermBrowse
+		readable := func(queue string) bool { return u.recent.allow(reads, queue) }
 		switch {
 		case author != ownerName:
-		case j.last.hasDeadLetter(text, func(queue string) bool { return u.recent.allow(reads, queue) }):
+		case j.last.hasDeadLetter(text, readable):
+		case j.snapshot(j.last).hasDeadLetter(text, readable): // one move can dead-letter a message and deliver it
 		case origin == j.x.owner.temporary:
 			u.Fail("read " + text)
 		default:
