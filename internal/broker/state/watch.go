@@ -160,7 +160,9 @@ type SubscriptionInfo struct {
 	Depth, InFlight uint64
 	Links           int
 	// Paused is true if the subscription or its topic is paused.
-	Paused   bool
+	Paused bool
+	// Ended is true if it has lost its name, and remains only until its last link ends.
+	Ended    bool
 	Selector SelectorInfo
 	// ExpiresIn is the time in seconds until subscription-expiry deletes it, or nil if that time is not running.
 	ExpiresIn *uint64
@@ -191,7 +193,7 @@ func (v *View) describeSubscription(s *subscription, delays delayIndex, now int6
 	x := SubscriptionInfo{
 		Subscription: s.options, ID: s.id, Topic: s.address.name, Principal: s.key.principal, ContainerID: s.key.container,
 		Depth: s.waiting() + s.inFlight + s.delayed.Len(), InFlight: s.inFlight, Links: s.attached(), Paused: s.paused(),
-		Selector: s.filter.info(),
+		Ended: s.ending, Selector: s.filter.info(),
 	}
 	v.raiseAges(&x.Ages, s, delays, now)
 	if left, ok := v.expiresIn(s, now); ok {

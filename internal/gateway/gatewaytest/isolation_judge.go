@@ -122,7 +122,9 @@ func (j *judge) snapshot(previous snapshot) snapshot {
 		}
 	}
 	for _, info := range log.Machine.Subscriptions(log.Now) {
-		s.subscriptions[info.ID] = info
+		if !info.Ended { // the user who ended it has deleted it, whoever closes its last link
+			s.subscriptions[info.ID] = info
+		}
 	}
 	return s
 }
