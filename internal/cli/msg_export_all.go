@@ -193,7 +193,7 @@ func (x *fullExport) exportSubscriptions() error {
 	}
 	m := x.from.Machine
 	for _, s := range m.Subscriptions(m.Clocks().Wall) {
-		if !s.Durable {
+		if !s.Durable || s.Ended {
 			continue
 		}
 		filter := byID[strconv.FormatUint(s.ID, 16)].SelectorText

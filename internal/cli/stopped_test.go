@@ -103,6 +103,41 @@ func TestStoppedNodeIsReadUpToTheFailingEntryAndNotChanged(t *testing.T) {
 	}
 }
 
+func TestFullExportLeavesOutADeletedSubscriptionThatATransactionStillHolds(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	t.Run("a node that stops with the transaction prepared", func(t *testing.T) {
+		ctx := t.Context()
+		n := startNode(t, dir)
+		session := operator{T: t}.session(n, "desk")
+		subscribe := func(name string) *oncemq.Receiver {
+			options := &oncemq.ReceiverOptions{Subscription: &oncemq.Subscription{Name: name, Durable: true}}
+			r, err := session.NewReceiver(ctx, "topic://news", options)
+			testkit.Must(t, err)
+			return r
+		}
+		subscribe("kept")
+		receiver := subscribe("deleted")
+		execute(t, exitOK, "msg", "send", "news", "rain", "--admin", n.admin)
+		d, err := receiver.Receive(ctx)
+		testkit.Must(t, err)
+		tx, err := session.Begin(ctx)
+		testkit.Must(t, err)
+		testkit.Must(t, tx.Accept(d))
+		testkit.Must(t, tx.Prepare(ctx, "sale-1"))
+		testkit.Must(t, receiver.Unsubscribe(ctx))
+	})
+
+	exported := filepath.Join(t.TempDir(), "all")
+	execute(t, exitOK, "msg", "export", "--all", exported, "--data", dir)
+	script, err := os.ReadFile(filepath.Join(exported, "import.sh"))
+	testkit.Must(t, err)
+	wantText(t, "the script", string(script), "'news' 'kept'")
+	if strings.Contains(string(script), "'deleted'") {
+		t.Errorf("the script brings the deleted subscription back:\n%s", script)
+	}
+}
+
 func TestSkipTakesOnlyAFailingEntryUnlessForced(t *testing.T) {
 	t.Parallel()
 	dir := crashedNode(t)
