@@ -139,11 +139,16 @@ $(STOMP)/ready: test/clients/javascript/package.json | $(RHEA)/ready $(PROTON)/r
 
 orms: $(CACHE)/orms/ready
 
-# Prisma would download its engine for migrations, which generating a client does not need.
-$(CACHE)/orms/ready: $(wildcard test/harness/stomp/orms/*) | debian-node
-	mkdir -p $(@D) && cp $^ $(@D)/
-	$(NPM) --ignore-scripts
-	cd $(@D) && CHECKPOINT_DISABLE=1 PRISMA_SCHEMA_ENGINE_BINARY=/bin/true node_modules/.bin/prisma generate --no-hints
+# Prisma needs a newer Node.js than Debian 12 has.
+# It would download its engine for migrations, which generating a client does not need.
+ORM_NODE := $(CURDIR)/$(CACHE)/orms/node
+$(CACHE)/orms/ready: $(wildcard test/harness/stomp/orms/*)
+	rm -rf $(@D)
+	micromamba create -q -y -p $(ORM_NODE) -c conda-forge nodejs=24
+	cp $^ $(@D)/
+	PATH="$(ORM_NODE)/bin:$$PATH" $(NPM) --ignore-scripts
+	cd $(@D) && CHECKPOINT_DISABLE=1 PRISMA_SCHEMA_ENGINE_BINARY=/bin/true \
+		node/bin/node node_modules/.bin/prisma generate --no-hints
 	touch $@
 
 # Java.

@@ -42,13 +42,14 @@ func NodeWithPackageOf(t testing.TB, tree, file string, args ...string) *exec.Cm
 }
 
 // NodeWithORMs is Node for a module that can also import the large packages of orms/package.json. Only the long form
-// has them.
+// has them. They come with a Node.js that is new enough for them.
 func NodeWithORMs(t testing.TB, file string, args ...string) *exec.Cmd {
 	t.Helper()
 	orms, err := filepath.Abs(root + ".cache/orms")
 	testkit.Must(t, err)
 	cluster.NeedSetup(t, orms+"/ready")
 	cmd := Node(t, file, args...)
+	cmd.Path = orms + "/node/bin/node"
 	for _, name := range []string{"@prisma", "sequelize", "typeorm"} {
 		testkit.Must(t, os.Symlink(orms+"/node_modules/"+name, filepath.Dir(cmd.Args[1])+"/node_modules/"+name))
 	}
