@@ -6,7 +6,9 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"runtime"
 	"sync"
+	"syscall"
 )
 
 // firstEphemeral returns the lowest port that the kernel uses for outgoing connections.
@@ -37,6 +39,20 @@ func claim(addr string) bool {
 	return true
 }
 
+// probe listens on addr for a moment. No child process may start meanwhile: it would keep a copy of the socket, and so
+// the port, until it has loaded its program.
+func probe(addr string) error {
+	if runtime.GOOS == "linux" { // on macOS, net.Listen takes this lock itself, which could then deadlock
+		syscall.ForkLock.RLock()
+		defer syscall.ForkLock.RUnlock()
+	}
+	l, err := net.Listen("tcp", addr)
+	if err != nil {
+		return err
+	}
+	return l.Close()
+}
+
 // FreeAddrs returns n unused loopback addresses as host:port. No other call, in any process, returns them again
 // while this process runs. It is safe for concurrent use.
 func FreeAddrs(n int) ([]string, error) {
@@ -56,11 +72,7 @@ func FreeAddrs(n int) ([]string, error) {
 		if !claim(addr) {
 			continue
 		}
-		l, err := net.Listen("tcp", addr)
-		if err == nil {
-			err = l.Close()
-		}
-		if err != nil {
+		if err := probe(addr); err != nil {
 			last = err
 			continue
 		}
