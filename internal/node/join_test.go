@@ -2,6 +2,8 @@ package node
 
 import (
 	"context"
+	"crypto/sha256"
+	"crypto/x509"
 	"encoding/hex"
 	"errors"
 	"io"
@@ -239,7 +241,13 @@ func TestJoinAfterACrash(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eff, err := f.replica.Request(t.Context(), &command.MemberAdd{Token: lost.Hash(), Key: certs.PublicFingerprint(&key.PublicKey), Addresses: command.Addresses{Peer: "127.0.0.1:7999"}})
+	public, err := x509.MarshalPKIXPublicKey(&key.PublicKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	eff, err := f.replica.Request(t.Context(), &command.MemberAdd{
+		Token: lost.Hash(), Key: sha256.Sum256(public), Addresses: command.Addresses{Peer: "127.0.0.1:7999"},
+	})
 	if err != nil || eff.Refusal != nil {
 		t.Fatal(eff.Refusal, err)
 	}

@@ -145,15 +145,6 @@ func KeyFingerprint(st tls.ConnectionState) (sum [32]byte) {
 	return sha256.Sum256(st.PeerCertificates[0].RawSubjectPublicKeyInfo)
 }
 
-// PublicFingerprint returns the KeyFingerprint of a peer with the given key.
-func PublicFingerprint(key *ecdsa.PublicKey) [32]byte {
-	der, err := x509.MarshalPKIXPublicKey(key)
-	if err != nil {
-		panic(err) // cannot happen for a key on a known curve
-	}
-	return sha256.Sum256(der)
-}
-
 // selfSigned returns a certificate that only proves possession of key.
 func selfSigned(key *ecdsa.PrivateKey, now time.Time) (tls.Certificate, error) {
 	cert := &x509.Certificate{
