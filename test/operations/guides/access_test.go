@@ -347,14 +347,27 @@ func TestSecretsAppearInNoOutput(t *testing.T) {
 func TestClientGetsInPastSilentConnections(t *testing.T) {
 	n := start(t)
 	n.user("u", "client")
+	before := n.openSockets()
+	if before == 0 {
+		t.Fatal("the node's listeners are not among its sockets")
+	}
 	for i := range 5000 {
 		c := must(net.Dial("tcp", []string{"127.0.0.1:5671", "127.0.0.1:5672"}[min((4999-i)/1000, 1)]))
 		defer func() { _ = c.Close() }()
 	}
 	check(must(n.dialOnce(soon(t), "u")).Close(ctx))
-	var s admin.NodeService
-	check(n.api.Call(ctx, "GET", "/api/v1/node", nil, &s))
-	if s.Connections > 1010 {
-		t.Errorf("the node holds %d sockets", s.Connections)
+	if held := n.openSockets() - before; held > 1010 {
+		t.Errorf("the node holds %d sockets", held)
 	}
+}
+
+// openSockets asks the kernel. The node's own count includes a closed socket until its goroutine has ended.
+func (n *node) openSockets() (count int) {
+	for _, descriptor := range must(filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", n.Process.Pid))) {
+		target, err := os.Readlink(descriptor)
+		if err == nil && strings.HasPrefix(target, "socket:") { // it may have been closed since the listing
+			count++
+		}
+	}
+	return count
 }
