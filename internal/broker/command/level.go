@@ -17,14 +17,16 @@ const (
 	Level6 = 6 // v0.6.0: history and replay, queues of an address, topic schedules, and limits on leftovers
 	Level7 = 7 // v0.7.0: copies that fit memory and disks, timed digests, and bridges that await their target
 	Level8 = 8 // v0.8.0: subscriptions that expire, retained passwords, and the names of programs
-	Level9 = 9 // not released yet: every change of what an entry does belongs here
+	Level9 = 9 // v0.9.0: serial groups, retry-for, retries at a named time, and stall-time
+
+	Level10 = 10 // not released yet: every change of what an entry does belongs here
 
 	// ReleasedLevel is the highest level that is frozen: its behaviour and its stored bytes never change again.
-	ReleasedLevel = Level8
+	ReleasedLevel = Level9
 	// Level is the highest level that this binary knows. New clusters start at it.
 	Level = newestLevel + nextLevels
 
-	newestLevel = Level9
+	newestLevel = Level10
 )
 
 // MaxVersion is the longest version string in a command, in bytes.
@@ -62,8 +64,10 @@ func (s Setting) level() uint32 {
 		return Level6
 	case s <= SubscriptionExpiry:
 		return Level8
+	case s <= StallTime:
+		return Level9
 	}
-	return Level9
+	return Level10
 }
 
 func level3If(usesNewField bool) uint32 {

@@ -24,6 +24,7 @@ var releasedLogs = map[string]struct {
 	"v0.6.0.log.gz": {6, "32e7dc1c0a5aaffe65e4e70ff2ba77b3435c1c6fee9372d328da982b5fe2831f"},
 	"v0.7.0.log.gz": {7, "70efc3ca5f69c3961916155ab0a6679dae98f61befaae121a548ccc523d423dd"},
 	"v0.8.0.log.gz": {8, "b49a63a710427907dbbcd99220ea0c23f78e9f467733ea27394dfb8bf150abbe"},
+	"v0.9.0.log.gz": {9, "9a6f8eb4bf017ed016fe381035a61e66e9fd1997fd73cd48fb4b576458b60253"},
 
 	"v0.1.0-scenarios.log.gz": {1, "c69dfdfcafec6e0f0b2fd0bd1ba56ec8edcb3292b719660c88a75acc0858cdbb"},
 	"v0.2.0-scenarios.log.gz": {2, "802dca2b65214f7c53203793e2cf836eca65edfd656b18c73a121bc01e02927b"},
@@ -33,6 +34,7 @@ var releasedLogs = map[string]struct {
 	"v0.6.0-scenarios.log.gz": {6, "0d514340b1c35d2f1688eacab8021d5e993ad0b2ca3b4dbf48af8128e0b9df0f"},
 	"v0.7.0-scenarios.log.gz": {7, "be4ded245f2e47ad9dc580e58855f9a77e8dbce6fc4d72d02ea0301017d7bdf8"},
 	"v0.8.0-scenarios.log.gz": {8, "01fc3e15269a0906fd9551d2f1fd9aefa611a214c54c5b9dd11524e173f88b6f"},
+	"v0.9.0-scenarios.log.gz": {9, "2685cedfb2e15598f5fed46f7ef4194c2d3bcf8a5791251c1534db3017775b58"},
 }
 
 func TestReleasedLogsAreUnchanged(t *testing.T) {

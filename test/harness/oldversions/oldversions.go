@@ -29,6 +29,7 @@ var Commits = []string{
 	"55c2d196", // v0.6.0
 	"5c1c05fa", // v0.7.0
 	"06310606", // v0.8.0
+	"3517cc2a", // v0.9.0
 }
 
 // Export returns a directory with the files of commit. Callers share it and must not change it.

@@ -32,10 +32,7 @@ var built = []string{
 
 // reworded has, by page, a line of output in the release's manual that is advice for people and has changed since.
 // One test runs many pages in one script, so an exception for it would hide all the others. Read only.
-var reworded = map[string]string{
-	// The next lines say the same, with the numbers.
-	"docs/operations/troubleshooting.md": "- it is full, so sends are refused or held back\n",
-}
+var reworded = map[string]string{}
 
 // ourDependency matches the name and the version of one of our jars in a POM. Its group ends before the version.
 var ourDependency = regexp.MustCompile(`(<artifactId>oncemq-[^<]+</artifactId>\s*<version>)[^<]+`)
