@@ -9,7 +9,7 @@ import { idOf, inboxId } from "./identity.js";
 import { Lineage } from "./lineage.js";
 import { type Message, ORIGIN } from "./message.js";
 import type { Origin } from "./origin.js";
-import type { Query } from "./sql-query.js";
+import { notUndone, type Query, type Share } from "./sql-query.js";
 
 /** From here on, handled_at marks work of Go or Python that was committed in part. */
 const UNFINISHED = 1n << 62n;
@@ -50,8 +50,10 @@ export class Entry {
   readonly #idRow: [string, string];
   readonly #placeRow: [string, string];
 
-  /** It throws Reject if the message has no ID. */
-  constructor(readonly query: Query, readonly table: string, consumer: string, message: Message) {
+  /** It throws Reject if the message has no ID. A transaction that belongs to the program needs its mark. */
+  constructor(
+    readonly query: Query, readonly table: string, consumer: string, message: Message, readonly mark?: Share["mark"],
+  ) {
     if (!message[ORIGIN]) throw new TypeError("an inbox takes only received messages");
     if (!idOf(message)) throw new Reject("the message has neither a duplicate ID nor an ID: its sender must set one");
     this.origin = message[ORIGIN];
@@ -164,8 +166,9 @@ export class Entry {
   }
 
   async #insert(row: string[], at = Date.now()): Promise<boolean> {
-    const insert = `INSERT INTO ${this.table} (consumer, id, handled_at) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`;
-    return (await this.query(`${insert} RETURNING 1`, [...row, at])).length === 1;
+    const insert = `INSERT INTO ${this.table} (consumer, id, handled_at) SELECT $1::text, $2::text, $3::bigint
+      WHERE ${this.mark ? notUndone(4) : "true"} ON CONFLICT DO NOTHING RETURNING 1`;
+    return (await this.query(insert, [...row, at, ...this.mark ?? []])).length === 1;
   }
 
   async #touch(row: string[]): Promise<void> {

@@ -23,15 +23,23 @@ export class Inbox {
     if (typeof consumer !== "string") throw new TypeError("the consumer must be a name");
   }
 
+  /** Returns the statements that create the table, for a migration tool. They end without a semicolon. */
+  ddl(): string[] {
+    const table = this.#table;
+    const key = `TEXT COLLATE "C" NOT NULL`;
+    return [
+      `CREATE TABLE IF NOT EXISTS ${table} (consumer ${key}, id ${key}, handled_at BIGINT NOT NULL, ` +
+        "PRIMARY KEY (consumer, id))",
+      `CREATE INDEX IF NOT EXISTS ${table.replace(".", "_")}_age ON ${table} (consumer, handled_at)`,
+    ];
+  }
+
   /** Creates the table, unless it exists. Several processes may call it at once. */
   async createTable(pool: Database): Promise<void> {
     const table = this.#table;
     // CREATE needs a permission even if the table exists.
     if ((await pool.query("SELECT 1 WHERE to_regclass($1) IS NOT NULL", [table])).rowCount) return;
-    await pool.query(`SELECT pg_advisory_xact_lock(hashtext('oncesql ${table}'));
-      CREATE TABLE IF NOT EXISTS ${table} (consumer TEXT COLLATE "C" NOT NULL, id TEXT COLLATE "C" NOT NULL,
-        handled_at BIGINT NOT NULL, PRIMARY KEY (consumer, id));
-      CREATE INDEX IF NOT EXISTS ${table.replace(".", "_")}_age ON ${table} (consumer, handled_at)`);
+    await pool.query(`SELECT pg_advisory_xact_lock(hashtext('oncesql ${table}')); ${this.ddl().join("; ")}`);
   }
 
   /**
@@ -78,7 +86,8 @@ export class Inbox {
    * Commit for a repeat too: that waits until a synchronous standby has the earlier work.
    */
   async record(db: Database | QueryFunction, message: Message): Promise<boolean> {
-    const entry = new Entry(await joinTransaction(db, this.#table), this.#table, this.#consumer, message);
+    const { query, mark } = await joinTransaction(db, this.#table);
+    const entry = new Entry(query, this.#table, this.#consumer, message, mark);
     if (!await entry.claim()) return false;
     await entry.closeWork();
     entry.origin.recorded.push(entry.note());

@@ -1,5 +1,5 @@
 // The advisory locks that the writers and relays of all languages share. Each lasts until its transaction ends.
-import type { Query } from "./sql-query.js";
+import { notUndone, type Share } from "./sql-query.js";
 
 // These keys are locked like groups, whose keys are never negative.
 export const RELAY = -1n;
@@ -33,17 +33,19 @@ export function lockOf(table: string, key: bigint): string {
  * -1 once all groups are locked. The group's lock comes first, so that a transaction which waits for it lets the holder
  * escalate.
  */
-export async function insertInGroup(query: Query, table: string, key: bigint, message: Buffer): Promise<void> {
+export async function insertInGroup(share: Share, table: string, key: bigint, message: Buffer): Promise<void> {
+  const { query, mark } = share;
   const setting = `'oncesql.${table.replace(".", "_")}'`;
   const all = lockOf(table, ALL_GROUPS);
-  const [{ calls }] = await query<{ calls: string }>(`WITH locked AS (SELECT
+  const [added] = await query<{ calls: string }>(`WITH locked AS (SELECT
       set_config(${setting}, (CASE WHEN n >= 0 THEN n + 1 ELSE n END)::text, true) AS calls,
       CASE WHEN n >= 0 THEN pg_advisory_xact_lock($1::bigint)::text END AS own,
       CASE WHEN n >= 0 THEN pg_advisory_xact_lock_shared($2::bigint)::text END AS shared
-    FROM (SELECT COALESCE(NULLIF(current_setting(${setting}, true), ''), '0')::int AS n OFFSET 0) AS c),
-    added AS (INSERT INTO ${table} (order_key, message) SELECT $3::bigint, $4::bytea FROM locked)
-    SELECT calls FROM locked`, [lockOf(table, key), all, String(key), message]);
-  if (Number(calls) % ESCALATE_AT !== 0) return;
+    FROM (SELECT COALESCE(NULLIF(current_setting(${setting}, true), ''), '0')::int AS n
+      WHERE ${notUndone(3)} OFFSET 0) AS c),
+    added AS (INSERT INTO ${table} (order_key, message) SELECT $5::bigint, $6::bytea FROM locked)
+    SELECT calls FROM locked`, [lockOf(table, key), all, ...mark, String(key), message]);
+  if (!added || Number(added.calls) % ESCALATE_AT !== 0) return;
   if ((await query(MUST_ESCALATE, [lockOf(table, ESCALATION)])).length === 0) return;
   await query(`SELECT pg_advisory_xact_lock($1::bigint)::text, set_config(${setting}, '-1', true)`, [all]);
 }

@@ -10,7 +10,7 @@ import { checkAddress } from "./receiver.js";
 import { Relay } from "./relay.js";
 import { NOW } from "./relay-rows.js";
 import { encode } from "./sections.js";
-import { checkTable, joinTransaction, type QueryFunction, queryOf } from "./sql-query.js";
+import { checkTable, joinTransaction, notUndone, type QueryFunction, queryOf } from "./sql-query.js";
 
 export interface RelayOptions {
   /** The ms between looks for new rows; 100 by default. */
@@ -86,6 +86,7 @@ export class Outbox {
   /**
    * Arranges for a Message, or a message with that body, to be sent if the open transaction of db commits. It needs no
    * broker. Await it, and roll back after any error. Concurrent calls in one transaction keep the order of the calls.
+   * A call that a rollback overtakes, as under Promise.all, stores nothing.
    *
    * It returns the duplicate ID, which is random unless the program has set one. A received message does not pass its
    * own on. Messages with the same address and groupId arrive in commit order: this call locks that pair until the
@@ -99,11 +100,11 @@ export class Outbox {
     const parts = new Parts((outgoing) => encodeRow(address, outgoing, chosenId ? undefined : duplicateId));
     const sections = parts.add(address, { ...given, duplicateId }, duplicateId);
     const order = orderKey(`${address}\0${given.groupId || duplicateId}`);
-    const query = await joinTransaction(db, this.#table);
-    // Every call inserts with its second statement. A connection runs them in order, so concurrent calls keep theirs.
-    const insert = `INSERT INTO ${this.#table} (order_key, message) VALUES ($1::bigint, $2)`;
-    if (given.groupId) await insertInGroup(query, this.#table, order, sections);
-    else await query(insert, [String(order), sections]);
+    const share = await joinTransaction(db, this.#table);
+    // Each call inserts after as many statements as any other, so concurrent calls keep their order on a connection.
+    const insert = `INSERT INTO ${this.#table} (order_key, message) SELECT $1::bigint, $2::bytea WHERE ${notUndone(3)}`;
+    if (given.groupId) await insertInGroup(share, this.#table, order, sections);
+    else await share.query(insert, [String(order), sections, ...share.mark]);
     return duplicateId;
   }
 

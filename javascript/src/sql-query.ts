@@ -32,14 +32,49 @@ export function queryOf(db: Database | QueryFunction): Query {
   };
 }
 
-/** Like queryOf, but it throws BadHandler if each statement would commit by itself. The caller will write to table. */
-export async function joinTransaction(db: Database | QueryFunction, table: string): Promise<Query> {
+/**
+ * One call's part in the program's transaction. The program may end that before the call's last statement, as under
+ * Promise.all. The statement then commits by itself, or with the connection's next transaction.
+ */
+export interface Share {
+  query: Query;
+  /**
+   * The values for the placeholders of notUndone: the transaction's ID, and the number of this call in it. Both are 0
+   * if the program's query function drops the rows, which is enough for an add without a group.
+   */
+  mark: [id: string, call: string];
+}
+
+/** The calls of this transaction so far. A rollback to a savepoint takes later ones back. */
+const CALLS = "COALESCE(NULLIF(current_setting('oncemq.calls', true), ''), '0')::int";
+
+/**
+ * A statement that is its own transaction has that one's start time, unless it came by the extended protocol. Only
+ * that protocol shows a cursor without a name.
+ */
+const JOIN = `SELECT txid_current()::text AS id, set_config('oncemq.calls', (${CALLS} + 1)::text, true) AS call,
+  statement_timestamp() > transaction_timestamp() AND NOT EXISTS (SELECT FROM pg_cursors WHERE name = '') AS begun`;
+
+/** Returns a condition that holds unless the share was rolled back. It has the placeholders first and first + 1. */
+export function notUndone(first: number): string {
+  return `(SELECT CASE WHEN id IN (0, txid_current()) THEN ${CALLS} >= call ELSE txid_status(id) = 'committed' END
+    FROM (SELECT $${first}::bigint AS id, $${first + 1}::int AS call) AS mark)`;
+}
+
+/** It throws BadHandler if each statement would commit by itself. The caller will write to table. */
+export async function joinTransaction(db: Database | QueryFunction, table: string): Promise<Share> {
   const query = queryOf(db);
+  const [joined] = await query<{ id?: string; call?: string; begun?: unknown } | undefined>(JOIN);
+  if (joined?.begun !== true) await requireTransaction(query, table);
+  return { query, mark: [joined?.id ?? "0", joined?.call ?? "0"] };
+}
+
+/** PostgreSQL refuses this statement outside a transaction. It cannot be the first, because it returns no ID. */
+async function requireTransaction(query: Query, table: string): Promise<void> {
   try {
     await query(`LOCK TABLE ${table} IN ROW EXCLUSIVE MODE`); // an INSERT takes the same lock
   } catch (cause) {
     if (sqlState(cause) !== NO_TRANSACTION) throw cause;
     throw new BadHandler("the statement ran outside a transaction: begin one, and use its connection", { cause });
   }
-  return query;
 }

@@ -50,6 +50,55 @@ test("concurrent calls of add in one transaction keep their order", async (t) =>
   assert.deepEqual((await relayed()).map(({ body }) => body), numbers);
 });
 
+for (const groupId of [undefined, "g"]) {
+  test(`an add with the group ${groupId} shares the outcome of a transaction that ends before it`, async (t) => {
+    const { name, outbox, transact, relayed } = await setUp(t);
+    const endings = ["COMMIT", "ROLLBACK", "ROLLBACK; BEGIN", "ROLLBACK TO nested", "RELEASE nested"];
+    for (const ending of endings) {
+      await transact(async (db) => {
+        await outbox.add(db, `${name}.earlier`, "");
+        await db.query("SAVEPOINT nested");
+        await Promise.all([outbox.add(db, name, ending, { groupId: groupId && ending }), db.query(ending)]);
+      });
+    }
+    assert.deepEqual((await relayed()).map(({ body }) => body).sort(), ["COMMIT", "RELEASE nested"]);
+  });
+}
+
+test("a record that a rollback overtakes leaves its message new", async (t) => {
+  const { client, name, inbox, transact } = await setUp(t);
+  await client.send(name, "x");
+  const [message] = await drain(client, name);
+  await transact((db) => Promise.allSettled([inbox.record(db, message), db.query("ROLLBACK")]));
+  assert.equal(await transact((db) => inbox.record(db, message)), true);
+});
+
+test("a driver that prepares every statement can add only in a transaction", async (t) => {
+  const { name, outbox, pool, transact, relayed } = await setUp(t);
+  /** @type {(db: pg.Pool | pg.PoolClient) => import("oncemq").QueryFunction} */
+  const prepared = (db) => (text, values) => db.query({ text, values, ...{ queryMode: "extended" } });
+  await assert.rejects(outbox.add(prepared(pool), name, "outside"), /outside a transaction/);
+  await transact((db) => outbox.add(prepared(db), name, "inside"));
+  assert.deepEqual((await relayed()).map(({ body }) => body), ["inside"]);
+});
+
+test("a query function that drops its rows can add", async (t) => {
+  const { name, outbox, pool, transact } = await setUp(t);
+  await transact((db) => outbox.add((text, values) => db.query(text, values).then(() => []), name, "x"));
+  assert.equal((await outbox.status(pool)).rows, 1);
+});
+
+test("the statements of the inbox's ddl create a table that works", async (t) => {
+  const { client, name, pool, transact } = await setUp(t);
+  const table = `public.${name}_inbox`;
+  const inbox = new Inbox(name, { table });
+  for (const statement of inbox.ddl()) await pool.query(statement);
+  await client.send(name, "x");
+  const [message] = await drain(client, name);
+  assert.equal(await transact((db) => inbox.record(db, message)), true);
+  assert.equal(await transact((db) => inbox.record(db, message)), false);
+});
+
 test("add and record refuse a pool, and a query function without a result", async (t) => {
   const { client, name, inbox, outbox, pool } = await setUp(t);
   await client.send(name, "x");
