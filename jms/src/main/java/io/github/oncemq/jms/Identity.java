@@ -3,6 +3,9 @@ package io.github.oncemq.jms;
 import jakarta.jms.JMSException;
 import jakarta.jms.Message;
 import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
+import java.security.MessageDigest;
+import java.security.NoSuchAlgorithmException;
 import java.util.regex.Pattern;
 
 /** What an inbox knows about a received message. A text that is unknown is empty. */
@@ -52,6 +55,19 @@ final class Identity {
             }
         }
         return "";
+    }
+
+    /** Returns the first hexadecimal digits of the SHA-256. */
+    static String hash(String text, int digits) {
+        return hash(text.getBytes(StandardCharsets.UTF_8), digits);
+    }
+
+    static String hash(byte[] bytes, int digits) {
+        try {
+            return hex(ByteBuffer.wrap(MessageDigest.getInstance("SHA-256").digest(bytes))).substring(0, digits);
+        } catch (NoSuchAlgorithmException e) {
+            throw new IllegalStateException("every Java platform has SHA-256", e);
+        }
     }
 
     static String hex(ByteBuffer bytes) {

@@ -10,6 +10,7 @@ import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.function.Consumer;
 import javax.sql.DataSource;
 
 /**
@@ -75,17 +76,33 @@ public final class Inbox {
      * @throws IllegalStateException if the connection is in auto-commit mode
      */
     public boolean record(Connection connection, Message message) throws SQLException {
-        Identity identity;
-        try {
-            identity = Identity.of(message);
-        } catch (JMSException e) {
-            throw new JMSRuntimeException("reading the message's ID: " + e.getMessage(), e.getErrorCode(), e);
-        }
+        Identity identity = identify(message);
         if (identity.id.isEmpty()) {
             throw new MessageFormatRuntimeException("the message has no ID of its own by which to detect a repeat: "
                     + "its sender must set a message ID, or the string property " + Identity.DUPLICATE_ID);
         }
         return new InboxEntry(new Table(connection, tableName), consumer, identity).claim();
+    }
+
+    /**
+     * Returns a function that derives the IDs of the messages that the work for a received message sends. If the
+     * database is restored and the work is done again, equal messages then count as repeats. A message keeps a
+     * duplicate ID of its own. It gets a random one unless the received message came through our factory.
+     *
+     * <p>Get a new function for each transaction in which {@link #record} has returned true. Pass it each complete
+     * message that you then add to an outbox in that transaction. It is not safe for use by several threads.
+     */
+    public Consumer<OutboxMessage> derivedIds(Message received) {
+        Identity identity = identify(received);
+        return identity.hasPlace() ? new DerivedIds(tableName, consumer, identity) : message -> { };
+    }
+
+    private static Identity identify(Message message) {
+        try {
+            return Identity.of(message);
+        } catch (JMSException e) {
+            throw new JMSRuntimeException("reading the message's ID: " + e.getMessage(), e.getErrorCode(), e);
+        }
     }
 
     /**

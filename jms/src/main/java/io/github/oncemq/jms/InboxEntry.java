@@ -1,10 +1,9 @@
 package io.github.oncemq.jms;
 
+import static io.github.oncemq.jms.Identity.hash;
+
 import jakarta.jms.MessageFormatRuntimeException;
-import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
-import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.sql.SQLException;
 import java.util.HashMap;
 import java.util.Map;
@@ -200,14 +199,5 @@ final class InboxEntry {
     static String key(String text) {
         boolean fits = text.getBytes(StandardCharsets.UTF_8).length <= MAX_KEY_BYTES && !text.contains("\0");
         return fits && !text.startsWith(HASHED) ? text : HASHED + hash(text, 64);
-    }
-
-    private static String hash(String text, int digits) {
-        try {
-            byte[] sum = MessageDigest.getInstance("SHA-256").digest(text.getBytes(StandardCharsets.UTF_8));
-            return Identity.hex(ByteBuffer.wrap(sum)).substring(0, digits);
-        } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException("every Java platform has SHA-256", e);
-        }
     }
 }

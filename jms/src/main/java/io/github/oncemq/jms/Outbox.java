@@ -114,7 +114,7 @@ public final class Outbox {
         final long order;
 
         NewRow(OutboxMessage message) {
-            id = Identity.either(message.duplicateId, UUID.randomUUID().toString());
+            id = Identity.either(message.duplicateId, message.derivedId, UUID.randomUUID().toString());
             encoded = message.encode(id);
             order = OutboxLocks.keyOf(message.address + "\0" + Identity.either(message.group, id));
         }

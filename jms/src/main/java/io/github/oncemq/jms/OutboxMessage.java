@@ -9,6 +9,7 @@ import java.util.Date;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.UUID;
 import org.apache.qpid.jms.exceptions.IdConversionException;
 import org.apache.qpid.jms.provider.amqp.message.AmqpDestinationHelper;
@@ -35,10 +36,13 @@ public final class OutboxMessage {
     private static final Duration MAX_TIME_TO_LIVE = Duration.ofMillis(0xffffffffL);
     private static final Set<Class<?>> VALUE_TYPES = Set.of(
             String.class, Boolean.class, Byte.class, Short.class, Integer.class, Long.class, Float.class, Double.class);
+    /** These properties differ if the same work is done again. Spring gives each of its messages a timestamp. */
+    private static final Set<String> PASSING = Set.of("oncemq_replay", "traceparent", "tracestate", "timestamp");
 
     final String address;
     String group = "";
     String duplicateId;
+    String derivedId; // it replaces a random one
     private final Header header = new Header();
     private final Map<Symbol, Object> annotations = new LinkedHashMap<>();
     private final Properties fields = new Properties();
@@ -161,10 +165,27 @@ public final class OutboxMessage {
         return this;
     }
 
+    /**
+     * Returns what tells this message from the others of its work. It leaves out how the message is delivered, and
+     * sorts the maps, whose order can differ in another process.
+     */
+    byte[] content() {
+        Map<String, Object> lasting = new TreeMap<>(properties);
+        lasting.keySet().removeAll(PASSING);
+        Object value = body instanceof AmqpValue ? ((AmqpValue) body).getValue() : null;
+        Section sorted = value instanceof Map ? new AmqpValue(new TreeMap<>((Map<?, ?>) value)) : body;
+        return OutboxCodec.encode(addressedFields(), new ApplicationProperties(lasting), sorted);
+    }
+
+    private Properties addressedFields() {
+        Properties addressed = new Properties(fields);
+        addressed.setTo(address);
+        addressed.setGroupId(group.isEmpty() ? null : group);
+        return addressed;
+    }
+
     byte[] encode(String id) {
-        Properties allFields = new Properties(fields);
-        allFields.setTo(address);
-        allFields.setGroupId(group.isEmpty() ? null : group);
+        Properties allFields = addressedFields();
         allFields.setMessageId("ID:" + UUID.randomUUID());
         allFields.setCreationTime(new Date());
         Map<String, Object> allProperties = new LinkedHashMap<>(properties);

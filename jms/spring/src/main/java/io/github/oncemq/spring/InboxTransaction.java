@@ -21,14 +21,16 @@ final class InboxTransaction {
     private final PlatformTransactionManager manager;
     private final TransactionDefinition definition;
     private final io.github.oncemq.jms.Inbox inbox;
+    private final OutboxTemplate outbox;
     private final Semaphore turns;
 
     InboxTransaction(DataSource database, PlatformTransactionManager manager, TransactionDefinition definition,
-            io.github.oncemq.jms.Inbox inbox, Semaphore turns) {
+            io.github.oncemq.jms.Inbox inbox, OutboxTemplate outbox, Semaphore turns) {
         jdbc = new JdbcTemplate(database);
         this.manager = manager;
         this.definition = definition;
         this.inbox = inbox;
+        this.outbox = outbox;
         this.turns = turns;
     }
 
@@ -57,6 +59,7 @@ final class InboxTransaction {
             }
             check = CommitCheck.register(jdbc.getDataSource());
             if (jdbc.execute((Connection connection) -> inbox.record(connection, message))) {
+                outbox.deriveIds(inbox.derivedIds(message));
                 work.run();
                 // If the work has caught an SQL error, PostgreSQL would answer the commit with a silent rollback.
                 jdbc.execute("SELECT 1");

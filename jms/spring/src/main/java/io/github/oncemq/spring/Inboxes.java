@@ -72,7 +72,7 @@ final class Inboxes extends PeriodicTask {
         PlatformTransactionManager manager = managerOf(attribute);
         managers.put(endpoint, manager);
         InboxTransaction transaction = new InboxTransaction(database, manager, attribute,
-                new io.github.oncemq.jms.Inbox(name, settings.table()), turns);
+                new io.github.oncemq.jms.Inbox(name, settings.table()), outbox, turns);
         container.setMessageListener(new InboxListener(container, transaction, outbox));
     }
 

@@ -65,11 +65,17 @@ public class OutboxTemplate {
         }
     }
 
+    /** Lets an inbox name the messages of the thread's present transaction. */
+    void deriveIds(Consumer<OutboxMessage> ids) {
+        transactions.deriveIds(ids);
+    }
+
     private void add(Destination destination, Message original, Consumer<OutboxMessage> options) throws JMSException {
         OutboxTransactions.Pending pending = transactions.current();
         String address = OutboxMessages.addressOf(destination);
         OutboxMessage message = OutboxMessages.copy(original, address);
         options.accept(message);
+        pending.ids.accept(message); // before a tracer adds properties that differ in each attempt
         // A tracer writes its context into the properties, where a listener's observation finds it.
         SenderContext<OutboxMessage> context = new SenderContext<>(OutboxMessage::property, Kind.PRODUCER);
         context.setCarrier(message);

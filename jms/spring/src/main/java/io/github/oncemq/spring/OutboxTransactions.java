@@ -7,6 +7,7 @@ import java.util.ArrayList;
 import java.util.IdentityHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Consumer;
 import javax.sql.DataSource;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.transaction.ConfigurableTransactionManager;
@@ -55,6 +56,14 @@ final class OutboxTransactions {
                     "the outbox cannot write in a read-only transaction: remove readOnly from @Transactional");
         }
         return pending;
+    }
+
+    /** Applies only to the thread's present transaction. A further one can commit once for each attempt of the work. */
+    void deriveIds(Consumer<OutboxMessage> ids) {
+        Pending pending = find();
+        if (pending != null) {
+            pending.ids = ids;
+        }
     }
 
     private Pending find() {
@@ -115,6 +124,9 @@ final class OutboxTransactions {
 
     /** The messages of one transaction. Spring suspends and resumes it with that transaction. */
     final class Pending implements TransactionSynchronization {
+        /** Derives a message's ID if the transaction is an inbox's. */
+        Consumer<OutboxMessage> ids = message -> { };
+
         private final List<OutboxMessage> messages = new ArrayList<>();
         private final Map<Object, Integer> sizeAtSavepoint = new IdentityHashMap<>();
         private boolean hasSent;
