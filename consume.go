@@ -141,7 +141,6 @@ type pool struct {
 
 	attached  atomic.Int64 // how many workers have had a receiver
 	retries   retries
-	haste     haste
 	callers   stalledCallers
 	reporting sync.Mutex
 }

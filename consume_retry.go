@@ -85,35 +85,6 @@ func (r *retries) forget(d *Delivery) {
 	delete(r.pending, d.inner.MessageKey())
 }
 
-// With retry-for, a message's failure number hastyFailures comes much later than hastyGap after the one before it.
-const (
-	hastyFailures = 5
-	hastyGap      = 3 * time.Second
-)
-
-// haste notices that messages use up their attempts within seconds. A worker does not know its queue's policy.
-type haste struct {
-	mu       sync.Mutex
-	failedAt map[[16]byte]time.Time
-	noticed  bool
-}
-
-// note records a counted failure. It returns true only once, for the first that shows haste.
-func (h *haste) note(d *Delivery) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.noticed {
-		return false
-	}
-	if h.failedAt == nil || len(h.failedAt) >= maxRetries {
-		h.failedAt = make(map[[16]byte]time.Time)
-	}
-	key := d.inner.MessageKey()
-	h.noticed = d.count+1 >= hastyFailures && time.Since(h.failedAt[key]) < hastyGap
-	h.failedAt[key] = time.Now()
-	return h.noticed
-}
-
 // pause waits for d, or until ctx ends.
 func pause(ctx context.Context, d time.Duration) {
 	t := time.NewTimer(d)

@@ -168,7 +168,6 @@ func (w *worker) finish(ctx context.Context, j *job, result error) error {
 			j.brake = w.planRetry(j, err)
 		} else {
 			w.noteProgress(j.d)
-			w.adviseRetryFor(j.d)
 		}
 		j.giveBack(graceCtx, err)
 	}
@@ -206,13 +205,6 @@ func (w *worker) planRetry(j *job, err error) (brake time.Duration) {
 	}
 	w.blocked++
 	return w.retries.backoff(w.blocked - 1)
-}
-
-func (w *worker) adviseRetryFor(d *Delivery) {
-	if w.haste.note(d) {
-		w.c.d.logger().Warn("a failing message uses up its attempts within seconds: "+
-			"to outlast an outage, give the queue a policy such as retry-for=1h", "queue", w.address)
-	}
 }
 
 // hold keeps a message that is not yet due for its next attempt, and then releases it. It lets go before the queue's

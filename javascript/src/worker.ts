@@ -8,7 +8,7 @@ import {
 import type { Message } from "./message.js";
 import type { Pool } from "./pool.js";
 import { type Delivery, Receiver, type Source } from "./receiver.js";
-import { brokerDelay, type Haste, LONGEST_PAUSE_MS, namedDelay, REMEMBERED_RETRIES, serialAttempt } from "./retry.js";
+import { brokerDelay, LONGEST_PAUSE_MS, namedDelay, REMEMBERED_RETRIES, serialAttempt } from "./retry.js";
 import type { Session } from "./session.js";
 import { StalledCallers, TEMPORARY_ID } from "./stalled.js";
 import { type Transaction, Work } from "./transaction.js";
@@ -33,7 +33,6 @@ export interface Task {
   onSubscribed: () => unknown;
   /** How many of them have ever subscribed. */
   subscribed: number;
-  haste: Haste;
 }
 
 /**
@@ -204,10 +203,6 @@ export class Worker {
     if (result === "committed" || tx.declined) return undefined;
     if (!failure) this.#report(result);
     if (!tx.replyRefused && isBlameless(failure ?? result)) return failure ?? result;
-    if (this.task.haste.note(subject.headers)) { // it is advice, so onError does not get it
-      console.warn(`oncemq: a failing message of ${this.task.source.address} uses up its attempts within seconds: ` +
-        "to outlast an outage, give the queue a policy such as retry-for=1h");
-    }
     return undefined;
   }
 

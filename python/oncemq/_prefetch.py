@@ -9,7 +9,6 @@ from ._driver import sleep
 from ._errors import Error
 from ._message import Message
 from ._pool import BorrowedSession, Job, nothing
-from ._retry import Haste
 from ._session import Outcome
 from ._transaction import TransactionCore
 from ._transaction_state import TransactionState
@@ -35,10 +34,9 @@ class PrefetchingWorker(Worker):
         bind: Bind,
         timeout: float,
         stopping: Stopping,
-        haste: Haste,
         prefetch: int,
     ) -> None:
-        super().__init__(borrowed, replace(source, works_ahead=True), bind, timeout, stopping, haste)
+        super().__init__(borrowed, replace(source, works_ahead=True), bind, timeout, stopping)
         self._prefetch = prefetch
         self._window = 1
         self._buffer: deque[tuple[Received, Message]] = deque()

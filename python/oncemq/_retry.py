@@ -1,8 +1,5 @@
 """When a message is tried again."""
 
-import math
-import time
-
 from ._deadline import back_off
 
 LONGEST_PAUSE = 5.0
@@ -15,10 +12,6 @@ _ATTEMPT = slice(16, 20)
 _FLAGS = slice(20, 21)
 _RETRY_TIMES = 1
 _SERIAL = 2
-
-# With retry-for, a message's fifth failure comes much later than 3 s after its fourth.
-_HASTY_FAILURES = 5
-_HASTY_GAP = 3.0
 
 
 def serial_attempt(tag: bytes) -> int:
@@ -35,23 +28,3 @@ def broker_delay(tag: bytes, named: float) -> float:
         return named
     attempt = serial_attempt(tag)
     return back_off(attempt, LONGEST_PAUSE) if attempt else 0
-
-
-class Haste:
-    """Notices that messages use up their attempts within seconds. A worker does not know its queue's policy."""
-
-    def __init__(self) -> None:
-        self._failed_at: dict[bytes, float] = {}
-        self._noticed = False
-
-    def note(self, key: bytes, failures: int) -> bool:
-        """Record a message's counted failure, and return whether it is the first that shows haste."""
-        now = time.monotonic()
-        gap = now - self._failed_at.get(key, -math.inf)
-        if len(self._failed_at) >= REMEMBERED:
-            self._failed_at.clear()
-        self._failed_at[key] = now
-        if self._noticed or failures < _HASTY_FAILURES or gap >= _HASTY_GAP:
-            return False
-        self._noticed = True
-        return True

@@ -26,7 +26,7 @@ from ._errors import (
 from ._handler import Fatal, check_result
 from ._message import Message
 from ._pool import BorrowedSession, Job, log
-from ._retry import LONGEST_PAUSE, REMEMBERED, Haste, serial_attempt
+from ._retry import LONGEST_PAUSE, REMEMBERED, serial_attempt
 from ._session import Outcome, Session
 from ._stalled import TEMPORARY_ID, StalledCallers
 from ._transaction import TransactionCore
@@ -58,7 +58,7 @@ class Worker:
     """
 
     def __init__(
-        self, borrowed: BorrowedSession, source: Source, bind: Bind, timeout: float, stopping: Stopping, haste: Haste
+        self, borrowed: BorrowedSession, source: Source, bind: Bind, timeout: float, stopping: Stopping
     ) -> None:
         self._borrowed = borrowed
         self._source = source
@@ -72,7 +72,6 @@ class Worker:
         self._last_bypassed = ""
         self._setbacks = 0  # refusals, and different messages to retry, in a row
         self._waiting_groups = 0  # the same for messages of serial groups
-        self._haste = haste
         self._ahead: tuple[TransactionState, Message | None] | None = None  # what the last commit's job has received
 
     async def subscribe(self) -> bool:
@@ -148,12 +147,6 @@ class Worker:
             return
         self._setbacks = 0
         self._waiting_groups = 0
-        if state.result is Outcome.ROLLED_BACK and self._haste.note(key, message.delivery_count + 1):
-            log.warning(
-                "a failing message of %r uses up its attempts within seconds: "
-                "to outlast an outage, give the queue a policy such as retry-for=1h",
-                self._source.address,
-            )
 
     async def _leave_if_stalled(self, tx: TransactionCore, request: Received, reply_to: str) -> bool:
         """Reject or bypass a request whose reply address stays full. Return whether it did."""

@@ -50,7 +50,6 @@ const (
 	_ feature = iota
 	verdicts
 	excuses
-	ownLog
 	errorTexts
 	ownCommit
 	cancellation
@@ -90,7 +89,6 @@ const (
 
 var jmsLacks = reasons{
 	excuses:       "In JMS, the program decides what a refused send means for its message.",
-	ownLog:        "A JMS client logs only through its program's logger.",
 	cancellation:  noCancellation,
 	lazyHandlers:  noLazyHandlers,
 	txObjects:     "JMS has no transaction object: a late send belongs to the session's next transaction.",

@@ -3,8 +3,6 @@ package workers
 import (
 	"fmt"
 	"math"
-	"os"
-	"strings"
 	"time"
 
 	"github.com/oncemq/oncemq"
@@ -106,17 +104,4 @@ func slowsDownWhileAllFail(r *run) {
 	if pauses < 3 {
 		r.Errorf("the worker has paused only %d times", pauses)
 	}
-}
-
-func namesRetryFor(r *run) {
-	r.maxFailures(10)
-	r.order(1)
-	w := r.start()
-	for range 10 {
-		w.next(1).fail("fail", "bank-is-down")
-	}
-	r.awaitDeadLetter("max-failures", "bank-is-down")
-	w.await("the log names retry-for", func() bool {
-		return strings.Contains(fmt.Sprint(w.errors)+string(must(os.ReadFile(w.stderr))), "retry-for=1h")
-	})
 }

@@ -45,10 +45,6 @@ var scenarios = []scenario{
 		promise: "The worker slows down while every serial group fails.",
 	},
 	{
-		name: "hasty-failures", play: namesRetryFor, needs: ownLog, rank: essential,
-		promise: "The log names `retry-for` if a message uses up its attempts within seconds.",
-	},
-	{
 		name: "own-commit", play: endsItsTransaction, needs: ownCommit, rank: essential,
 		promise: "A handler may commit or roll back by itself.",
 	},

@@ -8,12 +8,9 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /** Decides when one consumer's failed messages come again, and whether the broker or the consumer waits. */
 final class Retries {
-    private static final Logger LOG = LoggerFactory.getLogger(Retries.class);
     private static final long FIRST_PAUSE_MILLIS = 100;
     private static final long MAX_PAUSE_MILLIS = 5000;
     /** It is well below the default tx-timeout, which would count a failure. */
@@ -40,10 +37,6 @@ final class Retries {
             delayMillis = pause(arrival, choice);
         } else {
             waitingGroups = 0;
-        }
-        if (choice == null && provider.attempts.showsHaste(arrival)) {
-            LOG.warn("A failing message of {} uses up its attempts within seconds: to outlast an outage, give the "
-                    + "queue a policy such as retry-for=1h", arrival.envelope.getConsumerInfo().getDestination());
         }
         reported.removeIf(earlier -> earlier.arrival == arrival);
         reported.add(new Failure(arrival, choice == null ? error : choice, delayMillis));
@@ -105,37 +98,16 @@ final class Retries {
      */
     static final class Attempts {
         private static final int REMEMBERED = 4096;
-        /** With retry-for, a message's fifth failure comes much later than 3 s after its fourth. */
-        private static final int HASTY_FAILURES = 5;
-        private static final long HASTY_GAP_NANOS = TimeUnit.SECONDS.toNanos(3);
 
         private final Map<ByteBuffer, Integer> retries = new LinkedHashMap<>();
-        private final Map<ByteBuffer, Long> failedAt = new LinkedHashMap<>();
-        private boolean hasShownHaste;
 
         /** Returns the number of this RetryLater. If the earlier ones are unknown, the deliveries stand for them. */
         synchronized int countRetry(Arrival arrival) {
-            trim(retries);
+            if (retries.size() > REMEMBERED) {
+                retries.remove(retries.keySet().iterator().next());
+            }
             int first = arrival.hasFailedBefore ? arrival.attempt() : 1;
             return retries.compute(arrival.messageKey(), (key, count) -> count == null ? first : count + 1);
-        }
-
-        /** Records a counted failure, and reports whether it is the first that follows others within seconds. */
-        synchronized boolean showsHaste(Arrival arrival) {
-            if (hasShownHaste) {
-                return false;
-            }
-            trim(failedAt);
-            Long before = failedAt.put(arrival.messageKey(), System.nanoTime());
-            hasShownHaste = before != null && System.nanoTime() - before < HASTY_GAP_NANOS
-                    && arrival.envelope.getMessage().getFacade().getDeliveryCount() >= HASTY_FAILURES;
-            return hasShownHaste;
-        }
-
-        private static void trim(Map<ByteBuffer, ?> messages) {
-            if (messages.size() > REMEMBERED) {
-                messages.remove(messages.keySet().iterator().next());
-            }
         }
     }
 }

@@ -22,15 +22,12 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.qpid.jms.message.JmsMessage;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
-import org.springframework.boot.test.system.CapturedOutput;
-import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.jms.annotation.JmsListener;
 import org.springframework.jms.config.DefaultJmsListenerContainerFactory;
 import org.springframework.jms.config.JmsListenerEndpointRegistry;
@@ -197,20 +194,6 @@ class FailureTest {
             });
             assertEachHadItsEffect();
         }
-    }
-
-    @Test
-    @ExtendWith(OutputCaptureExtension.class)
-    void logNamesRetryForIfAttemptsAreUsedUpWithinSeconds(CapturedOutput log) {
-        try (JMSContext jms = factory.createContext(JMSContext.CLIENT_ACKNOWLEDGE)) {
-            jms.createProducer().send(jms.createQueue("hasty"), "order");
-            JMSConsumer consumer = jms.createConsumer(jms.createQueue("hasty"));
-            for (int attempt = 0; attempt < 10; attempt++) {
-                Failures.report(consumer.receive(), new IllegalStateException("the bank is down"));
-                jms.recover();
-            }
-        }
-        assertThat(log).containsOnlyOnce("retry-for=1h");
     }
 
     @Test
