@@ -30,6 +30,9 @@ import (
 //
 // ctx has the values of the context given to Consume. It ends when the handler's work can no longer be committed, at
 // the handler time-out, and when the shutdown grace is over. context.Cause tells which.
+//
+// While a handler runs, no other handler of the same Consume is called for its message. If it has outlasted its
+// time-out or the queue's settle-timeout by 2 s, each redelivery counts a failure. Until then they wait.
 type Handler = func(ctx context.Context, tx *Tx, d *Delivery) error
 
 // ConsumeOptions configures ConsumeWith and ReplyWith. Nil or the zero value selects the defaults.
@@ -89,8 +92,8 @@ func (o *ConsumeOptions) complete() error {
 type ConsumeError struct {
 	// Address is the address being consumed.
 	Address string
-	// Delivery is the message concerned. It is nil if the error concerns the receiver or the connection. Do not settle
-	// it. If Err says that the handler is still running, the handler may be using Delivery.Message.
+	// Delivery is the message concerned. It is nil if the error concerns the receiver, the connection or all workers. Do
+	// not settle it. If Err says that the handler is still running, the handler may be using Delivery.Message.
 	Delivery *Delivery
 	// Err is the handler's or the broker's error. IsRetryLater(Err) is true if Consume counted no failure for it.
 	Err error
@@ -139,7 +142,9 @@ type pool struct {
 	// unordered lets a worker go on to messages of other groups while one waits for its next attempt.
 	unordered bool
 
+	workers   []*worker
 	attached  atomic.Int64 // how many workers have had a receiver
+	hanging   atomic.Int64 // how many have a handler that hangs
 	retries   retries
 	callers   stalledCallers
 	reporting sync.Mutex
@@ -159,9 +164,11 @@ func (p *pool) run(ctx context.Context, opts *ConsumeOptions) error {
 	p.retries.limit = p.opts.MaxBackoff
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	var wg sync.WaitGroup
 	for range p.opts.Workers {
-		w := &worker{pool: p, piles: map[string]*pile{}}
+		p.workers = append(p.workers, &worker{pool: p, piles: map[string]*pile{}})
+	}
+	var wg sync.WaitGroup
+	for _, w := range p.workers {
 		wg.Go(func() { cancel(w.run(ctx)) })
 	}
 	p.watchConnection(ctx)
@@ -214,7 +221,7 @@ func (p *pool) watchConnection(ctx context.Context) {
 
 // report passes on an error that the pool recovers from. d may be nil.
 func (p *pool) report(d *Delivery, err error) {
-	committed := d != nil && d.job.committed
+	committed := d != nil && d.job != nil && d.job.committed
 	if p.opts.OnError != nil {
 		p.reporting.Lock()
 		defer p.reporting.Unlock()

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"sync/atomic"
 	"time"
 )
 
@@ -55,6 +56,9 @@ type watch struct {
 	starvedReported, revoked bool
 	// lost is how long the handler has gone on since the broker took its message back.
 	lost time.Duration
+	// overdue is how long it has gone on since its time was up. Other workers read hangs.
+	overdue time.Duration
+	hangs   atomic.Bool
 }
 
 // supervise runs the job's handler and returns its error. Meanwhile it keeps the transaction alive, and ends the
@@ -79,6 +83,8 @@ func (w *worker) supervise(ctx context.Context, j *job) error {
 		handling, stop = context.WithTimeoutCause(handling, x.limit, x.timeout())
 		defer stop()
 	}
+	w.watching.Store(x)
+	defer x.end()
 	done := make(chan error, 1)
 	go w.call(handling, j, done)
 	tick := time.NewTicker(x.interval)
@@ -100,6 +106,7 @@ func (w *worker) supervise(ctx context.Context, j *job) error {
 			x.reportLoss()
 			x.keepAlive(handling)
 			x.checkLimit()
+			x.checkHanging()
 		}
 	}
 }

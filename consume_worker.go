@@ -17,6 +17,7 @@ type worker struct {
 	*pool
 	session  *Session
 	receiver *Receiver
+	watching atomic.Pointer[watch] // set while its handler runs
 
 	// receiverFailures counts failed receivers since the last message. blocked counts consecutive messages that
 	// must be retried later, and blockedGroups those in serial groups.
@@ -114,7 +115,7 @@ func (w *worker) next(ctx context.Context) error {
 		return err
 	}
 	w.receiverFailures = 0
-	if w.followPile(ctx, d) {
+	if w.followPile(ctx, d) || w.leaveToEarlier(ctx, d) {
 		return nil
 	}
 	isStalled := d.replyTo != "" && w.callers.has(d.replyTo)

@@ -9,6 +9,7 @@ import { Pool } from "./pool.js";
 import { checkAddress } from "./receiver.js";
 import { Replies, type ReplyQueue } from "./replies.js";
 import { encode, MAX_TTL } from "./sections.js";
+import { Running } from "./running.js";
 import { Sender } from "./sender.js";
 import type { Result } from "./session.js";
 import { type ConnectOptions, readSettings } from "./settings.js";
@@ -149,7 +150,8 @@ export class Client {
       const stopping = new Deadline(Infinity, signal, this.#stopping);
       const handle: Handler = (tx, message) => callFor(this, () => handler(tx, message as Message<Body>));
       const source = { address, selector, subscription };
-      const task = { source, handler: handle, concurrency, durable, stopping, onSubscribed, subscribed: 0 };
+      const running = new Running(concurrency, this.#pool.settings.onError);
+      const task = { source, handler: handle, concurrency, durable, stopping, onSubscribed, subscribed: 0, running };
       const workers = Array.from({ length: concurrency }, () => new Worker(this.#pool, task).run());
       try {
         await Promise.all(workers);

@@ -32,6 +32,11 @@ export interface ReceiveOptions extends WaitOptions {
 export interface Transaction {
   /** The ID for Client.resolve, once a commit has been sent. */
   readonly id: string | undefined;
+  /**
+   * Aborts, with a RolledBack, when a running handler's message goes back to its queue, as at a settle-timeout or a
+   * failover. Pass it to the handler's own calls, such as fetch. It never aborts outside consume.
+   */
+  readonly signal: AbortSignal;
   /** Adds a Message, or a message with that body. The client keeps it until the commit. It throws after the end. */
   send(address: string, message: unknown, fields?: MessageFields): void;
   /** Adds the reply to a request, if that wants one. It is dropped if the caller has gone. */
@@ -80,6 +85,8 @@ export class Work implements Transaction {
   #receiving?: Promise<unknown>;
   #result?: Promise<Result>;
   #misuse?: BadHandler;
+  /** It is made on demand, because most handlers do not ask for it. */
+  #loss?: AbortController;
 
   constructor(pool: Pool, job?: Job) {
     this.#pool = pool;
@@ -88,6 +95,17 @@ export class Work implements Transaction {
     this.#session = job.session;
     this.#hold(job.subject);
     this.#receivers.push(job.subject.receiver);
+  }
+
+  get signal(): AbortSignal {
+    this.#loss ??= new AbortController();
+    return this.#loss.signal;
+  }
+
+  /** Tells the handler that it has lost its message. */
+  lose(reason: RolledBack): void {
+    this.#loss ??= new AbortController();
+    this.#loss.abort(reason);
   }
 
   /** A handler that takes its first parameter for the message would otherwise consume the queue unread. */

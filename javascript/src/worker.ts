@@ -3,12 +3,13 @@ import { backOff, type Deadline, LONGEST } from "./deadline.js";
 import { nameOf } from "./decide.js";
 import {
   BadHandler, checkResult, describe, ENVIRONMENTAL, FULL, isBlameless, lost, OutcomeExpired, OutcomeUnknown, Refused,
-  Reject, RetryLater, RolledBack, UNAUTHORIZED, Unavailable,
+  Reject, RetryLater, RolledBack, rolledBack, UNAUTHORIZED, Unavailable,
 } from "./errors.js";
 import type { Message } from "./message.js";
 import type { Pool } from "./pool.js";
 import { type Delivery, Receiver, type Source } from "./receiver.js";
 import { brokerDelay, LONGEST_PAUSE_MS, namedDelay, REMEMBERED_RETRIES, serialAttempt } from "./retry.js";
+import { RECHECK_MS, type Running } from "./running.js";
 import type { Session } from "./session.js";
 import { StalledCallers, TEMPORARY_ID } from "./stalled.js";
 import { type Transaction, Work } from "./transaction.js";
@@ -33,6 +34,7 @@ export interface Task {
   onSubscribed: () => unknown;
   /** How many of them have ever subscribed. */
   subscribed: number;
+  running: Running;
 }
 
 /**
@@ -132,9 +134,15 @@ export class Worker {
     const { receiver, headers, message } = delivery;
     const replyTo = typeof message.replyTo === "string" ? message.replyTo : "";
     if (replyTo && this.#callers.has(replyTo)) return this.#leaveCaller(delivery, replyTo);
+    const earlier = this.task.running.find(delivery);
+    if (earlier?.hangs) {
+      const failure = new Error("the handler of an earlier delivery of this message is still running");
+      receiver.giveBack(headers, failure);
+      return this.#report(failure);
+    }
     const key = headers["oncemq-position"];
     const { attempts = 0, due = 0 } = this.#retries.get(key) ?? {};
-    const early = due - performance.now();
+    const early = earlier ? RECHECK_MS : due - performance.now();
     if (early > 1 && serialAttempt(headers) > 0) { // as after a refused commit, which can name no delay
       this.#retries.delete(key);
       return receiver.postpone(headers, early);
@@ -207,12 +215,16 @@ export class Worker {
   }
 
   /** Calls the handler. That may never return, so the loss of its message is reported at once. */
-  async #call(tx: Work, { receiver, message }: Delivery): Promise<unknown> {
+  async #call(tx: Work, delivery: Delivery): Promise<unknown> {
+    const { receiver, message } = delivery;
     const { ended } = receiver.connection;
+    const call = this.task.running.begin(delivery);
     const cancel = ended.onPassed(() => {
+      if (tx.id) return; // a commit reports its own outcome
       const cause = ended.reason;
-      // The session reports a lost connection, and a commit reports its own refusal.
-      if (!(cause instanceof Refused) || tx.id) return;
+      tx.lose(rolledBack(cause));
+      if (!(cause instanceof Refused)) return; // the session reports a lost connection
+      call.timeIsUp();
       const text = `a handler of ${receiver.source.address} still runs, but has lost its message: ${cause.message}`;
       this.#report(new RolledBack(text, { cause, condition: cause.condition }));
     });
@@ -220,6 +232,7 @@ export class Worker {
       return await this.task.handler(tx, message);
     } finally {
       cancel();
+      call.end();
     }
   }
 

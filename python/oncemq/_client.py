@@ -233,6 +233,15 @@ class Transaction:
         """The ID for Client.resolve. While it is None, no commit has been sent."""
         return self._core.state.id
 
+    @property
+    def lost(self) -> bool:
+        """Whether a running handler's message has gone back to its queue, as at a settle-timeout or a failover.
+
+        Nothing interrupts the handler, but its work can no longer be committed. It becomes true about a second after
+        the connection has learnt that, and never outside consume.
+        """
+        return self._core.state.lost
+
     def __enter__(self) -> Self:
         return self
 

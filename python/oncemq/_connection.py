@@ -18,6 +18,7 @@ from ._errors import (
     FULL,
     GONE,
     HELD_BACK,
+    ConnectionLost,
     EmptyAddress,
     Failure,
     IsTopic,
@@ -131,7 +132,6 @@ class Connection(Channel):
         self._senders: dict[str, Sender] = {}
         self._receivers: dict[Source, Receiver] = {}
         self._held: dict[Received, int] = {}  # with their delivery IDs
-        self._loss_reported = False
 
     async def prepare(self, deadline: Deadline) -> None:
         """Attach the links that every transaction needs, and declare the first. Raises Refused."""
@@ -215,17 +215,20 @@ class Connection(Channel):
         """Return whether the source is subscribed."""
         return source in self._receivers
 
-    def new_loss(self, source: Source) -> str:
-        """Return once why the node has taken back a held message, as at a settle-timeout, or else an empty string."""
-        oldest = next(iter(self._held), None)
-        if not oldest or self._loss_reported or time.monotonic() < oldest.arrived + POLL:  # spares fast handlers a read
-            return ""
-        self._read_all()
+    def has_lost(self, message: Received) -> bool:
+        """Return whether the connection or one of its links is known to have ended, so that no commit can follow."""
+        if time.monotonic() < message.arrived + POLL:  # spares fast handlers a read
+            return False
+        try:
+            self.check()
+        except ConnectionLost:
+            return True
+        return False
+
+    def why_detached(self, source: Source) -> str:
+        """Return why the node has closed the source's receiver, as at a settle-timeout, or else an empty string."""
         link = self._receivers.get(source)
-        if not link or not link.ended:
-            return ""
-        self._loss_reported = True
-        return link.ended.description
+        return link.ended.description if link and link.ended else ""
 
     def may_work_ahead(self, source: Source) -> bool:
         """Return whether the broker would not blame the oldest message if a later one's handler crashed or hung."""

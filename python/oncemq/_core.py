@@ -11,6 +11,7 @@ from ._connection import Source
 from ._errors import Error
 from ._pool import BorrowedSession, Job, Pool, nothing
 from ._prefetch import PrefetchingWorker
+from ._running import Running
 from ._session import Outcome
 from ._settings import Settings
 from ._topics import Topics
@@ -102,6 +103,7 @@ class WorkerGroup:
         self._source = replace(source, shared=size > 1)
         self._bind = bind
         self._prefetch = prefetch
+        self._running = Running(self._source, size)
         self._on_subscribed = on_subscribed
         self._workers_to_come = itertools.count(size - 1, -1)  # next is a single step for threads
 
@@ -112,7 +114,7 @@ class WorkerGroup:
         borrowed = None
         try:
             borrowed = BorrowedSession(self._client.pool, reuse=False)
-            arguments = (borrowed, self._source, self._bind, self._client.timeout, self._stopping)
+            arguments = (borrowed, self._source, self._bind, self._client.timeout, self._stopping, self._running)
             worker = Worker(*arguments) if self._prefetch == 1 else PrefetchingWorker(*arguments, self._prefetch)
             if self._on_subscribed and await worker.subscribe() and next(self._workers_to_come) == 0:
                 await self._call(self._on_subscribed)

@@ -9,6 +9,7 @@ from ._driver import sleep
 from ._errors import Error
 from ._message import Message
 from ._pool import BorrowedSession, Job, nothing
+from ._running import Running
 from ._session import Outcome
 from ._transaction import TransactionCore
 from ._transaction_state import TransactionState
@@ -34,9 +35,10 @@ class PrefetchingWorker(Worker):
         bind: Bind,
         timeout: float,
         stopping: Stopping,
+        running: Running,
         prefetch: int,
     ) -> None:
-        super().__init__(borrowed, replace(source, works_ahead=True), bind, timeout, stopping)
+        super().__init__(borrowed, replace(source, works_ahead=True), bind, timeout, stopping, running)
         self._prefetch = prefetch
         self._window = 1
         self._buffer: deque[tuple[Received, Message]] = deque()

@@ -33,9 +33,9 @@ _DELIVERIES_LOST = "the connection was lost, and the received messages went back
 class TransactionState:
     """The operations and the result of one transaction.
 
-    Other threads may read id and result, set ending, and call add, withdraw, claim and reported. The caller names
-    each operation with a ticket, which is any unique object. With it, an interrupted caller can undo the operation
-    without knowing how far it got.
+    Other threads may read id, result and lost, set ending, and call add, withdraw, claim and reported. The caller
+    names each operation with a ticket, which is any unique object. With it, an interrupted caller can undo the
+    operation without knowing how far it got.
     """
 
     def __init__(self, timeout: float, stopping: Callable[[], bool] = bool) -> None:
@@ -46,6 +46,8 @@ class TransactionState:
         """Whether a commit or rollback has been asked for, so that a receive stops waiting and a send is refused."""
         self.subject: Received | None = None
         """The message that a worker's handler was called for."""
+        self.lost = False
+        """Whether the subject has gone back to its queue while its handler runs."""
         self.reply_address = ""
         """If set, the transaction commits only on the connection that has this queue for replies."""
         self.before_receive: Callable[[Job], Awaitable[None]] | None = None

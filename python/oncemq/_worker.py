@@ -3,7 +3,6 @@
 import contextlib
 import time
 from collections.abc import Awaitable, Callable
-from functools import partial
 from typing import Any, NamedTuple
 
 from ._connection import Received, Source
@@ -27,6 +26,7 @@ from ._handler import Fatal, check_result
 from ._message import Message
 from ._pool import BorrowedSession, Job, log
 from ._retry import LONGEST_PAUSE, REMEMBERED, serial_attempt
+from ._running import RECHECK, STILL_HANDLED, Call, Running
 from ._session import Outcome, Session
 from ._stalled import TEMPORARY_ID, StalledCallers
 from ._transaction import TransactionCore
@@ -58,7 +58,13 @@ class Worker:
     """
 
     def __init__(
-        self, borrowed: BorrowedSession, source: Source, bind: Bind, timeout: float, stopping: Stopping
+        self,
+        borrowed: BorrowedSession,
+        source: Source,
+        bind: Bind,
+        timeout: float,
+        stopping: Stopping,
+        running: Running,
     ) -> None:
         self._borrowed = borrowed
         self._source = source
@@ -72,6 +78,8 @@ class Worker:
         self._last_bypassed = ""
         self._setbacks = 0  # refusals, and different messages to retry, in a row
         self._waiting_groups = 0  # the same for messages of serial groups
+        self._running = running
+        self._call: Call | None = None  # set while its handler runs
         self._ahead: tuple[TransactionState, Message | None] | None = None  # what the last commit's job has received
 
     async def subscribe(self) -> bool:
@@ -121,9 +129,14 @@ class Worker:
         if state.subject.reply_to and await self._leave_if_stalled(tx, state.subject, state.subject.reply_to):
             return
         key = state.subject.key
-        wait = self._retries.get(key, _FIRST_TRY).due - time.monotonic()
+        earlier = self._running.calls.get(key)
+        if earlier and earlier.hangs():
+            await tx.abort(Failure(STILL_HANDLED))
+            log.warning("consuming %r: %s", self._source.address, STILL_HANDLED)
+            return
+        wait = RECHECK if earlier else self._retries.get(key, _FIRST_TRY).due - time.monotonic()
         if wait > 0 and serial_attempt(state.subject.tag):  # as after a refused commit, which can name no delay
-            del self._retries[key]
+            self._retries.pop(key, None)
             await tx.abort(Failure("", delay=wait))
             return
         if wait > 0:
@@ -167,8 +180,12 @@ class Worker:
 
     async def _subscribe(self, job: Job, request: int = 1) -> None:
         await job.session.subscribe(self._source, job.deadline(None, self._stopping), request)
-        job.session.when_idle = partial(_report_loss, self._source)
+        job.session.when_idle = self._watch
         self._passing = ENVIRONMENTAL - {UNAUTHORIZED}  # a missing queue is no longer a typo, and may come back
+
+    def _watch(self, session: Session) -> None:
+        if call := self._call:
+            self._running.watch(call, session)
 
     async def _receive(self, job: Job) -> tuple[TransactionState, Message | None]:
         await self._subscribe(job)
@@ -184,8 +201,11 @@ class Worker:
         tx.consumes(message)
         handler = self._bind(tx, message)
         try:
+            self._begin_call(tx.state)
             result = await handler() if awaited else handler()
+            self._end_call()
         except Exception as error:
+            self._end_call()
             if isinstance(error, Fatal) or self._borrowed.inherited():
                 raise
             return await self._abort(tx, error)
@@ -197,6 +217,17 @@ class Worker:
         if not tx.state.decided():
             await self._finish(tx)
         return None
+
+    def _begin_call(self, state: TransactionState) -> None:
+        assert state.subject
+        self._call = Call(state, state.subject)
+        self._running.calls[state.subject.key] = self._call
+
+    def _end_call(self) -> None:
+        """It may be called again, as after a signal's exception has interrupted it."""
+        if self._call:
+            self._running.calls.pop(self._call.subject.key, None)
+        self._call = None
 
     async def _abort(self, tx: TransactionCore, error: Exception) -> Exception | None:
         """End the transaction of a handler that has failed. Return its error if the message is not to blame."""
@@ -270,9 +301,3 @@ class Worker:
 
     def _report(self, error: Exception) -> None:
         log.warning("consuming %r: %s", self._source.address, error)
-
-
-def _report_loss(source: Source, session: Session) -> None:
-    """Log from the session's routine, because a handler that hangs would never pass the line on."""
-    if session.connection and (why := session.connection.new_loss(source)):
-        log.warning("consuming %r: the node has taken back the message of a running handler: %s", source.address, why)

@@ -227,6 +227,11 @@ class Transaction:
         """The ID for Client.resolve. If it is None after a cancelled commit, that commit never takes effect."""
         return self._core.state.id
 
+    @property
+    def lost(self) -> bool:
+        """Whether a running handler's message has gone back to its queue. The handler is not cancelled."""
+        return self._core.state.lost
+
     async def __aenter__(self) -> Self:
         return self
 

@@ -29,6 +29,8 @@ type client struct {
 	guessesRollbacks bool
 	// guessesAfterOutage means the same, but only if the cluster loses its majority.
 	guessesAfterOutage bool
+	// resumes means that the client keeps its deliveries through a failover.
+	resumes bool
 	// redelivers means that the client repeats a failed message by itself, and rejects it at its own limit.
 	redelivers bool
 	// asksForHeartbeats means that the client's heartbeat option sets how often the node sends one.
@@ -62,6 +64,7 @@ const (
 	namesPerTopic
 	boundedStop
 	keepsProcess
+	handlerPool
 
 	// Only a stock client may lack the features from here on.
 	leavesFrozenNodes
@@ -98,6 +101,7 @@ var jmsLacks = reasons{
 	namesPerTopic: "JMS demands that the new subscription replaces the old one.",
 	boundedStop:   "JMS has no worker to stop: `commit()` and `close()` wait for the program's own time-outs.",
 	keepsProcess:  noEventLoop,
+	handlerPool:   "In JMS, the program or its container calls the handlers.",
 }
 
 var stockLacks = jmsLacks.and(reasons{
@@ -108,7 +112,7 @@ var stockLacks = jmsLacks.and(reasons{
 
 var (
 	goClient = &client{
-		name: "go", command: goDriver, newRecognizer: newAMQP, ours: true, asksForHeartbeats: true,
+		name: "go", command: goDriver, newRecognizer: newAMQP, ours: true, resumes: true, asksForHeartbeats: true,
 		program: filepath.Base(os.Args[0]),
 		lacks:   reasons{lazyHandlers: noLazyHandlers, keepsProcess: noEventLoop},
 		reports: map[string]string{

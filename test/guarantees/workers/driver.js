@@ -1,6 +1,6 @@
 // Drives the npm package. docs/internals/testing/workers.md describes the protocol.
 import { spawn, spawnSync } from "node:child_process";
-import { EventEmitter, on } from "node:events";
+import { EventEmitter, on, once } from "node:events";
 import { createInterface } from "node:readline";
 import { connect, Reject, RetryAfter, RetryLater, RolledBack } from "oncemq";
 
@@ -59,6 +59,9 @@ async function handle(tx, message) {
         break;
       case "block":
         Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, Number(first));
+        break;
+      case "await-loss":
+        if (!tx.signal.aborted) await once(tx.signal, "abort");
         break;
       case "run-child":
         spawnSync("true");

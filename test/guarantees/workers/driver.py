@@ -144,6 +144,9 @@ class Worker:
                     say("outcome", attempt, outcome_of(tx))
                 case ["rollback"]:
                     tx.rollback()
+                case ["await-loss"]:
+                    while not tx.lost:
+                        time.sleep(0.01)
                 case ["return"]:
                     return
                 case step:

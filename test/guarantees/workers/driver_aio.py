@@ -77,6 +77,9 @@ class Worker(driver.Worker):
                             await tx.rollback()
                         os._exit(0)  # asyncio does not support a child that returns to its parent's loop
                     os.wait()
+                case ["await-loss"]:
+                    while not tx.lost:
+                        await asyncio.sleep(0.01)
                 case ["return"]:
                     return
                 case step:

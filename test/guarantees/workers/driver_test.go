@@ -194,9 +194,10 @@ func (w *goWorker) attempt(id any) *goAttempt {
 func (w *goWorker) report(e *oncemq.ConsumeError) {
 	fmt.Printf("error %q\n", e)
 	if e.Delivery != nil && !e.Committed && !strings.Contains(e.Error(), "still running, and waits") {
-		a := w.attempt(fmt.Sprintf("%p", e.Delivery))
-		a.failed = true
-		fmt.Println("outcome", a.id, outcomeOf(e))
+		if a := w.attempt(fmt.Sprintf("%p", e.Delivery)); a != nil { // or else it was given to no handler
+			a.failed = true
+			fmt.Println("outcome", a.id, outcomeOf(e))
+		}
 	}
 }
 
@@ -254,6 +255,8 @@ func (w *goWorker) perform(ctx context.Context, a *goAttempt, step string, args 
 	case "await-cancel":
 		<-ctx.Done()
 		return errors.New("gave up: " + ctx.Err().Error())
+	case "await-loss":
+		<-ctx.Done()
 	case "run-child":
 		return exec.Command("true").Run()
 	case "leave-child":

@@ -233,6 +233,22 @@ var scenarios = []scenario{
 		promise: "That loss is reported while the handler runs, or in JMS by the commit.",
 	},
 	{
+		name: "hanging-message", play: passesHangingMessage, needs: handlerPool, rank: universal,
+		promise: "A message whose handler hangs fails without a second handler, and the first learns of its loss.",
+	},
+	{
+		name: "hanging-for-an-hour", play: outlastsAllAttempts, needs: handlerPool, rank: lengthy,
+		promise: "That holds for all 66 attempts of `retry-for=1h`, on a faster clock.",
+	},
+	{
+		name: "all-hang", play: reportsThatAllHang, needs: handlerPool, rank: lengthy,
+		promise: "The worker reports that all its handlers hang, and goes on when one returns.",
+	},
+	{
+		name: "overlapping-failover", play: waitsForEarlierHandler, needs: handlerPool, rank: lengthy,
+		promise: "After a lost connection, a redelivery waits for the running handler, and counts no failure.",
+	},
+	{
 		name: "minute-handler", play: worksFor(65_000), needs: ownAPI, rank: lengthy,
 		promise: "With the default settings, a handler may work for over a minute.",
 	},

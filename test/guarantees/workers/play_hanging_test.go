@@ -1,0 +1,89 @@
+package workers
+
+import (
+	"fmt"
+	"net/http"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/admin"
+)
+
+const stillHandled = "earlier delivery of this message is still running"
+
+// hang lets the first order's handler hang beside a second worker, and then gives the queue a policy with a
+// settle-timeout, as an operator would. It returns that handler once it has learnt of its loss.
+func (r *run) hang(policy settings) *attempt {
+	r.Helper()
+	r.shuffled = true
+	r.policy(r.in, settings{"groups": "serial"})
+	w := r.start("workers=2")
+	r.awaitConsumers(2)
+	r.orderLike(1, oncemq.Message{GroupID: "silent"}, 0)
+	a := w.next(1).send().sync()
+	policy["groups"] = "serial"
+	policy["settle-timeout"] = 1000
+	r.policy(r.in, policy)
+	return a.do("await-loss").sync()
+}
+
+func passesHangingMessage(r *run) {
+	a := r.hang(settings{"max-failures": 3})
+	r.awaitDeadLetter("max-failures", stillHandled)
+	a.w.awaitError(stillHandled)
+	r.maxFailures(1)
+	r.order(1)
+	a.w.next(2).succeed() // a second call for the first order would have come before it
+	a.fail("return")
+}
+
+func outlastsAllAttempts(r *run) {
+	const speed, attempts = 200, 66
+	a := r.hang(settings{
+		"retry-for": 3_600_000 / speed, "redelivery-delay": 1000 / speed, "max-redelivery-delay": 60_000 / speed,
+	})
+	for customer := range 20 {
+		r.orderLike(1, oncemq.Message{GroupID: fmt.Sprint("customer-", customer)}, 0)
+		a.w.next(r.sent).succeed()
+	}
+	r.awaitDeadLetter("max-failures", stillHandled)
+	deaths, _ := r.browse("DLQ." + r.in)[0].Message.Annotations["x-opt-oncemq-death"].([]any)
+	if death, _ := deaths[0].(map[string]any); fmt.Sprint(death["failures"]) != fmt.Sprint(attempts) {
+		r.Errorf("the dead letter has %v, want %d failures", death, attempts)
+	}
+	r.maxFailures(1)
+	r.order(1)
+	a.w.next(r.sent).succeed()
+	a.fail("return")
+}
+
+func reportsThatAllHang(r *run) {
+	a := r.loseMessage()
+	a.w.awaitError("all handlers hang")
+	a.fail("return")
+}
+
+func waitsForEarlierHandler(r *run) {
+	r.order(1)
+	w := r.start("workers=2", "name="+r.in)
+	a := w.next(1).send().sync()
+	r.awaitConsumers(2)
+	var list struct{ Connections []admin.Connection }
+	r.check(admin.Call(r.Context(), r.site.Nodes[0].Admin, http.MethodGet, "/api/v1/connections", nil, &list))
+	for _, c := range list.Connections {
+		if c.Name == r.in {
+			r.call(http.MethodDelete, fmt.Sprint("connections/", c.ID), nil)
+		}
+	}
+	if r.client.resumes {
+		a.succeed()
+		return
+	}
+	a.do("await-loss").sync()
+	r.pass(4000) // longer than a handler may go on after a settle-timeout
+	a.sync()
+	if len(w.waiting) > 0 {
+		r.Fatal("a second handler was called while the first one ran")
+	}
+	a.fail("return")
+	w.next(1).succeed()
+}
