@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,8 +39,9 @@ type Service interface {
 	// Service returns the current status.
 	Service() NodeService
 	// Drain starts to move leadership and clients to other nodes, and spreads the disconnections over the given
-	// period. The node is not ready and refuses clients until Undrain or a restart.
-	Drain(over time.Duration) NodeService
+	// period. A client may finish the messages that it holds for up to grace. The node is not ready and refuses clients
+	// until Undrain or a restart.
+	Drain(over, grace time.Duration) NodeService
 	// Undrain lets the node accept clients again.
 	Undrain() NodeService
 	// Rebalance starts to close this node's connections in excess of the average across running nodes.
@@ -246,30 +248,38 @@ const (
 	maxOver     = time.Hour
 )
 
-// overOf reads a body such as {"over": "10s"}.
-func overOf(r *http.Request) (time.Duration, error) {
-	var want overBody
-	over := defaultOver
-	err := bodyOf(r, &want)
-	if err == nil && want.Over != "" {
-		over, err = time.ParseDuration(want.Over)
+// DefaultGrace is how long a drain or rebalance lets a client finish its messages. With it, the released systemd unit's
+// "cluster drain --over 3s --timeout 10s" succeeds.
+const DefaultGrace = 8 * time.Second
+
+// periodOf reads a key's value, such as "10s". An empty one selects the default.
+func periodOf(key, text string, byDefault time.Duration) (time.Duration, error) {
+	period, err := time.ParseDuration(cmp.Or(text, byDefault.String()))
+	if err != nil || period < 0 || period > maxOver {
+		return 0, fmt.Errorf(`want {%q: "%s"}, optional, at most %s`, key, byDefault, maxOver)
 	}
-	if err != nil || over < 0 || over > maxOver {
-		return 0, fmt.Errorf(`want {"over": "10s"}, optional, at most %s`, maxOver)
-	}
-	return over, nil
+	return period, nil
 }
 
 func (a *api) drain(w http.ResponseWriter, r *http.Request) error {
-	over, err := overOf(r)
-	if err != nil {
+	var want drainBody
+	if err := bodyOf(r, &want); err != nil {
+		return badRequest(fmt.Errorf(`%w; want {"over": "10s", "grace": "8s"}`, err))
+	}
+	over, overErr := periodOf("over", want.Over, defaultOver)
+	grace, graceErr := periodOf("grace", want.Grace, DefaultGrace)
+	if err := cmp.Or(overErr, graceErr); err != nil {
 		return badRequest(err)
 	}
-	return writeJSON(w, http.StatusOK, a.Service.Drain(over))
+	return writeJSON(w, http.StatusOK, a.Service.Drain(over, grace))
 }
 
 func (a *api) rebalance(w http.ResponseWriter, r *http.Request) error {
-	over, err := overOf(r)
+	var want overBody
+	if err := bodyOf(r, &want); err != nil {
+		return badRequest(fmt.Errorf(`%w; want {"over": "10s"}`, err))
+	}
+	over, err := periodOf("over", want.Over, defaultOver)
 	if err != nil {
 		return badRequest(err)
 	}
@@ -304,6 +314,12 @@ type removeBody struct {
 
 type transferBody struct {
 	To uint64 `json:"to"`
+}
+
+type drainBody struct {
+	Over string `json:"over"`
+	// Grace is how long a client may take to finish the messages that it holds, such as "1m". The default is 8 s.
+	Grace string `json:"grace"`
 }
 
 type overBody struct {

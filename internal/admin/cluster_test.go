@@ -51,8 +51,8 @@ func (f *fakeCluster) Quorum(context.Context) (Quorum, error) {
 
 func (f *fakeCluster) Service() NodeService { return NodeService{Node: 1, Connections: 3} }
 
-func (f *fakeCluster) Drain(over time.Duration) NodeService {
-	f.ask("drain %s", over)
+func (f *fakeCluster) Drain(over, grace time.Duration) NodeService {
+	f.ask("drain %s %s", over, grace)
 	return NodeService{Drained: true}
 }
 
@@ -98,8 +98,8 @@ func TestClusterRequests(t *testing.T) {
 		{"POST", "/api/v1/cluster/step-down", "", 200, "transfer 0", "leader", 2.0},
 		{"GET", "/api/v1/node", "", 200, "", "connections", 3.0},
 		{"GET", "/api/v1/node/quorum", "", 200, "", "may_stop", true},
-		{"POST", "/api/v1/node/drain", "", 200, "drain 10s", "drained", true},
-		{"POST", "/api/v1/node/drain", `{"over": "0s"}`, 200, "drain 0s", "drained", true},
+		{"POST", "/api/v1/node/drain", "", 200, "drain 10s 8s", "drained", true},
+		{"POST", "/api/v1/node/drain", `{"over": "0s", "grace": "1m"}`, 200, "drain 0s 1m0s", "drained", true},
 		{"POST", "/api/v1/node/revive", "", 200, "revive", "drained", false},
 		{"POST", "/api/v1/node/rebalance", `{"over": "1m"}`, 200, "rebalance 1m0s", "closing", 2.0},
 	} {
@@ -126,6 +126,7 @@ func TestClusterRefusals(t *testing.T) {
 		{"/api/v1/cluster/transfer", `{"to": 0}`},
 		{"/api/v1/node/drain", `{"over": "-1s"}`},
 		{"/api/v1/node/drain", `{"over": "2h"}`},
+		{"/api/v1/node/drain", `{"grace": "-1s"}`},
 		{"/api/v1/node/rebalance", `{"over": 5}`},
 	} {
 		f := &fakeCluster{}

@@ -367,32 +367,56 @@ func awaitQuorum(c *cobra.Command, timeout time.Duration) error {
 }
 
 func drainCommand() *cobra.Command {
-	var over, timeout time.Duration
+	var over, grace, timeout time.Duration
 	c := &cobra.Command{
 		Use: "drain", Short: "Move this node's leadership and clients to other nodes", Args: noArgs,
 		Long: `Move this node's leadership and clients to other nodes before maintenance. The command returns
 once no client is left.
 
+A client that holds messages gets no more, and may finish them for up to --grace. Then its
+connection is closed, and they go to other consumers. If you give --grace, --timeout counts from
+its end. Otherwise the grace ends 2 s before a short --timeout.
+
 A drained node reports not ready and refuses clients until "cluster undrain" or a restart. It
 still votes and replicates the log. If all voters are drained, one of them leads.`,
-		RunE: func(c *cobra.Command, _ []string) error { return drain(c, over, timeout) },
+		RunE: func(c *cobra.Command, _ []string) error { return drain(c, over, grace, timeout) },
 	}
 	c.Flags().DurationVar(&over, "over", 10*time.Second, "period over which to close the connections")
+	c.Flags().DurationVar(&grace, "grace", admin.DefaultGrace, "how long a client may take to finish its messages")
 	c.Flags().DurationVar(&timeout, "timeout", time.Minute, "how long to wait after --over; 0 returns immediately")
 	return c
 }
 
-func drain(c *cobra.Command, over, timeout time.Duration) error {
-	s, err := awaitDrained(c, over, timeout)
+// closingTime is the part of a drain's time-out that the default grace leaves for closing the connections.
+const closingTime = 2 * time.Second
+
+func drain(c *cobra.Command, over, grace, timeout time.Duration) error {
+	if timeout > 0 && c.Flags().Changed("grace") {
+		timeout += grace
+	} else if timeout > 0 {
+		grace = min(grace, max(timeout-closingTime, 0))
+	}
+	s, err := awaitDrained(c, over, grace, timeout)
 	if err != nil {
 		return err
 	}
 	return printNamed(c, s, "node %d is drained, %d connections are left", s.Node, s.Connections)
 }
 
+// startDrain asks the node to drain. An older node refuses the key grace, which matters only if the user has given it.
+func startDrain(c *cobra.Command, over, grace time.Duration) (s admin.NodeService, err error) {
+	body := map[string]string{"over": over.String(), "grace": grace.String()}
+	err = callAPI(c, http.MethodPost, "/api/v1/node/drain", body, &s)
+	if admin.StatusOf(err) == http.StatusBadRequest && !c.Flags().Changed("grace") {
+		delete(body, "grace")
+		err = callAPI(c, http.MethodPost, "/api/v1/node/drain", body, &s)
+	}
+	return s, err
+}
+
 // awaitDrained drains the node, and waits until its clients and leadership have moved.
-func awaitDrained(c *cobra.Command, over, timeout time.Duration) (s admin.NodeService, err error) {
-	err = callAPI(c, http.MethodPost, "/api/v1/node/drain", map[string]string{"over": over.String()}, &s)
+func awaitDrained(c *cobra.Command, over, grace, timeout time.Duration) (s admin.NodeService, err error) {
+	s, err = startDrain(c, over, grace)
 	late := time.After(over + timeout)
 	defer waiting(c.ErrOrStderr(), func() string { return "clients and leadership to move to other nodes" })()
 	for err == nil && timeout > 0 && (s.Connections > 0 || (s.Leads && !onlyCandidate(c))) {

@@ -29,7 +29,7 @@ the same time take turns. "cluster undrain" ends the wait, with exit status 1.`,
 
 func prepareStop(c *call, over, outage time.Duration) error {
 	// Draining comes first, because that is how the other nodes learn that this one is about to stop.
-	if _, err := awaitDrained(c.Command, over, stopDrainTimeout); err != nil {
+	if _, err := awaitDrained(c.Command, over, admin.DefaultGrace, stopDrainTimeout); err != nil {
 		notice(c.ErrOrStderr(), "%v", err) // clients that linger are no reason to give up the majority
 	}
 	defer waiting(c.ErrOrStderr(), func() string { return "a majority of the other voters to be up to date" })()

@@ -102,6 +102,12 @@ func (k *Consumer) noteSurplus(wanted int) {
 // allow tops the replicated credit up once half is used. A drain tops it up at once, because it asks for everything.
 func (k *Consumer) allow() {
 	c, a := k.c, &k.replicated
+	if k.windsDown() {
+		if a.messages > 0 || k.outbox.queue.len() > 0 {
+			k.Withdraw()
+		}
+		return
+	}
 	messages, bytes := k.wants()
 	k.noteSurplus(messages)
 	if a.withdrawing || messages == 0 || bytes == 0 || c.out.stalled() {

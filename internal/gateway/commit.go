@@ -177,6 +177,9 @@ func onDecided(r request, e *command.Effect) {
 		c.in.takeBack()
 	}
 	c.mobility.usesTxs = true
+	if committed && e.Outcome == command.TxPrepared {
+		c.windDown.notePrepared(t)
+	}
 	t.closeOut(committed)
 	t.port.Finished(r.receipt, result)
 	if c.stopping != "" && c.txs.deciding == 0 {

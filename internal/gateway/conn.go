@@ -58,6 +58,7 @@ type Conn struct {
 	// stopping is the reason of a graceful end that waits for decisions in flight.
 	stopping string
 	moving   bool
+	windDown windDown
 	// closeExpected is set while the end of the socket is a clean close.
 	closeExpected bool
 	closeWait     closeWait

@@ -1,13 +1,18 @@
 package gateway
 
-import "github.com/oncemq/oncemq/internal/broker/command"
+import (
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
 
 // drain is a client's request for all messages that are available now, up to its credit [4.6].
 //
 // To know that there are no more, the gateway needs a read barrier or a fence. A fence is an empty settlement whose
 // answer shows that the connection's earlier commands are applied.
 type drain struct {
-	on bool
+	on    bool
+	since time.Time
 	// asked is set while a fence or barrier is in flight. sure is set when one has come back since the drain began and
 	// since the replicated credit was last raised: every message accepted before the drain has then been considered.
 	asked, sure bool
@@ -37,6 +42,7 @@ func (k *Consumer) Flow(drain bool) {
 	if drain {
 		if !k.drain.on {
 			k.c.await()
+			k.drain.since = k.c.now
 		}
 		k.drain.on, k.drain.sure = true, false
 		k.drain.turn++

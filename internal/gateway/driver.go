@@ -159,9 +159,10 @@ type Mail struct {
 	Effects  []command.Effect
 	Barriers []BarrierResult
 	Slices   []*command.BrowseSlice
-	// EpochEnded asks for Endpoint.EndEpoch. Stops counts the requests for Endpoint.Stop, or with Move for
-	// Endpoint.Move. Reason goes with them.
+	// EpochEnded asks for Endpoint.EndEpoch, and WindDown for Endpoint.WindDown. Stops counts the requests for
+	// Endpoint.Stop, or with Move for Endpoint.Move. Reason goes with them.
 	EpochEnded bool
+	WindDown   bool
 	Stops      int
 	Move       bool
 	Reason     string
@@ -194,6 +195,9 @@ func (d *Driver) Collect(m *Mail, now time.Time) {
 	}
 	if m.EpochEnded {
 		d.EndEpoch(m.Reason, now)
+	}
+	if m.WindDown && m.Stops == 0 {
+		d.WindDown(m.Reason, now)
 	}
 	for range m.Stops {
 		if m.Move {

@@ -141,6 +141,7 @@ func (e *Endpoint) BrowseDone(s *command.BrowseSlice, now time.Time) {
 func (e *Endpoint) Flush(now time.Time) {
 	c := e.at(now)
 	c.out.review()
+	c.continueWindDown()
 	if c.in.relieved && c.phase == phaseOpen { // by the next tick the log would have run dry
 		c.in.relieved = false
 		c.in.feed()

@@ -139,6 +139,7 @@ func (c *Conn) proposeBranch(b command.Branch, done func(Answer)) {
 			c.proposeBranch(b, done)
 			return
 		}
+		c.windDown.noteBranch(b.Action)
 		done(answerOf(e))
 	})
 	c.records.add(&b)

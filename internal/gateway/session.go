@@ -18,6 +18,7 @@ type Session struct {
 	lastDecided   uint64
 	deciding      int // its part of txTable.deciding
 	opening, over bool
+	rollsBack     bool // see SessionOptions.Rollback
 	worker        worker
 	number        uint64 // orders Conn.sessions
 	// These are its parts of the connection's maps.
@@ -56,6 +57,7 @@ func (s *Session) Open(o SessionOptions) {
 		return
 	}
 	s.opening = true
+	s.rollsBack = o.Rollback
 	if s.c.has(command.AbandonedLinks) {
 		for _, name := range o.Closed {
 			s.c.records.add(&command.LinkAbandon{Conn: s.c.id, Session: o.ID, Name: name})

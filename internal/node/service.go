@@ -59,15 +59,16 @@ func (s *service) end() {
 
 // Drain implements admin.Service. It moves leadership before the clients, so that they find a leader as soon as
 // they reconnect.
-func (s *service) Drain(over time.Duration) admin.NodeService {
+func (s *service) Drain(over, grace time.Duration) admin.NodeService {
 	if !s.drained() {
-		s.node.opts.Logger.Info("the node is drained", "event", "node.service", "node", s.node.opts.Config.Node, "over", over)
+		s.node.opts.Logger.Info("the node is drained", "event", "node.service", "node", s.node.opts.Config.Node,
+			"over", over, "grace", grace)
 	}
 	s.node.server.StopAccepting()
 	s.node.replica.SetDrained(true)
 	s.begin(func(ctx context.Context) {
 		s.node.handOver(ctx)
-		if err := s.node.moveClients(ctx, func() error { return s.node.server.Drain(ctx, over) }); err != nil {
+		if err := s.node.moveClients(ctx, func() error { return s.node.server.Drain(ctx, over, grace) }); err != nil {
 			return
 		}
 		s.node.opts.Logger.Info("the node has no clients left", "event", "node.service", "node",
@@ -122,7 +123,7 @@ func (s *service) Rebalance(ctx context.Context, over time.Duration) (admin.Reba
 		s.node.opts.Logger.Info("closing connections to rebalance", "event", "node.service", "connections", own,
 			"average", r.Average, "closing", r.Closing, "over", over)
 		s.begin(func(ctx context.Context) {
-			_ = s.node.moveClients(ctx, func() error { return s.node.server.Shed(ctx, r.Closing, over) })
+			_ = s.node.moveClients(ctx, func() error { return s.node.server.Shed(ctx, r.Closing, over, admin.DefaultGrace) })
 		})
 	}
 	return r, nil

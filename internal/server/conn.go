@@ -50,6 +50,7 @@ type conn struct {
 	name         string              // see gateway.Hello.Name; set once the driver has gone
 	credential   *command.Credential // nil unless the login has its own roles
 	toldToEnd    bool                // a drain has told it to end; guarded by Server.mu
+	hasGrace     bool                // it may first finish the messages that it holds; guarded by Server.mu
 	local        uint64
 	driver       *gateway.Driver
 	// outputMemory is the driver's hold on memory for output. It lasts until the socket has taken the last byte.

@@ -20,15 +20,16 @@ const (
 )
 
 // Drain stops accepting connections, and ends the open ones evenly over the given time, so that other nodes do
-// not get them all at once. Commits in flight are answered first, and a protocol may redirect its clients.
+// not get them all at once. Commits in flight are answered first, and a protocol may redirect its clients. A client
+// that holds messages gets no more, and may finish them for up to grace.
 // Drain returns nil when all connections are gone, or the error of ctx. In both cases the node refuses
 // connections until Undrain.
-func (s *Server) Drain(ctx context.Context, over time.Duration) error {
+func (s *Server) Drain(ctx context.Context, over, grace time.Duration) error {
 	s.StopAccepting()
 	s.mu.Lock()
 	n := s.sockets
 	s.mu.Unlock()
-	if err := s.end(ctx, n, over, "this node is drained: connect to another node"); err != nil {
+	if err := s.end(ctx, n, over, grace, "this node is drained: connect to another node"); err != nil {
 		return err
 	}
 	return s.waitUntil(ctx, func() bool { return s.sockets == 0 })
@@ -67,10 +68,10 @@ func (s *Server) Drained() bool {
 	return s.drained
 }
 
-// Shed tells n connections to end, as Drain does, and returns when all have been told. The node refuses
+// Shed tells n connections to end, as Drain does, and returns when they have. The node refuses
 // connections meanwhile and for another second. Otherwise a client whose address list starts with this node
 // would come straight back.
-func (s *Server) Shed(ctx context.Context, n int, over time.Duration) error {
+func (s *Server) Shed(ctx context.Context, n int, over, grace time.Duration) error {
 	s.mu.Lock()
 	n = min(n, s.sockets)
 	s.mu.Unlock()
@@ -79,18 +80,29 @@ func (s *Server) Shed(ctx context.Context, n int, over time.Duration) error {
 	}
 	s.countShedding(1)
 	defer time.AfterFunc(refuseAfterShed, func() { s.countShedding(-1) })
-	return s.end(ctx, n, over, "this node has more connections than others: connect to another node")
+	err := s.end(ctx, n, over, grace, "this node has more connections than others: connect to another node")
+	if err != nil {
+		return err
+	}
+	return s.waitUntil(ctx, func() bool {
+		for c := range s.all {
+			if c.hasGrace {
+				return false
+			}
+		}
+		return true
+	})
 }
 
 // RefuseFor refuses new connections for the given time, and returns at once.
 func (s *Server) RefuseFor(d time.Duration) { time.AfterFunc(d, s.RefuseUntil()) }
 
-// Dismiss tells all connections to end for the given reason, as Drain does, but does not affect new ones.
+// Dismiss tells all connections to end for the given reason, as Drain does with no grace. It does not affect new ones.
 func (s *Server) Dismiss(ctx context.Context, over time.Duration, reason string) error {
 	s.mu.Lock()
 	n := s.sockets
 	s.mu.Unlock()
-	return s.end(ctx, n, over, reason)
+	return s.end(ctx, n, over, 0, reason)
 }
 
 // RefuseUntil refuses new connections until the caller calls admit, which it may do once.
@@ -107,7 +119,7 @@ func (s *Server) countShedding(by int) {
 }
 
 // end tells n connections to end, spread over the given time.
-func (s *Server) end(ctx context.Context, n int, over time.Duration, reason string) error {
+func (s *Server) end(ctx context.Context, n int, over, grace time.Duration, reason string) error {
 	if n == 0 {
 		return nil
 	}
@@ -118,7 +130,7 @@ func (s *Server) end(ctx context.Context, n int, over time.Duration, reason stri
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		if !s.endOne(reason) {
+		if !s.endOne(reason, grace) {
 			return nil
 		}
 	}
@@ -126,7 +138,7 @@ func (s *Server) end(ctx context.Context, n int, over time.Duration, reason stri
 }
 
 // endOne tells one more connection to end. It returns false if all have been told.
-func (s *Server) endOne(reason string) bool {
+func (s *Server) endOne(reason string, grace time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.all { // map order is random, so no client is chosen by its age
@@ -134,9 +146,13 @@ func (s *Server) endOne(reason string) bool {
 			continue
 		}
 		c.toldToEnd = true
+		c.hasGrace = grace > 0
 		s.tellToEnd(c, reason, true)
+		if c.hasGrace {
+			time.AfterFunc(grace, func() { c.mail.stop(reason, true) })
+		}
 		// A commit that gets no answer must not keep the connection open forever.
-		time.AfterFunc(s.cfg.StopTimeout, func() { c.mail.stop(reason, true) })
+		time.AfterFunc(grace+s.cfg.StopTimeout, func() { c.mail.stop(reason, true) })
 		return true
 	}
 	return false
@@ -163,6 +179,8 @@ func (s *Server) tellToEnd(c *conn, reason string, moved bool) {
 		})
 	case c.local == 0:
 		c.interrupt(errors.New(reason))
+	case moved && c.hasGrace:
+		c.mail.windDown(reason)
 	default:
 		c.mail.stop(reason, moved)
 	}

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -44,7 +46,7 @@ func TestDrain(t *testing.T) {
 	n.waiting(1)
 	began := time.Now()
 	drained := make(chan error, 1)
-	go func() { drained <- n.s.Drain(ctx, over) }()
+	go func() { drained <- n.s.Drain(ctx, over, 0) }()
 	for _, c := range all {
 		if ev := c.await(engine.Closed); ev.Err == nil || ev.Err.AMQP.Condition != amqp.ErrCondConnectionForced {
 			t.Fatalf("closed with %v", ev.Err)
@@ -71,7 +73,7 @@ func TestShed(t *testing.T) {
 		n.connect(fmt.Sprint("c", i))
 	}
 	began := time.Now()
-	if err := n.s.Shed(t.Context(), 2, time.Millisecond); err != nil {
+	if err := n.s.Shed(t.Context(), 2, time.Millisecond, 0); err != nil {
 		t.Fatal(err)
 	}
 	kept := 0
@@ -90,7 +92,7 @@ func TestShed(t *testing.T) {
 		t.Errorf("a connection that was shed may come back after %v", took)
 	}
 	n.connect("another")
-	if err := n.s.Shed(t.Context(), 0, time.Second); err != nil {
+	if err := n.s.Shed(t.Context(), 0, time.Second, 0); err != nil {
 		t.Error(err)
 	}
 }
@@ -98,7 +100,7 @@ func TestShed(t *testing.T) {
 // A drain without connections returns at once.
 func TestDrainWithoutConnections(t *testing.T) {
 	n := start(t)
-	if err := n.s.Drain(t.Context(), time.Hour); err != nil {
+	if err := n.s.Drain(t.Context(), time.Hour, 0); err != nil {
 		t.Error(err)
 	}
 }
@@ -122,7 +124,7 @@ func TestDrainRedirectsClientsThatFollowRedirects(t *testing.T) {
 	drained := make(chan error, 1)
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
-	go func() { drained <- n.s.Drain(ctx, 0) }()
+	go func() { drained <- n.s.Drain(ctx, 0, 0) }()
 	ev := jms.await(engine.Closed)
 	if ev.Err == nil || ev.Err.AMQP.Condition != amqp.ErrCondConnectionRedirect {
 		t.Fatalf("closed with %v", ev.Err)
@@ -155,4 +157,30 @@ func (n *node) awaitServing() {
 	if err := n.s.waitUntil(ctx, n.s.canServe); err != nil {
 		n.t.Fatalf("the node does not take connections again: %v", err)
 	}
+}
+
+// A client that is shed must not find the node open again when it leaves at last.
+func TestShedWaitsForAClientThatHoldsAMessage(t *testing.T) {
+	n := start(t)
+	c := n.connect("worker")
+	session := c.begin()
+	sender := c.sender(session, "s", "q")
+	c.send(sender, text("held"))
+	c.receiver(session, "r", "q", 1)
+	held := c.await(engine.Received).Delivery
+	shed := make(chan error, 1)
+	go func() { shed <- n.s.Shed(t.Context(), 1, 0, time.Hour) }()
+	testkit.Await(t, "the client to be told", func() bool {
+		n.s.mu.Lock()
+		defer n.s.mu.Unlock()
+		return slices.ContainsFunc(slices.Collect(maps.Keys(n.s.all)), func(c *conn) bool { return c.toldToEnd })
+	})
+	c.send(sender, text("result"))
+	if len(shed) > 0 {
+		t.Error("Shed has returned while its client is connected")
+	}
+	held.Dispose(&amqp.Accepted{}, true)
+	c.await(engine.Closed)
+	_ = c.nc.Close()
+	must(t, <-shed)
 }

@@ -77,6 +77,15 @@ func (m *mailbox) stop(reason string, move bool) {
 	m.wake()
 }
 
+// windDown asks the connection to move once its client has finished the messages that it holds.
+func (m *mailbox) windDown(reason string) {
+	m.mu.Lock()
+	m.mail.WindDown = true
+	m.mail.Reason = reason
+	m.mu.Unlock()
+	m.wake()
+}
+
 func (m *mailbox) endEpoch(reason string) {
 	m.mu.Lock()
 	m.mail.EpochEnded, m.mail.Reason = true, reason

@@ -228,7 +228,7 @@ func TestSlowConsumerGetsWhatWasConsumedBeforeTheEnd(t *testing.T) {
 		}
 	}
 	n.until("the ends that clients caused", func() bool { return n.s.sockets == len(transports) })
-	must(t, n.s.Drain(t.Context(), 0))
+	must(t, n.s.Drain(t.Context(), 0, 0))
 	n.s.Undrain()
 	for queue, c := range slow {
 		c.write("\n") // a closed socket would answer with a reset
@@ -263,7 +263,7 @@ func TestPresettledMessageThatIsCutShortStaysInItsQueue(t *testing.T) {
 	must(t, l.SetCredit(1, false))
 	slow.flush()
 	n.full(slow.nc)
-	must(t, n.s.Drain(t.Context(), 0))
+	must(t, n.s.Drain(t.Context(), 0, 0))
 	n.s.Undrain()
 	for slow.read() == nil {
 	}

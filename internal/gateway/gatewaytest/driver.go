@@ -15,6 +15,8 @@ type Driver struct {
 	Protocol command.Protocol
 	// Dial opens a connection for a new client with a unique name.
 	Dial func(w *Wire, name string) (Client, error)
+	// DialWithoutResume is set if the clients of Dial keep their deliveries through a failover. Its clients do not.
+	DialWithoutResume func(w *Wire, name string) (Client, error)
 	// RedeliversInClient means that a rollback leaves messages with the client, which delivers them again by itself once
 	// it has learned of that.
 	RedeliversInClient bool

@@ -5,7 +5,6 @@ import (
 	"net/http"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
 )
 
 const stillHandled = "earlier delivery of this message is still running"
@@ -67,9 +66,7 @@ func waitsForEarlierHandler(r *run) {
 	w := r.start("workers=2", "name="+r.in)
 	a := w.next(1).send().sync()
 	r.awaitConsumers(2)
-	var list struct{ Connections []admin.Connection }
-	r.check(admin.Call(r.Context(), r.site.Nodes[0].Admin, http.MethodGet, "/api/v1/connections", nil, &list))
-	for _, c := range list.Connections {
+	for _, c := range r.connections() {
 		if c.Name == r.in {
 			r.call(http.MethodDelete, fmt.Sprint("connections/", c.ID), nil)
 		}

@@ -276,6 +276,14 @@ var scenarios = []scenario{
 		promise: "The connection breaks while a handler runs.",
 	},
 	{
+		name: "drain", play: finishesInDrain, faults: true, rank: essential,
+		promise: "A drain lets a running handler and its prefetch finish, and no message is handled twice.",
+	},
+	{
+		name: "drain-grace", play: outlastsGrace, faults: true, rank: lengthy,
+		promise: "A handler that outlasts the grace does not hold up the drain.",
+	},
+	{
 		name: "stop-in-outage", play: stopsInOutage, faults: true, needs: boundedStop,
 		promise: "A worker stops although no node answers, and guesses no outcome.",
 	},

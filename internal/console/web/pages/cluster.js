@@ -32,7 +32,8 @@ function askTransfer(n) {
 function askDrain(n) {
   ask({
     title: `Drain ${nodeName(n)}`, label: "Drain",
-    loss: `This closes ${count(n.connections, "connection")} over 10 seconds and rolls back their open transactions. ` +
+    loss: `This closes ${count(n.connections, "connection")} over 10 seconds. ` +
+      "Running handlers get 8 seconds to finish; other open transactions are rolled back. " +
       "The node refuses clients until you undrain or restart it. No stored message is lost.",
     command: () => command("cluster drain", [], { admin: thisNode() }),
     run: () => change("POST", ["node", "drain"]).then(() => `${nodeName(n)} is draining.`),

@@ -30,6 +30,12 @@ func suiteDriver() gatewaytest.Driver {
 		Dial: func(w *gatewaytest.Wire, name string) (gatewaytest.Client, error) {
 			return (&suiteClient{name: name}).Reconnect(w)
 		},
+		DialWithoutResume: func(w *gatewaytest.Wire, name string) (gatewaytest.Client, error) {
+			return (&suiteClient{name: name, rollsBack: true}).Reconnect(w)
+		},
+		Unsupported: map[string]string{
+			"wind-down/prepared transaction": "this client takes the decision's answer from a queue that is not temporary",
+		},
 	}
 }
 
@@ -38,6 +44,8 @@ func suiteDriver() gatewaytest.Driver {
 type suiteClient struct {
 	// awaitsOpen makes it send nothing between its Open and the answer, like Qpid JMS.
 	awaitsOpen bool
+	// rollsBack makes its session give up its deliveries with its connection.
+	rollsBack bool
 
 	// These outlive a connection.
 	name      string
@@ -69,6 +77,9 @@ func (c *suiteClient) Reconnect(w *gatewaytest.Wire) (gatewaytest.Client, error)
 	open, begin := amqp.NewOpen(next.name), amqp.NewBegin()
 	resumableClient(1, next.attempt)(open)
 	resumable(1, c.sessionID)(begin)
+	if c.rollsBack {
+		begin.Properties = append(begin.Properties, message.Pair{Key: amqp.PropRollback, Value: true})
+	}
 	err := next.eng.Open(*open)
 	if err == nil && c.awaitsOpen {
 		err = next.await(nil, func() bool { return next.eng.Remote() != nil })

@@ -17,7 +17,9 @@ func TestConformance(t *testing.T) {
 		Dial:    func(w *gatewaytest.Wire, _ string) (gatewaytest.Client, error) { return (&driver{}).Reconnect(w) },
 		Unsupported: map[string]string{
 			"reading/drain waits for the log":               "the protocol cannot ask whether a queue is empty",
+			"wind-down/batch":                               "the protocol cannot ask whether a queue is empty",
 			"transactions/prepared outlives its connection": "a local transaction cannot be prepared",
+			"wind-down/prepared transaction":                "a local transaction cannot be prepared",
 		},
 	})
 }

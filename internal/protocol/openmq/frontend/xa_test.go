@@ -20,6 +20,7 @@ func TestConformanceWithXA(t *testing.T) {
 		},
 		Unsupported: map[string]string{
 			"reading/drain waits for the log": "the protocol cannot ask whether a queue is empty",
+			"wind-down/batch":                 "the protocol cannot ask whether a queue is empty",
 		},
 	})
 }

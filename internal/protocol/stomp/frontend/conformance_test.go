@@ -16,7 +16,9 @@ var suite = gatewaytest.Driver{
 	Dial:    func(w *gatewaytest.Wire, _ string) (gatewaytest.Client, error) { return (&driver{}).Reconnect(w) },
 	Unsupported: map[string]string{
 		"transactions/prepared outlives its connection": "STOMP has no two-phase commit",
+		"wind-down/prepared transaction":                "STOMP has no two-phase commit",
 		"reading/drain waits for the log":               "a STOMP client cannot ask whether a queue is empty",
+		"wind-down/batch":                               "a STOMP client cannot ask whether a queue is empty",
 		"fencing/old connection changes nothing":        "a STOMP client has no identity across its connections",
 	},
 }
