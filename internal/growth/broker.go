@@ -44,6 +44,10 @@ func newBroker(work meter, size func(dimension) int) *broker {
 	b.client = b.newClient()
 	b.must(&command.QueueCreate{Name: queue})
 	b.must(&command.QueueCreate{Name: idleQueue})
+	b.must(&command.PolicyPut{
+		Pattern: serialQueue, Values: []command.PolicyValue{{Setting: command.Groups, Number: command.GroupsSerial}},
+	})
+	b.consume(b.linkOpen(serialQueue))
 	b.subscribe(topic)
 	for d := dimension(1); d < allDimensions; d <<= 1 {
 		for range size(d) {

@@ -2,7 +2,6 @@ package growth
 
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/message"
 )
 
 // stocked returns a new queue with a message.
@@ -54,13 +53,11 @@ func addressCommands() []operation {
 			name := b.newQueue()
 			link := b.consume(b.linkOpen(name))
 			ref := b.receive(name, plain())
-			var inAnHour message.MapBuilder
-			inAnHour.Long("x-opt-delivery-delay", 3_600_000)
-			b.apply(&command.Settle{
-				Conn: b.conn, Link: link, Refs: []command.DeliveryRef{ref},
-				Disposition: command.Disposition{Outcome: command.Modified, Annotations: inAnHour.Bytes()},
-			})
+			b.retryInAnHour(link, ref)
 			return &command.BackoffEnd{Address: name, Positions: []uint64{ref.Message}}
+		}),
+		entry("BackoffEnd in a serial queue", 0, func(b *broker) command.Command {
+			return &command.BackoffEnd{Address: serialQueue, Positions: []uint64{b.addWaitingGroup()}}
 		}),
 		entry("ReplayBegin", 0, func(b *broker) command.Command { return b.newReplay() }),
 		entry("ReplayStep", 0, func(b *broker) command.Command {

@@ -3,6 +3,7 @@ package growth
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 )
 
 // A dimension is a kind of object of which a broker has many, or a set of such kinds. Whatever belongs to a connection
@@ -26,14 +27,18 @@ const (
 	producers // plain and numbered ones
 	tokens
 	prepared
-	groups
-	histories // of deleted queues
-	records   // of one history
-	messages  // of one queue, with duplicate IDs
+	groups          // sticky ones
+	serialGroups    // each with a message in back-off, and another behind that
+	serialConsumers // of the same queue
+	histories       // of deleted queues
+	records         // of one history
+	messages        // of one queue, with duplicate IDs
 
 	allDimensions = messages<<1 - 1
 	// addresses are the dimensions that have an address for each object.
 	addresses = routes | bridges | queues | fullQueues | temporaryQueues | wildcards
+	// allConsumers are the dimensions that have a consumer for each object.
+	allConsumers = consumers | serialConsumers
 )
 
 // The addresses that have the objects of a dimension.
@@ -41,6 +46,7 @@ const (
 	crowdedTopic = "news"
 	idleQueue    = "quiet"
 	groupedQueue = "grouped"
+	serialQueue  = "serial"
 	keptQueue    = "kept.deep"
 	deepQueue    = "backlog"
 )
@@ -89,6 +95,10 @@ func (b *broker) add(d dimension) {
 		b.must(&command.Prepare{Commit: *b.commit(deepQueue), XID: b.name("xid")})
 	case groups:
 		b.addGroup()
+	case serialGroups:
+		b.addWaitingGroup()
+	case serialConsumers:
+		b.consume(b.linkOpen(serialQueue))
 	case histories:
 		b.addRecord(b.name("kept"))
 	case records:
@@ -147,6 +157,28 @@ func (b *broker) addGroup() {
 		b.consume(b.linkOpen(groupedQueue))
 	}
 	b.receive(groupedQueue, inGroup(b.name("group")))
+}
+
+// addWaitingGroup adds a serial group whose first message is in back-off, and returns the position of that.
+func (b *broker) addWaitingGroup() uint64 {
+	m := inGroup(b.name("group"))
+	for _, e := range b.Apply(b.send(serialQueue, m)) {
+		if e.Kind == command.EffectDeliver {
+			b.retryInAnHour(e.Link, e.Ref)
+			b.must(b.send(serialQueue, m))
+			return e.Ref.Message
+		}
+	}
+	panic("nothing was delivered from " + serialQueue)
+}
+
+func (b *broker) retryInAnHour(link uint32, ref command.DeliveryRef) {
+	var delay message.MapBuilder
+	delay.Long("x-opt-delivery-delay", 3_600_000)
+	b.apply(&command.Settle{
+		Conn: b.conn, Link: link, Refs: []command.DeliveryRef{ref},
+		Disposition: command.Disposition{Outcome: command.Modified, Annotations: delay.Bytes()},
+	})
 }
 
 func (b *broker) routePut() *command.RoutePut {

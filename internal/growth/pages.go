@@ -23,6 +23,7 @@ func pages() []operation {
 		page("listQueues as in queue ls", 0, "queues?limit=5&offset=20&where=kind%3Dqueue&sort=&fields=name,depth"),
 		page("listQueueRates", 0, "queue-rates?limit=5&sort=name"),
 		page("getQueue", 0, "queues/"+queue),
+		page("getQueue with serial groups", serialConsumers, "queues/"+serialQueue),
 		page("getQueue of a history", 0, "queues/"+command.HistoryName(keptQueue)),
 		page("getDuplicateIDs", 0, "queues/"+deepQueue+"/duplicates"),
 		page("listReplays", 0, "queues/"+keptQueue+"/replays"),
@@ -57,10 +58,10 @@ func pages() []operation {
 		page("listProblems", 0, "queues/{stocked}/problems"),
 
 		// The answers of these depend on every object of some kinds.
-		page("listQueues by depth", addresses|subscriptions|consumers, "queues?limit=5&sort=-depth"),
-		page("listQueues that contain a text", addresses|subscriptions|consumers, "queues?limit=5&search=order"),
-		page("listAttention", addresses|subscriptions|consumers, "attention"),
-		page("getOverview", addresses|subscriptions|consumers|prepared|policies, "overview"),
+		page("listQueues by depth", addresses|subscriptions|allConsumers, "queues?limit=5&sort=-depth"),
+		page("listQueues that contain a text", addresses|subscriptions|allConsumers, "queues?limit=5&search=order"),
+		page("listAttention", addresses|subscriptions|allConsumers, "attention"),
+		page("getOverview", addresses|subscriptions|allConsumers|prepared|policies, "overview"),
 		page("listDeadLetterTargets", policies, "dead-letter-targets"),
 
 		// These read their whole list, although they show only a page of it.

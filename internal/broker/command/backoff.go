@@ -1,7 +1,8 @@
 package command
 
 // BackoffEnd makes messages that wait for a retry due now, or makes one of them a dead letter. It skips the positions
-// of all other messages. EffectQueue answers it, and its Number counts those that it has not skipped.
+// of all other messages. From level 10, the dead letter may also be a failing message that waits for a consumer.
+// EffectQueue answers it, and its Number counts those that it has not skipped.
 type BackoffEnd struct {
 	Request uint64
 	Address string

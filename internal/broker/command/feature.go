@@ -353,4 +353,11 @@ const (
 	RetriesCostMemory Feature = Level9
 	// ImplicitSubscriptions lets an operator add a selector to a subscription that an early reader has created.
 	ImplicitSubscriptions Feature = Level9
+
+	// LightestLinkFirst gives a serial subscription's next message to the link that holds least; before, links take turns.
+	LightestLinkFirst Feature = Level10
+	// RetriesShareTime lets first attempts pass due retries, under groups=serial or retry-for.
+	RetriesShareTime Feature = Level10
+	// GiveUpAnyWaiting lets BackoffEnd make a dead letter of a failing message that is not in back-off.
+	GiveUpAnyWaiting Feature = Level10
 )

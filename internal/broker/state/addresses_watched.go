@@ -32,7 +32,7 @@ func (ad *addressTable) noteQuotaRefusal(a *address, payer *account, bytes int64
 type loop struct {
 	subscription, seq  uint64
 	attempts, failures uint32
-	timed              bool // as in delivery
+	timed, excused     bool // as in delivery
 }
 
 // noteLoop remembers that s delivers a message once more.
@@ -41,7 +41,9 @@ func (ad *addressTable) noteLoop(s *subscription, seq uint64, d *delivery) {
 }
 
 func loopOf(s *subscription, seq uint64, d *delivery) *loop {
-	return &loop{subscription: s.id, seq: seq, attempts: d.attempt, failures: d.failures, timed: d.timed}
+	return &loop{
+		subscription: s.id, seq: seq, attempts: d.attempt, failures: d.failures, timed: d.timed, excused: d.excused,
+	}
 }
 
 // dropRun has the times of the first and the last message that have expired since a subscription last consumed one.

@@ -93,7 +93,7 @@ func (bl *backlog) reinsert(s *subscription, di uint32) {
 		at, _ := slices.BinarySearchFunc(s.restricted, seq, restrictedMessage.compare)
 		s.restricted = slices.Insert(s.restricted, at, restrictedMessage{seq, excluded})
 	} else {
-		bl.pushReturned(s, seq)
+		bl.pushReturned(s, seq, di)
 	}
 	bl.store.rearm(d.message)
 	bl.offer(s, seq, d.message)
@@ -128,13 +128,15 @@ func (bl *backlog) exclude(l *link, di uint32) bool {
 func (bl *backlog) forgetExclusions(s *subscription) {
 	keep := s.restricted[:0]
 	for _, p := range s.restricted {
+		var di uint32
 		if pruneExclusions(s, &p.excluded) {
-			bl.deliveries.keepExclusions(bl.deliveries.of(s, bl.pager.find(s.address, p.seq)), p.excluded)
+			di = bl.deliveries.of(s, bl.pager.find(s.address, p.seq))
+			bl.deliveries.keepExclusions(di, p.excluded)
 		}
 		if p.excluded.n > 0 {
 			keep = append(keep, p)
 		} else {
-			bl.pushReturned(s, p.seq)
+			bl.pushReturned(s, p.seq, di)
 		}
 	}
 	bl.entry.steps += len(s.restricted) / passedPerStep // scanning the list costs a fraction of a step per element
@@ -220,10 +222,10 @@ func (bl *backlog) skipIfAhead(s *subscription, mi uint32) {
 	}
 }
 
-// nextFor returns the sequence number of the first waiting message that does not exclude l. l must have no
-// selector. passed counts the earlier messages that do exclude l. The caller must have called skipTaken, so
-// that the cursor of the highest priority with unread messages points at an unread message and not at a gap.
-func (bl *backlog) nextFor(s *subscription, l *link) (seq uint64, ok bool, passed int) {
+// firstWaiting returns the sequence number of the first waiting message that is not restricted. The caller must have
+// called skipTaken, so that the cursor of the highest priority with unread messages points at an unread message and
+// not at a gap.
+func (bl *backlog) firstWaiting(s *subscription) (seq uint64, ok bool) {
 	seq, ok = bl.firstReturned(s)
 	for at := range s.priorities {
 		if s.unreadIn(at) > 0 {
@@ -234,7 +236,7 @@ func (bl *backlog) nextFor(s *subscription, l *link) (seq uint64, ok bool, passe
 			break
 		}
 	}
-	return s.withRestricted(l, seq, ok)
+	return seq, ok
 }
 
 // take stops a message from waiting. For an unread message, it advances the cursor, or counts a gap ahead of
@@ -261,9 +263,7 @@ func (bl *backlog) take(s *subscription, seq uint64, mi uint32) {
 		s.restricted = slices.Delete(s.restricted, at, at+1)
 		return
 	}
-	if !s.returned.Remove(seq) {
-		panic("state: took a returned message that was not waiting")
-	}
+	bl.takeReturned(s, seq, mi)
 	bl.noteStaleLevel4(s, seq)
 }
 

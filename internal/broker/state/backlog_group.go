@@ -37,12 +37,31 @@ type group struct {
 	assignment uint64 // the value of groups.lastAssignment when it got its owner
 	held       uint32 // number of the group's deliveries that links hold, or that lock it during a back-off
 	// waiting holds the group's indexed messages. first is the sequence number of the first of them, or 0 if
-	// there is none; it may be stale. The group is sorted by first in the heap listedIn, which is either its
-	// owner's link.groups or groups.orphaned.
+	// there is none; it may be stale. The group is sorted by first in the heap listedIn, which belongs to its
+	// owner's link.groups or to groups.orphaned.
 	waiting   waitHeap
 	first     uint64
 	listedIn  *timers.Heap[*group]
 	heapIndex [2]int // its index + 1 in listedIn, and in groups.byAge
+	blocked   uint32 // its part of groups.blocked
+}
+
+// groupHeaps holds groups that have waiting messages, by their first one.
+type groupHeaps struct {
+	// retries has those whose first message is a due retry, and attempts all others. A group whose first message is stale
+	// is always in attempts.
+	attempts, retries timers.Heap[*group]
+}
+
+// takeAll empties the heaps, and returns their groups.
+func (h *groupHeaps) takeAll() []*group {
+	all := append(h.attempts.Items, h.retries.Items...)
+	*h = groupHeaps{}
+	for _, g := range all {
+		g.listedIn = nil
+		g.heapIndex[0] = 0
+	}
+	return all
 }
 
 // groups is the group state of a subscription. It is created with the first grouped message.
@@ -51,11 +70,16 @@ type groups struct {
 	lastAssignment uint64 // number of the latest assignment of a group to a link
 	// scan is the scan position of each priority. The waiting messages before it, and all returned messages,
 	// are in the heaps.
-	scan     []uint64
-	unowned  seqnum.Set          // messages that have no group, or whose group had no owner when they were indexed
-	orphaned timers.Heap[*group] // groups that have waiting messages but no live owner
-	byAge    timers.Heap[*group] // groups that a link owns, oldest assignment first
-	locked   int                 // number of groups with the owner lockedGroup
+	scan []uint64
+	// unowned has the messages that have no group, or whose group had no owner when they were indexed. A due retry is
+	// in its group's heap instead, or in looseRetries if it has no group.
+	unowned, looseRetries seqnum.Set
+	orphaned              groupHeaps          // groups that have waiting messages but no live owner
+	byAge                 timers.Heap[*group] // groups that a link owns, oldest assignment first
+	locked                int                 // number of groups with the owner lockedGroup
+	byLoad                *loadIndex          // nil until the subscription dispatches serial groups
+	// blocked counts the indexed messages that a new link could not take. Only monitoring reads it.
+	blocked uint64
 	// passed holds, by group, the messages that a link's selector matched while another link had the group.
 	passed map[uint32]seqnum.Spans
 }
@@ -121,6 +145,12 @@ func (bl *backlog) initGroups(s *subscription) *groups {
 		gs.scan = append(gs.scan, s.priorities[i].cursor)
 	}
 	s.groups = gs
+	if s.retries != nil {
+		gs.unowned = s.retries.others.Clone()
+		for seq := range s.retries.due.All() {
+			bl.indexMessage(s, seq, bl.store.groupOf(s.address, seq))
+		}
+	}
 	bl.subscriptions.markPosition(s)
 	return gs
 }
@@ -274,19 +304,9 @@ func (bl *backlog) releaseGroups(l *link) {
 	}
 	// All nodes must count the same work. The size of l.groups would not do, because it may differ after a restart.
 	bl.entry.steps += l.groupsOwned
-	mine, free := &l.groups, &s.groups.orphaned
-	// Merge the smaller heap into the larger one.
-	if len(mine.Items) > len(free.Items) {
-		mine.Items, free.Items = free.Items, mine.Items
-		for _, g := range free.Items {
-			g.listedIn = free
-		}
+	for _, g := range l.groups.takeAll() {
+		s.listGroup(g, &s.groups.orphaned) // the link may still count as live
 	}
-	for _, g := range mine.Items {
-		g.heapIndex[0], g.listedIn = 0, free
-		free.Update(g, false)
-	}
-	mine.Items = nil
 	bl.offerGroups(s, s.groups.passedOf(l)...)
 }
 

@@ -59,13 +59,28 @@ func (bl *backlog) indexReturned(s *subscription, seq uint64) {
 	}
 }
 
-// indexMessage puts a message in its group's heap if the group has a live owner or deliveries in flight, and
-// otherwise in the set of unowned messages.
+// indexMessage puts a message in its group's heap if it is a due retry, or if the group has a live owner or deliveries
+// in flight. Any other goes in one of the sets.
 func (bl *backlog) indexMessage(s *subscription, seq uint64, code uint32) {
-	if g := s.groups.byID[code>>1]; code != 0 && g != nil && (g.held > 0 || bl.links.isLive(g.owner)) {
+	switch g, isRetry := s.groups.byID[code>>1], s.retries.isDue(seq); {
+	case isRetry && code == 0:
+		s.groups.looseRetries.Add(seq)
+	case isRetry:
+		bl.pushToGroup(s, bl.ensureGroup(s, code), seq)
+	case g != nil && (g.held > 0 || bl.links.isLive(g.owner)):
 		bl.pushToGroup(s, g, seq)
-	} else {
+	default:
 		s.groups.unowned.Add(seq)
+	}
+}
+
+// unindexRetry is called when a due retry has stopped waiting. Its group must leave the heap of retries at once, because
+// a search for first attempts would not look there.
+func (bl *backlog) unindexRetry(s *subscription, seq uint64, code uint32) {
+	if code == 0 {
+		s.groups.looseRetries.Remove(seq)
+	} else {
+		bl.enqueueGroup(s, s.groups.byID[code>>1])
 	}
 }
 
@@ -81,10 +96,25 @@ func (bl *backlog) pushToGroup(s *subscription, g *group, seq uint64) {
 // enqueueGroup puts g in its owner's heap, or in the heap of orphaned groups if it has no live owner. A group
 // without waiting messages is in neither, and is deleted if it has no owner and nothing in flight.
 func (bl *backlog) enqueueGroup(s *subscription, g *group) {
-	to := &s.groups.orphaned
+	heaps := &s.groups.orphaned
 	if l := bl.links.byID[g.owner]; l != nil && bl.links.isLive(l.id) {
-		to = &l.groups
+		heaps = &l.groups
 	}
+	s.listGroup(g, heaps)
+}
+
+// listGroup is like enqueueGroup, for the given heaps.
+func (s *subscription) listGroup(g *group, heaps *groupHeaps) {
+	to := &heaps.attempts
+	if s.retries.isDue(g.first) {
+		to = &heaps.retries
+	}
+	s.groups.blocked -= uint64(g.blocked)
+	g.blocked = 0
+	if g.held > 0 || heaps != &s.groups.orphaned {
+		g.blocked = uint32(len(g.waiting.numbers))
+	}
+	s.groups.blocked += uint64(g.blocked)
 	if g.listedIn != nil && g.listedIn != to {
 		g.listedIn.Update(g, true)
 	}
@@ -101,7 +131,7 @@ func (bl *backlog) enqueueGroup(s *subscription, g *group) {
 }
 
 // firstUnowned returns the first message in the unowned set that l may receive, or 0. On the way, it moves the
-// messages whose group now belongs to another link to that group's heap.
+// messages whose group now belongs to another link, or waits for a due retry, to that group's heap.
 func (bl *backlog) firstUnowned(s *subscription, l *link) uint64 {
 	gs := s.groups
 	for {
@@ -111,13 +141,26 @@ func (bl *backlog) firstUnowned(s *subscription, l *link) uint64 {
 		}
 		if bl.waits(s, seq) {
 			g := gs.byID[bl.store.groupOf(s.address, seq)>>1]
-			if bl.mayReceive(l, g) {
+			if bl.mayReceive(l, g) && !bl.mayFollowRetry(s, g, seq) {
 				return seq
 			}
 			bl.pushToGroup(s, g, seq)
 		}
 		gs.unowned.Remove(seq)
 	}
+}
+
+// mayFollowRetry reports whether s has due retries, and the heap of g has a message before seq. g may be nil.
+func (bl *backlog) mayFollowRetry(s *subscription, g *group, seq uint64) bool {
+	return g != nil && s.retries.countDue() > 0 && earliest(g.waiting.top(bl, s), seq) != seq
+}
+
+// earliest returns the message that is delivered first. 0 stands for none.
+func earliest(a, b uint64) uint64 {
+	if a == 0 || b == 0 {
+		return a | b
+	}
+	return seqnum.Earlier(a, b)
 }
 
 // firstInGroups returns the first message that l may receive from the groups in a heap, or 0. On the way, it
@@ -143,13 +186,21 @@ func (bl *backlog) firstInGroups(s *subscription, l *link, in *timers.Heap[*grou
 
 // firstIndexed returns the first message in the group index that l may receive, or 0.
 func (bl *backlog) firstIndexed(s *subscription, l *link) uint64 {
-	seq := bl.firstUnowned(s, l)
-	for _, in := range [...]*timers.Heap[*group]{&l.groups, &s.groups.orphaned} {
-		if other := bl.firstInGroups(s, l, in); other != 0 && (seq == 0 || seqnum.Order(other) < seqnum.Order(seq)) {
-			seq = other
-		}
+	seq := bl.firstIndexedAttempt(s, l) // first, because it may move groups to the heaps of retries
+	if s.retries.countDue() == 0 {
+		return seq
 	}
-	return seq
+	loose, _ := s.groups.looseRetries.First()
+	seq = earliest(seq, loose)
+	seq = earliest(seq, bl.firstInGroups(s, l, &l.groups.retries))
+	return earliest(seq, bl.firstInGroups(s, l, &s.groups.orphaned.retries))
+}
+
+// firstIndexedAttempt is like firstIndexed, but leaves out due retries and the messages behind them in their groups.
+func (bl *backlog) firstIndexedAttempt(s *subscription, l *link) uint64 {
+	seq := bl.firstUnowned(s, l)
+	seq = earliest(seq, bl.firstInGroups(s, l, &l.groups.attempts))
+	return earliest(seq, bl.firstInGroups(s, l, &s.groups.orphaned.attempts))
 }
 
 // indexCost is the cost of indexing one message, in units of 1/passedPerStep of a step.
@@ -158,10 +209,20 @@ const indexCost = 16
 // nextGrouped returns the next message for l, which has no selector, in a subscription with groups. seq is 0 if
 // there is none. It indexes further messages as needed, and returns the cost of that in units of
 // 1/passedPerStep of a step. done is false if the budget of steps ran out first.
-func (bl *backlog) nextGrouped(s *subscription, l *link, budget int) (seq uint64, cost int, done bool) {
+//
+// If retry is not 0, it is the result of such a call. The new result is then a first attempt of the same priority.
+func (bl *backlog) nextGrouped(s *subscription, l *link, retry uint64, budget int) (seq uint64, cost int, done bool) {
+	var end uint64 // of the priority
+	if retry != 0 {
+		end = retry | seqnum.CounterMask
+	}
 	for {
-		seq = bl.firstIndexed(s, l)
-		at := bl.firstUnindexed(s, seq)
+		if retry == 0 {
+			seq = bl.firstIndexed(s, l)
+		} else if seq = bl.firstIndexedAttempt(s, l); earliest(seq, end) == end {
+			seq = 0
+		}
+		at := bl.firstUnindexed(s, earliest(seq, end))
 		if at < 0 {
 			return seq, cost, true
 		}
@@ -212,19 +273,21 @@ func (bl *backlog) clearGroupIndex(s *subscription) {
 	if gs == nil {
 		return
 	}
-	for _, g := range gs.orphaned.Items {
+	for _, g := range gs.orphaned.takeAll() {
 		if g.owner == 0 {
 			delete(gs.byID, g.id)
 		}
 	}
-	gs.unowned, gs.orphaned.Items = seqnum.Set{}, nil
+	gs.unowned, gs.looseRetries = seqnum.Set{}, seqnum.Set{}
+	gs.blocked = 0
 	for _, l := range s.links {
-		l.groups.Items = nil
+		l.groups = groupHeaps{}
 	}
 	for _, id := range sortedKeys(gs.byID) {
 		g := gs.byID[id]
 		g.waiting = waitHeap{}
 		g.first = 0
+		g.blocked = 0
 		g.listedIn = nil
 		g.heapIndex[0] = 0
 	}

@@ -68,6 +68,7 @@ func (bl *backlog) startBackoff(s *subscription, di uint32, ms int64) {
 		s.retrying.Add(seq)
 	} else {
 		s.retrying.Remove(seq)
+		s.retries.forgetFailing(seq)
 	}
 	bl.reviewLock(s, di)
 	at := bl.cluster.wall.after(ms)

@@ -101,6 +101,11 @@ func (bl *backlog) dropFormerOwners(s *subscription, budget int) (used int) {
 // locksFillMemory reports whether the locked groups of s take half of the memory budget. They cannot be paged out, so s
 // then delivers nothing until one is unlocked (C19). A retry that comes due unlocks its group, and so is not held up.
 func (bl *backlog) locksFillMemory(s *subscription) bool {
+	return bl.groupsFillMemory(uint64(s.lockedGroups()))
+}
+
+// groupsFillMemory reports whether so many groups take half of the memory budget.
+func (bl *backlog) groupsFillMemory(groups uint64) bool {
 	budget := bl.totals.capacity.budget
-	return budget != 0 && uint64(s.lockedGroups())*groupCost > budget/2
+	return budget != 0 && groups*groupCost > budget/2
 }

@@ -209,7 +209,7 @@ func (bl *backlog) keepMatch(s *subscription, seq uint64, mi uint32) {
 	di := bl.deliveries.create(s, mi)
 	bl.deliveries.records.At(di).gen = s.purgeGen
 	bl.deliveries.mark(di)
-	bl.pushReturned(s, seq)
+	bl.pushReturned(s, seq, di)
 }
 
 // releaseForDeleted drops the reference or skip marker, if any, that a deleted subscription has for a message.

@@ -58,7 +58,9 @@ type delivery struct {
 	link         uint32 // index in linkTable.bySlot of the link that holds it, or 0
 	// prev and next are its neighbours in its link's list, which is in order of dispatch.
 	prev, next uint32
-	order      uint64 // its place in that list, as a value of link.dispatched; Load sorts by it
+	// began is the value of dispatcher.workClock from which its consumer's time counts, or 0 if that does not count.
+	began uint32
+	order uint64 // its place in that list, as a value of link.dispatched; Load sorts by it
 	// announced is the value of link.announced when the gateway node was told of this delivery. It is 0 if a
 	// resuming client has reported that it already has the delivery.
 	announced uint64
@@ -67,8 +69,12 @@ type delivery struct {
 	failures  uint32 // failures that count towards the redelivery limit
 	gen       uint32 // the subscription's purgeGen when it was returned or delayed
 	flags     uint8
-	timed     bool         // at its last return, the consumer named the time of the next attempt
-	death     pendingDeath // zero unless it is a dead letter that waits for disk space
+	timed     bool // at its last return, the consumer named the time of the next attempt
+	retry     bool // a back-off of it has ended while its subscription shared time (dispatcher_share.go)
+	// excused is true if its last return was a failure, or no act of its handler. Only monitoring reads it, and it is
+	// not stored.
+	excused bool
+	death   pendingDeath // zero unless it is a dead letter that waits for disk space
 }
 
 const (
@@ -81,6 +87,11 @@ const (
 	deliveryGone                // removed in this entry; flush releases its slab index
 	deliveryGrouped             // counted in its message group's group.held
 )
+
+// isFailing reports whether d belongs in retries.failing, unless it is purged.
+func (d *delivery) isFailing() bool {
+	return (d.failures > 0 || d.timed || d.retry) && d.death.reason == 0
+}
 
 // purged reports whether a message has been purged from s, and is only waiting for the job to drop it.
 func (dl *deliveryTable) purged(s *subscription, seq uint64, mi uint32) bool {
@@ -216,6 +227,7 @@ func (dl *deliveryTable) drop(s *subscription, di uint32) {
 		s.delayed.Remove(msg.seq)
 		s.retrying.Remove(msg.seq)
 	}
+	s.retries.forgetFailing(msg.seq)
 	dl.detach(di)
 	if d.flags&deliveryStored != 0 {
 		dl.writer.deleteDeliveryKey(s, msg.seq)

@@ -54,6 +54,13 @@ const (
 	storedTimed      = 1 << 6
 )
 
+// The number of excluded links shares its field with two flags, for delivery.retry and delivery.began.
+const (
+	storedExcludedMask = 15
+	storedRetry        = 1 << 4
+	storedBegan        = 1 << 5
+)
+
 func (dl *deliveryTable) encode(dst []byte, di uint32) []byte {
 	d := dl.records.At(di)
 	var link uint64
@@ -80,7 +87,15 @@ func (dl *deliveryTable) encode(dst []byte, di uint32) []byte {
 		dst = append(dst, d.death.retries)
 	}
 	e := dl.excluded[di]
-	dst = putUint(dst, uint64(e.n))
+	field := uint64(e.n)
+	if d.retry {
+		field |= storedRetry
+	}
+	if d.began != 0 {
+		dst = putUint(putUint(dst, field|storedBegan), uint64(d.began))
+	} else {
+		dst = putUint(dst, field)
+	}
 	for _, id := range e.link[:e.n] {
 		dst = putUint(dst, id)
 	}
@@ -111,7 +126,12 @@ func readDeliveryRecord(s *subscription, v *varint.Reader) deliveryRecord {
 	if flags&storedDeathMask != 0 {
 		r.death = pendingDeath{reason: flags & storedDeathMask >> storedDeathShift, retries: v.Byte()}
 	}
-	r.excluded.n = uint32(min(v.Uint(), maxExcluded))
+	field := v.Uint()
+	r.retry = field&storedRetry != 0
+	if field&storedBegan != 0 {
+		r.began = uint32(v.Uint())
+	}
+	r.excluded.n = uint32(min(field&storedExcludedMask, maxExcluded))
 	for i := range r.excluded.n {
 		r.excluded.link[i] = v.Uint()
 	}

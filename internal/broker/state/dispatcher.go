@@ -106,7 +106,9 @@ func (dp *dispatcher) assign(l *link, mi uint32) uint32 {
 
 // unassign takes a delivery away from the link that holds it.
 func (dp *dispatcher) unassign(l *link, di uint32) {
+	dp.endWork(l, di)
 	dp.deliveries.unchain(l, di)
+	l.updateLoad()
 	dp.deliveries.unpin(di)
 	l.sub.inFlight--
 	l.sub.heldBytes -= uint64(dp.store.messages.At(dp.deliveries.records.At(di).message).size & sizeMask)
@@ -133,10 +135,13 @@ func (dp *dispatcher) consume(l *link, di uint32) {
 // a last-value queue, if it has reached the redelivery limit, or if it has expired. A queue that is its own
 // dead-letter queue has no redelivery limit.
 func (dp *dispatcher) returnDelivery(l *link, di uint32, mode returnMode) {
-	s := l.sub
+	s, d := l.sub, dp.deliveries.records.At(di)
+	if !mode.failure && mode.delay == 0 && l.held > 1 {
+		dp.cancelWork(s, di)
+	}
+	l.noteReturn(d, mode)
 	dp.unassign(l, di)
 	dp.entry.steps++
-	d := dp.deliveries.records.At(di)
 	if mutant.On(mutant.ReturnIsRecorded) {
 		dp.history.record(s, d.message, forward.Consumed, "")
 	}
@@ -147,6 +152,11 @@ func (dp *dispatcher) returnDelivery(l *link, di uint32, mode returnMode) {
 	// The subscription has been deleted, and its deletion job drops the message.
 	if s.unreachable() {
 		return
+	}
+	if seq := dp.store.messages.At(d.message).seq; d.isFailing() {
+		s.ensureRetries().failing.Add(seq)
+	} else {
+		s.retries.forgetFailing(seq)
 	}
 	limit := dp.policies.rulesOf(s.address).maxFailures
 	// A rollback cannot be refused. Without space for a copy, the message leaves at its next return or by its timer.
@@ -174,6 +184,17 @@ func (dp *dispatcher) returnDelivery(l *link, di uint32, mode returnMode) {
 		}
 		dp.requeue(s, di)
 	}
+}
+
+// noteReturn sets delivery.excused for a delivery that l still holds. When a JMS client rolls back, it also releases all
+// that it has prefetched, and no handler has seen those messages.
+func (l *link) noteReturn(d *delivery, mode returnMode) {
+	if mode.count || mode.delay > 0 {
+		l.rewoundAt = l.dispatched
+		d.excused = mode.failure || mode.delay > 0
+		return
+	}
+	d.excused = !mode.seen || d.prev != 0 || d.order <= l.rewoundAt
 }
 
 // requeue makes a message that no link holds wait again. If some link has settled it as undeliverable-here and
@@ -297,8 +318,11 @@ func (dp *dispatcher) returnAll(l *link, limit int) {
 
 // transfer moves a delivery to another link of the same subscription, which keeps it for a transaction.
 func (dp *dispatcher) transfer(from, to *link, di uint32) {
+	dp.endWork(from, di)
 	dp.deliveries.unchain(from, di)
+	from.updateLoad()
 	dp.deliveries.chain(to, di)
+	to.updateLoad()
 	to.dispatched++
 	dp.deliveries.records.At(di).order = to.dispatched
 	dp.deliveries.mark(di)

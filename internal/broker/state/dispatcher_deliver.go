@@ -6,6 +6,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 // This file dispatches waiting messages to the links that have credit, which are called ready. A restricted message
@@ -115,13 +116,16 @@ func (dp *dispatcher) dispatch(s *subscription, budget int) (used int) {
 	return used
 }
 
-// dispatchToLinks delivers messages to the links that have credit, in round-robin order.
+// dispatchToLinks delivers messages to the links that have credit. They take turns, unless their loads decide.
 func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 	exclusive, serial := dp.policies.exclusive(s), dp.policies.serial(s.address)
 	if exclusive {
 		used = dp.backlog.releaseStandbyGroups(s, budget)
 	}
-	at := s.readyFrom(s.lastLink + 1)
+	balances := serial && dp.cluster.has(command.LightestLinkFirst) && !mutant.On(mutant.LinksTakeTurns)
+	turn := s.lastLink + 1
+	at := s.readyFrom(turn)
+	var last load
 	for tried, carry := 0, 0; used < budget && len(s.ready) > 0 && tried < len(s.ready); {
 		switch {
 		case dp.stopsForLocks(s):
@@ -132,6 +136,17 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 				return used
 			}
 			at = s.readyFrom(active.id)
+		case balances && s.groups != nil && tried == 0:
+			turn = s.lastLink + 1
+			last, _ = s.byLoad().first(0, turn)
+			at = s.readyFrom(last.id)
+		case balances && s.groups != nil:
+			next, ok := s.byLoad().after(last, turn)
+			if !ok {
+				return used
+			}
+			last = next
+			at = s.readyFrom(last.id)
 		case at >= len(s.ready):
 			at = 0
 		}
@@ -224,12 +239,16 @@ func (dp *dispatcher) choose(s *subscription, l *link, carry *int, budget int) (
 	case !done:
 	case s.groups != nil:
 		var cost int
-		if seq, cost, done = dp.backlog.nextGrouped(s, l, budget); done {
+		if seq, cost, done = dp.chooseGrouped(s, l, budget); done {
 			seq, ok, passed = s.withRestricted(l, seq, seq != 0)
 		}
 		passed += cost
 	default:
-		seq, ok, passed = dp.backlog.nextFor(s, l)
+		seq, ok = dp.backlog.firstWaiting(s)
+		if ok && dp.retryYields(s, seq) {
+			seq = cmp.Or(s.firstAttemptLike(seq), seq)
+		}
+		seq, ok, passed = s.withRestricted(l, seq, ok)
 	}
 	for *carry += passed + skipped; *carry >= passedPerStep; *carry -= passedPerStep {
 		steps++
@@ -238,6 +257,16 @@ func (dp *dispatcher) choose(s *subscription, l *link, carry *int, budget int) (
 		steps = max(steps, budget)
 	}
 	return seq, ok, steps
+}
+
+// chooseGrouped is like backlog.nextGrouped, but lets a first attempt pass a retry that must yield.
+func (dp *dispatcher) chooseGrouped(s *subscription, l *link, budget int) (seq uint64, cost int, done bool) {
+	seq, cost, done = dp.backlog.nextGrouped(s, l, 0, budget)
+	if !done || seq == 0 || !dp.retryYields(s, seq) {
+		return seq, cost, done
+	}
+	other, further, done := dp.backlog.nextGrouped(s, l, seq, budget-cost/passedPerStep)
+	return cmp.Or(other, seq), cost + further, done
 }
 
 // dispatchTo delivers the message seq to l, and uses up its credit.
@@ -253,6 +282,7 @@ func (dp *dispatcher) dispatchTo(s *subscription, l *link, seq uint64) {
 	}
 	dp.backlog.take(s, seq, mi)
 	di := dp.assign(l, mi)
+	dp.beginWork(s, di)
 	if dp.policies.serial(s.address) {
 		dp.backlog.lockGroup(s, di)
 	} else if code != 0 {

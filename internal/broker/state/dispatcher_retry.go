@@ -32,7 +32,7 @@ func (dp *dispatcher) changeBackoffEnd(c *command.BackoffEnd, p *plan) command.E
 	var ended uint64
 	for _, seq := range c.Positions {
 		dp.entry.steps++
-		if !s.retrying.Has(seq) {
+		if !s.retrying.Has(seq) && !(c.DeadLetter && dp.takeFailing(s, seq)) {
 			continue
 		}
 		ended++
@@ -46,4 +46,17 @@ func (dp *dispatcher) changeBackoffEnd(c *command.BackoffEnd, p *plan) command.E
 		}
 	}
 	return command.Effect{Number: ended}
+}
+
+// takeFailing takes a message out of the backlog if it has failed and waits for a consumer, and reports whether it did.
+func (dp *dispatcher) takeFailing(s *subscription, seq uint64) bool {
+	if !dp.cluster.has(command.GiveUpAnyWaiting) || !dp.deliveries.exists(s, seq) {
+		return false
+	}
+	mi := dp.pager.find(s.address, seq)
+	if !dp.deliveries.isWaiting(s, seq, mi) || !dp.deliveries.records.At(dp.deliveries.of(s, mi)).isFailing() {
+		return false
+	}
+	dp.backlog.take(s, seq, mi)
+	return true
 }

@@ -88,7 +88,9 @@ func (dp *dispatcher) makeAvailable(s *subscription, mi uint32) bool {
 		return d.flags&deliveryGone == 0
 	}
 	s.delayed.Remove(dp.store.messages.At(mi).seq)
-	s.retrying.Remove(dp.store.messages.At(mi).seq)
+	if s.retrying.Remove(dp.store.messages.At(mi).seq) && dp.sharesTime(s) {
+		d.retry = true
+	}
 	d.flags &^= deliveryDelayed
 	dp.deliveries.forgetBackoff(di)
 	dp.deliveries.mark(di)

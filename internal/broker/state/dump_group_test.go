@@ -12,6 +12,15 @@ func (m *Machine) dumpGroups(p func(string, ...any), s *subscription) {
 	if s.retrying.Len() > 0 {
 		p("    retrying %x", slices.Collect(s.retrying.All()))
 	}
+	if r := s.retries; r != nil && (r.due.Len() > 0 || r.share != retryShare{}) {
+		p("    due retries %x owe %+v", slices.Collect(r.due.All()), r.share)
+	}
+	failing := s.failing()
+	for seq := range failing.All() {
+		if d := m.deliveries.records.At(m.deliveries.of(s, m.pager.find(s.address, seq))); d.link == 0 {
+			p("    failing %x", seq)
+		}
+	}
 	gs := s.groups
 	if gs == nil {
 		return
@@ -33,9 +42,15 @@ func (m *Machine) dumpGroups(p func(string, ...any), s *subscription) {
 
 // verifyGroups checks that no two live links hold messages of one group, and that the group index is complete.
 func (m *Machine) verifyGroups(s *subscription) error {
+	if r := s.retries; r != nil && r.due.Len()+r.others.Len() != s.returned.Len() {
+		return fmt.Errorf("%d due retries and %d others, but %d returned", r.due.Len(), r.others.Len(), s.returned.Len())
+	}
 	gs := s.groups
 	if gs == nil {
 		return nil
+	}
+	if err := verifyLoads(s); err != nil {
+		return err
 	}
 	held := make(map[uint32][]*link)
 	count := make(map[uint32]uint32)
@@ -83,8 +98,9 @@ func (m *Machine) verifyGroups(s *subscription) error {
 			}
 		}
 	}
-	known := 0
+	known, blocked := 0, uint64(0)
 	for id, g := range gs.byID {
+		blocked += uint64(g.blocked)
 		if g.id != id || g.held != count[id] || g.owner == 0 && (g.held > 0 || g.first == 0) || g.marked ||
 			g.stored != (g.owner != 0 && (g.owner != lockedGroup || gs.passed[id] != nil)) ||
 			g.owner == lockedGroup && g.held == 0 {
@@ -100,7 +116,26 @@ func (m *Machine) verifyGroups(s *subscription) error {
 	if known != len(gs.byAge.Items)+gs.locked {
 		return fmt.Errorf("%d groups have a key, but the counter is %d", known, len(gs.byAge.Items))
 	}
+	if blocked != gs.blocked {
+		return fmt.Errorf("%d messages are blocked, but the counter is %d", blocked, gs.blocked)
+	}
 	return m.verifyGroupIndex(s)
+}
+
+// verifyLoads checks that the index of loads has exactly the ready links.
+func verifyLoads(s *subscription) error {
+	if s.groups.byLoad == nil || s.unreachable() {
+		return nil
+	}
+	var want []load
+	for _, l := range s.ready {
+		want = append(want, load{l.held, l.id})
+	}
+	slices.SortFunc(want, load.Compare)
+	if got := slices.Collect(s.groups.byLoad.loads.From(0)); !slices.Equal(got, want) {
+		return fmt.Errorf("the loads are %v, but the index has %v", want, got)
+	}
+	return nil
 }
 
 func (m *Machine) verifyGroupIndex(s *subscription) error {
@@ -112,7 +147,7 @@ func (m *Machine) verifyGroupIndex(s *subscription) error {
 			m.deliveries.of(s, mi) == 0 && (seq >= gs.scan[at] || seq < s.priorities[at].purgeTo) {
 			continue
 		}
-		if gs.unowned.Has(seq) {
+		if gs.unowned.Has(seq) || gs.looseRetries.Has(seq) {
 			continue
 		}
 		g := gs.byID[m.store.groupCode(mi)>>1]

@@ -356,6 +356,9 @@ func (m *Machine) dumpDelivery(p func(string, ...any), di uint32) {
 	p("    delivery link %x order %d told %d attempt %d count %d failures %d gen %d flags %d excluded %v remark %x",
 		link, d.order, d.announced, d.attempt, d.count,
 		d.failures, d.gen, d.flags&storedFlags, m.deliveries.excluded[di], m.deliveries.overlays[di])
+	if d.retry || d.began != 0 {
+		p("    retry %v since %d", d.retry, d.began)
+	}
 	if d.timed {
 		p("    timed")
 	}

@@ -172,6 +172,9 @@ func (s *subscription) encodePosition(dst []byte) []byte {
 			dst = putUint(dst, max(gs.scan[i], s.priorities[i].cursor)&seqnum.CounterMask)
 		}
 	}
+	if s.retries != nil && s.retries.share != (retryShare{}) {
+		dst = putUint(dst, s.retries.share.encode())
+	}
 	return dst
 }
 

@@ -151,6 +151,7 @@ func (jb *jobs) purge(s *subscription) uint64 {
 		s.purgedReturns = append(s.purgedReturns, purgedSet{s.purgeGen, s.returned})
 	}
 	s.returned, s.staleReturns = seqnum.Set{}, nil
+	s.retries.forgetMessages()
 	for _, l := range s.filtered {
 		l.filter.matched = nil
 	}

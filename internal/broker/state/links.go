@@ -90,8 +90,13 @@ type link struct {
 	settleBy    int64  // cluster uptime in ms by which first must be settled, or 0
 	timer       int    // index + 1 in linkTable.unsettled
 
-	groups      timers.Heap[*group] // the message groups that it owns and that have waiting messages
-	groupsOwned int                 // number of groups that it owns, with or without waiting messages
+	listedLoad uint32 // 1 + its load in groups.byLoad, or 0 if it is not there
+	// rewoundAt is the value of dispatched when it last returned a message that it could not handle. Only monitoring
+	// reads it, and it is not stored.
+	rewoundAt uint64
+
+	groups      groupHeaps // the message groups that it owns and that have waiting messages
+	groupsOwned int        // number of groups that it owns, with or without waiting messages
 }
 
 // endRule specifies how the deliveries of an ended link are counted when they return to the queue (C8, C13).
@@ -269,12 +274,14 @@ func (lt *linkTable) setCredit(l *link, messages uint32, bytes uint64) {
 	} else {
 		removeLink(&l.sub.ready, l)
 	}
+	l.updateLoad()
 }
 
 // spendCredit takes one message of that many bytes off a link's credit. The caller updates the list of ready links.
 func (lt *linkTable) spendCredit(l *link, bytes uint64) {
 	l.credit--
 	l.byteCredit -= min(l.byteCredit, bytes)
+	l.updateLoad()
 	lt.markCredit(l)
 }
 

@@ -24,6 +24,7 @@ func (l *link) moveToParked() bool {
 	l.filter.scan = l.filter.scan[:0]
 	removeLink(&l.sub.filtered, l)
 	removeLink(&l.sub.ready, l)
+	l.updateLoad()
 	return true
 }
 
@@ -39,5 +40,6 @@ func (lt *linkTable) wake(l *link) {
 	if l.ready() {
 		insertLink(&l.sub.ready, l)
 	}
+	l.updateLoad()
 	lt.markCredit(l)
 }

@@ -414,9 +414,7 @@ func (m *loader) position(s *subscription, v *varint.Reader) {
 		}
 		s.priorities = append(s.priorities, pr)
 	}
-	if v.Len() > 0 {
-		m.groupScan(s, v)
-	}
+	m.positionTail(s, v)
 }
 
 func (m *loader) link(kind byte, k, v *varint.Reader) error {

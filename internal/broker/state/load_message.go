@@ -95,6 +95,9 @@ func (m *loader) delivery(k, v *varint.Reader) error {
 	s.deliveries++
 	m.store.noteDelivery(s, m.store.chunks.At(c), seq, true)
 	m.countDelivery(s, c, seq, r.flags&deliverySkipped != 0)
+	if r.isFailing() && !s.unreachable() && (r.linkID != 0 || r.gen == s.purgeGen) {
+		s.ensureRetries().failing.Add(seq)
+	}
 	switch {
 	case r.linkID != 0:
 		return m.restoreHeld(s, m.deliveries.restore(s, mi, &r), m.links.byID[r.linkID])
@@ -117,6 +120,7 @@ func (m *loader) delivery(k, v *varint.Reader) error {
 			s.retrying.Add(seq)
 		}
 		if r.attempt >= loopingAttempts {
+			r.excused = true // nothing else leads to a back-off
 			m.addresses.noteLoop(s, seq, &r.delivery)
 		}
 	}
@@ -160,16 +164,28 @@ func (s *subscription) restoreReturned(seq uint64, d *deliveryRecord) {
 		s.restricted = slices.Insert(s.restricted, at, restrictedMessage{seq, d.excluded})
 		return
 	}
-	s.returned.Add(seq)
+	s.addReturned(seq, d.retry)
 }
 
-// groupScan loads the scan position of a subscription that has message groups.
-func (m *loader) groupScan(s *subscription, v *varint.Reader) {
-	gs := newGroups()
-	s.groups, gs.lastAssignment = gs, v.Uint()
-	for _, next := range s.address.nextSeq {
-		gs.scan = append(gs.scan, v.Uint()|next&^seqnum.CounterMask)
+// positionTail loads the optional parts of a subscription's position. That of the groups has at least two numbers, and
+// the share of the retries has one.
+func (m *loader) positionTail(s *subscription, v *varint.Reader) {
+	if v.Len() == 0 {
+		return
 	}
+	number := v.Uint()
+	if v.Len() > 0 {
+		gs := newGroups()
+		s.groups, gs.lastAssignment = gs, number
+		for _, next := range s.address.nextSeq {
+			gs.scan = append(gs.scan, v.Uint()|next&^seqnum.CounterMask)
+		}
+		if v.Len() == 0 {
+			return
+		}
+		number = v.Uint()
+	}
+	s.ensureRetries().share = decodeRetryShare(number)
 }
 
 // groupRecord loads the owner of a message group.

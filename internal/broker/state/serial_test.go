@@ -62,7 +62,7 @@ func TestSerialGroupHasOneMessageOutForAnyConsumer(t *testing.T) {
 	p.settle(1, command.Accepted, first)
 	p.wantDispatched("2:a2")
 	p.finish("a2", command.Disposition{Outcome: command.Released})
-	p.wantDispatched("1:a2")
+	p.wantDispatched("2:a2")
 }
 
 func TestSerialGroupWaitsAloneForItsRetryAndGoesOnAfterADeadLetter(t *testing.T) {

@@ -71,6 +71,7 @@ type subscription struct {
 	delayed seqnum.Set
 	// retrying holds those of delayed that are in back-off, except pending deaths.
 	retrying seqnum.Set
+	retries  *retries // nil until a message fails
 	// restricted holds, in delivery order, the returned messages that some link has settled as
 	// undeliverable-here. They are not in returned.
 	restricted []restrictedMessage
@@ -127,6 +128,7 @@ func (s *subscription) forgetWaiting() {
 	s.returned = seqnum.Set{}
 	s.delayed = seqnum.Set{}
 	s.retrying = seqnum.Set{}
+	s.retries.forgetMessages()
 	s.restricted = nil
 	s.purgedReturns = nil
 }

@@ -138,11 +138,7 @@ func (v problemFinder) workable(s *subscription) uint64 {
 	}
 	var blocked uint64
 	if s.groups != nil {
-		for _, id := range sortedKeys(s.groups.byID) {
-			if g := s.groups.byID[id]; g.held > 0 || v.links.isLive(g.owner) {
-				blocked += uint64(len(g.waiting.numbers))
-			}
-		}
+		blocked = s.groups.blocked
 	}
 	return held + s.waiting() - min(s.waiting(), blocked)
 }

@@ -97,8 +97,8 @@ type Holder struct {
 // it waits for its next attempt.
 type StalledConsumer struct {
 	Conn ConnInfo
-	// Held counts its unsettled deliveries. The oldest of them has been delivered Attempts times.
-	Held, Attempts uint32
+	// Held counts its unsettled deliveries. The oldest of them has been delivered Attempts times, with so many Failures.
+	Held, Attempts, Failures uint32
 	// Resumes is true if it keeps its deliveries when it reconnects.
 	Resumes bool
 	// Fails is true if the returns of its oldest delivery have counted as failures.

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
@@ -16,20 +17,34 @@ type RetryView struct {
 // Retries returns the RetryView of the address with that name, which is empty if there is none.
 func (v *View) Retries(name string) RetryView { return RetryView{v, v.addresses.byName[name]} }
 
-// Places returns up to limit messages that wait for their next attempt and follow after. They are sorted
-// by subscription, and then in delivery order. It reads nothing from disk.
-func (r RetryView) Places(after RetryPlace, limit int) (places []RetryPlace) {
+// Places returns up to limit messages that are in back-off and follow after. They are sorted by subscription, and then
+// in delivery order. It reads nothing from disk.
+func (r RetryView) Places(after RetryPlace, limit int) []RetryPlace {
+	return r.placesIn(func(s *subscription) seqnum.Set { return s.retrying }, after, limit)
+}
+
+// failing returns the value of retries.failing, which the caller must not change.
+func (s *subscription) failing() seqnum.Set {
+	if s.retries == nil {
+		return seqnum.Set{}
+	}
+	return s.retries.failing
+}
+
+// placesIn is like Places, for any set of each subscription.
+func (r RetryView) placesIn(setOf func(*subscription) seqnum.Set, after RetryPlace, limit int) (places []RetryPlace) {
 	a := r.address
 	if a == nil {
 		return nil
 	}
 	add := func(s *subscription, id uint64) {
+		set := setOf(s)
 		var seq uint64
 		if id == after.Subscription {
 			seq = after.Position
 		}
 		for id >= after.Subscription && len(places) < limit {
-			if seq = s.retrying.After(seq); seq == 0 {
+			if seq = set.After(seq); seq == 0 {
 				return
 			}
 			places = append(places, RetryPlace{id, seq})
@@ -42,7 +57,7 @@ func (r RetryView) Places(after RetryPlace, limit int) (places []RetryPlace) {
 	return places
 }
 
-// RetryInfo describes a message that waits for its next attempt.
+// RetryInfo describes a failing message: one that has failed, or whose consumer has named a time for it.
 type RetryInfo struct {
 	RetryPlace
 	// SubscriptionName is empty for a queue.
@@ -54,19 +69,21 @@ type RetryInfo struct {
 	Age                uint64
 	Attempts, Failures uint32
 	LastError          string
-	// Due is the wall-clock time of the next attempt, in ms.
+	// Due is the wall-clock time at which its back-off ends, in ms, or 0 if it is in none.
 	Due int64
+	// InFlight is true while a consumer holds it.
+	InFlight bool
 }
 
-// Describe is Places with the details of each message. now is as for Watch. If a message cannot be read from
-// disk, the list ends before it, and the next call of Trim reports the error.
+// Describe is like Places, but has all failing messages, with their details. now is as for Watch. If a message cannot be
+// read from disk, the list ends before it, and the next call of Trim reports the error.
 func (r RetryView) Describe(after RetryPlace, limit int, now int64) (all []RetryInfo) {
 	v := r.view
 	if v.store.disk.failed != nil {
 		return nil
 	}
 	defer catchPageFault(&v.store.disk.failed)
-	for _, place := range r.Places(after, limit) {
+	for _, place := range r.placesIn((*subscription).failing, after, limit) {
 		s := r.address.queue
 		if place.Subscription != 0 {
 			s = v.subscriptions.byID[place.Subscription]
@@ -75,21 +92,26 @@ func (r RetryView) Describe(after RetryPlace, limit int, now int64) (all []Retry
 		di := v.deliveries.of(s, mi)
 		d := v.deliveries.records.At(di)
 		head := msgcodec.SplitHead(v.store.head(nil, mi))
-		all = append(all, RetryInfo{
+		isSerial := v.policies.serial(s.address) && len(head.GroupID()) > 0 && v.deliveries.excluded[di].n == 0
+		info := RetryInfo{
 			RetryPlace: place, SubscriptionName: s.options.Name,
-			Group: string(head.GroupID()), HoldsGroup: d.flags&deliveryGrouped != 0,
+			Group: string(head.GroupID()), HoldsGroup: isSerial,
 			Age:      v.cluster.age(v.store.messages.At(mi).arrival.second(), now),
 			Attempts: d.attempt, Failures: d.failures, LastError: v.deliveries.lastError(s, mi),
-			Due: v.cluster.wall.toWall(v.deliveries.backoffEnd(di)),
-		})
+			InFlight: d.link != 0,
+		}
+		if s.retrying.Has(place.Position) {
+			info.Due = v.cluster.wall.toWall(v.deliveries.backoffEnd(di))
+		}
+		all = append(all, info)
 	}
 	return all
 }
 
 // GroupsInfo sums up the retries and the message groups of an address.
 type GroupsInfo struct {
-	// Retrying counts the messages that wait for their next attempt.
-	Retrying uint64
+	// Failing counts the messages that Describe lists, and Retrying those of them that are in back-off.
+	Failing, Retrying uint64
 	// Serial is true if messages wait in a subscription in which serial groups are locked.
 	Serial bool
 	// Sticky is true if messages wait in a subscription where a consumer is idle while another one owns groups.
@@ -112,6 +134,8 @@ func (r RetryView) Groups() (info GroupsInfo) {
 
 // addGroups adds the retries and groups of s to info.
 func (v problemFinder) addGroups(info *GroupsInfo, s *subscription) {
+	failing := s.failing()
+	info.Failing += failing.Len()
 	info.Retrying += s.retrying.Len()
 	if s.groups == nil || s.paused() || s.waiting() == 0 {
 		return

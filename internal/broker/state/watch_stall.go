@@ -21,6 +21,9 @@ type Backlog struct {
 	Groups            GroupsInfo
 	// Group is the ID of the group in flight for which most messages wait, or empty. Only ProblemsOf sets it.
 	Group string
+	// Hoarder is a busy consumer of serial groups that holds several, while they could go to others. Only ProblemsOf sets
+	// it.
+	Hoarder *StalledConsumer
 }
 
 // appendStalls lists temporary addresses only to explain them, because late replies are often left unread there.
@@ -127,8 +130,30 @@ func (v problemFinder) backlogOf(s *subscription) *Backlog {
 	b.Prepared = s.inFlight - b.Held - b.Reserved
 	if v.explains && s.groups != nil {
 		b.Group = v.longestGroup(s)
+		b.Hoarder = v.hoarder(s)
 	}
 	return b
+}
+
+// slowSeconds is how long a consumer's oldest delivery must be unsettled before it is said to hold up the others.
+const slowSeconds = 2
+
+// hoarder returns the value of Backlog.Hoarder.
+func (v problemFinder) hoarder(s *subscription) *StalledConsumer {
+	if !v.policies.serial(s.address) || v.policies.exclusive(s) || len(s.links) < 2 {
+		return nil
+	}
+	var most *link
+	for _, l := range s.links {
+		isSlow := l.conn != nil && l.held > 1 && v.cluster.unsettledFor(l, v.now) >= slowSeconds
+		if isSlow && (most == nil || l.held > most.held) {
+			most = l
+		}
+	}
+	if most == nil {
+		return nil
+	}
+	return v.describeStalled(most)
 }
 
 // longestGroup returns the value of Backlog.Group.
@@ -165,31 +190,38 @@ func (v problemFinder) looping(s *subscription) (seq uint64, consumer *StalledCo
 		if l.conn == nil || l.first == 0 {
 			continue
 		}
-		if d := v.deliveries.records.At(l.first); d.attempt >= loopingAttempts && !v.isPlanned(s, loopOf(s, 0, d)) {
+		if d := v.deliveries.records.At(l.first); v.isLoop(s, loopOf(s, 0, d)) {
 			return v.store.messages.At(d.message).seq, v.describeStalled(l)
 		}
 	}
 	// With a redelivery delay, it is hardly ever held.
-	if x := s.address.lastLoop; x != nil && x.subscription == s.id && s.retrying.Has(x.seq) && !v.isPlanned(s, x) {
-		return x.seq, &StalledConsumer{Attempts: x.attempts, Fails: mostlyFailed(x.failures, x.attempts)}
+	if x := s.address.lastLoop; x != nil && x.subscription == s.id && s.retrying.Has(x.seq) && v.isLoop(s, x) {
+		return x.seq, &StalledConsumer{Attempts: x.attempts, Failures: x.failures, Fails: x.fails()}
 	}
 	return 0, nil
 }
 
-// isPlanned reports whether the many attempts of a message follow retry-for, or times that its consumer names.
-func (v problemFinder) isPlanned(s *subscription, x *loop) bool {
-	return x.timed || (v.policies.rulesOf(s.address).retryFor != 0 && mostlyFailed(x.failures, x.attempts))
+// isLoop reports whether a message has had many attempts that follow neither retry-for nor times that its consumer
+// names. Unless its handler releases it, only failures count as attempts, because a prefetch can add any number.
+func (v problemFinder) isLoop(s *subscription, x *loop) bool {
+	attempts := x.attempts
+	if x.excused {
+		attempts = x.failures + 1
+	}
+	isPlanned := x.timed || (v.policies.rulesOf(s.address).retryFor != 0 && x.fails())
+	return attempts >= loopingAttempts && !isPlanned
 }
 
 func (v problemFinder) describeStalled(l *link) *StalledConsumer {
 	d := v.deliveries.records.At(l.first)
 	return &StalledConsumer{
 		Conn: l.conn.info(), Held: l.held, Attempts: d.attempt, Resumes: l.session != nil,
-		Fails: mostlyFailed(d.failures, d.attempt),
+		Failures: d.failures, Fails: loopOf(l.sub, 0, d).fails(),
 	}
 }
 
-func mostlyFailed(failures, attempts uint32) bool { return failures > attempts/2 }
+// fails reports whether the message returns because it fails.
+func (x *loop) fails() bool { return x.failures > x.attempts/2 || (x.excused && x.failures > 0) }
 
 // isMeantToWait reports whether a is a ring at its limit, or collects dead letters.
 func (v problemFinder) isMeantToWait(a *address) bool {

@@ -23,6 +23,7 @@ const (
 	byScenario                       // the simulator's scripted scenarios alone
 	byStandby                        // the simulator's runs with two sites
 	byBridges                        // the simulation of a bridge between two clusters
+	byWorkers                        // the seeded workers of package state
 )
 
 // Mutants of a cluster that forms itself.
@@ -45,6 +46,16 @@ var (
 	DirectoryReadOnce = define("directory-read-once", "C17", byForming)
 	// ReadyBeforeVoting reports a replacement as ready while the cluster still counts on the node that it replaces.
 	ReadyBeforeVoting = define("ready-before-voting", "[8.8]", byForming)
+)
+
+// Mutants of the way in which work is divided.
+var (
+	// LinksTakeTurns offers a serial subscription's messages to its consumers in turn, however many they hold.
+	LinksTakeTurns = define("links-take-turns", "C30", byWorkers)
+	// RetryTimeIsFree gives retries a share of the deliveries, however long they take.
+	RetryTimeIsFree = define("retry-time-is-free", "C30", byWorkers)
+	// RetriesGoLast delivers a due retry only if no first attempt waits.
+	RetriesGoLast = define("retries-go-last", "C30", byWorkers)
 )
 
 // Mutants of a standby site.

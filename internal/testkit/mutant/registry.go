@@ -50,3 +50,6 @@ func Standby() []Mutant { return foundBy(byStandby) }
 
 // Bridges returns the mutants that the simulation of a bridge must find.
 func Bridges() []Mutant { return foundBy(byBridges) }
+
+// Workers returns the mutants that the seeded workers of package state must find.
+func Workers() []Mutant { return foundBy(byWorkers) }

@@ -124,6 +124,7 @@ mutants-scripted)
 		-run 'TestScenariosFind|TestFormingFindsMutants|TestStandbyFindsMutants|TestBridgeSimulationFinds'
 	go_test -tags mutants ./internal/cluster/replica -timeout 1h \
 		-run 'TestMembersFindMutants|TestSmallDiskTestFindsMissingHeadroom'
+	go_test -tags mutants ./internal/broker/state -run TestSeededWorkersFindMutants -timeout 1h -v
 	go_test -tags mutants ./internal/storage/repair -run TestRepairTestsFindMutants -timeout 1h
 	go_test -tags mutants ./internal/storage/kv -run TestValueFileTestsFindMutants -timeout 1h
 	go_test -tags mutants ./internal/storage/datadir -run TestCrashImagesFind -timeout 0 -v

@@ -47,20 +47,20 @@ var assigners = map[string]map[string]string{
 		"catalog":    "implicitSince",
 		"links":      "filtered links parkedLinks ready refs returning",
 		"deliveries": "delayed deliveries retrying",
-		"backlog": "delayed groups priorities purgedReturns releasedBytes remaining restricted retrying returned " +
+		"backlog": "delayed groups priorities purgedReturns releasedBytes remaining restricted retries retrying returned " +
 			"staleReturns",
 		"dispatcher": "delayed heldBytes inFlight lastLink needsDispatch ready retrying",
 		"jobs":       "delayed filtered inFlight priorities purgeGen purgedReturns restricted retrying returned staleReturns",
 		"load": "address delayed deleting deliveries disposal ending expiry filter groups heldBytes id " +
 			"implicitSince inFlight key lastLink options pause persistence position priorities purgeGen purgedReturns ready " +
-			"releasedBytes remaining restricted retrying returned",
+			"releasedBytes remaining restricted retrying",
 	},
 	"link": {
-		"links": "bypass bypassRecord byteCredit conn credit creditRecord ended filter id lastConsumer persistence " +
-			"settleBy slot sub timer",
+		"links": "bypass bypassRecord byteCredit conn credit creditRecord ended filter id lastConsumer listedLoad " +
+			"persistence settleBy slot sub timer",
 		"deliveries": "first held last oldestSince",
 		"backlog":    "groups groupsOwned",
-		"dispatcher": "announced dispatched failureCounted oldestSince",
+		"dispatcher": "announced dispatched failureCounted oldestSince rewoundAt",
 		"endpoints": "announced bridge conn dispatched ended filter graceRule id name number presettled returnRule " +
 			"session shares sub",
 		"load": "announced bridge bypassRecord byteCredit conn credit creditRecord dispatched ended failureCounted " +

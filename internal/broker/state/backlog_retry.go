@@ -1,0 +1,85 @@
+package state
+
+import (
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
+)
+
+// This file tells due retries from the other waiting messages, so that dispatcher_share.go can let those pass. A due
+// retry is a returned message whose delivery has the flag retry. mi is the slab index of a message.
+
+// retries is what a subscription knows about its failed messages. Only share is stored.
+type retries struct {
+	// due and others divide subscription.returned into the due retries and the rest.
+	due, others seqnum.Set
+	// failing holds the messages that have failed or asked for a later attempt, wherever they are. It leaves out pending
+	// deaths, and a message that was held during a purge until it returns. Only monitoring reads it.
+	failing seqnum.Set
+	share   retryShare
+}
+
+// ensureRetries returns s.retries, which it creates if necessary.
+func (s *subscription) ensureRetries() *retries {
+	if s.retries == nil {
+		s.retries = &retries{others: s.returned.Clone()}
+	}
+	return s.retries
+}
+
+// addReturned adds a message to s.returned.
+func (s *subscription) addReturned(seq uint64, isRetry bool) {
+	if isRetry {
+		s.ensureRetries().due.Add(seq)
+	} else if s.retries != nil {
+		s.retries.others.Add(seq)
+	}
+	s.returned.Add(seq)
+}
+
+// takeReturned removes a message from s.returned, which must have it.
+func (bl *backlog) takeReturned(s *subscription, seq uint64, mi uint32) {
+	if !s.returned.Remove(seq) {
+		panic("state: took a returned message that was not waiting")
+	}
+	if s.retries == nil {
+		return
+	}
+	s.retries.others.Remove(seq)
+	if s.retries.due.Remove(seq) && s.groups != nil {
+		bl.unindexRetry(s, seq, bl.store.groupCode(mi))
+	}
+}
+
+// forgetMessages empties the sets after a purge or a deletion. r may be nil.
+func (r *retries) forgetMessages() {
+	if r != nil {
+		*r = retries{share: r.share}
+	}
+}
+
+// forgetFailing removes a message from r.failing. r may be nil.
+func (r *retries) forgetFailing(seq uint64) {
+	if r != nil {
+		r.failing.Remove(seq)
+	}
+}
+
+// isDue reports whether a message is a due retry. r may be nil.
+func (r *retries) isDue(seq uint64) bool { return r != nil && r.due.Has(seq) }
+
+// countDue counts the due retries. r may be nil.
+func (r *retries) countDue() uint64 {
+	if r == nil {
+		return 0
+	}
+	return r.due.Len()
+}
+
+// firstAttemptLike returns the first waiting message of s that has the priority of retry and is no due retry, or 0.
+// s must have no groups, and retry must be its first message.
+func (s *subscription) firstAttemptLike(retry uint64) uint64 {
+	seq, ok := s.retries.others.FirstLike(retry)
+	if at := s.address.priorityIndex(retry); s.unreadIn(at) > 0 && (!ok || s.priorities[at].cursor < seq) {
+		return s.priorities[at].cursor
+	}
+	return seq
+}

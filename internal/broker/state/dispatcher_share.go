@@ -1,0 +1,112 @@
+package state
+
+import (
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
+)
+
+// Under groups=serial or retry-for, due retries get a quarter of the consumers' time while other messages wait (rule
+// C30 in docs/internals/rules.md). Those others are called first attempts here, although some have been returned.
+//
+// A due retry never goes before an earlier message. It lets later first attempts of its priority pass until it is the
+// retries' turn. A retry that goes out of turn has found no first attempt, so it uses spare time and costs nothing.
+//
+// Time is charged when a delivery ends. So a retry that hangs takes nothing from the others. di is the slab index of a
+// delivery.
+
+const (
+	// attemptsPerRetry is how many first attempts follow a retry, and how many times as long they may take.
+	attemptsPerRetry = 3
+	// maxCharge limits the ms that one delivery counts for, so that retries go on soon after one has hung for hours.
+	maxCharge = 5 * 60_000
+)
+
+// retryShare is what a subscription's retries owe to its first attempts. It is their turn when both are 0.
+type retryShare struct {
+	millis     uint64 // of the consumers' time
+	deliveries uint8  // at most attemptsPerRetry
+}
+
+// sharesTime reports whether s limits the time of its retries.
+func (dp *dispatcher) sharesTime(s *subscription) bool {
+	r := dp.policies.rulesOf(s.address)
+	return (r.serial || r.retryFor != 0) && !r.exclusive && dp.cluster.has(command.RetriesShareTime)
+}
+
+// retryYields reports whether the message seq is a due retry that must let first attempts pass.
+func (dp *dispatcher) retryYields(s *subscription, seq uint64) bool {
+	if !s.retries.isDue(seq) || !dp.sharesTime(s) {
+		return false
+	}
+	// The group of a due retry takes memory, so no further group may start once they fill their part of it (C19).
+	if s.groups != nil && dp.backlog.groupsFillMemory(uint64(s.groups.locked)+s.retries.countDue()) {
+		return false
+	}
+	return s.retries.share != retryShare{} || mutant.On(mutant.RetriesGoLast)
+}
+
+// beginWork starts the clock of a new delivery, if retries and first attempts compete.
+func (dp *dispatcher) beginWork(s *subscription, di uint32) {
+	if s.retries == nil || !dp.sharesTime(s) {
+		return
+	}
+	d, owed := dp.deliveries.records.At(di), &s.retries.share
+	isTheirTurn := *owed == retryShare{}
+	switch {
+	case d.retry && isTheirTurn:
+		owed.deliveries = attemptsPerRetry
+	case d.retry, isTheirTurn && s.retries.countDue() == 0:
+		return
+	case owed.deliveries > 0:
+		owed.deliveries--
+	}
+	d.began = dp.workClock()
+	dp.subscriptions.markPosition(s)
+}
+
+// cancelWork stops the clock of a delivery that its consumer has only prefetched. A retry gets its turn back.
+func (dp *dispatcher) cancelWork(s *subscription, di uint32) {
+	d := dp.deliveries.records.At(di)
+	if d.began != 0 && d.retry && !s.unreachable() {
+		s.ensureRetries().share.deliveries = 0
+		dp.subscriptions.markPosition(s)
+	}
+	d.began = 0
+}
+
+// endWork charges for a delivery that l still holds, and is about to lose.
+func (dp *dispatcher) endWork(l *link, di uint32) {
+	d := dp.deliveries.records.At(di)
+	// A consumer that settles in order handles one message at a time, so the next one has only waited until now. If
+	// any later delivery has left the link first, the consumer works on several at once.
+	isInOrder := di == l.first && l.dispatched-d.order+1 == uint64(l.held)
+	if isInOrder && d.next != 0 && dp.deliveries.records.At(d.next).began != 0 {
+		dp.deliveries.records.At(d.next).began = dp.workClock()
+		dp.deliveries.mark(d.next)
+	}
+	if d.began == 0 {
+		return
+	}
+	took := uint64(min(max(dp.workClock()-d.began, 1), maxCharge))
+	d.began = 0
+	if l.sub.unreachable() || mutant.On(mutant.RetryTimeIsFree) {
+		return
+	}
+	owed := &l.sub.ensureRetries().share
+	if d.retry {
+		owed.millis += attemptsPerRetry * took
+	} else {
+		owed.millis -= min(owed.millis, took)
+	}
+	dp.subscriptions.markPosition(l.sub)
+}
+
+// workClock returns the low bits of the cluster's uptime in ms, but never 0.
+func (dp *dispatcher) workClock() uint32 { return max(uint32(dp.cluster.uptime), 1) }
+
+// encode returns the stored form of r, which is 0 only for the zero value.
+func (r retryShare) encode() uint64 { return r.millis<<2 | uint64(r.deliveries) }
+
+func decodeRetryShare(n uint64) retryShare {
+	return retryShare{millis: n >> 2, deliveries: uint8(n & 3)}
+}

@@ -1,0 +1,267 @@
+package state
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
+)
+
+var (
+	retryForHour = number(command.RetryFor, hour)
+	release      = command.Disposition{Outcome: command.Released}
+)
+
+// failAll lets link 1 fail the next messages, and waits until their retries are due.
+func (p *peer) failAll(messages int) {
+	p.Helper()
+	for range messages {
+		p.settleNext(1, failedAttempt)
+	}
+	p.tick(2000)
+}
+
+// wantNext lets link 1 take one message at a time, and accept each at once.
+func (p *peer) wantNext(texts ...string) {
+	p.Helper()
+	for _, text := range texts {
+		p.allow(1, 1)
+		p.wantDispatched("1:" + text)
+		p.finish(text, acceptance)
+	}
+}
+
+func TestFirstAttemptsPassDueRetriesOnlyUnderTheSettingsThatPromiseIt(t *testing.T) {
+	delay := number(command.RedeliveryDelay, 1000)
+	shared, inOrder := []string{"r1", "a", "b", "c", "r2", "d"}, []string{"r1", "r2", "a", "b", "c", "d"}
+	for name, tt := range map[string]struct {
+		level  uint32
+		policy []command.PolicyValue
+		want   []string
+	}{
+		"retry-for":     {command.Level, []command.PolicyValue{retryForHour}, shared},
+		"serial groups": {command.Level, []command.PolicyValue{delay, serialGroups}, shared},
+		"a delay alone": {command.Level, []command.PolicyValue{delay}, inOrder},
+		"exclusive":     {command.Level, []command.PolicyValue{number(command.Exclusive, 1), retryForHour}, inOrder},
+		"level 9":       {command.Level9, []command.PolicyValue{retryForHour}, inOrder},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newBrokerAt(t, tt.level).connect(1, "p")
+			p.policy("q", tt.policy...)
+			p.receiver(1, "q", 0)
+			p.post("q", "/r1", "/r2", "/a", "/b", "/c", "/d")
+			p.failAll(2)
+			p.wantNext(tt.want...)
+		})
+	}
+}
+
+func TestGroupWaitsForItsOwnDueRetry(t *testing.T) {
+	for name, groups := range map[string][]command.PolicyValue{"sticky": nil, "serial": {serialGroups}} {
+		t.Run(name, func(t *testing.T) {
+			p := newBroker(t).connect(1, "p")
+			p.policy("q", append(groups, retryForHour)...)
+			p.receiver(1, "q", 0)
+			p.post("q", "a/a1", "b/b1", "b/b2", "c/c1")
+			p.failAll(2)
+			p.wantNext("a1", "c1", "b1", "b2")
+		})
+	}
+}
+
+func TestDueRetryYieldsToNoLowerPriority(t *testing.T) {
+	for _, group := range []string{"", "g"} {
+		p := newBroker(t).connect(1, "p")
+		p.policy("q", serialGroups, retryForHour)
+		p.receiver(1, "q", 0)
+		p.post("q", "/r1", group+"/r2")
+		p.failAll(2)
+		p.send("q", string(withPriority([]byte("low"), 1)), string(withPriority([]byte("high"), 9)))
+		p.wantNext("high", "r1", "r2", "low")
+	}
+}
+
+func TestRetryThatHangsHoldsUpNoOtherRetry(t *testing.T) {
+	p := newBroker(t).connect(1, "p")
+	p.policy("q", retryForHour)
+	p.receiver(1, "q", 0)
+	p.post("q", "/hangs", "/r", "/a", "/b", "/c", "/d")
+	p.failAll(2)
+	p.receiver(2, "q", 1)
+	p.wantDispatched("2:hangs")
+	p.tick(hour)
+	p.wantNext("a", "b", "c", "r", "d")
+}
+
+func TestDueRetriesGoFirstOnceTheirGroupsFillMemory(t *testing.T) {
+	p := newBroker(t).connect(1, "p")
+	p.policy("q", serialGroups, retryForHour)
+	p.receiver(1, "q", 0)
+	p.post("q", "a/r1", "b/r2", "c/r3", "d/r4", "e/r5", "f/new")
+	p.failAll(5)
+	p.system(&command.NodeRoom{Node: 1, Memory: 6 * groupCost})
+	p.wantNext("r1", "r2", "new", "r3")
+}
+
+func TestLinksOfASerialQueueTakeTurnsBelowLevel10(t *testing.T) {
+	p := newBrokerAt(t, command.Level9).connect(1, "p")
+	p.policy("q", serialGroups)
+	p.receiver(1, "q", 100)
+	p.post("q", "a/a", "b/b", "c/c", "d/d")
+	p.receiver(2, "q", 100)
+	p.post("q", "e/e", "f/f")
+	p.wantDispatched("2:e", "1:f")
+	p.finalize()
+	p.post("q", "g/g", "h/h")
+	p.wantDispatched("2:g", "2:h")
+}
+
+func TestLightestLinkWhoseSelectorMatchesGetsTheMessage(t *testing.T) {
+	p := newBroker(t).connect(1, "p")
+	p.policy("q", serialGroups)
+	p.receiver(1, "q", 100)
+	p.post("q", "a/a", "b/b")
+	p.attach(&command.LinkOpen{Link: 2, Address: "q", Filter: parsed(t, "JMSPriority > 4")}, 100)
+	p.attach(&command.LinkOpen{Link: 3, Address: "q", Filter: parsed(t, "JMSPriority < 5")}, 100)
+	p.post("q", "c/c", "d/d", "e/e", "f/f")
+	p.wantDispatched("3:c", "3:d", "1:e", "3:f")
+}
+
+func TestOperatorSeesAFailingMessageAndGivesUpWheneverItWaits(t *testing.T) {
+	forEachReader(t, func(p *peer) {
+		p.policy("q", number(command.MaxFailures, 0), serialGroups)
+		p.post("q", "a/a1", "a/a2")
+		p.finish("a1", failedAttempt)
+		again := p.refOf("a1")
+		giveUp := func(wantInFlight bool) uint64 {
+			listed := p.m.Retries("q").Describe(RetryPlace{}, 9, p.wall)
+			if len(listed) != 1 || listed[0].InFlight != wantInFlight || listed[0].Due != 0 || !listed[0].HoldsGroup {
+				p.Fatalf("listed %+v", listed)
+			}
+			p.do(1, &command.BackoffEnd{
+				Request: 1, Address: "q", Subscription: listed[0].Subscription, DeadLetter: true,
+				Positions: []uint64{listed[0].Position},
+			})
+			return p.accepted(command.EffectQueue).Number
+		}
+		if giveUp(true) != 0 {
+			p.Fatal("a message in flight became a dead letter")
+		}
+		p.do(1, &command.QueuePause{Name: "q", Paused: true})
+		p.settle(1, command.Released, again)
+		if giveUp(false) != 1 {
+			p.Fatal("the waiting message was skipped")
+		}
+		p.wantDepth("DLQ.q", 1, 0)
+		p.do(1, &command.QueuePause{Name: "q"})
+		p.wantDispatched("1:a2")
+	})
+}
+
+func (b *testBroker) isLooping() bool {
+	return slices.ContainsFunc(b.m.Problems(b.wall), func(p Problem) bool { return p.Kind == ProblemLooping })
+}
+
+func TestPrefetchBehindFailuresIsNoLoopButReleasingForEverIs(t *testing.T) {
+	p := newBroker(t).connect(1, "p")
+	p.policy("q", serialGroups, retryForHour)
+	p.receiver(1, "q", 10_000)
+	var messages []string
+	for i := range 2 * loopingAttempts {
+		messages = append(messages, fmt.Sprintf("%d/m%[1]d", i))
+	}
+	p.post("q", messages...)
+	for range len(messages) - 1 {
+		held := p.refs()
+		p.do(1, &command.Settle{Conn: p.id, Link: 1, Disposition: failedAttempt, Refs: held[:1]},
+			&command.Settle{Conn: p.id, Link: 1, Disposition: release, Refs: held[1:]})
+		if p.isLooping() {
+			t.Fatalf("with %d messages left: %+v", len(held), p.m.Problems(p.wall))
+		}
+	}
+	p.settle(1, command.Released, p.refs()...)
+	if !p.isLooping() {
+		t.Error("the handler has released the message, and it does not count as looping")
+	}
+}
+
+// Every entry is also applied to a reloaded state, whose indexes are built differently.
+func TestDueRetriesMixWithOtherFeatures(t *testing.T) { eachWorkerSeed(t, playMixedRetries) }
+
+func playMixedRetries(t *testing.T, seed uint64) (faults []string) {
+	rng := rand.New(rand.NewPCG(seed, 1))
+	p := newBroker(t).connect(1, "p")
+	open := command.LinkOpen{Address: "q", Create: true}
+	if seed%3 == 0 {
+		open.Routing, open.Subscription = command.Multicast, command.Subscription{Name: "s", Shared: true, Durable: true}
+	}
+	var links []uint32
+	attach := func() {
+		open.Link++
+		open.Filter = onlyIf(!open.Subscription.Shared && rng.IntN(5) == 0, parsed(t, "JMSPriority = 4"))
+		p.attach(new(open), 0)
+		links = append(links, open.Link)
+	}
+	setPolicy := func() { p.policy("q", number(command.Groups, min(rng.Uint64N(3), 1)), retryForHour) }
+	setPolicy()
+	attach()
+	s := p.m.clients.conns[p.id].links[1].sub
+	var held []command.Effect
+	for range 120 {
+		link := links[rng.IntN(len(links))]
+		switch n := rng.IntN(100); {
+		case n < 22:
+			m := grouped([]string{"", "a", "b", "c", "d", "e"}[rng.IntN(6)], false, []byte("m"))
+			if rng.IntN(4) == 0 {
+				m = withTTL(m, uint8(4+rng.IntN(2)), uint32(rng.IntN(20_000)+1))
+			}
+			p.send("q", string(m))
+		case n < 50:
+			p.allow(link, 1)
+		case n < 80 && len(held) > 0:
+			e := held[rng.IntN(len(held))]
+			held = slices.DeleteFunc(held, func(other command.Effect) bool { return other.Ref == e.Ref })
+			refuse := command.Disposition{Outcome: command.Modified, UndeliverableHere: true}
+			how := []command.Disposition{failedAttempt, failedAttempt, retryAfter(500), acceptance, release, refuse}
+			p.do(1, &command.Settle{Conn: p.id, Link: e.Link, Disposition: how[rng.IntN(6)], Refs: []command.DeliveryRef{e.Ref}})
+		case n < 92:
+			p.wall += 1500
+			p.uptime += 1500
+			p.system(&command.Tick{})
+		case n < 94:
+			setPolicy()
+		case n < 95:
+			p.do(1, &command.QueuePurge{Name: "q"})
+		case n < 97 && len(links) > 1:
+			links = slices.DeleteFunc(links, func(other uint32) bool { return other == link })
+			p.do(1, &command.LinkEnd{Conn: p.id, Link: link, Closed: true})
+		case len(links) < 3:
+			attach()
+		}
+		for _, e := range p.kind(command.EffectDeliver) {
+			held = append(held, e)
+			if retry := p.m.overtakenRetry(s, e); retry != 0 {
+				faults = append(faults, fmt.Sprintf("message %x has passed the due retry %x of its group", e.Ref.Message, retry))
+			}
+		}
+	}
+	return faults
+}
+
+// overtakenRetry returns a due retry that belongs before a delivery in its group, or 0.
+func (m *Machine) overtakenRetry(s *subscription, e command.Effect) uint64 {
+	mi := m.pager.find(s.address, e.Ref.Message)
+	d := m.deliveries.records.At(m.deliveries.of(s, mi))
+	if s.retries == nil || d.flags&deliveryGrouped == 0 || m.links.bySlot[d.link].filter != nil {
+		return 0
+	}
+	for seq := range s.retries.due.All() {
+		if seqnum.Compare(seq, e.Ref.Message) < 0 && m.store.groupOf(s.address, seq) == m.store.groupCode(mi) {
+			return seq
+		}
+	}
+	return 0
+}
