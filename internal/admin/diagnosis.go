@@ -48,7 +48,9 @@ type Explanation struct {
 	Reasons []string `json:"reasons"`
 	// RouteNotes repeats the reasons that only describe a route, and do not explain why a message waits.
 	RouteNotes []string `json:"route_notes,omitempty"`
-	// Retrying counts the messages that wait for their next attempt. Retries has the first, if the caller may browse.
+	// Failing counts the failing messages, and Retrying those of them that are in back-off. Retries has the first
+	// failing ones, if the caller may browse.
+	Failing  uint64         `json:"failing,omitempty"`
 	Retrying uint64         `json:"retrying,omitempty"`
 	Retries  []WaitingRetry `json:"retries,omitempty"`
 	// Settings are those that policies set for the address.

@@ -32,6 +32,7 @@ type TextMessage struct {
 	DuplicateID   string `json:"duplicate_id,omitempty"`
 	CorrelationID string `json:"correlation_id,omitempty"`
 	ReplyTo       string `json:"reply_to,omitempty"`
+	GroupID       string `json:"group_id,omitempty"`
 	// Priority is 0 to 9. Without it, the message has the priority 4.
 	Priority *uint8 `json:"priority,omitempty"`
 	// Properties that look like integers are sent as integers.

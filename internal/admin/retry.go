@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -13,7 +14,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
-// WaitingRetry is a message that waits for its next attempt.
+// WaitingRetry is a failing message: one that has failed, or whose consumer has named a time for it.
 type WaitingRetry struct {
 	// ID is its position. In a topic, the ID of its subscription and a colon come first.
 	ID           string `json:"id"`
@@ -22,18 +23,29 @@ type WaitingRetry struct {
 	Group      string `json:"group"`
 	HoldsGroup bool   `json:"holds_group"`
 	// Age is the time since it was stored, in seconds.
-	Age         uint64    `json:"age_s"`
-	Attempts    uint32    `json:"attempts"`
-	Failures    uint32    `json:"failures"`
-	LastError   string    `json:"last_error"`
+	Age       uint64 `json:"age_s"`
+	Attempts  uint32 `json:"attempts"`
+	Failures  uint32 `json:"failures"`
+	LastError string `json:"last_error"`
+	// NextAttempt is the present time unless State is RetryDelayed.
 	NextAttempt time.Time `json:"next_attempt"`
+	// State is one of the constants below. Nodes up to v0.9.0 leave it out, and list only delayed messages.
+	State string `json:"state,omitempty"`
 }
+
+// The states of a WaitingRetry.
+const (
+	RetryDelayed  = "delayed"   // in back-off
+	RetryDue      = "due"       // waits for a consumer
+	RetryInFlight = "in-flight" // a consumer holds it
+)
 
 // WaitingRetries describes how retries and groups hold up an address.
 type WaitingRetries struct {
-	// Total counts the messages that wait for their next attempt.
-	Total uint64 `json:"total"`
-	// Retries has a page of them in delivery order. It is empty unless the caller may browse the address.
+	// Failing counts the failing messages, and Total those of them that are in back-off.
+	Failing uint64 `json:"failing"`
+	Total   uint64 `json:"total"`
+	// Retries has a page of the failing messages in delivery order. It is empty unless the caller may browse the address.
 	Retries []WaitingRetry `json:"retries"`
 	// Next is set if more may follow. It is the parameter after of the next page.
 	Next string `json:"next,omitempty"`
@@ -105,10 +117,12 @@ func listRetries(a *api, w http.ResponseWriter, r *http.Request) error {
 		limit = retriesPerPage
 	}
 	page, err := read(a, r, func(v *state.View) WaitingRetries {
-		groups := v.Retries(name).Groups()
+		groups, now := v.Retries(name).Groups(), a.now().UnixMilli()
+		show := func(x *state.RetryInfo) WaitingRetry { return showRetry(x, now) }
 		return WaitingRetries{
-			Total: groups.Retrying, Serial: groups.Serial, Sticky: groups.Sticky, AtMemoryLimit: groups.AtMemoryLimit,
-			Retries: showAll(v.Retries(name).Describe(after, limit, a.now().UnixMilli()), showRetry),
+			Failing: groups.Failing, Total: groups.Retrying,
+			Serial: groups.Serial, Sticky: groups.Sticky, AtMemoryLimit: groups.AtMemoryLimit,
+			Retries: showAll(v.Retries(name).Describe(after, limit, now), show),
 		}
 	})
 	if err != nil {
@@ -120,11 +134,19 @@ func listRetries(a *api, w http.ResponseWriter, r *http.Request) error {
 	return writeJSON(w, http.StatusOK, page)
 }
 
-func showRetry(x *state.RetryInfo) WaitingRetry {
-	return WaitingRetry{
+// showRetry takes the wall-clock time in ms.
+func showRetry(x *state.RetryInfo, now int64) WaitingRetry {
+	shown := WaitingRetry{
 		ID: showRetryID(x.RetryPlace), Subscription: x.SubscriptionName, Group: x.Group, HoldsGroup: x.HoldsGroup,
-		Age: x.Age, Attempts: x.Attempts, Failures: x.Failures, LastError: x.LastError, NextAttempt: apivalue.Time(x.Due),
+		Age: x.Age, Attempts: x.Attempts, Failures: x.Failures, LastError: x.LastError,
+		NextAttempt: apivalue.Time(cmp.Or(x.Due, now)), State: RetryDue,
 	}
+	if x.InFlight {
+		shown.State = RetryInFlight
+	} else if x.Due != 0 {
+		shown.State = RetryDelayed
+	}
+	return shown
 }
 
 func retryNow(a *api, w http.ResponseWriter, r *http.Request) error {
@@ -163,10 +185,22 @@ func endOneBackoff(a *api, r *http.Request, body RetryNow) (done RetriedNow, err
 		Address: name, Subscription: place.Subscription, DeadLetter: body.DeadLetter, Positions: []uint64{place.Position},
 	})
 	if err == nil && e.Number == 0 {
-		err = withStatus(http.StatusConflict, fmt.Errorf(
-			"message %s of %.300q is not waiting for a retry: it is due, held by a consumer, or gone", body.ID, name))
+		err = withStatus(http.StatusConflict, a.whyNotWaiting(r, body))
 	}
 	return RetriedNow{Messages: e.Number}, err
+}
+
+// whyNotWaiting returns the error for a message that BackoffEnd has skipped.
+func (a *api) whyNotWaiting(r *http.Request, body RetryNow) error {
+	cause := "it is due, held by a consumer, or gone"
+	if body.DeadLetter {
+		// If this read fails, the general cause still holds.
+		level, _ := read(a, r, levelOf)
+		if command.GiveUpAnyWaiting.In(level) {
+			cause = "it has not failed, is gone, or is in flight; to keep it from going out again, pause the queue or topic"
+		}
+	}
+	return fmt.Errorf("message %s of %.300q is not waiting for a retry: %s", body.ID, r.PathValue("name"), cause)
 }
 
 // endBackoffs makes as many messages due as one command can name.

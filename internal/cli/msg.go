@@ -257,6 +257,7 @@ func sendCommand() *cobra.Command {
 	c.Flags().StringVar(&m.DuplicateID, "duplicate-id", "",
 		"duplicate `ID`; the message is stored once, however often it is sent")
 	c.Flags().String("correlation-id", "", "correlation `ID`, such as that of the request which this answers")
+	c.Flags().StringVar(&m.GroupID, "group", "", "group `ID`, such as a customer's; a group's messages keep their order")
 	c.Flags().StringVar(&m.ReplyTo, "reply-to", "", "the `ADDRESS` for replies")
 	c.Flags().Uint("priority", 4, "priority `N`, from 0 to 9; a queue delivers higher ones first")
 	c.Flags().DurationVar(&m.TTL, "ttl", 0, "`TIME` after which the message expires")

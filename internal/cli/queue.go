@@ -118,7 +118,8 @@ func why(c *call, kind string) error {
 	if len(e.RouteNotes) > 0 {
 		answer["route_notes"] = e.RouteNotes
 	}
-	if e.Retrying > 0 {
+	if e.Failing > 0 {
+		answer["failing"] = e.Failing
 		answer["retrying"], answer["retries"] = e.Retrying, e.Retries
 	}
 	return show(c.Command, answer, func(out io.Writer) error {

@@ -47,16 +47,16 @@ func retryNow(c *call, kind string) error {
 	return c.printResult(total, "retrying %s of %s %s now", counted(total.Messages, "message"), kind, c.args[0])
 }
 
-// writeRetries prints the messages that wait for their next attempt, if there are any.
+// writeRetries prints the failing messages, if there are any.
 func writeRetries(c *call, out io.Writer, kind string, e *admin.Explanation) error {
 	if len(e.Retries) == 0 {
 		return nil
 	}
-	columns := "id group age_s attempts next_attempt last_error | failures holds_group"
+	columns := "id group age_s attempts failures next_attempt state last_error | holds_group"
 	if kind == admin.KindTopic {
 		columns = strings.Replace(columns, "group", "subscription group", 1)
 	}
-	fmt.Fprintf(out, "\nwaiting for a retry (%d of %d):\n", len(e.Retries), e.Retrying)
+	fmt.Fprintf(out, "\nwaiting for a retry (%d of %d):\n", len(e.Retries), e.Failing)
 	if err := c.writeTable(out, viaJSON[[]object](e.Retries), columns); err != nil {
 		return err
 	}

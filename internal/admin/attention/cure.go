@@ -114,14 +114,15 @@ func Command(words string, args ...string) string {
 		line = append(line, "--")
 	}
 	for _, arg := range args {
-		line = append(line, quote(arg))
+		line = append(line, Quote(arg))
 	}
 	return strings.Join(line, " ")
 }
 
 var plainWord = regexp.MustCompile(`^[\w@%+:,./-][\w@%+=:,./-]*$`)
 
-func quote(word string) string {
+// Quote returns a word as a shell needs it.
+func Quote(word string) string {
 	if plainWord.MatchString(word) {
 		return word
 	}

@@ -28,16 +28,24 @@ func describeStall(p *state.Problem, program Program) string {
 		return fmt.Sprintf("%s has left a delivery unsettled for %d s, and holds %d from %s",
 			client(p.Consumer, program), p.Age, p.Consumer.Held, source)
 	case p.Kind == state.ProblemLooping && p.Consumer.Held == 0:
-		return fmt.Sprintf("a message in %s has been delivered %d times in %v, and waits for its next attempt",
-			source, p.Consumer.Attempts, age)
+		return fmt.Sprintf("a message in %s has been delivered %d times in %v, and waits for its next attempt%s",
+			source, p.Consumer.Attempts, age, failuresOf(p.Consumer))
 	case p.Kind == state.ProblemLooping:
-		return fmt.Sprintf("a message in %s has been delivered %d times in %v, now to %s",
-			source, p.Consumer.Attempts, age, client(p.Consumer, program))
+		return fmt.Sprintf("a message in %s has been delivered %d times in %v, now to %s%s",
+			source, p.Consumer.Attempts, age, client(p.Consumer, program), failuresOf(p.Consumer))
 	case p.Kind == state.ProblemUnread:
 		return fmt.Sprintf("%s is not being read, and its backlog of %d has waited for %v", source, h.Waiting, age)
 	}
 	return fmt.Sprintf("%s is %v behind, with %s to consume",
 		source, age, counted(h.Waiting+h.InFlight+h.Retrying, "message"))
+}
+
+// failuresOf returns a clause about the failures of a message that loops, or "" if it has had none.
+func failuresOf(c *state.StalledConsumer) string {
+	if c.Failures == 0 {
+		return ""
+	}
+	return "; it has had " + counted(uint64(c.Failures), "failure")
 }
 
 // causesOf returns the value of [Concern.Causes].
@@ -60,6 +68,10 @@ func causesOf(p *state.Problem) (causes []string) {
 	add(b.Prepared > 0, "%d belong to transactions that are prepared or undecided: oncemq tx ls", b.Prepared)
 	add(h.Retrying > 0, "%d have failed and wait for a retry; once the cause has gone, you can end their delays: %s",
 		h.Retrying, Command(KindOf(p)+" retry", p.Address))
+	if c := b.Hoarder; c != nil {
+		add(true, "a busy consumer, on connection %s, holds %d messages and their serial groups; unless it works on them "+
+			"all at once, lower its prefetch, so that the other consumers get them", connectionID(c), c.Held)
+	}
 	if h.Waiting == 0 || b.Paused {
 		return causes
 	}

@@ -137,6 +137,21 @@ func TestAWaitingGroupIsNamedAndNeedsNoMoreWorkers(t *testing.T) {
 	wantWorkable(2)
 }
 
+func TestWhyNamesThePrefetchThatHoldsUpGroups(t *testing.T) {
+	b := newBroker(t, command.Level)
+	b.do(&command.PolicyPut{Pattern: "q", Values: []command.PolicyValue{
+		{Setting: command.Groups, Number: command.GroupsSerial},
+	}})
+	b.consume(command.LinkOpen{Address: "q"}, 100)
+	for _, group := range []string{"a", "b", "c"} {
+		b.send("q", 1, append(message.AppendProperties(nil, &message.Properties{GroupID: group}), body(1)...))
+	}
+	b.consume(command.LinkOpen{Address: "q"}, 100)
+	b.wantWhy(map[string]int{"lower its prefetch": 0})
+	b.pass(5 * time.Second)
+	b.wantWhy(map[string]int{"holds 3 messages and their serial groups": 1, "lower its prefetch": 1})
+}
+
 func TestAdviceForOneSubscriptionSilencesNoOther(t *testing.T) {
 	b := newBroker(t, command.Level)
 	b.subscribe("q", "a")

@@ -127,6 +127,7 @@ func (Service) Compose(t *admin.TextMessage) (encoded []byte, err error) {
 	m.DuplicateID = t.DuplicateID
 	m.CreatedAt = time.Now()
 	m.ReplyTo = t.ReplyTo
+	m.GroupID = t.GroupID
 	if t.CorrelationID != "" {
 		m.CorrelationID = t.CorrelationID
 	}

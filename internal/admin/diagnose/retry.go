@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,6 +21,29 @@ func retriesOf(ctx context.Context, from admin.Source, name string) (admin.Waiti
 		return admin.WaitingRetries{}, nil
 	}
 	return page, err
+}
+
+// haltedGroupSteps returns the steps that free the first serial group with a failing message, if there is one.
+func haltedGroupSteps(q *admin.Queue, retries []admin.WaitingRetry) []string {
+	at := slices.IndexFunc(retries, func(r admin.WaitingRetry) bool { return r.HoldsGroup })
+	if at < 0 {
+		return nil
+	}
+	r := retries[at]
+	giveUp := attention.Command(q.Kind+" retry --dead-letter --id "+r.ID, q.Name)
+	steps := []string{fmt.Sprintf("group %.200q waits for message %s; to give up on that message: %s", r.Group, r.ID, giveUp)}
+	if q.Kind != admin.KindQueue {
+		return steps // only a queue's messages can be moved
+	}
+	aside := q.Name + ".aside"
+	selector := "JMSXGroupID = '" + strings.ReplaceAll(r.Group, "'", "''") + "'"
+	return append(steps,
+		"or move the whole group aside in order, in four steps; its later messages will pass the moved ones",
+		"step 1: "+attention.Command("queue pause", q.Name),
+		"step 2: wait until none of its messages is in flight: "+attention.Command("queue info", q.Name),
+		"step 3: "+attention.Command("queue create", aside)+" && "+
+			attention.Command("msg move --selector "+attention.Quote(selector), q.Name, aside),
+		"step 4: "+attention.Command("queue resume", q.Name))
 }
 
 // ScheduleOf returns the retry schedule that follows from the settings of an address.

@@ -37,6 +37,8 @@ func TestAdviceOfWhyLetsTheWorkGoOn(t *testing.T) {
 		"a looping message becomes a dead letter":  deadLetterLoopingMessage,
 		"a paused subscription is resumed":         resumeSubscription,
 		"a paused queue is resumed":                resumeQueue,
+		"a failing group is moved aside in order":  moveGroupAside,
+		"an operator gives up in a paused queue":   giveUpInPausedQueue,
 		"a quota is raised":                        raiseQuota,
 	}
 	for i, verb := range []string{"queue update", "queue purge"} {
@@ -208,4 +210,47 @@ func deadLetterLoopingMessage(x incident) {
 	x.follow("queue why bills", `a message in queue "bills" has been delivered`, "queue update")
 	x.must(d.Fail(x.ctx, net.ErrClosed))
 	x.receive(x.receiver(x.s, "DLQ.bills", nil))
+}
+
+// haltGroup sends two messages of one group and one of another, and lets the first fail. It returns their consumer.
+func (x incident) haltGroup(queue, settings string) *oncemq.Receiver {
+	run(x.T, x.c, "queue create "+queue+" groups=serial "+settings)
+	for _, message := range []string{"first --group o'neil", "second --group o'neil", "other --group smith"} {
+		run(x.T, x.c, "msg send "+queue+" "+message)
+	}
+	r := x.receiver(x.s, queue, &oncemq.ReceiverOptions{Prefetch: 1})
+	first := x.receive(r)
+	run(x.T, x.c, "queue pause "+queue)
+	x.must(first.Fail(x.ctx, net.ErrClosed))
+	x.must(r.Close(x.ctx))
+	return x.receiver(x.s, queue, nil)
+}
+
+func (x incident) wantNext(r *oncemq.Receiver, texts ...string) {
+	x.Helper()
+	for _, text := range texts {
+		d := x.receive(r)
+		if d.Message.Value != text {
+			x.Fatalf("got %v, want %s", d.Message.Value, text)
+		}
+		x.must(d.Accept(x.ctx))
+	}
+}
+
+func moveGroupAside(x incident) {
+	r := x.haltGroup("payments", "redelivery-delay=1h")
+	for _, verb := range []string{"queue pause", "queue info", "queue create"} {
+		x.follow("queue why payments", "its later messages will pass the moved ones", verb)
+	}
+	x.follow("queue why payments", "it is paused", "queue resume")
+	x.wantNext(r, "other")
+	x.wantNext(x.receiver(x.s, "payments.aside", nil), "first", "second")
+}
+
+func giveUpInPausedQueue(x incident) {
+	r := x.haltGroup("refunds", "max-failures=0")
+	x.follow("queue why refunds", `group "o'neil" waits for message 1`, "queue retry")
+	run(x.T, x.c, "queue resume refunds")
+	x.wantNext(r, "second", "other")
+	x.wantNext(x.receiver(x.s, "DLQ.refunds", nil), "first")
 }

@@ -1,4 +1,4 @@
-// The messages of a queue or topic that wait for their next attempt, and the groups that wait with them.
+// The failing messages of a queue or topic, and the groups that wait with them.
 
 import { change } from "../lib/api.js";
 import { command } from "../lib/command.js";
@@ -50,12 +50,18 @@ function askDeadLetter(q, { id, group, holds_group: holdsGroup }) {
   });
 }
 
+/** @param {API.WaitingRetry} retry */
+function nextAttempt({ state, next_attempt: due }) {
+  if (state === "delayed") return moment(due);
+  return state === "due" ? "due" : "in flight";
+}
+
 /**
- * Returns the card of the waiting messages, or nothing if the user sees none.
+ * Returns the card of the failing messages, or nothing if the user sees none.
  * @param {API.Queue} q
  * @param {API.Explanation} why
  */
-export async function retriesCard(q, { retries = [], retrying = 0 }) {
+export async function retriesCard(q, { retries = [], retrying = 0, failing = 0 }) {
   if (retries.length === 0) return undefined;
   const granted = await permissionsOn(q.name);
   const missing = lacks("manage", granted);
@@ -64,22 +70,23 @@ export async function retriesCard(q, { retries = [], retrying = 0 }) {
     { title: "Group", cell: (r) => (r.group ? h("strong", {}, name(r.group)) : muted(`none (message ${r.id})`)) },
     { title: "Age", numeric: true, cell: (r) => figure(r.age_s, duration) },
     { title: "Attempts", numeric: true, cell: (r) => figure(r.attempts) },
+    { title: "Failures", numeric: true, cell: (r) => figure(r.failures) },
     { title: "Last error", wraps: true, cell: (r) => r.last_error || muted("not reported") },
-    { title: "Next attempt", cell: (r) => muted(moment(r.next_attempt)) },
+    { title: "Next attempt", cell: (r) => muted(nextAttempt(r)) },
     {
       title: "",
       cell: (r) => [
-        button("Retry now", () => askRetry(q, 1, r.id), { small: true, lacks: missing }),
+        r.state === "delayed" && button("Retry now", () => askRetry(q, 1, r.id), { small: true, lacks: missing }),
         button("Dead-letter", () => askDeadLetter(q, r),
           { small: true, kind: "danger", lacks: missing || lacks("consume", granted) }),
       ],
     },
   ];
   if (q.kind === "topic") columns.unshift({ title: "Subscription", cell: (r) => name(r.subscription) });
-  const first = retries.length < retrying ? `The first ${number(retries.length)} of ` : "";
+  const first = retries.length < failing ? `The first ${number(retries.length)} of ` : "";
   return card("Waiting for a retry", [
     table("Waiting for a retry", columns, retries),
-    h("footer", {}, muted(first + count(retrying, "message")),
-      button("Retry all now", () => askRetry(q, retrying), { small: true, lacks: missing })),
+    h("footer", {}, muted(first + count(failing, "message")),
+      retrying > 0 && button("Retry all now", () => askRetry(q, retrying), { small: true, lacks: missing })),
   ]);
 }

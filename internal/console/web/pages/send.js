@@ -22,7 +22,7 @@ function sendCommand(v) {
   const flags = {
     property: lines(v.properties).map((line) => line.replace(/\s*=\s*/, "=")), // the command keeps such spaces
     id: v.id, "duplicate-id": v.duplicate, "correlation-id": v.correlation, "reply-to": v.reply, priority: v.priority,
-    ttl: v.ttl, delay: v.delay,
+    group: v.group, ttl: v.ttl, delay: v.delay,
   };
   if (v.body) return command("msg send", [to, v.body], flags);
   return `${command("msg send", [to], { ...flags, text: true })} </dev/null`; // it refuses an empty argument
@@ -34,7 +34,7 @@ async function send(v) {
   const id = v.id || `ID:${crypto.randomUUID()}`;
   /** @type {Partial<API.TextMessage>} */
   const text = {
-    body: v.body, id, duplicate_id: v.duplicate, ttl: v.ttl, delay: v.delay,
+    body: v.body, id, duplicate_id: v.duplicate, group_id: v.group, ttl: v.ttl, delay: v.delay,
     correlation_id: v.correlation, reply_to: v.reply, priority: v.priority ? Number(v.priority) : undefined,
     properties: Object.fromEntries(lines(v.properties).map(property)),
   };
@@ -57,6 +57,7 @@ export function sendPage() {
           name: "properties", label: "Properties", rows: 2, placeholder: "region=EU",
           hint: "One name=value on each line. Whole numbers are sent as integers.",
         },
+        { name: "group", label: "Group", half: true, placeholder: "none" },
         { name: "id", label: "Message ID", half: true, placeholder: "random" },
         { name: "duplicate", label: "Duplicate ID", half: true, placeholder: "none" },
         { name: "correlation", label: "Correlation ID", half: true, placeholder: "none" },

@@ -88,6 +88,7 @@ function messageTwins() {
     { ...send, name: "send a long text", values: { ...extras, id: "x", body: "it's long\n".repeat(100) } },
     { ...send, name: "send a request", values: { id: "x", correlation: "c-1", reply: "twin.to", priority: "4" },
       result: /"correlation-id":"c-1".*"priority":"4","reply-to":"twin.to"/ },
+    { ...send, name: "send in a group", values: { id: "x", group: "acme" }, result: /"group-id":"acme"/ },
     { ...send, name: "send an empty text", values: { id: "x" }, result: /"text"/ },
   ];
 }
