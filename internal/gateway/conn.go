@@ -250,6 +250,7 @@ func (c *Conn) onLinkEnded(e *command.Effect) {
 	r := refusalOr(e, command.CondDeleted, "the queue was deleted")
 	if k := c.out.consumers[e.Link]; k != nil {
 		k.linkEnded = true
+		k.logDetach(r)
 		k.fail(r)
 	}
 	if p := c.in.producers[e.Link]; p != nil {

@@ -359,6 +359,18 @@ func (k *Consumer) fail(r *Refusal) {
 	k.Abort()
 }
 
+// logDetach tells the operator why the state has ended the consumer, because some clients then stop without a word.
+func (k *Consumer) logDetach(r *Refusal) {
+	log := k.c.opts.Detached
+	switch {
+	case log == nil || k.Detached() || k.bridge != nil:
+	case r.Condition == command.CondDetached:
+		log(k.address, r.Description)
+	case r.Condition == command.CondStolen: // the state's text fits only one of the causes
+		log(k.address, "another consumer has taken over its subscription or its link name")
+	}
+}
+
 func (k *Consumer) endsSubscription() bool { return k.closeMode == Unsubscribe && !k.visitor }
 
 // inState reports whether the state has a link for the consumer.

@@ -37,6 +37,8 @@ type Options struct {
 	Refused func(reason string)
 	// Unanswered does the same for Ledger.LogUnanswered.
 	Unanswered func(transactions []string)
+	// Detached, which may be nil, hears of each consumer that a settle-timeout, a takeover or a changed route ends.
+	Detached func(address, reason string)
 	// NoteRefusal, which may be nil, gets the refusals that an operator should know of if they go on.
 	NoteRefusal func(refused.Refusal)
 	// Output is for a host whose socket outlives the connection, and may be nil. It is a hold on budget.Output

@@ -30,6 +30,8 @@ type Producer struct {
 	open, over bool
 	// aborted is set if the broker ended it. The client may lose its connection before it hears of that.
 	aborted bool
+	// answersLate is set if its port still hears of refusals after its end.
+	answersLate bool
 	// admitted is set between Admit and the message's Send or Refuse. oversize is what Admit returned.
 	admitted bool
 	oversize *Refusal
@@ -172,6 +174,14 @@ func (p *Producer) Close(forGood bool) {
 		p.c.records.add(&command.SenderEnd{Conn: p.c.id, Link: p.link, Closed: true})
 	}
 	p.end(forGood)
+}
+
+// CloseAndAnswer is Close for a client that still waits for the results of its messages. The port gets them, and then
+// done is called, unless the connection ends first.
+func (p *Producer) CloseAndAnswer(forGood bool, done func()) {
+	p.answersLate = true
+	p.Close(forGood)
+	p.c.Sync(done)
 }
 
 // Abort ends the producer because of the client's mistake. The state keeps the results of its sends, because the client

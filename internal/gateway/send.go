@@ -168,7 +168,7 @@ func explainRecorded(r *Refusal) *Refusal {
 // unknown transaction.
 func (p *Producer) Decline(receipt any, r *Refusal) {
 	p.c.stats.Rejected++
-	if !p.over {
+	if !p.over || p.answersLate {
 		p.port.Rejected(receipt, nil, r)
 	}
 }

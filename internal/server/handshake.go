@@ -122,6 +122,21 @@ func (c *conn) refused(reason string) {
 		"client_name", c.clientName())
 }
 
+// detachLinesAtOnce is how many detached consumers are logged before the limit of one a second applies.
+const detachLinesAtOnce = 100
+
+// detached logs a consumer that the broker has ended. The node's next such line counts those beyond its limit.
+func (c *conn) detached(address, reason string) {
+	if !c.s.detachLines.Allow() {
+		c.s.unloggedDetaches.Add(1)
+		return
+	}
+	c.s.log.Warn("the node has detached a consumer, which gets no messages until it attaches again",
+		"event", "connection.detached", "address", address, "reason", reason, "protocol", c.protocol.String(),
+		"user", c.principal, "peer", c.socket.RemoteAddr().String(), "client_name", c.clientName(),
+		"omitted", c.s.unloggedDetaches.Swap(0))
+}
+
 // unanswered logs the committed transactions that a reconnecting client may have reported as rolled back.
 func (c *conn) unanswered(transactions []string) {
 	c.s.log.Warn("a client has reconnected without its token, and may have taken a commit for a rollback",

@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/protocol"
@@ -169,6 +171,9 @@ type Server struct {
 	panics   atomic.Uint64
 	wg       sync.WaitGroup
 
+	detachLines      *rate.Limiter // see conn.detached
+	unloggedDetaches atomic.Uint64
+
 	lingering atomic.Int64 // the number of sockets that outlive their connections
 
 	warnedOfMapping sync.Once
@@ -192,8 +197,9 @@ func New(cfg Config) (*Server, error) {
 		cfg: cfg, listeners: listeners, log: cfg.Logger, all: make(map[*conn]struct{}), pending: make(map[string]int),
 		closed: map[string]uint64{"refused": 0, "unopened": 0, "ended": 0}, logins: map[Login]uint64{},
 		byProtocol: map[string]uint64{}, faults: map[string]uint64{},
-		passwords: auth.NewVerifier(cfg.Lockout, max(1, runtime.GOMAXPROCS(0)/2)),
-		orphans:   orphans{signal: make(chan struct{}, 1)},
+		passwords:   auth.NewVerifier(cfg.Lockout, max(1, runtime.GOMAXPROCS(0)/2)),
+		orphans:     orphans{signal: make(chan struct{}, 1)},
+		detachLines: rate.NewLimiter(rate.Every(time.Second), detachLinesAtOnce),
 	}
 	for _, p := range cfg.Protocols {
 		name := ProtocolName(p)

@@ -56,6 +56,9 @@ func (r *run) loseMessage() *attempt {
 func outlastsSettleTimeout(r *run) {
 	r.loseMessage().fail("return")
 	r.worker.awaitError("settle-timeout")
+	r.worker.await("the node logs the detach", func() bool {
+		return r.site.Nodes[0].CountInLog("event=connection.detached address="+r.in+" ") > 0
+	})
 }
 
 func reportsLostMessage(r *run) {

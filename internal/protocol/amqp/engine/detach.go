@@ -76,7 +76,9 @@ func (l *Link) teardown(closed bool) {
 	if l.detachIn {
 		l.clearForgotten()
 	}
-	if l.closed {
+	// A broker may still give the outcomes of what it has received, until it answers.
+	awaitsOutcomes := s.conn.cfg.Server && l.role == amqp.RoleReceiver && !l.detachOut
+	if l.closed && !awaitsOutcomes {
 		l.rememberForgotten()
 		l.Forget()
 	}

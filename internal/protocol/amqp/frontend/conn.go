@@ -74,6 +74,7 @@ type conn struct {
 	wantsTagFlags bool
 	quirks        quirks
 	names         map[linkKey]*engine.Link
+	detaches      []delayedDetach // oldest first
 	// deliveries is scratch space for one disposition.
 	deliveries []*gateway.Delivery
 	// pieces and tag are scratch space for one transfer.
@@ -97,6 +98,9 @@ func (c *conn) Tick(now time.Time) time.Time {
 	c.eng.ResetIdleTimer(c.gw.SilentSince())
 	next := c.eng.Tick(now)
 	c.events()
+	if due := c.answerOverdueDetaches(now); !due.IsZero() && (next.IsZero() || due.Before(next)) {
+		return due
+	}
 	return next
 }
 

@@ -162,10 +162,26 @@ func (p *sender) forgetRefusals(deliveries []*engine.Delivery) {
 func (p *sender) abort() { p.gw.Abort() }
 
 func (p *sender) detached(closed bool, err *engine.Error) (wait bool) {
-	if err != nil && !err.Remote {
+	switch {
+	case err != nil && !err.Remote:
 		p.gw.Abort()
-	} else {
+	case p.owesOutcomes():
+		p.gw.CloseAndAnswer(closed, p.c.delayDetach(p.eng, closed))
+		return true
+	default:
 		p.gw.Close(closed)
 	}
 	return false
+}
+
+// owesOutcomes reports whether a message has had no answer yet. Our own senders learn that in other ways.
+func (p *sender) owesOutcomes() (owes bool) {
+	if p.numbered || p.bridged || p.gw.Done() {
+		return false
+	}
+	p.eng.EachUnsettled(func(d *engine.Delivery) bool {
+		owes = d.LocalState == nil
+		return !owes
+	})
+	return owes
 }
