@@ -43,8 +43,8 @@ type ConsumeOptions struct {
 	// next message together with its commit, so that no message waits behind a busy handler. With more, a worker
 	// releases its buffer when a handler fails or runs for longer than 250 ms; those messages count as redelivered.
 	Prefetch int
-	// Selector and Subscription are as in ReceiverOptions. Several workers need a Shared subscription to divide a
-	// topic's messages among them; with no subscription, each worker gets its own copy.
+	// Selector and Subscription are as in ReceiverOptions. To divide a topic's messages among the workers, consume
+	// topic://TOPIC::NAME, which needs no Subscription. With no subscription at all, each worker gets its own copy.
 	Selector     string
 	Subscription *Subscription
 	// OnError receives every error that Consume recovers from. Calls do not overlap, and delay the worker that makes
@@ -181,8 +181,9 @@ var errNilHandler = errors.New("oncemq: the handler is nil")
 // warnOfCopies logs a warning if the address shows that each worker will get its own copy of every message.
 func (p *pool) warnOfCopies() {
 	if p.opts.Workers > 1 && p.opts.Subscription == nil && received.IsBareTopic(p.address) {
-		p.c.d.logger().Warn("each worker handles every message of the topic: to divide them, set a Shared "+
-			"ConsumeOptions.Subscription", "topic", p.address, "workers", p.opts.Workers)
+		p.c.d.logger().Warn("each worker handles every message of the topic: to divide them, consume "+
+			"topic://TOPIC::NAME, or set a Shared ConsumeOptions.Subscription",
+			"topic", p.address, "workers", p.opts.Workers)
 	}
 }
 

@@ -110,6 +110,8 @@ type ConsumerOptions struct {
 	// Replace lets the consumer delete a durable subscription of its name that has another topic or selector, with all
 	// messages, as JMS requires. Otherwise it is refused if messages would be lost. That needs feature level 5.
 	Replace bool
+	// OrSubscribe makes a consumer that can neither find nor create Source.Queue subscribe under that name instead.
+	OrSubscribe bool
 	// Presettled means that a message is consumed once it is written, without an answer from the client (C13).
 	Presettled bool
 	// SettlesAtCommit lets the client hold a whole transaction's deliveries beyond MaxUnsettled.

@@ -69,7 +69,7 @@ func (k *Consumer) reopen(o ConsumerOptions) {
 func (k *Consumer) checkSubscription(o ConsumerOptions, notFound *Refusal) {
 	from, catalog := o.Source, k.c.Catalog()
 	if r := checkForeignSource(Source{Address: from.Queue}); r != nil {
-		k.refuse(r)
+		k.giveUp(o, r)
 		return
 	}
 	var namesake *command.AddressInfo
@@ -83,15 +83,27 @@ func (k *Consumer) checkSubscription(o ConsumerOptions, notFound *Refusal) {
 		switch {
 		case k.phase != consumerOpening:
 		case isQueue:
-			k.refuse(notFound)
+			k.giveUp(o, notFound)
 		case hasTopic && !topic.AutoCreates:
-			k.refuse(refuse(notFound.Condition, notFound.Description+"; the topic's policy disables auto-create"))
+			k.giveUp(o, refuse(notFound.Condition, notFound.Description+"; the topic's policy disables auto-create"))
 		case hasTopic, !topic.Exists && topic.Creatable && topic.MayCreate && from.mayBeNewTopic():
 			k.createSubscription(o)
 		default:
-			k.refuse(notFound)
+			k.giveUp(o, notFound)
 		}
 	})
+}
+
+// giveUp refuses a consumer that has no subscription to read, unless it may subscribe instead.
+func (k *Consumer) giveUp(o ConsumerOptions, r *Refusal) {
+	if !o.OrSubscribe {
+		k.refuse(r)
+		return
+	}
+	o.Subscription = command.Subscription{Name: o.Source.Queue, Shared: true, Global: true, Durable: true}
+	o.Source.Queue = ""
+	k.visitor = false
+	k.reopen(o)
 }
 
 // mayBeNewTopic reports whether the first half of a qualified name can be taken for a topic. Artemis's job::jobs can
@@ -115,6 +127,6 @@ func (k *Consumer) createSubscription(o ConsumerOptions) {
 			return
 		}
 		k.reopen(o) // even after a refusal, because another consumer may have created it meanwhile
-		k.fallback = func(notFound *Refusal) { k.refuse(cmp.Or(notCreated, notFound)) }
+		k.fallback = func(notFound *Refusal) { k.giveUp(o, cmp.Or(notCreated, notFound)) }
 	})
 }

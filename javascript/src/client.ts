@@ -25,7 +25,7 @@ export interface ConsumeOptions {
   concurrency?: number;
   /** Takes only the messages that match it. */
   selector?: string;
-  /** For a topic, the name of a durable subscription, which its consumers share. */
+  /** Subscribes under that name, which sets the selector. The address topic://TOPIC::NAME reads it as it is. */
   subscription?: string;
   /**
    * With false, a topic needs no subscription, and its waiting messages end with the connection. A new name then

@@ -110,6 +110,9 @@ export function brokerError(text: string, code: string, details: Partial<Refused
   return Object.assign(new Refused(text, { condition }), details);
 }
 
+/** The cure for a topic that is read without a subscription. */
+export const NAME_A_SUBSCRIPTION = "name a subscription, as in topic://TOPIC::NAME";
+
 /** Returns the error for a connection that has ended. Another node may do better. */
 export function lost(text: string): Unavailable {
   return new Unavailable(text, { condition: FORCED });

@@ -2,8 +2,8 @@
 import type { Connection, Send } from "./connection.js";
 import { Deadline, LONGEST, type WaitOptions } from "./deadline.js";
 import {
-  BadHandler, checkOptions, describe, OncemQError, outcomeUnknown, OutcomeUnknown, Refused, Reject, RolledBack,
-  rolledBack, TransactionEnded, Unavailable,
+  BadHandler, checkOptions, describe, NAME_A_SUBSCRIPTION, OncemQError, outcomeUnknown, OutcomeUnknown, Refused, Reject,
+  RolledBack, rolledBack, TransactionEnded, Unavailable,
 } from "./errors.js";
 import { Parts } from "./identity.js";
 import { asMessage, type Message, type MessageFields, ORIGIN } from "./message.js";
@@ -24,7 +24,7 @@ const RECEIVE_IS_RUNNING = "await each tx.receive before the next or the commit:
 export interface ReceiveOptions extends WaitOptions {
   /** Takes only the messages that match it. */
   selector?: string;
-  /** For a topic, the name of a durable subscription, which its consumers share. */
+  /** Subscribes under that name, which sets the selector. The address topic://TOPIC::NAME reads it as it is. */
   subscription?: string;
 }
 
@@ -164,7 +164,8 @@ export class Work implements Transaction {
     if (this.inboxCalls > 0) this.#refuse(INBOX_IS_RUNNING);
     // A node closes the connection if it refuses an address, which would delete the subscription's backlog.
     if (this.#job?.subject.receiver.isPrivate) {
-      this.#refuse("a topic's handler can use tx to send or receive only if consume has the option subscription");
+      this.#refuse("a topic's handler can use tx to send or receive only with topic://TOPIC::NAME, " +
+        "or the option subscription");
     }
   }
 
@@ -205,7 +206,7 @@ export class Work implements Transaction {
     for (;;) {
       const receiver = await this.#pool.deadline({ signal }, this.#ending).during((limit) => this.#open(source, limit));
       if (receiver.isPrivate) {
-        this.#refuse(`the topic ${source.address} keeps no messages between transactions: name a subscription`);
+        this.#refuse(`the topic ${source.address} keeps no messages between transactions: ${NAME_A_SUBSCRIPTION}`);
       }
       let delivery;
       try {

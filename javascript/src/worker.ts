@@ -2,8 +2,8 @@
 import { backOff, type Deadline, LONGEST } from "./deadline.js";
 import { nameOf } from "./decide.js";
 import {
-  BadHandler, checkResult, describe, ENVIRONMENTAL, FULL, isBlameless, lost, OutcomeExpired, OutcomeUnknown, Refused,
-  Reject, RetryLater, RolledBack, rolledBack, UNAUTHORIZED, Unavailable,
+  BadHandler, checkResult, describe, ENVIRONMENTAL, FULL, isBlameless, lost, NAME_A_SUBSCRIPTION, OutcomeExpired,
+  OutcomeUnknown, Refused, Reject, RetryLater, RolledBack, rolledBack, UNAUTHORIZED, Unavailable,
 } from "./errors.js";
 import type { Message } from "./message.js";
 import type { Pool } from "./pool.js";
@@ -100,14 +100,14 @@ export class Worker {
     try {
       await stopping.race(receiver.ready);
       if (receiver.isPrivate && durable) {
-        throw new TypeError(`a failover would lose messages of the topic ${source.address}: name a subscription, ` +
+        throw new TypeError(`a failover would lose messages of the topic ${source.address}: ${NAME_A_SUBSCRIPTION}, ` +
           "or allow that with durable: false");
       }
       if (receiver.isPrivate && concurrency > 1) {
-        throw new TypeError(`each handler would get every message of the topic ${source.address}: name a subscription`);
+        throw new TypeError(`each handler would get every message of ${source.address}: ${NAME_A_SUBSCRIPTION}`);
       }
       if (receiver.isPrivate && this.#hasSubscribed) {
-        this.#report(lost(`messages of the topic ${source.address} may have been missed: name a subscription`));
+        this.#report(lost(`messages of the topic ${source.address} may have been missed: ${NAME_A_SUBSCRIPTION}`));
       }
       this.#noteSubscribed();
       if (this.#retries.size === 0) this.#setbacks = 0;

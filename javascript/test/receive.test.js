@@ -74,6 +74,32 @@ test("a subscription keeps messages between transactions", async (t) => {
   assert.deepEqual(await bodies(client, `${topic}::${subscription}`), [1]);
 });
 
+test("topic://TOPIC::NAME subscribes where a reader would be refused", async (t) => {
+  const [client, closed, wild, hidden] = [await open(t), newQueue(), newQueue(), newQueue()];
+  await cli("topic", "create", closed, "auto-create=false");
+  await cli("queue", "create", hidden);
+  const targets = {
+    [`topic://${closed}::${closed}-a`]: closed,
+    [`topic://${wild}.*::${wild}`]: `${wild}.a`,
+    [`topic://${hidden}-topic::${hidden}`]: `${hidden}-topic`,
+  };
+  for (const [address, topic] of Object.entries(targets)) {
+    assert.deepEqual(await bodies(client, address), []);
+    await client.send(`topic://${topic}`, 1);
+    assert.deepEqual(await bodies(client, address), [1]);
+  }
+});
+
+test("topic://TOPIC::NAME with a selector changes that of an empty subscription", async (t) => {
+  const [client, topic] = [await open(t), `topic://${newQueue()}`];
+  const address = `${topic}::${newQueue()}`;
+  for (const selector of ["n = 1", "n = 2"]) {
+    await client.transaction((tx) => tx.receive(address, { selector, timeout: 0 }));
+  }
+  await Promise.all([1, 2].map((n) => client.send(topic, n, { properties: { n } })));
+  assert.deepEqual(await bodies(client, address), [2]);
+});
+
 test("a handler that awaits close is committed", async (t) => {
   const [client, other, queue] = [await open(t), await open(t), newQueue()];
   await Promise.all([1, 2].map((n) => client.send(queue, n)));

@@ -131,7 +131,8 @@ class Client:
 
         If the handler returns, the transaction is committed, unless the handler has ended it. If the handler raises,
         the message goes back with a failure counted; see RetryLater and Reject for the other choices. For a topic,
-        subscription names a durable subscription that all its consumers share.
+        the address topic://TOPIC::NAME reads a durable subscription that all its consumers share. The argument
+        subscription names one too, but changes its selector to this call's.
 
         concurrency is the number of handlers that run at once, one on this thread and the others on new ones. If one
         of these workers ends, the others finish their messages and end too.

@@ -25,7 +25,7 @@ from ._transaction_state import TransactionState
 _UNUSED = 60.0  # seconds after which a subscription with a backlog ends, because that would fill the topic
 _MOST = 200  # older nodes allow 256 links
 _REMEMBERED_SELECTORS = 10_000  # of those that were used once; an older one counts as new
-_ADVICE = "to miss no message, read a durable one as TOPIC::NAME"
+_ADVICE = "to miss no message, read a durable one as topic://TOPIC::NAME"
 
 
 @dataclass

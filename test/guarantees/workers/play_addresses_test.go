@@ -29,6 +29,29 @@ func (r *run) subscribe() string {
 
 func keepsSubscription(r *run) { r.start(r.subscribe()) }
 
+func readsDeclaredSubscription(r *run) {
+	r.shuffled = true
+	r.cli("topic", "create", r.in)
+	r.cli("sub", "create", r.in, r.in, "--user", "ANONYMOUS", "--selector", "JMSPriority<9")
+	from := "from=topic://" + r.in + "::" + r.in
+	sendUnwanted := func() {
+		sender, err := r.session.Sender(r.Context(), r.in)
+		r.check(err)
+		r.check(sender.Send(r.Context(), &oncemq.Message{Value: "0", Priority: 9}))
+	}
+	w := r.start(from, "workers=2")
+	r.awaitConsumers(2)
+	sendUnwanted()
+	r.order(1)
+	w.next(1).succeed()
+	w.drain()
+	w.stop()
+
+	sendUnwanted()
+	r.order(1)
+	r.start(from, "workers=2").next(2).succeed()
+}
+
 func usesNameOnSecondTopic(r *run) {
 	subscription := r.subscribe()
 	second := r.in + "_second"

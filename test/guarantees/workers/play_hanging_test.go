@@ -22,7 +22,10 @@ func (r *run) hang(policy settings) *attempt {
 	policy["groups"] = "serial"
 	policy["settle-timeout"] = 1000
 	r.policy(r.in, policy)
-	return a.do("await-loss").sync()
+	a.do("await-loss").sync()
+	delete(policy, "settle-timeout") // on a busy machine, no other handler could keep to it
+	r.policy(r.in, policy)
+	return a
 }
 
 func passesHangingMessage(r *run) {

@@ -95,6 +95,10 @@ var scenarios = []scenario{
 		promise: "A durable subscription keeps messages between two workers.",
 	},
 	{
+		name: "shared-subscription", play: readsDeclaredSubscription, needs: ownAPI, rank: essential,
+		promise: "Several workers read `topic://TOPIC::NAME`, and keep its selector, whether or not it has messages.",
+	},
+	{
 		name: "second-topic", play: usesNameOnSecondTopic, needs: namesPerTopic,
 		promise: "A subscription's name on a second topic deletes no backlog.",
 	},

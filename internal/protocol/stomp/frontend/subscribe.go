@@ -129,6 +129,12 @@ func (t *subscriptions) consumerOptions(
 		return o, refusal(command.CondNotAllowed, "only a queue can be browsed")
 	case k.browses:
 		o.Source.Routing = command.Anycast
+	// Subscribing would replace a declared selector. Released programs rely on that if they have their own, and on
+	// getting a subscription where a reader gets none.
+	case t.c.extended && k.from.queue != "" && o.Subscription.Global && f.Get("selector") == "":
+		o.Source.Routing = command.Multicast
+		o.Subscription = command.Subscription{}
+		o.OrSubscribe = true
 	case o.Subscription.Named():
 		o.Source.Routing, o.Source.Queue = command.Multicast, ""
 	}

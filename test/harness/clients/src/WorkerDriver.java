@@ -247,7 +247,8 @@ public final class WorkerDriver {
         private void subscribe() throws JMSException {
             String from = settings.get("from");
             String subscription = settings.get("subscription");
-            Destination source = settings.containsKey("listen") ? session.createTopic(from) : Clients.queue(from);
+            boolean isTopic = settings.containsKey("listen") || from.startsWith("topic://");
+            Destination source = isTopic ? session.createTopic(from) : Clients.queue(from);
             consumer = subscription == null ? session.createConsumer(source, settings.get("selector"))
                 : session.createDurableSubscriber(Clients.topic(from), subscription);
         }
