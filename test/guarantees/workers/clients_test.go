@@ -68,6 +68,7 @@ const (
 
 	// Only a stock client may lack the features from here on.
 	leavesFrozenNodes
+	brokerRetries
 	ownAPI
 
 	firstDuty = leavesFrozenNodes
@@ -165,7 +166,8 @@ var allClients = []*client{
 	},
 	{
 		name: "activemq", command: stock(clients.NewestActiveMQ), newRecognizer: newOpenWire, fastFrom: beyond,
-		redelivers: true, guessesAfterOutage: true, lacks: stockLacks,
+		redelivers: true, guessesAfterOutage: true,
+		lacks: stockLacks.and(reasons{brokerRetries: "By default, ActiveMQ's client retries a message by itself."}),
 	},
 }
 

@@ -105,3 +105,42 @@ func slowsDownWhileAllFail(r *run) {
 		r.Errorf("the worker has paused only %d times", pauses)
 	}
 }
+
+// passesStuckConsumer sends each order when the free consumer holds nothing. Taking turns would give the stuck one half.
+func passesStuckConsumer(r *run) {
+	w := r.start("workers=2", "prefetch=10")
+	r.awaitConsumers(2)
+	r.serialOrders(1)
+	stuck := w.next(1).send().sync()
+	for customer := range 6 {
+		r.orderLike(1, oncemq.Message{GroupID: fmt.Sprint("other-", customer)}, 0)
+		w.next(r.sent).succeed()
+		r.awaitDepth(r.in, 1)
+	}
+	stuck.succeed()
+}
+
+// sharesTimeWithRetries has a retry due whenever the worker is free, so that by the queue's order it would get no other.
+func sharesTimeWithRetries(r *run) {
+	const failing, healthy, mostFailures = 3, 20, 200
+	r.serialOrders(failing + healthy)
+	r.policy(r.in, settings{"groups": "serial", "max-failures": 0, "redelivery-delay": 1})
+	w := r.start("prefetch=1")
+	failures := 0
+	for done := 0; done < healthy; {
+		a := w.take()
+		if a.order > failing {
+			a.succeed()
+			done++
+			continue
+		}
+		a.do("block", 20).fail("fail", "bank-is-down")
+		failures++
+		if failures > mostFailures {
+			r.Fatalf("after %d failures, only %d other orders are done", failures, done)
+		}
+	}
+	if failures <= failing {
+		r.Error("no retry got a turn while first attempts waited")
+	}
+}

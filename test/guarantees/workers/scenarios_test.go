@@ -45,6 +45,14 @@ var scenarios = []scenario{
 		promise: "The worker slows down while every serial group fails.",
 	},
 	{
+		name: "stuck-consumer", play: passesStuckConsumer,
+		promise: "A consumer whose handler hangs collects no serial groups, although it has room to prefetch.",
+	},
+	{
+		name: "retries-share", play: sharesTimeWithRetries, needs: brokerRetries,
+		promise: "Slow retries that are always due leave one worker time for first attempts, and still get some.",
+	},
+	{
 		name: "own-commit", play: endsItsTransaction, needs: ownCommit, rank: essential,
 		promise: "A handler may commit or roll back by itself.",
 	},
