@@ -205,6 +205,10 @@ type Subscription struct {
 	Ages
 	// ExpiresIn is the time in seconds until subscription-expiry deletes it. It is absent unless that time is running.
 	ExpiresIn *uint64 `json:"expires_in_s,omitempty"`
+	// Undeclarable is true if it is durable, and has settings that only a consumer can ask for, such as no-local.
+	Undeclarable bool `json:"undeclarable,omitempty"`
+	// Implicit is true if a reader of TOPIC::NAME has created it, and creating it again can still add a selector.
+	Implicit bool `json:"implicit,omitempty"`
 }
 
 // showID formats an ID in hexadecimal, because not every JSON parser keeps 64-bit numbers exact.
@@ -228,6 +232,7 @@ func showSubscription(s *state.SubscriptionInfo) (shown Subscription, topic stri
 		ID: showID(s.ID), Topic: s.Topic, Name: s.Name, User: s.Principal, Client: s.ContainerID,
 		Durable: s.Durable, Shared: s.Shared, Depth: s.Depth, InFlight: s.InFlight, Consumers: s.Links,
 		Paused: s.Paused, SelectorText: selectorText(s.Selector), Ages: Ages(s.Ages), ExpiresIn: s.ExpiresIn,
+		Undeclarable: s.Durable && !s.Declarable, Implicit: s.Implicit,
 	}, s.Topic
 }
 

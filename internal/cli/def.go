@@ -24,12 +24,13 @@ func defCommand() *cobra.Command {
 			"by one; if the command is interrupted, run it again. A new user has no\npassword until you run \"oncemq "+
 			"user passwd\".",
 		func(c *call) error { return applyDefinitions(c, !c.is("dry-run")) }))
-	apply.Flags().Bool("force", false, "also prune addresses that have messages, consumers or subscriptions")
+	apply.Flags().Bool("force", false, "also replace or prune subscriptions, and prune addresses that have messages, "+
+		"consumers or subscriptions")
 	for _, c := range []*cobra.Command{diff, apply} {
 		c.Flags().Bool("prune", false, "remove what is not in the file, except for the last administrator and "+
-			"addresses that the broker or the file's policies create")
+			"addresses that the broker or the file's policies create; subscriptions only if the file has that key")
 	}
-	return noun("def", "Manage queues, topics, policies, roles, users, routes and bridges from a file\n"+
+	return noun("def", "Manage queues, topics, subscriptions, policies, roles, users, routes and bridges from a file\n"+
 		"The file is YAML or JSON and contains no secrets. Use - for standard input.", diff, apply,
 		withData(withTarget(local("export", "Print the cluster's current definitions", exportDefinitions), anyNode)),
 		local("lint FILE", "Validate a definitions file without a cluster", func(c *call) error {
@@ -142,16 +143,16 @@ func applyDefinitions(c *call, really bool) error {
 	}))
 }
 
-// allowRemovals refuses to remove an address that is in use without --force. On a terminal, it lists all that would
-// be removed, and asks.
+// allowRemovals refuses to delete a subscription, or an address that is in use, without --force. On a terminal, it lists
+// all that would be removed, and asks.
 func allowRemovals(c *call, changes []definitions.Change) error {
 	var list []string
 	for _, x := range changes {
 		switch {
 		case x.InUse != "" && !c.is("force"):
-			return fmt.Errorf(
-				"%s %s isn't in the file, and has %s; nothing was changed: add it to the file or use --force",
-				x.Kind, x.Name, x.InUse)
+			return x.NeedsForce("use --force")
+		case x.InUse != "" && x.Action == definitions.Update:
+			list = append(list, fmt.Sprintf("  %s %s as it is now, with %s\n", x.Kind, x.Name, x.InUse))
 		case x.InUse != "":
 			list = append(list, fmt.Sprintf("  %s %s, with %s\n", x.Kind, x.Name, x.InUse))
 		case x.Action == definitions.Remove:

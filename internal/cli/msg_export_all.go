@@ -94,6 +94,7 @@ func (x *fullExport) exportDefinitions() (err error) {
 	bridges := &definitions.File{Bridges: x.definitions.Bridges}
 	rest := *x.definitions
 	rest.Bridges = nil
+	rest.Subscriptions = nil // the script creates each one, with its messages
 	if rest.Policies, err = x.setLimitsAside(); err != nil {
 		return err
 	}

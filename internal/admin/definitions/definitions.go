@@ -1,5 +1,5 @@
-// Package definitions describes a cluster's queues, topics, policies, roles, users, routes and bridges in one file,
-// and computes the admin API requests that make a cluster match that file. The file contains no secrets:
+// Package definitions describes a cluster's queues, topics, subscriptions, policies, roles, users, routes and bridges in
+// one file, and computes the admin API requests that make a cluster match that file. The file contains no secrets:
 // passwords and tokens are neither read nor changed.
 package definitions
 
@@ -19,31 +19,36 @@ import (
 
 // File is the content of a definitions file. Its maps are keyed by name, or by pattern for policies.
 type File struct {
-	Queues   []string                    `json:"queues,omitempty"`
-	Topics   []string                    `json:"topics,omitempty"`
-	Policies map[string]admin.Settings   `json:"policies,omitempty"`
-	Roles    map[string]admin.Access     `json:"roles,omitempty"`
-	Users    map[string]admin.Access     `json:"users,omitempty"`
-	Routes   map[string]admin.RouteSpec  `json:"routes,omitempty"`
-	Bridges  map[string]admin.BridgeSpec `json:"bridges,omitempty"`
+	Queues        []string                    `json:"queues,omitempty"`
+	Topics        []string                    `json:"topics,omitempty"`
+	Subscriptions []Subscription              `json:"subscriptions,omitempty"`
+	Policies      map[string]admin.Settings   `json:"policies,omitempty"`
+	Roles         map[string]admin.Access     `json:"roles,omitempty"`
+	Users         map[string]admin.Access     `json:"users,omitempty"`
+	Routes        map[string]admin.RouteSpec  `json:"routes,omitempty"`
+	Bridges       map[string]admin.BridgeSpec `json:"bridges,omitempty"`
 
 	source yamldoc.Node // what Parse has read
 
 	// Export fills these in.
-	found     map[string]admin.Queue // all addresses
-	histories []admin.Queue          // those that have records
-	hasSecret map[string]bool        // the users that have a password or a valid API token
-	level     uint32                 // the cluster's feature level, or 0 if it is not known
+	found     map[string]admin.Queue                 // all addresses
+	histories []admin.Queue                          // those that have records
+	durable   map[subscriptionKey]admin.Subscription // all durable subscriptions
+	hasUser   map[string]bool                        // all users, also external ones
+	hasSecret map[string]bool                        // the users that have a password or a valid API token
+	level     uint32                                 // the cluster's feature level, or 0 if it is not known
 }
 
 // Empty reports whether the file defines nothing.
 func (f *File) Empty() bool {
-	return len(f.Queues)+len(f.Topics)+len(f.Policies)+len(f.Roles)+len(f.Users)+len(f.Routes)+len(f.Bridges) == 0
+	addresses := len(f.Queues) + len(f.Topics) + len(f.Subscriptions)
+	return addresses+len(f.Policies)+len(f.Roles)+len(f.Users)+len(f.Routes)+len(f.Bridges) == 0
 }
 
 // TrimForDevelopment removes what a node for tests must not have. A user without a password would lock the application
 // out, and a bridge would dial a real broker. Routes lose their owners, because a missing owner suspends a route.
-func (f *File) TrimForDevelopment() {
+// Subscriptions go to the user that the node's clients have. have is the node's Export, and f the result of Parse.
+func (f *File) TrimForDevelopment(have *File) error {
 	clear(f.Users)
 	clear(f.Roles)
 	clear(f.Bridges)
@@ -51,10 +56,12 @@ func (f *File) TrimForDevelopment() {
 		route.Owner = ""
 		f.Routes[name] = route
 	}
+	return f.adoptSubscriptions(have)
 }
 
 // Export reads a cluster's definitions. It omits the addresses that the broker creates by itself: temporary
-// addresses, wildcard addresses, event topics and default dead-letter queues.
+// addresses, wildcard addresses, event topics and default dead-letter queues. It also omits the subscriptions that the
+// file could not create in an empty cluster.
 func Export(ctx context.Context, api admin.Client) (*File, error) {
 	queues, _, err := admin.List[admin.Queue](ctx, api, admin.Path("queues"), "queues",
 		url.Values{"fields": {"name,kind,temporary,depth,bytes,consumers,subscriptions"}})
@@ -66,13 +73,12 @@ func Export(ctx context.Context, api admin.Client) (*File, error) {
 	users, _, err3 := admin.List[admin.User](ctx, api, admin.Path("users"), "users", nil)
 	f := &File{
 		Policies: map[string]admin.Settings{}, Roles: map[string]admin.Access{}, Users: map[string]admin.Access{},
-		found: map[string]admin.Queue{}, hasSecret: map[string]bool{},
+		found: map[string]admin.Queue{}, hasUser: map[string]bool{}, hasSecret: map[string]bool{},
 	}
 	for _, q := range queues {
 		f.found[q.Name] = q
 		switch {
-		case q.Temporary || q.Name[0] == '$' || command.IsWildcard(q.Name) ||
-			strings.HasPrefix(q.Name, command.DeadLetterPrefix):
+		case isAutomatic(&q):
 		case q.Kind == admin.KindTopic:
 			f.Topics = append(f.Topics, q.Name)
 		default:
@@ -88,6 +94,7 @@ func Export(ctx context.Context, api admin.Client) (*File, error) {
 		}
 	}
 	for _, u := range users {
+		f.hasUser[u.Name] = true
 		if u.External() { // its source defines it
 			continue
 		}
@@ -97,7 +104,14 @@ func Export(ctx context.Context, api admin.Client) (*File, error) {
 		})
 	}
 	f.level, _ = clusterLevel(ctx, api) // Check reports the error if a change needs a level
-	return f, cmp.Or(err, err2, err3, f.exportRoutes(ctx, api), f.exportBridges(ctx, api), f.findHistories(ctx, api))
+	return f, cmp.Or(err, err2, err3,
+		f.exportSubscriptions(ctx, api), f.exportRoutes(ctx, api), f.exportBridges(ctx, api), f.findHistories(ctx, api))
+}
+
+// isAutomatic reports whether the broker creates an address by itself.
+func isAutomatic(q *admin.Queue) bool {
+	return q.Temporary || strings.HasPrefix(q.Name, "$") || command.IsWildcard(q.Name) ||
+		strings.HasPrefix(q.Name, command.DeadLetterPrefix)
 }
 
 func (f *File) findHistories(ctx context.Context, api admin.Client) (err error) {

@@ -23,20 +23,21 @@ const (
 // Change is one difference between a cluster and a file.
 type Change struct {
 	Action string `json:"action"`
-	// Kind is queue, topic, policy, role, user, route or bridge.
+	// Kind is queue, topic, subscription, policy, role, user, route or bridge.
 	Kind string `json:"kind"`
 	Name string `json:"name"`
 	Was  any    `json:"was,omitempty"`
 	To   any    `json:"to,omitempty"`
-	// InUse describes what would be lost by removing an address, or is empty.
+	// InUse describes what would be lost by removing an address or by deleting a subscription, or is empty.
 	InUse string `json:"in_use,omitempty"`
 	// Replaces is the old name of a renamed route. The next change removes it, unless the cluster has done so with this.
 	Replaces string `json:"-"`
 	// WithSource marks a route that the creation of its source has put already, unless the node is too old for that.
 	WithSource bool `json:"-"`
 
-	routes map[string]admin.RouteSpec // those that start at a new address
-	loss   string                     // why Check refuses it, or empty
+	routes  map[string]admin.RouteSpec // those that start at a new address
+	deletes string                     // the path of the subscription that it removes or replaces, or empty
+	loss    string                     // why Check refuses it, or empty
 }
 
 // Diff returns the changes that make have, which Export returned, agree with want, in an order in which they can be
@@ -84,7 +85,12 @@ func Diff(have, want *File, prune bool) (changes []Change, kept []Kept, err erro
 	if err != nil {
 		return nil, nil, err
 	}
-	changes = append(changes, slices.Concat(roles, users, routes, bridges)...)
+	subscriptions, err := diffSubscriptions(have, want)
+	if err != nil {
+		return nil, nil, err
+	}
+	early, late := splitSubscriptions(subscriptions, routesFrom, have)
+	changes = append(changes, slices.Concat(roles, users, early, routes, late, bridges)...)
 	if !prune {
 		return changes, nil, nil
 	}
@@ -106,8 +112,36 @@ func Diff(have, want *File, prune bool) (changes []Change, kept []Kept, err erro
 		changes = append(changes, c)
 		order.noteRemoval(q)
 	}
-	oldPolicies = order.arrange(oldPolicies)
-	return append(changes, slices.Concat(oldPolicies, administratorsLast(have, oldUsers, oldRoles))...), kept, nil
+	oldSubscriptions, keptSubscriptions := pruneSubscriptions(have, want, removedNames(changes, admin.KindTopic))
+	changes = slices.Concat(changes, oldSubscriptions, order.arrange(oldPolicies))
+	return append(changes, administratorsLast(have, oldUsers, oldRoles)...), append(kept, keptSubscriptions...), nil
+}
+
+// splitSubscriptions puts subscriptions before the routes that feed them, unless their topic is created with routes.
+func splitSubscriptions(all []Change, routesFrom map[string]map[string]admin.RouteSpec, have *File) (early, late []Change) {
+	for _, c := range all {
+		topic := c.To.(Subscription).Topic
+		if _, exists := have.found[topic]; exists || routesFrom[topic] == nil {
+			early = append(early, c)
+		} else {
+			late = append(late, c)
+		}
+	}
+	return early, late
+}
+
+// NeedsForce returns an error for a change that would delete something in use, or else nil. force says how the caller
+// can allow that.
+func (c *Change) NeedsForce(force string) error {
+	switch {
+	case c.InUse == "":
+		return nil
+	case c.Action == Update:
+		return fmt.Errorf("%s %s differs from the file, and has %s; nothing was changed: correct the file, or %s to "+
+			"replace it with an empty one", c.Kind, c.Name, c.InUse, force)
+	}
+	return fmt.Errorf("%s %s isn't in the file, and has %s; nothing was changed: add it to the file or %s",
+		c.Kind, c.Name, c.InUse, force)
 }
 
 // Policies returns a cluster's policies as they will be after the changes. It may modify all.
@@ -150,6 +184,9 @@ func compare[T any](kind string, have, want map[string]T) (put, removed []Change
 // Apply makes the change. A new user or bridge has no password. It is not an error if the change has been made in
 // the meantime, for example by a second run with the same file.
 func (c *Change) Apply(ctx context.Context, api admin.Client) error {
+	if c.Kind == kindSubscription {
+		return c.applySubscription(ctx, api)
+	}
 	list, ok := map[string]string{
 		"policy": "policies", "role": "roles", "user": "users", "route": "routes", "bridge": "bridges",
 	}[c.Kind]

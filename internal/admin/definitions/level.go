@@ -59,6 +59,8 @@ func (c *Change) level() (level uint32, err error) {
 		access := &command.AccessPut{}
 		access.Access, err = to.Parse()
 		put = access
+	case Subscription:
+		put = &command.SubscriptionCreate{}
 	case admin.RouteSpec:
 		put, err = to.Parse(c.Name)
 	case admin.BridgeSpec:

@@ -31,6 +31,7 @@ func Parse(text []byte) (*File, error) {
 		return nil, err
 	}
 	p.checkAddresses()
+	p.checkSubscriptions()
 	each(&p, p.file.Policies, p.checkPolicy)
 	each(&p, p.file.Roles, p.checkRole)
 	each(&p, p.file.Users, p.checkUser)

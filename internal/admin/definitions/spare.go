@@ -17,7 +17,7 @@ const ProbeQueue = "oncemq.probe"
 
 // Kept is something that a prune leaves as it is, although the file does not ask for it.
 type Kept struct {
-	// Kind is queue, topic, role or user.
+	// Kind is queue, topic, subscription, role or user.
 	Kind   string `json:"kind"`
 	Name   string `json:"name"`
 	Reason string `json:"reason"`
@@ -26,7 +26,7 @@ type Kept struct {
 // creators finds the addresses that would come back by themselves if a prune removed them.
 type creators struct {
 	targets    map[string]string // the reason, by the name of the queue
-	usedBy     map[string]string // the route or bridge, by the name of an address that it uses
+	usedBy     map[string]string // the subscription, route or bridge, by the name of an address that it uses
 	autoCreate pattern.Index[autoCreate]
 }
 
@@ -48,6 +48,9 @@ func newCreators(want *File) *creators {
 		if on, given := want.Policies[p]["auto-create"].(bool); given {
 			c.autoCreate.Put(p, autoCreate{p, on})
 		}
+	}
+	for _, s := range want.Subscriptions {
+		c.usedBy[s.Topic] = "subscription " + s.Name
 	}
 	for _, name := range slices.Sorted(maps.Keys(want.Bridges)) {
 		c.usedBy[want.Bridges[name].From] = "bridge " + name

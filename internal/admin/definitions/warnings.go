@@ -10,10 +10,10 @@ import (
 )
 
 // Warnings returns sentences about the routes that are suspended once the changes are made to have, about policies
-// that match nothing or override a retry-for, and about what stays of each user that they remove. An error is that of
-// api.
+// that match nothing or override a retry-for, about subscriptions that nobody may read, and about what stays of each
+// user that they remove. An error is that of api.
 func Warnings(ctx context.Context, api admin.Client, have *File, changes []Change) ([]string, error) {
-	warnings := append(suspensions(have, changes), policyWarnings(have, changes)...)
+	warnings := slices.Concat(suspensions(have, changes), policyWarnings(have, changes), unreadSubscriptions(have, changes))
 	users := removedNames(changes, "user")
 	if len(users) == 0 {
 		return warnings, nil
@@ -23,8 +23,14 @@ func Warnings(ctx context.Context, api admin.Client, have *File, changes []Chang
 		return nil, err
 	}
 	topics := removedNames(changes, admin.KindTopic)
+	deleted := map[subscriptionKey]bool{}
+	for _, c := range changes {
+		if s, ok := c.Was.(Subscription); ok && c.Action == Remove {
+			deleted[s.key()] = true
+		}
+	}
 	owned.Subscriptions = slices.DeleteFunc(owned.Subscriptions,
-		func(s admin.Subscription) bool { return topics[s.Topic] })
+		func(s admin.Subscription) bool { return topics[s.Topic] || deleted[subscriptionOf(&s).key()] })
 	owned.Routes = changed(have.Routes, "route", changes)
 	for _, user := range slices.Sorted(maps.Keys(users)) {
 		warnings = append(warnings, owned.LeftBy(user).Warnings...)

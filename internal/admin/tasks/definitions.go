@@ -67,10 +67,13 @@ func (Service) Apply(
 	if err := definitions.Check(ctx, api, changes); err != nil {
 		return plan, err
 	}
+	force := "set force"
+	if want.ForDevelopment {
+		force = "start with an empty directory"
+	}
 	for _, c := range changes {
-		if c.InUse != "" && !want.Force {
-			return plan, &admin.StatusError{Code: http.StatusConflict, Text: fmt.Sprintf(
-				"%s %s is not in the file, and has %s; nothing was changed: add it, or set force", c.Kind, c.Name, c.InUse)}
+		if err := c.NeedsForce(force); err != nil && !want.Force {
+			return plan, &admin.StatusError{Code: http.StatusConflict, Text: err.Error()}
 		}
 	}
 	for _, c := range changes {
@@ -97,15 +100,17 @@ func compare(
 		return nil, plan, admin.BadRequest(err)
 	}
 	if file.Empty() {
-		err = errors.New("the text defines no queue, topic, policy, role, user, route or bridge")
+		err = errors.New("the text defines no queue, topic, subscription, policy, role, user, route or bridge")
 		return nil, plan, admin.BadRequest(err)
-	}
-	if want.ForDevelopment {
-		file.TrimForDevelopment()
 	}
 	have, err := definitions.Export(ctx, api)
 	if err != nil {
 		return nil, plan, err
+	}
+	if want.ForDevelopment {
+		if err := file.TrimForDevelopment(have); err != nil {
+			return nil, plan, admin.BadRequest(err)
+		}
 	}
 	changes, kept, err := definitions.Diff(have, file, want.Prune)
 	if err != nil {

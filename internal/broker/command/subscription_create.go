@@ -44,3 +44,6 @@ func (c *SubscriptionCreate) decode(r *reader) {
 		Filter: r.Bytes(), FilterText: r.Text(),
 	}
 }
+
+// MaxSubscriptionName limits, in bytes, a subscription's name and the container ID in a SubscriptionCreate.
+const MaxSubscriptionName = 4096

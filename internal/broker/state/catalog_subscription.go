@@ -32,7 +32,7 @@ func (cg *catalog) checkDeclare(c *command.SubscriptionDeclare, p *plan) *comman
 	switch {
 	case err != nil:
 		return refusal(command.CondInvalid, "the selector can't be read: %v", err)
-	case c.Name == "" || len(c.Name) > maxSubscriptionName || len(c.ClientID) > maxClientID:
+	case c.Name == "" || len(c.Name) > command.MaxSubscriptionName || len(c.ClientID) > maxClientID:
 		return refusal(command.CondInvalid, "a subscription needs a name of 1 to 4,096 bytes, "+
 			"and its client ID has at most 4,096")
 	case c.Durable && c.Temporary:

@@ -53,7 +53,7 @@ func (sb *subscriptionTable) checkSubscribe(c *command.LinkOpen, p *plan) *comma
 		return refusal(command.CondNotAllowed, "%s is a temporary topic, so it can't have durable subscriptions",
 			p.address.name)
 	}
-	if options.Name == "" || len(options.Name) > maxSubscriptionName {
+	if options.Name == "" || len(options.Name) > command.MaxSubscriptionName {
 		return refusal(command.CondInvalid, "a durable or shared subscription needs a name of 1 to 4,096 bytes, not %d",
 			len(options.Name))
 	}
@@ -293,13 +293,18 @@ func (m *loader) subscription(kind byte, k, v *varint.Reader) error {
 	return nil
 }
 
-// maxSubscriptionName limits, in bytes, a subscription's name and the container ID in a SubscriptionCreate.
-const maxSubscriptionName = 4096
-
 // createdAs returns the key and the options of the subscription that c asks for.
 func createdAs(c *command.SubscriptionCreate) (subscriptionKey, command.Subscription) {
 	return subscriptionKey{principal: c.User, container: c.Container, name: c.Name, durable: true},
 		command.Subscription{Durable: true, Shared: c.Shared, Global: c.Container == "", Name: c.Name}
+}
+
+// isDeclarable reports whether a SubscriptionCreate can create a subscription like s.
+func (s *subscription) isDeclarable() bool {
+	c := command.SubscriptionCreate{Container: s.key.container, Name: s.key.name}
+	c.Shared = s.options.Shared || c.Container == ""
+	_, options := createdAs(&c)
+	return s.options == options && s.disposal == nil && !s.ending && !strings.Contains(c.Name, "|")
 }
 
 // checkCreate checks an operator's request for a durable subscription. It sets p.subscription if an
@@ -317,9 +322,9 @@ func (sb *subscriptionTable) checkCreate(c *command.SubscriptionCreate, p *plan)
 		return refusal(command.CondPrecondition, "%q is a queue, not a topic", c.Topic)
 	case a.owned():
 		return refusal(command.CondNotAllowed, "%s is a temporary topic, so it can't have durable subscriptions", c.Topic)
-	case c.Name == "" || len(c.Name) > maxSubscriptionName || strings.Contains(c.Name, "|"):
+	case c.Name == "" || len(c.Name) > command.MaxSubscriptionName || strings.Contains(c.Name, "|"):
 		return refusal(command.CondInvalid, "a subscription needs a name of 1 to 4,096 bytes without |")
-	case len(c.Container) > maxSubscriptionName || (c.Container == "" && !c.Shared):
+	case len(c.Container) > command.MaxSubscriptionName || (c.Container == "" && !c.Shared):
 		return refusal(command.CondInvalid, "an unshared subscription needs a client ID, which has at most 4,096 bytes")
 	case c.User != command.Anonymous && c.User != command.BridgePrincipal && sb.access.users[c.User] == nil:
 		return refusal(command.CondNotFound, "there is no user %+.300q", c.User)

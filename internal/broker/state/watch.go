@@ -166,6 +166,8 @@ type SubscriptionInfo struct {
 	Selector SelectorInfo
 	// ExpiresIn is the time in seconds until subscription-expiry deletes it, or nil if that time is not running.
 	ExpiresIn *uint64
+	// Declarable is true if SubscriptionCreate can create one like it. Implicit is true if that can still add a selector.
+	Declarable, Implicit bool
 }
 
 // Subscriptions describes the subscriptions of all topics, by topic and ID. now is as for Watch.
@@ -193,7 +195,7 @@ func (v *View) describeSubscription(s *subscription, delays delayIndex, now int6
 	x := SubscriptionInfo{
 		Subscription: s.options, ID: s.id, Topic: s.address.name, Principal: s.key.principal, ContainerID: s.key.container,
 		Depth: s.waiting() + s.inFlight + s.delayed.Len(), InFlight: s.inFlight, Links: s.attached(), Paused: s.paused(),
-		Ended: s.ending, Selector: s.filter.info(),
+		Ended: s.ending, Selector: s.filter.info(), Declarable: s.isDeclarable(), Implicit: s.takesFilter(),
 	}
 	v.raiseAges(&x.Ages, s, delays, now)
 	if left, ok := v.expiresIn(s, now); ok {

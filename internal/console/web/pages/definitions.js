@@ -37,7 +37,7 @@ function changeOf(c) {
  * @param {HTMLElement} result
  */
 function askApply(want, plan, result) {
-  const removed = plan.changes.filter((c) => c.action === "remove");
+  const removed = plan.changes.filter((c) => c.action === "remove" || c.in_use);
   const named = removed.slice(0, 10).map((c) => `\n${c.kind} ${c.name}${c.in_use && `, with ${c.in_use}`}`).join("");
   const removal = `This deletes for good:${named}${removed.length > 10 ? `\nand ${removed.length - 10} more` : ""}`;
   const force = removed.some((c) => c.in_use);
@@ -117,7 +117,7 @@ export function definitionsPage() {
   }, { polls: false });
   return [
     heading("Definitions", {
-      about: "Queues, topics, policies, roles and users as one file. It has no messages and no secrets.",
+      about: "Queues, topics, subscriptions, policies, roles and users as one file. It has no messages and no secrets.",
       actions: [button("Open a file", () => picker.click()), button("Download", () => download(text.value)), picker],
     }),
     exported,
