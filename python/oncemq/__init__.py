@@ -23,7 +23,7 @@ from ._errors import (
     TransactionEnded,
     Unavailable,
 )
-from ._message import DeadLetter, Message
+from ._message import DeadLetter, Message, json_message
 from ._session import Outcome
 
 __all__ = [
@@ -44,4 +44,5 @@ __all__ = [
     "TransactionEnded",
     "Unavailable",
     "connect",
+    "json_message",
 ]

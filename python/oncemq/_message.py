@@ -4,9 +4,10 @@ import functools
 import os
 from dataclasses import KW_ONLY, dataclass, field, fields
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast, overload
 from uuid import UUID
 
+from . import _json
 from ._delivery import Holder, delivery_of
 from ._values import time_of, unix_millis
 
@@ -128,6 +129,20 @@ class Message(Holder, Generic[_Body]):
             raise TypeError(f"the body is of type {type(self.body).__name__}, not {kind.__name__}")
         return self.body
 
+    @overload
+    def read_json(self, kind: type[_T]) -> _T: ...
+
+    @overload
+    def read_json(self, kind: object = None) -> Any: ...
+
+    def read_json(self, kind: object = None) -> Any:
+        """Parse a body of text or UTF-8 bytes, whatever its content type. It may begin with a byte order mark.
+
+        kind is any type that Pydantic 2 validates, such as a dataclass, a model or list[int], and needs that package.
+        Raises Reject, with the reason, if the body is not JSON or does not fit the type.
+        """
+        return _json.read(self.body, kind)
+
     @property
     def timestamp(self) -> datetime | None:
         """When the message was created, by its sender's clock. Unless you assign one, it is the time of the send.
@@ -169,6 +184,16 @@ class Message(Holder, Generic[_Body]):
         if is_default_id(self.id):
             content["id"] = None
         return content
+
+
+def json_message(value: object, **options: Any) -> Message[str]:
+    """Return a message with the value as JSON text, the content type application/json, and other fields of Message.
+
+    Besides what json.dumps takes, the value may contain dataclasses, Pydantic models and enums. A Decimal, UUID, date
+    or time becomes a string. Raises TypeError for any other type, and ValueError for a float that is not finite.
+    """
+    options.setdefault("content_type", "application/json")
+    return Message(_json.write(value), **options)
 
 
 def as_message(message: Message | str | bytes) -> Message:
