@@ -8,6 +8,7 @@ export {
   TransactionEnded, Unavailable,
 } from "./errors.js";
 export { Inbox } from "./inbox.js";
+export { jsonMessage, readJson } from "./json.js";
 export { Message } from "./message.js";
 export type { DeadLetter, MessageFields, MessageId, Property } from "./message.js";
 export { Outbox } from "./outbox.js";

@@ -1,0 +1,60 @@
+// Bodies that are JSON. These are functions, because a copy such as { ...message } would lack a method.
+import { randomUUID } from "node:crypto";
+import { describe, Reject } from "./errors.js";
+import { Message, type MessageFields } from "./message.js";
+import { isBytes } from "./values.js";
+
+/** Begins a string that stands for a bigint, which JSON.parse and JSON.stringify cannot handle before Node.js 21. */
+const BIGINT = randomUUID();
+const MARKED_BIGINT = new RegExp(`"${BIGINT}(-?\\d+)"`, "g");
+const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+
+/**
+ * Returns a message with the value as JSON text, the content type application/json, and the fields. A bigint becomes a
+ * number with all its digits. It throws TypeError for undefined, and for a number that is not finite.
+ */
+export function jsonMessage(value: unknown, fields: MessageFields = {}): Message<string> {
+  const text: string | undefined = JSON.stringify(value, (_, each: unknown) => {
+    if (typeof each === "number" && !Number.isFinite(each)) throw new TypeError(`JSON cannot hold the number ${each}`);
+    return typeof each === "bigint" ? BIGINT + each : each;
+  });
+  if (text === undefined) throw new TypeError(`JSON cannot hold a value of type ${typeof value}`);
+  return new Message(text.replace(MARKED_BIGINT, "$1"), { contentType: "application/json", ...fields });
+}
+
+/**
+ * Parses a body of text or UTF-8 bytes, whatever its content type. It may begin with a byte order mark. An integer that
+ * is too large for a number becomes a bigint. check gets the value and returns the result, as a schema's parse does.
+ *
+ * It throws Reject, with the reason, if the body is not JSON or check throws.
+ */
+export function readJson<T = unknown>(message: Message, check = (value: unknown) => value as T): T {
+  const { body } = message;
+  if (typeof check !== "function") throw new TypeError("check must be a function, such as a schema's parse");
+  const value = orReject("the body is not JSON", () => parse(textOf(body)));
+  return orReject("the body does not fit its type", () => check(value));
+}
+
+function orReject<T>(problem: string, step: () => T): T {
+  try {
+    return step();
+  } catch (cause) {
+    throw new Reject(`${problem}: ${describe(cause)}`, { cause });
+  }
+}
+
+function textOf(body: unknown): string {
+  const text = isBytes(body) ? UTF8.decode(body) : body;
+  if (typeof text !== "string") throw new TypeError("it is neither text nor bytes");
+  return text.replace(/^\uFEFF/, "");
+}
+
+function parse(text: string): unknown {
+  const value: unknown = JSON.parse(text);
+  if (!/\d{16}/.test(text)) return value; // every shorter integer is safe
+  const marked = text.replace(STRING_OR_NUMBER, (token) =>
+    /^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token)) ? `"${BIGINT}${token}"` : token);
+  return JSON.parse(marked, (_, each: unknown) =>
+    typeof each === "string" && each.startsWith(BIGINT) ? BigInt(each.slice(BIGINT.length)) : each);
+}

@@ -1,0 +1,29 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { jsonMessage, Message, readJson, Reject } from "oncemq";
+
+test("JSON keeps large integers, from text and from bytes", () => {
+  const value = { id: -(2n ** 70n), safe: 2 ** 53 - 1, rate: 0.1234567890123456, note: '\\" 12345678901234567890 "' };
+  const sent = jsonMessage(value, { groupId: "alice" });
+  assert.deepEqual([sent.contentType, sent.groupId], ["application/json", "alice"]);
+  assert.match(sent.body, /"id":-1180591620717411303424,/);
+  for (const body of [sent.body, `\uFEFF${sent.body}`, Buffer.from(`\uFEFF${sent.body}`)]) {
+    assert.deepEqual(readJson({ ...sent, body }), value);
+  }
+});
+
+test("a bad body is rejected with the reason", () => {
+  /** @type {[unknown, RegExp][]} */
+  const bad = [["pears", /Unexpected token/], [Buffer.of(34, 255, 34), /utf-8/], [{}, /neither text nor bytes/]];
+  for (const [body, reason] of bad) {
+    assert.throws(() => readJson(new Message(body)), (error) => error instanceof Reject && reason.test(error.message));
+  }
+  assert.equal(readJson(jsonMessage("7"), Number), 7);
+  const check = () => assert.fail("it has no customer");
+  assert.throws(() => readJson(jsonMessage({}), check), { name: "Reject", message: /it has no customer/ });
+});
+
+test("a value that JSON cannot hold is refused", () => {
+  assert.throws(() => jsonMessage(undefined), TypeError);
+  assert.throws(() => jsonMessage({ total: NaN }), /the number NaN/);
+});
