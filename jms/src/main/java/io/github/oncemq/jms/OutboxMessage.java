@@ -97,6 +97,12 @@ public final class OutboxMessage {
         return this;
     }
 
+    /** Sets the content type that other languages see, or none for null. Setting a body resets it. */
+    public OutboxMessage contentType(String type) {
+        fields.setContentType(Symbol.valueOf(type));
+        return this;
+    }
+
     /** Sets a property to a string, a boolean, a primitive number or null. */
     public OutboxMessage property(String name, Object value) {
         checkEntry(name, value);

@@ -26,14 +26,15 @@ import org.springframework.jms.listener.adapter.MessagingMessageListenerAdapter;
 
 /**
  * Sees each listener's container before it starts, whichever container factory has created it. It gives the container
- * a connection of its own, its headers, its inbox and a {@link FailureReporter}, and shuts it down promptly if there
- * is no broker.
+ * a connection of its own, its headers, JSON, its inbox and a {@link FailureReporter}, and shuts it down promptly if
+ * there is no broker.
  */
 final class ListenerSetup implements JmsListenerConfigurer, Ordered, ApplicationListener<ContextClosedEvent> {
     private final ApplicationContext context;
     private final ListenerConnectionFactory connections;
     private final WiringCheck check;
     private final List<AbstractMessageListenerContainer> containers = new CopyOnWriteArrayList<>();
+    private volatile boolean hasOwnMethodFactory;
 
     ListenerSetup(ApplicationContext context, ListenerConnectionFactory connections, WiringCheck check) {
         this.context = context;
@@ -53,6 +54,7 @@ final class ListenerSetup implements JmsListenerConfigurer, Ordered, Application
 
     @Override
     public void configureJmsListeners(JmsListenerEndpointRegistrar registrar) {
+        hasOwnMethodFactory = registrar.getMessageHandlerMethodFactory() != null;
         JmsListenerEndpointRegistry registry = registrar.getEndpointRegistry();
         if (registry == null) {
             registry = context.getBean(
@@ -67,6 +69,10 @@ final class ListenerSetup implements JmsListenerConfigurer, Ordered, Application
         }
         if (container.getMessageListener() instanceof MessagingMessageListenerAdapter listener) {
             listener.setHeaderMapper(new HeadersWithoutDuplicateId());
+            if (endpoint instanceof MethodJmsListenerEndpoint annotated && JsonReading.suits(listener, annotated)) {
+                listener.setMessageConverter(new JsonReading(
+                        container.getMessageConverter(), annotated, new Jackson(context), hasOwnMethodFactory));
+            }
         }
         if (isOurs(container.getConnectionFactory())) {
             checkClientId(container);

@@ -57,6 +57,11 @@ public final class OncemqAutoConfiguration {
     }
 
     @Bean
+    JsonMessages oncemqJsonMessages(ApplicationContext context) {
+        return new JsonMessages(new Jackson(context));
+    }
+
+    @Bean
     Broker oncemqBroker(OncemqConnectionDetails details, Environment environment,
             ObjectProvider<OncemqConnectionFactoryCustomizer> customizers) {
         String name = environment.getProperty("spring.application.name");

@@ -81,6 +81,10 @@ final class OutboxMessages {
     private static void copyBody(Message from, OutboxMessage to) throws JMSException {
         if (from instanceof TextMessage text) {
             to.text(text.getText());
+            var fields = OutboxSession.fieldsOf(text);
+            if (fields != null && fields.getContentType() != null) {
+                to.contentType(fields.getContentType().toString());
+            }
         } else if (from instanceof BytesMessage) {
             byte[] bytes = from.getBody(byte[].class);
             to.bytes(bytes == null ? new byte[0] : bytes);

@@ -3,6 +3,7 @@ package io.github.oncemq.spring;
 import jakarta.jms.BytesMessage;
 import jakarta.jms.Destination;
 import jakarta.jms.JMSException;
+import jakarta.jms.Message;
 import jakarta.jms.ObjectMessage;
 import jakarta.jms.Session;
 import jakarta.jms.TextMessage;
@@ -64,9 +65,27 @@ final class OutboxSession {
     }
 
     private static TextMessage textMessage(String text) throws JMSException {
-        TextMessage message = new JmsTextMessage(offline(JmsTextMessageFacade.class, new AmqpJmsTextMessageFacade()));
+        TextMessage message = new OfflineText(new AmqpJmsTextMessageFacade());
         message.setText(text);
         return message;
+    }
+
+    /** Returns the AMQP fields of a text message from this session or from Qpid's, or else null. */
+    static AmqpJmsMessageFacade fieldsOf(Message message) {
+        if (message instanceof OfflineText offline) {
+            return offline.fields;
+        }
+        return message instanceof JmsTextMessage text && text.getFacade() instanceof AmqpJmsMessageFacade fields
+                ? fields : null;
+    }
+
+    private static final class OfflineText extends JmsTextMessage {
+        final AmqpJmsMessageFacade fields;
+
+        OfflineText(AmqpJmsTextMessageFacade fields) {
+            super(offline(JmsTextMessageFacade.class, fields));
+            this.fields = fields;
+        }
     }
 
     private static ObjectMessage objectMessage(Serializable object) throws JMSException {

@@ -32,7 +32,7 @@ public class OutboxTemplate {
     OutboxTemplate(OutboxTransactions transactions, MessageConverter converter, DestinationResolver resolver,
             boolean toTopics, ObservationRegistry observations) {
         this.transactions = transactions;
-        this.converter = converter;
+        this.converter = new JsonSending(converter);
         this.resolver = resolver;
         this.toTopics = toTopics;
         this.observations = observations;
@@ -42,7 +42,8 @@ public class OutboxTemplate {
      * Converts a payload with the application's MessageConverter, and sends it if the transaction commits.
      *
      * @param destination a name as for JmsTemplate, or "topic://" and a topic's name
-     * @param payload an object for the converter, or a message of spring-messaging with its headers
+     * @param payload an object for the converter, the result of {@link JsonMessages#of}, or a message of
+     *     spring-messaging with one of these and its headers
      * @throws org.springframework.transaction.IllegalTransactionStateException if there is no transaction on the
      *     primary DataSource, or it is read-only or has ended
      */

@@ -20,6 +20,10 @@ final class Applications {
         return with(JMS, url);
     }
 
+    static ApplicationContextRunner withJson(String url) {
+        return with(JMS + "|Jackson", url);
+    }
+
     static ApplicationContextRunner withDatabase(String url) {
         return with(JMS + "|" + JDBC, url);
     }

@@ -1,0 +1,87 @@
+package io.github.oncemq.spring;
+
+import io.github.oncemq.jms.Reject;
+import jakarta.jms.BytesMessage;
+import jakarta.jms.JMSException;
+import jakarta.jms.Message;
+import jakarta.jms.TextMessage;
+import java.nio.ByteBuffer;
+import java.nio.charset.CharacterCodingException;
+import java.nio.charset.StandardCharsets;
+import java.util.Set;
+import org.springframework.core.annotation.AnnotatedElementUtils;
+import org.springframework.jms.annotation.JmsListener;
+import org.springframework.jms.config.MethodJmsListenerEndpoint;
+import org.springframework.jms.listener.adapter.MessagingMessageListenerAdapter;
+import org.springframework.jms.support.converter.MessageConversionException;
+import org.springframework.jms.support.converter.MessageConverter;
+import org.springframework.jms.support.converter.SimpleMessageConverter;
+
+/**
+ * Reads JSON into the type of a listener's parameter, but only where Spring's own converters would fail. Any other
+ * converter keeps the last word, because it may decrypt or check a body.
+ */
+final class JsonReading extends JsonSending {
+    private static final Set<String> JACKSON_CONVERTERS = Set.of(
+            "org.springframework.jms.support.converter.MappingJackson2MessageConverter",
+            "org.springframework.jms.support.converter.JacksonJsonMessageConverter");
+
+    private final PayloadParameter parameter; // null unless the method names one type
+    private final Jackson jackson;
+    private final boolean isPlain;
+
+    /** The converter may be null. An application's own MessageHandlerMethodFactory may convert any text. */
+    JsonReading(MessageConverter converter, MethodJmsListenerEndpoint endpoint, Jackson jackson,
+            boolean hasOwnMethodFactory) {
+        super(converter == null ? new SimpleMessageConverter() : converter);
+        parameter = PayloadParameter.of(endpoint);
+        this.jackson = jackson;
+        isPlain = this.converter.getClass() == SimpleMessageConverter.class && !hasOwnMethodFactory;
+    }
+
+    /** A listener that the application has built itself may have converters that its container does not know. */
+    static boolean suits(MessagingMessageListenerAdapter listener, MethodJmsListenerEndpoint endpoint) {
+        return listener.getClass() == MessagingMessageListenerAdapter.class && !AnnotatedElementUtils
+                .getMergedRepeatableAnnotations(endpoint.getMostSpecificMethod(), JmsListener.class).isEmpty();
+    }
+
+    @Override
+    public Object fromMessage(Message message) throws JMSException {
+        if (parameter == null || !(message instanceof TextMessage || message instanceof BytesMessage)) {
+            return converter.fromMessage(message);
+        }
+        if (isPlain && !parameter.springConverts(message instanceof TextMessage ? String.class : byte[].class)) {
+            return read(message);
+        }
+        try {
+            return converter.fromMessage(message);
+        } catch (MessageConversionException | IllegalArgumentException e) {
+            // The second comes from a converter that has no name for the property with the class.
+            boolean lacksClass = e.getCause() == null || e.getCause() instanceof ClassNotFoundException;
+            if (lacksClass && JACKSON_CONVERTERS.contains(converter.getClass().getName())) {
+                return read(message);
+            }
+            throw e;
+        }
+    }
+
+    private Object read(Message message) {
+        String text = textOf(message);
+        if (text.isBlank() && parameter.isOptional()) {
+            return text; // Spring passes nothing for it
+        }
+        return jackson.read(text.startsWith("\uFEFF") ? text.substring(1) : text, parameter.type().getType());
+    }
+
+    private static String textOf(Message message) {
+        try {
+            if (message instanceof TextMessage text) {
+                return text.getText() == null ? "" : text.getText();
+            }
+            byte[] bytes = message.getBody(byte[].class);
+            return bytes == null ? "" : StandardCharsets.UTF_8.newDecoder().decode(ByteBuffer.wrap(bytes)).toString();
+        } catch (CharacterCodingException | JMSException e) { // Qpid decodes bytes that have a content type for text
+            throw new Reject("the body is not JSON: it is not UTF-8", e);
+        }
+    }
+}
