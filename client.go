@@ -46,6 +46,9 @@ type Config struct {
 	// Logger receives connection events and errors that no call returns, at levels Debug and Warn. If it is nil,
 	// slog.Default() is used.
 	Logger *slog.Logger
+	// Tracing, if not nil, makes a span of each send and of each call of a [Handler] or [Responder], and sends the
+	// span's context with the message. For OpenTelemetry, set it to onceotel.Tracer{}.
+	Tracing Tracer
 	// DialContext, if not nil, replaces net.Dialer.DialContext, for example for a proxy or a test. addr is host:port.
 	// The client adds TLS on top of the returned connection.
 	DialContext func(ctx context.Context, network, addr string) (net.Conn, error)

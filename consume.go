@@ -161,6 +161,7 @@ func (p *pool) run(ctx context.Context, opts *ConsumeOptions) error {
 		return err
 	}
 	p.warnOfCopies()
+	p.traceHandler()
 	p.retries.limit = p.opts.MaxBackoff
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

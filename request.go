@@ -15,8 +15,9 @@ import (
 // [Reply] implements the responder. Any other program can respond too: it sends the reply to the request's ReplyTo,
 // with the request's ID or CorrelationID as the reply's CorrelationID.
 type Requester struct {
-	d     *driver
-	inner *client.Requester
+	d       *driver
+	inner   *client.Requester
+	address string
 }
 
 // NewRequester returns a Requester for address. If the address does not exist, the broker creates a queue. It returns
@@ -33,7 +34,7 @@ func (c *Client) NewRequester(ctx context.Context, address string) (*Requester, 
 	}
 	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
-	q := &Requester{d: c.d}
+	q := &Requester{d: c.d, address: address}
 	err := c.d.await(ctx, func() *client.Op {
 		q.inner = c.d.machine.NewRequester(address)
 		return &q.inner.Opening
@@ -54,7 +55,9 @@ func (c *Client) NewRequester(ctx context.Context, address string) (*Requester, 
 // ctx's error alone means that the request was not sent, and an *Error that the broker refused it. ErrOutcomeUnknown
 // means that it was sent and may have been processed, but ctx ended or the connection was lost before the reply
 // arrived.
-func (q *Requester) Request(ctx context.Context, m *Message) (*Message, error) {
+func (q *Requester) Request(ctx context.Context, m *Message) (_ *Message, err error) {
+	m, end := q.d.startSend(ctx, q.address, m)
+	defer func() { end(err) }()
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}

@@ -26,7 +26,9 @@ func (c *Client) Send(ctx context.Context, address string, m *Message) error {
 	}
 	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
-	err := c.senders.send(ctx, c.d, address, m.addressedTo(address))
+	m, end := c.d.startSend(ctx, address, m.addressedTo(address))
+	err := c.senders.send(ctx, c.d, address, m)
+	end(err)
 	if err != nil && errors.Is(err, ctx.Err()) && !errors.Is(err, ErrOutcomeUnknown) {
 		return RetryLater(whileSending(err, strconv.Quote(address))) // a handler's message is not to blame
 	}
@@ -35,12 +37,14 @@ func (c *Client) Send(ctx context.Context, address string, m *Message) error {
 
 // SendTo is [Tx.Send] for the name of a queue or topic. It sends a copy of m with an ID and a To, as [Client.Send]
 // does. The first send of a session to an address waits for the broker, and returns an *Error if that refuses it.
-func (tx *Tx) SendTo(ctx context.Context, address string, m *Message) error {
+func (tx *Tx) SendTo(ctx context.Context, address string, m *Message) (err error) {
+	m, end := tx.s.d.startSend(ctx, address, m.addressedTo(address))
+	defer func() { end(err) }()
 	to, err := tx.s.boundedSender(ctx, address)
 	if err != nil {
 		return err
 	}
-	return tx.Send(ctx, to, m.addressedTo(address))
+	return tx.sendMessage(ctx, to, m)
 }
 
 // addressedTo returns a copy of m with what an inbox needs. A message with a duplicate ID gets no random ID, because
@@ -93,7 +97,7 @@ func (p *sharedSenders) send(ctx context.Context, d *driver, address string, m *
 	if err := d.await(ctx, func() *client.Op { return &to.inner.Attaching }); err != nil {
 		return err
 	}
-	return to.Send(ctx, m)
+	return to.sendAndWait(ctx, m)
 }
 
 // borrow returns the sender for an address, which may still be attaching. If too many are in use, it returns a channel

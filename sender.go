@@ -94,9 +94,16 @@ func (s *Sender) Address() string { return s.inner.Address() }
 // If ctx ends before any of the message was written, the message is not sent and Send returns ctx's error. If ctx ends
 // later, Send returns a *SendError and the client keeps trying; see Session.Resend.
 func (s *Sender) Send(ctx context.Context, m *Message) error {
+	m, end := s.s.d.startSend(ctx, s.Address(), m)
+	err := s.sendAndWait(ctx, m)
+	end(err)
+	return err
+}
+
+func (s *Sender) sendAndWait(ctx context.Context, m *Message) error {
 	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
-	r, err := s.SendAsync(ctx, m)
+	r, err := s.enqueue(ctx, m)
 	if err != nil {
 		return err
 	}
@@ -110,6 +117,13 @@ func (s *Sender) Send(ctx context.Context, m *Message) error {
 // SendAsync is like Send, but waits only for link credit, not for the outcome, so that sends can be pipelined. The
 // caller may reuse m once it returns.
 func (s *Sender) SendAsync(ctx context.Context, m *Message) (*Receipt, error) {
+	m, end := s.s.d.startSend(ctx, s.Address(), m)
+	r, err := s.enqueue(ctx, m)
+	end(err)
+	return r, err
+}
+
+func (s *Sender) enqueue(ctx context.Context, m *Message) (*Receipt, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}

@@ -53,6 +53,13 @@ func (tx *Tx) Session() *Session { return tx.s }
 //
 // In a handler of [Consume], a message for a temporary address that is gone is dropped, and Send returns nil.
 func (tx *Tx) Send(ctx context.Context, to *Sender, m *Message) error {
+	m, end := tx.s.d.startSend(ctx, to.Address(), m)
+	err := tx.sendMessage(ctx, to, m)
+	end(err)
+	return err
+}
+
+func (tx *Tx) sendMessage(ctx context.Context, to *Sender, m *Message) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}

@@ -8,20 +8,20 @@ package onceotel
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
-	"maps"
 	"strings"
 
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
-	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/oncemq/oncemq"
 )
 
-// Tracer wraps the client's calls. It is safe for concurrent use.
+// Tracer is the value for oncemq.Config.Tracing and oncesql.Outbox.Tracing. Its methods Send and Process wrap single
+// calls instead, for a client without that option. It is safe for concurrent use.
 type Tracer struct {
 	// Provider creates the spans. If nil, the global provider is used.
 	Provider trace.TracerProvider
@@ -30,40 +30,28 @@ type Tracer struct {
 // Handler is the type of function that oncemq.Consume calls.
 type Handler = func(context.Context, *oncemq.Tx, *oncemq.Delivery) error
 
-// Send calls to.Send, or tx.Send if tx is not nil, in a span whose context is sent with the message. m is not modified.
-// A message from oncemq.ParseMessage is sent without the context.
+// Send calls to.Send, or tx.Send if tx is not nil, in a span whose context is sent with the message. It sends a copy of
+// m that has an ID and a To, as oncemq.Client.Send does. A message from oncemq.ParseMessage is sent as it is.
 func (t Tracer) Send(ctx context.Context, tx *oncemq.Tx, to *oncemq.Sender, m *oncemq.Message) error {
+	m = new(*m)
+	m.To = cmp.Or(m.To, to.Address())
+	if m.ID == nil && m.DuplicateID == "" && m.Properties["_AMQ_DUPL_ID"] == nil {
+		m.ID = "ID:" + rand.Text()
+	}
 	ctx, span := t.start(ctx, "send", cmp.Or(to.Address(), m.To), m, trace.WithSpanKind(trace.SpanKindProducer))
-	carrier := propagation.MapCarrier{}
-	(propagation.TraceContext{}).Inject(ctx, carrier)
-	if len(carrier) > 0 {
-		properties := map[string]any{}
-		maps.Copy(properties, m.Properties)
-		delete(properties, "tracestate") // a forwarded message may have an old one
-		for name, value := range carrier {
-			properties[name] = value
-		}
-		m = new(*m)
-		m.Properties = properties
-	}
 	if tx != nil {
-		return end(span, tx.Send(ctx, to, m))
+		return end(span, tx.Send(ctx, to, withContext(ctx, m)))
 	}
-	return end(span, to.Send(ctx, m))
+	return end(span, to.Send(ctx, withContext(ctx, m)))
 }
 
 var errHandlerAborted = errors.New("the handler panicked")
 
-// Process wraps handle so that each call is a span, linked to the span that sent the message.
+// Process wraps handle so that each call is a span, linked to the span that sent the message. Unlike
+// with oncemq.Config.Tracing, that span is not its parent.
 func (t Tracer) Process(address string, handle Handler) Handler {
 	return func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) (err error) {
-		carrier, w3c := propagation.MapCarrier{}, propagation.TraceContext{}
-		for _, name := range w3c.Fields() {
-			property, _ := d.Message.Properties[name].(string)
-			annotation, _ := d.Message.Annotations[name].(string)
-			carrier[name] = cmp.Or(property, annotation)
-		}
-		sent := trace.LinkFromContext(w3c.Extract(context.Background(), carrier))
+		sent := trace.Link{SpanContext: contextOf(d.Message)}
 		ctx, span := t.start(ctx, "process", address, d.Message, trace.WithSpanKind(trace.SpanKindConsumer), trace.WithLinks(sent))
 		err = errHandlerAborted
 		defer func() { _ = end(span, err) }() // Consume recovers from a panic, so the span must end then too
@@ -96,13 +84,17 @@ func (t Tracer) start(ctx context.Context, operation, address string, m *oncemq.
 		add("message.id", m.ID)
 		add("message.conversation_id", m.CorrelationID)
 	}
-	if strings.HasPrefix(address, "temp-") && strings.Contains(address, ":") {
+	if isTemporary(address) {
 		address = "" // each temporary address has a new name, and span names must have low cardinality
 	}
 	if t.Provider == nil {
 		t.Provider = otel.GetTracerProvider()
 	}
 	return t.Provider.Tracer("github.com/oncemq/oncemq/onceotel").Start(ctx, strings.TrimSpace(operation+" "+address), append(options, trace.WithAttributes(attributes...))...)
+}
+
+func isTemporary(address string) bool {
+	return strings.HasPrefix(address, "temp-") && strings.Contains(address, ":")
 }
 
 func end(span trace.Span, err error) error {

@@ -43,6 +43,8 @@ type Outbox struct {
 	// SingleWriter promises that all processes always write through the same database server. Without it, Add refuses
 	// a message with a GroupID if the database's locks may not be global; see ErrLocalLocks.
 	SingleWriter bool
+	// Tracing, if not nil, makes a span of each Add, and stores its context in the message. A relay leaves that as it is.
+	Tracing oncemq.Tracer
 
 	lazy  lazyTable
 	locks lockCheck
@@ -95,7 +97,12 @@ const maxMessage = 64 << 20
 // 16 MiB by default, or 64 MiB on MySQL. Add refuses a larger one, and tx stays usable.
 //
 // Add returns ErrTxEnded if tx is no longer open. Begin tx with [InTx] to check that at its end too.
-func (o *Outbox) Add(ctx context.Context, tx *sql.Tx, m *oncemq.Message) error {
+func (o *Outbox) Add(ctx context.Context, tx *sql.Tx, m *oncemq.Message) (err error) {
+	if o.Tracing != nil {
+		var end func(error)
+		m, end = o.Tracing.StartSend(ctx, m.To, m)
+		defer func() { end(err) }()
+	}
 	own, row, err := forOutbox(m)
 	if err != nil {
 		return err
