@@ -5,6 +5,7 @@ import os
 import ssl
 import threading
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
 from functools import partial
 from types import TracebackType
 from typing import Self, cast
@@ -18,7 +19,7 @@ from ._handler import check_handler
 from ._message import Message
 from ._request import request
 from ._session import Outcome
-from ._settings import Settings, read_settings
+from ._settings import Settings, read_settings, read_tracing
 from ._sigterm import StopOnSigterm
 from ._transaction import TransactionCore
 from ._waiting import Blocking, block
@@ -41,6 +42,7 @@ def connect(
     name: str | None = None,
     heartbeat: float | None = None,
     silence: float | None = None,
+    tracing: bool = False,
 ) -> "Client":
     """Connect to the first node of urls that answers, such as "amqps://mq1,mq2,mq3:5671".
 
@@ -61,12 +63,15 @@ def connect(
     silence is the seconds for which a node may send nothing, while the client waits for it, before the client tries
     another. It is 3 by default, and at least 1. Each step of a login may take 3 s even if silence is shorter.
 
+    tracing makes an OpenTelemetry span of each send and each call of a handler, and sends the span's context with the
+    message. It needs the package opentelemetry-api.
+
     Raises ValueError for a bad argument, Refused for a bad login or certificate, and Unavailable.
     """
     settings = read_settings(
         urls, user, password, ca_file, tls, token, plain, allow_cleartext, datetimes, name, heartbeat, silence
     )
-    return Client(settings, timeout)
+    return Client(replace(settings, tracing=read_tracing(tracing)), timeout)
 
 
 class Client:
@@ -92,8 +97,8 @@ class Client:
 
         Give a duplicate_id if your program itself may repeat the send, for example after a restart.
         """
-        with self.transaction() as tx:
-            tx.send(address, message, duplicate_id=duplicate_id)
+        with self._core.pool.settings.tracing.sending(address, message) as traced, self.transaction() as tx:
+            tx._core.send_without_span(address, traced, duplicate_id)
 
     def request(self, address: str, message: Message | str | bytes, *, timeout: float | None = None) -> Message:
         """Store a request once, and return its reply. Wait for timeout seconds in all, by default the client's.

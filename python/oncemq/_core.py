@@ -101,7 +101,8 @@ class WorkerGroup:
         """Makes each worker end after its current message."""
         self._client = client
         self._source = replace(source, shared=size > 1)
-        self._bind = bind
+        awaited = not client.pool.waiter.threads
+        self._bind = client.pool.settings.tracing.processing(source.address, source.subscription, bind, awaited)
         self._prefetch = prefetch
         self._running = Running(self._source, size)
         self._on_subscribed = on_subscribed

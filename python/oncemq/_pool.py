@@ -111,6 +111,7 @@ class BorrowedSession:
         """Raises Error if the pool is closed."""
         pool.check_open()
         self.waiter = pool.waiter
+        self.tracing = pool.settings.tracing
         self.taken = False
         """Whether it has a session. For asyncio, only its first job takes one."""
         self._pool = pool

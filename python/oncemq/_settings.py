@@ -12,6 +12,7 @@ from urllib.parse import unquote
 
 from ._deadline import POLL
 from ._tokens import AccessTokens
+from ._tracing import Tracing
 
 _PORTS = {"amqp": 5672, "amqps": 5671}
 _SHORTEST_SILENCE = 1  # seconds; a node sends a heartbeat twice in that time
@@ -49,6 +50,18 @@ class Settings:
     """The seconds after which a node that sends nothing is left, or None for the default."""
     heartbeat_thread: bool = False
     """Whether connections that receive need _heartbeats."""
+    tracing: Tracing = Tracing()
+
+
+def read_tracing(option: bool) -> Tracing:
+    """Check the option tracing of a client or an outbox. Raises ImportError if it needs a package that is missing."""
+    if not isinstance(option, bool):
+        raise ValueError("tracing must be True or False")
+    if not option:
+        return Tracing()
+    from ._otel import OpenTelemetry
+
+    return OpenTelemetry()
 
 
 def read_settings(

@@ -53,6 +53,11 @@ class TransactionCore:
 
     def send(self, address: str, message: Message | str | bytes, duplicate_id: str | None) -> None:
         """Encode and add a message."""
+        with self.borrowed.tracing.sending(address, message) as traced:
+            self.send_without_span(address, traced, duplicate_id)
+
+    def send_without_span(self, address: str, message: Message | str | bytes, duplicate_id: str | None) -> None:
+        """Do what send does, for a caller whose own span also covers the commit."""
         check_target(address)
         if duplicate_id is None and (type(message) is bytes or type(message) is str):
             return self.add(Send(address, encode_body(address, message)))
@@ -70,8 +75,9 @@ class TransactionCore:
         """Encode and add the reply to a request, if that wants one."""
         if request.reply_to:
             correlation_id = request.id if request.correlation_id is None else request.correlation_id
-            sections = encode(request.reply_to, replace(as_message(message), correlation_id=correlation_id))
-            self.add(Send(request.reply_to, sections, reply=True))
+            reply = replace(as_message(message), correlation_id=correlation_id)
+            with self.borrowed.tracing.sending(request.reply_to, reply) as traced:
+                self.add(Send(request.reply_to, encode(request.reply_to, as_message(traced)), reply=True))
 
     def add(self, send: Send) -> None:
         """Add an encoded message, or raise and add nothing."""

@@ -28,7 +28,7 @@ from ._message import Message
 from ._pool import BorrowedSession
 from ._request import request
 from ._session import Outcome
-from ._settings import Settings, read_settings
+from ._settings import Settings, read_settings, read_tracing
 from ._sigterm_tasks import stop_on_sigterm
 from ._transaction import TransactionCore
 from ._transaction_state import TransactionState, rolled_back
@@ -55,6 +55,7 @@ def connect(
     silence: float | None = None,
     max_in_flight: int = 32,
     heartbeat_thread: bool = True,
+    tracing: bool = False,
 ) -> "Client":
     """Return a client that connects when it is awaited, or entered with async with. See oncemq.connect.
 
@@ -67,7 +68,8 @@ def connect(
     settings = read_settings(
         urls, user, password, ca_file, tls, token, plain, allow_cleartext, datetimes, name, heartbeat, silence
     )
-    return Client(replace(settings, heartbeat_thread=heartbeat_thread), timeout, max_in_flight)
+    settings = replace(settings, heartbeat_thread=heartbeat_thread, tracing=read_tracing(tracing))
+    return Client(settings, timeout, max_in_flight)
 
 
 class Client:
@@ -95,8 +97,9 @@ class Client:
 
     async def send(self, address: str, message: Message | str | bytes, *, duplicate_id: str | None = None) -> None:
         """Store one message, once. To learn the outcome after a cancellation, use a transaction instead."""
-        async with self.transaction() as tx:
-            await tx.send(address, message, duplicate_id=duplicate_id)
+        with self._core.pool.settings.tracing.sending(address, message) as traced:
+            async with self.transaction() as tx:
+                tx._core.send_without_span(address, traced, duplicate_id)
 
     async def request(self, address: str, message: Message | str | bytes, *, timeout: float | None = None) -> Message:
         """Store a request once, and return its reply."""

@@ -9,6 +9,7 @@ from .._delivery import Row
 from .._message import Message, as_message
 from .._onward import for_outbox
 from .._sections import check_target, encode
+from .._settings import read_tracing
 from .._sigterm import StopOnSigterm
 from .._waiting import block
 from ._connections import Connections
@@ -28,15 +29,21 @@ _STATEMENT = 1 << 10  # bytes of such a packet for the rest of the statement
 class OutboxCore:
     """What the outboxes of both interfaces share."""
 
-    def __init__(self, *, table: str = "oncemq_outbox", notify: bool = True, single_writer: bool = False) -> None:
+    def __init__(
+        self, *, table: str = "oncemq_outbox", notify: bool = True, single_writer: bool = False, tracing: bool = False
+    ) -> None:
         """notify wakes Go's relays with PostgreSQL's NOTIFY, whose lock limits very high commit rates.
 
         single_writer promises that all processes always write through the same server. Without it, add refuses a
         message with a group_id where locks are local, as on Galera.
+
+        tracing makes an OpenTelemetry span of each add, and stores its context in the message. A relay leaves that as
+        it is.
         """
         self._table = OutboxTable(table)
         self._notify = notify
         self._single_writer = single_writer
+        self._tracing = read_tracing(tracing)
         self._locks_checked = False
 
     def ddl(self, database: str) -> list[str]:
@@ -112,7 +119,8 @@ class Outbox(OutboxCore):
 
         Raises NoTransaction in autocommit mode. After TypeError or ValueError, the transaction is still usable.
         """
-        block(self._add, db, address, message, duplicate_id)
+        with self._tracing.sending(address, message) as traced:
+            block(self._add, db, address, traced, duplicate_id)
 
     def status(self, db: Any) -> OutboxStatus:
         """Report on the table, in any process. This reads every row, and does not end the transaction of db.

@@ -24,7 +24,8 @@ class Outbox(OutboxCore):
         self, db: Any, address: str, message: Message | str | bytes, *, duplicate_id: str | None = None
     ) -> None:
         """Arrange for the message to be sent if the open transaction of db commits."""
-        await self._add(db, address, message, duplicate_id, awaited=True)
+        with self._tracing.sending(address, message) as traced:
+            await self._add(db, address, traced, duplicate_id, awaited=True)
 
     async def status(self, db: Any) -> OutboxStatus:
         """Report on the table."""
