@@ -82,14 +82,16 @@ export class Client {
   send(address: string, message: unknown, options: SendOptions = {}): Promise<void> {
     return this.#run(async () => {
       const { timeout, signal, ...fields } = options;
-      const result = await this.#pool.deadline({ timeout, signal }).during((deadline) =>
-        this.#send(address, asMessage(message, fields), deadline, fields.duplicateId));
-      if (result !== "committed") throw result;
+      checkAddress(address);
+      await this.#pool.settings.spans.sending(address, asMessage(message, fields), async (traced) => {
+        const result = await this.#pool.deadline({ timeout, signal }).during((deadline) =>
+          this.#send(address, traced, deadline, fields.duplicateId));
+        if (result !== "committed") throw result;
+      });
     });
   }
 
   async #send(address: string, message: Message, deadline: Deadline, ownId?: string): Promise<Result> {
-    checkAddress(address);
     const parts = new Parts(encode);
     const sections = parts.add(address, message, ownId);
     let sender = this.#senders.get(address);
@@ -148,7 +150,9 @@ export class Client {
       if (typeof onSubscribed !== "function") throw new TypeError("onSubscribed must be a function");
       if (!Number.isInteger(concurrency) || concurrency < 1) throw new RangeError("concurrency must be 1 or more");
       const stopping = new Deadline(Infinity, signal, this.#stopping);
-      const handle: Handler = (tx, message) => callFor(this, () => handler(tx, message as Message<Body>));
+      const origin = subscription ? `${address}::${subscription}` : address;
+      const handle: Handler = (tx, message) => this.#pool.settings.spans.processing(origin, message, () =>
+        callFor(this, () => handler(tx, message as Message<Body>)));
       const source = { address, selector, subscription };
       const running = new Running(concurrency, this.#pool.settings.onError);
       const task = { source, handler: handle, concurrency, durable, stopping, onSubscribed, subscribed: 0, running };
@@ -170,12 +174,14 @@ export class Client {
   request<Body = unknown>(address: string, message: unknown, options: SendOptions = {}): Promise<Message<Body>> {
     return this.#run(async () => {
       const { timeout, signal, ...fields } = options;
+      checkAddress(address);
       const id = newId();
       const request = asMessage(message, { ...fields, id, correlationId: id });
       const deadline = this.#pool.deadline({ timeout, signal });
       const reply = new Promise<Message>((resolve) => this.#replies.waiting.set(id, resolve));
       try {
-        const { ended } = await this.#storeRequest(address, request, deadline);
+        const { ended } = await this.#pool.settings.spans.sending(address, request, (traced) =>
+          this.#storeRequest(address, traced, deadline));
         const wait = new Deadline(Infinity, deadline, ended);
         return await Promise.race([reply, wait.during(() => wait.race(reply))]).catch((cause) => {
           throw new NoReply(`the request to ${address} was stored, but has no reply: ${describe(cause)}`, { cause });

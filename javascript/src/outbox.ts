@@ -11,6 +11,7 @@ import { Relay } from "./relay.js";
 import { NOW } from "./relay-rows.js";
 import { encode } from "./sections.js";
 import { checkTable, joinTransaction, notUndone, type QueryFunction, queryOf } from "./sql-query.js";
+import { Tracing } from "./tracing.js";
 
 export interface RelayOptions {
   /** The ms between looks for new rows; 100 by default. */
@@ -43,9 +44,12 @@ export interface Blockage {
 /** Stores messages in the SQL transaction of the change that they describe, until a relay sends them. */
 export class Outbox {
   readonly #table: string;
+  readonly #spans: Tracing;
 
-  constructor(options: { table?: string } = {}) {
-    checkOptions(options, ["table"]);
+  /** tracing makes an OpenTelemetry span of each add, and stores its context in the message. A relay leaves that. */
+  constructor(options: { table?: string; tracing?: boolean } = {}) {
+    checkOptions(options, ["table", "tracing"]);
+    this.#spans = new Tracing(options.tracing);
     this.#table = checkTable(options.table ?? "oncemq_outbox");
   }
 
@@ -94,8 +98,12 @@ export class Outbox {
    */
   async add(db: Database | QueryFunction, address: string, message: unknown, fields?: MessageFields): Promise<string> {
     checkAddress(address);
-    const given = asMessage(message, fields);
-    const chosenId = fields?.duplicateId ?? ownId(given);
+    return this.#spans.sending(address, asMessage(message, fields), (traced) =>
+      this.#insert(db, address, traced, fields?.duplicateId));
+  }
+
+  async #insert(db: Database | QueryFunction, address: string, given: Message, passedId?: string): Promise<string> {
+    const chosenId = passedId ?? ownId(given);
     const duplicateId = chosenId ?? randomUUID();
     const parts = new Parts((outgoing) => encodeRow(address, outgoing, chosenId ? undefined : duplicateId));
     const sections = parts.add(address, { ...given, duplicateId }, duplicateId);

@@ -4,6 +4,7 @@ import { basename } from "node:path";
 import { type ConnectionOptions, createSecureContext } from "node:tls";
 import { checkMillis, LONGEST } from "./deadline.js";
 import { checkOptions, OncemQError } from "./errors.js";
+import { Tracing } from "./tracing.js";
 
 export interface ConnectOptions {
   /** What operators see in the list of connections. It need not be unique. The default is the script's name. */
@@ -30,6 +31,11 @@ export interface ConnectOptions {
    * handler can block the event loop for this long.
    */
   heartbeat?: number;
+  /**
+   * Makes an OpenTelemetry span of each send and each call of a handler, and sends the span's context with the message.
+   * It needs the package @opentelemetry/api.
+   */
+  tracing?: boolean;
   /** Ends the wait of connect. It has no effect afterwards. */
   signal?: AbortSignal;
   /** Gets each error that the client recovers from, such as a failover or a handler's. The default prints it. */
@@ -45,6 +51,7 @@ export interface Node {
 
 export interface Settings extends ConnectOptions {
   nodes: Node[];
+  spans: Tracing;
   timeout: number;
   silence: number;
   heartbeat: number;
@@ -53,7 +60,7 @@ export interface Settings extends ConnectOptions {
 
 const OPTIONS = [
   "user", "password", "token", "caFile", "tls", "allowCleartext", "timeout", "silence", "heartbeat", "signal",
-  "onError", "name",
+  "onError", "name", "tracing",
 ];
 const PORTS = new Map([["stomp", 5672], ["stomps", 5671], ["ws", 80], ["wss", 443]]);
 const HOST = /^(\[[0-9a-f:.]+\]|[\w.-]+)(?::(\d+))?(\/[\w./~-]*)?$/i;
@@ -90,7 +97,8 @@ export function readSettings(urls: string | readonly string[], options: ConnectO
   if (tls) tls.secureContext ??= createSecureContext(tls); // or each attempt to connect would build its own
   // A callback that throws must not break off a commit.
   const report = (error: Error) => void Promise.resolve(error).then(onError).catch(print);
-  return { nodes, name, user, password, token, tls, timeout, silence, heartbeat, onError: report };
+  const spans = new Tracing(options.tracing);
+  return { nodes, name, user, password, token, tls, timeout, silence, heartbeat, spans, onError: report };
 }
 
 /** Returns the first 32 bytes of the base name of the script, or else of the runtime. It has no argument. */

@@ -127,7 +127,8 @@ export class Work implements Transaction {
 
   #add(address: string, message: unknown, fields?: MessageFields, isReply = false): void {
     checkAddress(address);
-    const sections = this.#parts.add(address, asMessage(message, fields), fields?.duplicateId);
+    const sections = this.#pool.settings.spans.sending(address, asMessage(message, fields), (traced) =>
+      this.#parts.add(address, traced, fields?.duplicateId));
     if (this.#bytes + sections.length > MAX_SIZE) throw new RangeError("a transaction can send at most 64 MiB");
     this.#bytes += sections.length;
     this.#sends.push({ address, sections, isReply });

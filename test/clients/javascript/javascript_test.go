@@ -75,7 +75,7 @@ func TestPackage(t *testing.T) {
 	cluster.CLI(t, c.Nodes[0].Admin, site["password"],
 		"user", "add", "limited", "--role", "client", "--password-file", "-")
 	cluster.CLI(t, c.Nodes[0].Admin, "", "limit", "set", "limited", "connections=2")
-	for _, name := range []string{"client", "receive", "reply", "retry", "limit", "json"} {
+	for _, name := range []string{"client", "receive", "reply", "retry", "limit", "json", "tracing"} {
 		t.Run(name, func(t *testing.T) { runTests(t, name+".test.js", c, site) })
 	}
 }
