@@ -230,9 +230,7 @@ func (c *crossing) checkPairs(t *testing.T) {
 func (c *crossing) checkRejections(t *testing.T) {
 	for _, reader := range languages {
 		letters := c.receiver("DLQ.json." + reader)
-		for _, m := range []*oncemq.Message{
-			oncemq.NewText("{pears"), {Data: []byte("\"\xff\""), ContentType: "application/json"},
-		} {
+		for _, m := range []*oncemq.Message{oncemq.NewText("{pears"), oncemq.NewMessage([]byte("\"\xff\""))} {
 			c.send("json."+reader, m)
 			death := c.take(letters).Annotations["x-opt-oncemq-death"].([]any)[0].(map[string]any)
 			t.Logf("%s: %.120s", reader, death["description"])

@@ -65,7 +65,7 @@ final class JsonReading extends JsonSending {
         }
     }
 
-    private Object read(Message message) {
+    private Object read(Message message) throws JMSException {
         String text = textOf(message);
         if (text.isBlank() && parameter.isOptional()) {
             return text; // Spring passes nothing for it
@@ -73,14 +73,14 @@ final class JsonReading extends JsonSending {
         return jackson.read(text.startsWith("\uFEFF") ? text.substring(1) : text, parameter.type().getType());
     }
 
-    private static String textOf(Message message) {
+    private static String textOf(Message message) throws JMSException {
+        if (message instanceof TextMessage text) {
+            return text.getText() == null ? "" : text.getText();
+        }
+        byte[] bytes = message.getBody(byte[].class);
         try {
-            if (message instanceof TextMessage text) {
-                return text.getText() == null ? "" : text.getText();
-            }
-            byte[] bytes = message.getBody(byte[].class);
             return bytes == null ? "" : StandardCharsets.UTF_8.newDecoder().decode(ByteBuffer.wrap(bytes)).toString();
-        } catch (CharacterCodingException | JMSException e) { // Qpid decodes bytes that have a content type for text
+        } catch (CharacterCodingException e) {
             throw new Reject("the body is not JSON: it is not UTF-8", e);
         }
     }
