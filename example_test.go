@@ -440,3 +440,38 @@ func ExampleSubscription() {
 	// pears <nil> <nil>
 	// gone: true
 }
+
+// Send a value as JSON, and read it. A handler returns the error of ReadJSON, which rejects the message.
+func ExampleNewJSON() {
+	type order struct {
+		Fruit string `json:"fruit"`
+	}
+	m := must(oncemq.NewJSON(order{Fruit: "pears"}))
+	var got order
+	check(m.ReadJSON(&got))
+	fmt.Println(m.Value, got.Fruit)
+	fmt.Println(errors.Is(oncemq.NewText("pears").ReadJSON(&got), oncemq.ErrRejected))
+	// Output:
+	// {"fruit":"pears"} pears
+	// true
+}
+
+// printer is a Tracer that prints each operation. For OpenTelemetry, use onceotel.Tracer{} instead.
+type printer struct{}
+
+func (printer) StartSend(_ context.Context, address string, m *oncemq.Message) (*oncemq.Message, func(error)) {
+	return new(*m), func(err error) { fmt.Println("send", address, err) }
+}
+
+func (printer) StartProcess(ctx context.Context, address string, _ *oncemq.Message) (context.Context, func(error)) {
+	return ctx, func(err error) { fmt.Println("process", address, err) }
+}
+
+func ExampleTracer() {
+	cluster := must(oncetest.Start(1))
+	defer cluster.Close()
+	c := must(oncemq.Dial(ctx, cluster.URLs(), &oncemq.Config{Tracing: oncemq.Tracer(printer{})}))
+	defer c.Close(ctx)
+	check(c.Send(ctx, "orders", oncemq.NewText("pears")))
+	// Output: send orders <nil>
+}
