@@ -143,8 +143,8 @@ func applyDefinitions(c *call, really bool) error {
 	}))
 }
 
-// allowRemovals refuses to delete a subscription, or an address that is in use, without --force. On a terminal, it lists
-// all that would be removed, and asks.
+// allowRemovals refuses to delete a subscription, or an address that is in use, without --force. On a terminal, it
+// lists all that would be removed, and asks.
 func allowRemovals(c *call, changes []definitions.Change) error {
 	var list []string
 	for _, x := range changes {

@@ -36,7 +36,8 @@ func TestExportedSubscriptionsComeBackInAnotherCluster(t *testing.T) {
 	from := operator{t, startNode(t, filepath.Join(t.TempDir(), "from")).admin}
 	from.apply(exitOK, "topics: [paid]\nusers: {shop: {roles: [client]}, gone: {}}", "")
 	from.all("sub create paid mailer --user shop --selector total>5", "sub create paid till --user shop --client-id t1",
-		"sub create paid till --user shop --client-id t2 --shared", "sub create paid orphan --user gone", "user rm gone --yes")
+		"sub create paid till --user shop --client-id t2 --shared", "sub create paid orphan --user gone",
+		"user rm gone --yes")
 	exported := from.run(exitOK, "def export")
 
 	to := operator{t, startNode(t, filepath.Join(t.TempDir(), "to")).admin}

@@ -1,5 +1,5 @@
-// Package definitions describes a cluster's queues, topics, subscriptions, policies, roles, users, routes and bridges in
-// one file, and computes the admin API requests that make a cluster match that file. The file contains no secrets:
+// Package definitions describes a cluster's queues, topics, subscriptions, policies, roles, users, routes and bridges
+// in one file, and computes the admin API requests that make a cluster match that file. The file contains no secrets:
 // passwords and tokens are neither read nor changed.
 package definitions
 

@@ -118,7 +118,9 @@ func Diff(have, want *File, prune bool) (changes []Change, kept []Kept, err erro
 }
 
 // splitSubscriptions puts subscriptions before the routes that feed them, unless their topic is created with routes.
-func splitSubscriptions(all []Change, routesFrom map[string]map[string]admin.RouteSpec, have *File) (early, late []Change) {
+func splitSubscriptions(
+	all []Change, routesFrom map[string]map[string]admin.RouteSpec, have *File,
+) (early, late []Change) {
 	for _, c := range all {
 		topic := c.To.(Subscription).Topic
 		if _, exists := have.found[topic]; exists || routesFrom[topic] == nil {

@@ -116,7 +116,8 @@ func (p *parser) checkSubscriptions() {
 	}
 }
 
-// subscriptionLines returns the lines of the entries under the key subscriptions. ok is false if the file lacks that key.
+// subscriptionLines returns the lines of the entries under the key subscriptions. ok is false if the file lacks that
+// key.
 func (f *File) subscriptionLines() (lines []int, ok bool) {
 	entries, _ := f.source.Entries()
 	for _, e := range entries {
@@ -252,7 +253,8 @@ func (c *Change) applySubscription(ctx context.Context, api admin.Client) error 
 	return api.Call(ctx, http.MethodPost, path, s.NewSubscription, nil)
 }
 
-// unreadSubscriptions returns a sentence for each new subscription that its user may not read once the changes are made.
+// unreadSubscriptions returns a sentence for each new subscription that its user may not read once the changes are
+// made.
 func unreadSubscriptions(have *File, changes []Change) (warnings []string) {
 	after := File{Users: changed(have.Users, "user", changes), Roles: changed(have.Roles, "role", changes)}
 	for _, c := range changes {

@@ -13,7 +13,8 @@ import (
 // that match nothing or override a retry-for, about subscriptions that nobody may read, and about what stays of each
 // user that they remove. An error is that of api.
 func Warnings(ctx context.Context, api admin.Client, have *File, changes []Change) ([]string, error) {
-	warnings := slices.Concat(suspensions(have, changes), policyWarnings(have, changes), unreadSubscriptions(have, changes))
+	warnings := slices.Concat(suspensions(have, changes), policyWarnings(have, changes),
+		unreadSubscriptions(have, changes))
 	users := removedNames(changes, "user")
 	if len(users) == 0 {
 		return warnings, nil

@@ -31,7 +31,9 @@ func haltedGroupSteps(q *admin.Queue, retries []admin.WaitingRetry) []string {
 	}
 	r := retries[at]
 	giveUp := attention.Command(q.Kind+" retry --dead-letter --id "+r.ID, q.Name)
-	steps := []string{fmt.Sprintf("group %.200q waits for message %s; to give up on that message: %s", r.Group, r.ID, giveUp)}
+	steps := []string{
+		fmt.Sprintf("group %.200q waits for message %s; to give up on that message: %s", r.Group, r.ID, giveUp),
+	}
 	if q.Kind != admin.KindQueue {
 		return steps // only a queue's messages can be moved
 	}

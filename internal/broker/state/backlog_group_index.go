@@ -74,8 +74,8 @@ func (bl *backlog) indexMessage(s *subscription, seq uint64, code uint32) {
 	}
 }
 
-// unindexRetry is called when a due retry has stopped waiting. Its group must leave the heap of retries at once, because
-// a search for first attempts would not look there.
+// unindexRetry is called when a due retry has stopped waiting. Its group must leave the heap of retries at once,
+// because a search for first attempts would not look there.
 func (bl *backlog) unindexRetry(s *subscription, seq uint64, code uint32) {
 	if code == 0 {
 		s.groups.looseRetries.Remove(seq)

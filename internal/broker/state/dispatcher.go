@@ -186,8 +186,8 @@ func (dp *dispatcher) returnDelivery(l *link, di uint32, mode returnMode) {
 	}
 }
 
-// noteReturn sets delivery.excused for a delivery that l still holds. When a JMS client rolls back, it also releases all
-// that it has prefetched, and no handler has seen those messages.
+// noteReturn sets delivery.excused for a delivery that l still holds. When a JMS client rolls back, it also releases
+// all that it has prefetched, and no handler has seen those messages.
 func (l *link) noteReturn(d *delivery, mode returnMode) {
 	if mode.count || mode.delay > 0 {
 		l.rewoundAt = l.dispatched

@@ -75,8 +75,8 @@ type RetryInfo struct {
 	InFlight bool
 }
 
-// Describe is like Places, but has all failing messages, with their details. now is as for Watch. If a message cannot be
-// read from disk, the list ends before it, and the next call of Trim reports the error.
+// Describe is like Places, but has all failing messages, with their details. now is as for Watch. If a message cannot
+// be read from disk, the list ends before it, and the next call of Trim reports the error.
 func (r RetryView) Describe(after RetryPlace, limit int, now int64) (all []RetryInfo) {
 	v := r.view
 	if v.store.disk.failed != nil {

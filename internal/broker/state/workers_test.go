@@ -274,7 +274,9 @@ func TestSeededWorkersFindMutants(t *testing.T) {
 	}
 	defer mutant.Set("")
 	for _, m := range mutant.Workers() {
-		mutant.Set(m)
+		if !mutant.Set(m) {
+			t.Fatalf("there is no mutant %q", m)
+		}
 		var faults []string
 		for seed := uint64(0); faults == nil && seed < 20; seed++ {
 			faults = append(playStuckWorker(t, seed), playFailingBank(t, seed)...)
