@@ -167,20 +167,20 @@ func (c *Cluster) Leader(ctx context.Context) (leader *Node, err error) {
 	return leader, err
 }
 
-// Depth returns the number of messages in a queue, including those that consumers hold, or 0 if the queue does not
-// exist. It waits for a quorum until ctx ends.
+// Depth returns the number of messages in a queue, or in the subscriptions "topic::name" of all users. That includes
+// those that consumers hold. It is 0 if there is no such queue or subscription. It waits for a quorum until ctx ends.
 func (c *Cluster) Depth(ctx context.Context, queue string) (int, error) {
-	var q admin.Queue
+	var depth int
 	err := poll(ctx, func() error {
 		err := errors.New("no node is running")
 		for _, n := range c.network.active(c.Nodes) {
-			if q, _, err = n.api().Queue(ctx, queue); err == nil {
+			if depth, err = n.depth(ctx, queue); err == nil {
 				break
 			}
 		}
 		return err
 	})
-	return int(q.Depth), err
+	return depth, err
 }
 
 // CutConnections closes all client connections as a network failure would, without an AMQP close.

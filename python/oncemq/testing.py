@@ -25,7 +25,7 @@ from collections.abc import Callable, Sequence
 from http import HTTPStatus
 from pathlib import Path
 from typing import Any, Self, TypeVar
-from urllib.parse import quote
+from urllib.parse import quote, urlencode
 
 from . import Client, aio
 
@@ -185,13 +185,23 @@ class Cluster:
         raise LookupError("the client is not connected to this cluster")
 
     def depth(self, queue: str) -> int:
-        """Return the number of messages in a queue, with those that consumers hold, or 0 if it does not exist."""
+        """Return the number of messages in a queue, or in the subscriptions "topic::name" of all users.
+
+        That includes those that consumers hold. It is 0 if there is no such queue or subscription.
+        """
+        path = "/api/v1/queues/" + quote(queue, safe="")
+        topic, separator, name = queue.removeprefix("topic://").partition("::")
+        if separator:
+            path = "/api/v1/subscriptions?" + urlencode([("where", f"topic={topic}"), ("where", f"name={name}")])
 
         def ask() -> Any:
             for node in self._running():
-                code, answer = node._get("/api/v1/queues/" + quote(queue, safe=""))
-                if code in (HTTPStatus.OK, HTTPStatus.NOT_FOUND):
-                    return json.loads(answer)["depth"] if code == HTTPStatus.OK else 0
+                code, answer = node._get(path)
+                if code == HTTPStatus.NOT_FOUND:
+                    return 0
+                if code == HTTPStatus.OK:
+                    found = json.loads(answer)
+                    return sum(each["depth"] for each in found["subscriptions"] or []) if separator else found["depth"]
             return None
 
         return int(self._wait(f"a node reports the depth of {queue!r}", ask))

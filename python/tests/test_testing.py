@@ -34,3 +34,12 @@ class ClusterTest(unittest.TestCase):
             self.assertEqual((cluster.depth("orders"), cluster.depth("missing")), (1, 0))
             self.assertRaisesRegex(RuntimeError, "missing", cluster.run, "queue", "show", "missing")
         self.assertFalse(node.log.parent.exists())
+
+    def test_depth_reads_a_subscription(self):
+        with Cluster(1) as cluster, oncemq.connect(cluster.urls) as client:
+            cluster.run("topic", "create", "prices")
+            for name in "a b", "other":
+                cluster.run("sub", "create", "prices", name)
+            client.send("topic://prices", "pears")
+            names = "prices::a b", "topic://prices::a b", "news::a b", "prices::missing"
+            self.assertEqual([cluster.depth(name) for name in names], [1, 1, 0, 0])

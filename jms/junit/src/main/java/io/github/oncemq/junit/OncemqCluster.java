@@ -9,9 +9,9 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
-import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
+import java.util.stream.LongStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.extension.AfterAllCallback;
 import org.junit.jupiter.api.extension.AfterEachCallback;
@@ -127,11 +127,26 @@ public final class OncemqCluster implements BeforeAllCallback, BeforeEachCallbac
         });
     }
 
-    /** Returns the number of messages in a queue, including those that consumers hold, or 0 if it does not exist. */
+    /**
+     * Returns the number of messages in a queue, or in the subscriptions {@code topic::name} of all users. That
+     * includes those that consumers hold. It is 0 if there is no such queue or subscription.
+     */
     public long depth(String queue) {
-        String path = "/api/v1/queues/" + URLEncoder.encode(queue, StandardCharsets.UTF_8).replace("+", "%20");
-        Matcher depth = DEPTH.matcher(await("the leader describes " + queue, () -> leader().get(path)));
-        return depth.find() ? Long.parseLong(depth.group(1)) : 0;
+        String[] parts = queue.replaceFirst("^topic://", "").split("::", 2);
+        if (parts.length == 1) {
+            return depthsAt("/api/v1/queues/" + encode(queue)).findFirst().orElse(0);
+        }
+        return depthsAt("/api/v1/subscriptions?fields=depth&where=" + encode("topic=" + parts[0])
+                + "&where=" + encode("name=" + parts[1])).sum();
+    }
+
+    private LongStream depthsAt(String path) {
+        String answer = await("the leader answers " + path, () -> leader().get(path));
+        return DEPTH.matcher(answer).results().mapToLong(depth -> Long.parseLong(depth.group(1)));
+    }
+
+    private static String encode(String text) {
+        return URLEncoder.encode(text, StandardCharsets.UTF_8).replace("+", "%20");
     }
 
     private interface Probe<T> {
