@@ -16,6 +16,7 @@ import (
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
+	"github.com/oncemq/oncemq/test/harness/manual"
 	"github.com/oncemq/oncemq/test/harness/stomp"
 )
 
@@ -90,6 +91,11 @@ func TestPackageHasNoImportCircle(t *testing.T) {
 	run(t, stomp.Node(t, root+"javascript/test/imports.test.js"), "SOURCE="+must(filepath.Abs(root+"javascript/src")))
 }
 
+func TestHelperStartsClusters(t *testing.T) {
+	t.Parallel()
+	run(t, stomp.Node(t, root+"javascript/test/testing.test.js"), "ONCEMQ="+cluster.Binary(t))
+}
+
 func TestInboxAndOutbox(t *testing.T) {
 	t.Parallel()
 	c, url := cluster.Start(t, 1), startPostgres(t)
@@ -123,7 +129,16 @@ func TestProgramsOfThePageWork(t *testing.T) {
 		c.Check(os.WriteFile(filepath.Join(dir, name), []byte(block[1]), 0o600))
 		args = append(args, name)
 	}
-	run(t, stomp.NodeWithORMs(t, dir+"/page.js", args...), "DATABASE_URL="+startPostgres(t))
+	run(t, stomp.NodeWithORMs(t, dir+"/page.js", args...), "DATABASE_URL="+startPostgres(t), "ONCEMQ="+cluster.Binary(t))
+}
+
+func TestSettingsOfThePageLetNoLibraryCommitHalfOfATransaction(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	dir, shop := t.TempDir(), must(manual.Read(root, "docs/clients/javascript-databases.md")).In("js")[0].Code
+	testkit.Must(t, os.WriteFile(dir+"/shop.js", []byte(shop), 0o600))
+	testkit.Must(t, os.WriteFile(dir+"/stalled.js", must(os.ReadFile("stalled.js")), 0o600))
+	run(t, stomp.NodeWithORMs(t, dir+"/stalled.js"), "DATABASE_URL="+startPostgres(t))
 }
 
 func TestPackageInstallsWithoutACompiler(t *testing.T) {

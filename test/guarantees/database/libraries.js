@@ -6,8 +6,8 @@ import pg from "pg";
 /** @import { Handler, Inbox, Message, QueryFunction } from "oncemq" */
 /** @typedef {(work: (query: QueryFunction) => Promise<unknown>) => Promise<unknown>} Transact */
 
-/** The page's setting for a transaction of the program whose connection falls silent. */
-const QUERY_TIMEOUT = { query_timeout: 10_000 };
+/** The page's settings for a transaction of the program whose connection falls silent. */
+const QUERY_TIMEOUT = { query_timeout: 10_000, pipeline: true };
 
 /** @param {string} urls */
 export function connectTo(urls) {

@@ -95,7 +95,11 @@ func (r *recipe) nodePage(queue string) *exec.Cmd {
 	at := slices.IndexFunc(blocks, func(b manual.Block) bool { return strings.Contains(b.Code, `consume("`+queue) })
 	code := strings.Replace(r.onOwnQueue(blocks[at].Code, queue), "stomp://mq1,mq2,mq3", r.b.URLs(), 1)
 	dir := r.t.TempDir()
-	check(os.WriteFile(dir+"/shop.js", []byte(blocks[0].Code), 0o600))
+	shop := blocks[0].Code
+	if strings.Contains(r.t.Name(), "SIGTERM") { // that work must outlast the wait for it
+		shop = strings.Replace(shop, "query_timeout: 25_000", "query_timeout: 250_000", 1)
+	}
+	check(os.WriteFile(dir+"/shop.js", []byte(shop), 0o600))
 	check(os.WriteFile(dir+"/worker.js", []byte(code), 0o600))
 	return stomp.NodeWithORMs(r.t, dir+"/worker.js")
 }
@@ -159,7 +163,8 @@ func (r *recipe) goesOnAfterTheHostVanishes() {
 	r.audit(recoveryLimit)
 }
 
-// pg drops a ROLLBACK that times out while it waits for an earlier statement. That leaves the transaction open.
+// Without its setting pipeline, pg drops a ROLLBACK that times out behind an earlier statement. The transaction then
+// stays open.
 func (r *recipe) commitsNoHalfOfTheWork() {
 	unblock := r.blockWork()
 	inTime(r.t, "the page's query_timeout has passed twice", func() bool {
@@ -179,7 +184,7 @@ func (r *recipe) leavesAReadOnlyServer() {
 	r.audit(recoveryLimit)
 }
 
-// The time-outs of the statement and its ROLLBACK would end the handler later, and the process with the status 0.
+// The statement's time-out would end the handler later, and the process with the status 0.
 func (r *recipe) exitsDuringLongWork() {
 	defer r.blockWork()()
 	check(r.worker.Process.Signal(syscall.SIGTERM))
