@@ -106,7 +106,7 @@ func slowsDownWhileAllFail(r *run) {
 	}
 }
 
-// passesStuckConsumer sends each order when the free consumer holds nothing. Taking turns would give the stuck one half.
+// passesStuckConsumer sends each order while the free consumer holds none. In turns, the stuck one would get half.
 func passesStuckConsumer(r *run) {
 	w := r.start("workers=2", "prefetch=10")
 	r.awaitConsumers(2)
@@ -120,7 +120,7 @@ func passesStuckConsumer(r *run) {
 	stuck.succeed()
 }
 
-// sharesTimeWithRetries has a retry due whenever the worker is free, so that by the queue's order it would get no other.
+// sharesTimeWithRetries has a retry due whenever the worker is free. In the order of the queue, it would get no other.
 func sharesTimeWithRetries(r *run) {
 	const failing, healthy, mostFailures = 3, 20, 200
 	r.serialOrders(failing + healthy)
