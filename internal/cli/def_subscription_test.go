@@ -26,7 +26,8 @@ func (o operator) wantSubscriptions(want ...string) {
 	for _, s := range decoded[struct{ Subscriptions []admin.Subscription }](o, "sub ls").Subscriptions {
 		got = append(got, strings.TrimSpace(s.Name+" "+s.SelectorText))
 	}
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		o.Errorf("the subscriptions are %q, want %q", got, want)
 	}
 }

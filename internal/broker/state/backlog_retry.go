@@ -11,6 +11,8 @@ import (
 type retries struct {
 	// due and others divide subscription.returned into the due retries and the rest.
 	due, others seqnum.Set
+	// bounced holds those of others that have twice come back without an attempt, as from a JMS client's prefetch.
+	bounced seqnum.Set
 	// failing holds the messages that have failed or asked for a later attempt, wherever they are. It leaves out pending
 	// deaths, and a message that was held during a purge until it returns. Only monitoring reads it.
 	failing seqnum.Set
@@ -26,10 +28,14 @@ func (s *subscription) ensureRetries() *retries {
 }
 
 // addReturned adds a message to s.returned.
-func (s *subscription) addReturned(seq uint64, isRetry bool) {
-	if isRetry {
+func (s *subscription) addReturned(seq uint64, d *delivery) {
+	switch {
+	case d.retry:
 		s.ensureRetries().due.Add(seq)
-	} else if s.retries != nil {
+	case d.attempt >= d.count+2:
+		s.ensureRetries().bounced.Add(seq)
+		s.retries.others.Add(seq)
+	case s.retries != nil:
 		s.retries.others.Add(seq)
 	}
 	s.returned.Add(seq)
@@ -44,6 +50,10 @@ func (bl *backlog) takeReturned(s *subscription, seq uint64, mi uint32) {
 		return
 	}
 	s.retries.others.Remove(seq)
+	if bl.policies.holdsForBounced(s) {
+		bl.subscriptions.requestDispatch(s)
+	}
+	s.retries.bounced.Remove(seq)
 	if s.retries.due.Remove(seq) && s.groups != nil {
 		bl.unindexRetry(s, seq, bl.store.groupCode(mi))
 	}
@@ -73,6 +83,9 @@ func (r *retries) countDue() uint64 {
 	}
 	return r.due.Len()
 }
+
+// hasBounced reports whether r.bounced has any message. r may be nil.
+func (r *retries) hasBounced() bool { return r != nil && r.bounced.Len() > 0 }
 
 // firstAttemptLike returns the first waiting message of s that has the priority of retry and is no due retry, or 0.
 // s must have no groups, and retry must be its first message.

@@ -51,6 +51,7 @@ func (dp *dispatcher) canDispatch(s *subscription) bool {
 	}
 	for _, l := range ready {
 		switch {
+		case dp.passesOver(s, l):
 		case l.filter != nil:
 			if _, ok := dp.backlog.firstMatched(s, l); ok || (l.hasUnscanned() && s.waiting() > 0) {
 				return true
@@ -151,6 +152,11 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 			at = 0
 		}
 		l := s.ready[at]
+		if dp.passesOver(s, l) {
+			at++
+			tried++
+			continue
+		}
 		seq, ok, steps := dp.choose(s, l, &carry, budget-used)
 		used += steps
 		if !ok {

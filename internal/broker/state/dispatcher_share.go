@@ -1,7 +1,6 @@
 package state
 
 import (
-	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
@@ -27,15 +26,9 @@ type retryShare struct {
 	deliveries uint8  // at most attemptsPerRetry
 }
 
-// sharesTime reports whether s limits the time of its retries.
-func (dp *dispatcher) sharesTime(s *subscription) bool {
-	r := dp.policies.rulesOf(s.address)
-	return (r.serial || r.retryFor != 0) && !r.exclusive && dp.cluster.has(command.RetriesShareTime)
-}
-
 // retryYields reports whether the message seq is a due retry that must let first attempts pass.
 func (dp *dispatcher) retryYields(s *subscription, seq uint64) bool {
-	if !s.retries.isDue(seq) || !dp.sharesTime(s) {
+	if !s.retries.isDue(seq) || !dp.policies.sharesTime(s) {
 		return false
 	}
 	// The group of a due retry takes memory, so no further group may start once they fill their part of it (C19).
@@ -45,9 +38,26 @@ func (dp *dispatcher) retryYields(s *subscription, seq uint64) bool {
 	return s.retries.share != retryShare{} || mutant.On(mutant.RetriesGoLast)
 }
 
+// passesOver reports whether l gets nothing until it has finished a retry. If that fails, a JMS client returns all that
+// it has prefetched, and has no credit for a moment. A first attempt could then move from behind one failing retry to
+// behind another for ever. So one that has bounced waits for a link that is not at work on a retry.
+func (dp *dispatcher) passesOver(s *subscription, l *link) bool {
+	if mutant.On(mutant.BouncesForEver) {
+		return false
+	}
+	return dp.policies.holdsForBounced(s) && len(s.links) > 1 && l.first != 0 &&
+		dp.deliveries.records.At(l.first).retry && dp.isInOrder(l)
+}
+
+// isInOrder reports whether l, which must hold a delivery, seems to handle one at a time. A consumer works on several
+// at once if a later delivery has left it before its oldest.
+func (dp *dispatcher) isInOrder(l *link) bool {
+	return l.dispatched-dp.deliveries.records.At(l.first).order+1 == uint64(l.held)
+}
+
 // beginWork starts the clock of a new delivery, if retries and first attempts compete.
 func (dp *dispatcher) beginWork(s *subscription, di uint32) {
-	if s.retries == nil || !dp.sharesTime(s) {
+	if s.retries == nil || !dp.policies.sharesTime(s) {
 		return
 	}
 	d, owed := dp.deliveries.records.At(di), &s.retries.share
@@ -77,11 +87,11 @@ func (dp *dispatcher) cancelWork(s *subscription, di uint32) {
 // endWork charges for a delivery that l still holds, and is about to lose.
 func (dp *dispatcher) endWork(l *link, di uint32) {
 	d := dp.deliveries.records.At(di)
-	// A consumer that settles in order handles one message at a time, so the next one has only waited until now. If
-	// any later delivery has left the link first, the consumer works on several at once.
-	isInOrder := di == l.first && l.dispatched-d.order+1 == uint64(l.held)
-	if isInOrder && d.next != 0 && dp.deliveries.records.At(d.next).began != 0 {
-		dp.deliveries.records.At(d.next).began = dp.workClock()
+	if dp.policies.holdsForBounced(l.sub) {
+		dp.subscriptions.requestDispatch(l.sub)
+	}
+	if di == l.first && d.next != 0 && dp.deliveries.records.At(d.next).began != 0 && dp.isInOrder(l) {
+		dp.deliveries.records.At(d.next).began = dp.workClock() // it has only waited until now
 		dp.deliveries.mark(d.next)
 	}
 	if d.began == 0 {

@@ -88,7 +88,7 @@ func (dp *dispatcher) makeAvailable(s *subscription, mi uint32) bool {
 		return d.flags&deliveryGone == 0
 	}
 	s.delayed.Remove(dp.store.messages.At(mi).seq)
-	if s.retrying.Remove(dp.store.messages.At(mi).seq) && dp.sharesTime(s) {
+	if s.retrying.Remove(dp.store.messages.At(mi).seq) && dp.policies.sharesTime(s) {
 		d.retry = true
 	}
 	d.flags &^= deliveryDelayed

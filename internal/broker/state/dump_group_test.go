@@ -15,6 +15,9 @@ func (m *Machine) dumpGroups(p func(string, ...any), s *subscription) {
 	if r := s.retries; r != nil && (r.due.Len() > 0 || r.share != retryShare{}) {
 		p("    due retries %x owe %+v", slices.Collect(r.due.All()), r.share)
 	}
+	if s.retries.hasBounced() {
+		p("    bounced %x", slices.Collect(s.retries.bounced.All()))
+	}
 	failing := s.failing()
 	for seq := range failing.All() {
 		if d := m.deliveries.records.At(m.deliveries.of(s, m.pager.find(s.address, seq))); d.link == 0 {

@@ -197,7 +197,7 @@ func (ep *endpoints) leaveSubscription(l *link) {
 		ep.backlog.forgetExclusions(l.sub)
 	}
 	ep.backlog.releaseGroups(l) // after forgetExclusions, which may have returned messages to their groups
-	if ep.policies.exclusive(l.sub) {
+	if ep.policies.exclusive(l.sub) || ep.policies.holdsForBounced(l.sub) {
 		ep.subscriptions.requestDispatch(l.sub) // another link may become the only one that receives
 	}
 }

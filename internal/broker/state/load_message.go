@@ -164,7 +164,7 @@ func (s *subscription) restoreReturned(seq uint64, d *deliveryRecord) {
 		s.restricted = slices.Insert(s.restricted, at, restrictedMessage{seq, d.excluded})
 		return
 	}
-	s.addReturned(seq, d.retry)
+	s.addReturned(seq, &d.delivery)
 }
 
 // positionTail loads the optional parts of a subscription's position. That of the groups has at least two numbers, and

@@ -12,6 +12,15 @@ import (
 // retryForBackoff is the back-off that retry-for supplies.
 var retryForBackoff = redelivery{delay: 1000, multiplier: 200, maxDelay: 60_000, jitter: 20}
 
+// sharesTime reports whether s limits the time of its retries; see dispatcher_share.go.
+func (pt *policyTable) sharesTime(s *subscription) bool {
+	r := pt.rulesOf(s.address)
+	return (r.serial || r.retryFor != 0) && !r.exclusive && pt.cluster.has(command.RetriesShareTime)
+}
+
+// holdsForBounced reports whether dispatcher.passesOver may be true for links of s.
+func (pt *policyTable) holdsForBounced(s *subscription) bool { return s.retries.hasBounced() && pt.sharesTime(s) }
+
 // suppliedByRetryFor returns the settings that take their values from retry-for. applying lists the policies of an
 // address, least specific first.
 func suppliedByRetryFor(applying []*policy) []Origin {

@@ -96,6 +96,22 @@ func TestRetryThatHangsHoldsUpNoOtherRetry(t *testing.T) {
 	p.wantNext("a", "b", "c", "r", "d")
 }
 
+func TestFirstAttemptDoesNotBounceBehindRetriesForEver(t *testing.T) {
+	p := newBroker(t).connect(1, "p")
+	p.policy("q", retryForHour)
+	p.receiver(1, "q", 0)
+	p.post("q", "/r", "/new")
+	p.failAll(1)
+	p.receiver(2, "q", 100)
+	p.wantDispatched("2:r", "2:new")
+	p.do(1, &command.LinkEnd{Conn: p.id, Link: 2, Closed: true})
+	p.receiver(3, "q", 100)
+	p.do(1, &command.LinkEnd{Conn: p.id, Link: 3, Closed: true})
+	p.receiver(4, "q", 100)
+	p.wantDispatched("4:r")
+	p.wantNext("new")
+}
+
 func TestDueRetriesGoFirstOnceTheirGroupsFillMemory(t *testing.T) {
 	p := newBroker(t).connect(1, "p")
 	p.policy("q", serialGroups, retryForHour)

@@ -71,7 +71,7 @@ type subscription struct {
 	delayed seqnum.Set
 	// retrying holds those of delayed that are in back-off, except pending deaths.
 	retrying seqnum.Set
-	retries  *retries // nil until a message fails
+	retries  *retries // nil until a message fails or bounces
 	// restricted holds, in delivery order, the returned messages that some link has settled as
 	// undeliverable-here. They are not in returned.
 	restricted []restrictedMessage

@@ -87,7 +87,10 @@ func (c *crew) receive() {
 	c.noTwin = c.rng.IntN(400) != 0
 }
 
-// step lets the next handler return. It reports false if none is running.
+// tickInterval is the ms after which the leader looks for retries that have come due.
+const tickInterval = 10
+
+// step lets the next handler return, or a retry come due before that. It reports false if no handler is running.
 func (c *crew) step() bool {
 	var next *task
 	var at *worker
@@ -103,6 +106,13 @@ func (c *crew) step() bool {
 	}
 	if next == nil {
 		return false
+	}
+	if c.m.Next().Now(c.wall+next.ends-c.uptime, next.ends) && c.uptime+tickInterval < next.ends {
+		c.wall += tickInterval
+		c.uptime += tickInterval
+		c.system(&command.Tick{})
+		c.receive()
+		return true
 	}
 	c.wall += next.ends - c.uptime
 	c.uptime = next.ends
@@ -125,28 +135,30 @@ func (c *crew) count(x *task) {
 func (c *crew) end(w *worker, x *task) {
 	w.tasks = slices.DeleteFunc(w.tasks, func(other *task) bool { return other == x })
 	settle := &command.Settle{Conn: c.id, Link: w.link, Disposition: failedAttempt, Refs: []command.DeliveryRef{x.ref}}
-	giveBack := &command.Settle{Conn: c.id, Link: w.link, Disposition: release}
+	allow := &command.Allow{Conn: c.id, Link: w.link, Messages: 1, Bytes: 1 << 20}
 	switch {
 	case !strings.HasPrefix(x.text, "bad"):
 		settle.Disposition = acceptance
 		c.finished[x.group]++
-	case w.handlers == 1:
+		c.play(settle, allow)
+	case w.handlers == 1 && w.prefetch > 1:
+		giveBack := &command.Settle{Conn: c.id, Link: w.link, Disposition: release}
 		for _, prefetched := range w.tasks {
 			giveBack.Refs = append(giveBack.Refs, prefetched.ref)
 		}
 		w.tasks = nil
+		allow.Messages = uint32(w.prefetch)
+		c.play(&command.Withdraw{Conn: c.id, Link: w.link}, settle, giveBack)
+		c.play(allow)
+	default:
+		c.play(settle, allow)
 	}
-	allow := &command.Allow{Conn: c.id, Link: w.link, Messages: uint32(1 + len(giveBack.Refs)), Bytes: 1 << 20}
-	if len(giveBack.Refs) > 0 {
-		c.do(c.node, settle, giveBack, allow)
-	} else {
-		c.do(c.node, settle, allow)
-	}
+}
+
+// play applies the commands as one entry.
+func (c *crew) play(commands ...command.Command) {
+	c.do(c.node, commands...)
 	c.receive()
-	for c.m.Next().Now(c.wall, c.uptime) {
-		c.system(&command.Tick{})
-		c.receive()
-	}
 }
 
 // playStuckWorker lets handlers hang in some workers, each of which may prefetch all groups.
@@ -220,17 +232,18 @@ func playFailingBank(t *testing.T, seed uint64) []string {
 	c.receive()
 	c.judgeShare(healthy, func() bool { return len(c.calls) >= failing+healthy*9/10 })
 	for steps := 0; len(c.calls) < failing+healthy && len(c.faults) == 0; steps++ {
-		if !c.step() || steps > healthy {
+		if !c.step() || steps > 2*healthy {
 			c.faultf("%d messages were never delivered", failing+healthy-len(c.calls))
 		}
 	}
 	c.judgeSpareTime()
+	c.judgeLateMessage(slow)
 	return c.faults
 }
 
 // judgeShare lets the workers run until the backlog is nearly done.
 func (c *crew) judgeShare(healthy int, isNearlyDone func() bool) {
-	for steps := 0; !isNearlyDone() && steps < 2*healthy && c.step(); steps++ {
+	for steps := 0; !isNearlyDone() && steps < 4*healthy && c.step(); steps++ {
 	}
 	if percent := 100 * c.onRetries / (c.onRetries + c.onFirstAttempts); percent < 5 || percent > 40 {
 		c.faultf("retries got %d%% of the time while first attempts waited", percent)
@@ -245,6 +258,18 @@ func (c *crew) judgeSpareTime() {
 	for _, w := range c.workers {
 		if s := c.m.clients.conns[c.id].links[w.link].sub; len(w.tasks) < w.prefetch && s.returned.Len() > 0 {
 			c.faultf("worker %d has room, and %d retries are due", w.link, s.returned.Len())
+		}
+	}
+}
+
+// judgeLateMessage checks that a new message is handled within a few failures, which take slow ms each.
+func (c *crew) judgeLateMessage(slow int64) {
+	c.post("q", "/late")
+	c.receive()
+	for deadline := c.uptime + 6*slow; c.calls["late"] == 0; {
+		if !c.step() || c.uptime > deadline {
+			c.faultf("a new message has waited for six failures")
+			return
 		}
 	}
 }
@@ -278,7 +303,7 @@ func TestSeededWorkersFindMutants(t *testing.T) {
 			t.Fatalf("there is no mutant %q", m)
 		}
 		var faults []string
-		for seed := uint64(0); faults == nil && seed < 20; seed++ {
+		for seed := uint64(0); faults == nil && seed < 200; seed++ {
 			faults = append(playStuckWorker(t, seed), playFailingBank(t, seed)...)
 		}
 		if faults == nil {

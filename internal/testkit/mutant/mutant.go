@@ -54,6 +54,8 @@ var (
 	LinksTakeTurns = define("links-take-turns", "C30", byWorkers)
 	// RetryTimeIsFree gives retries a share of the deliveries, however long they take.
 	RetryTimeIsFree = define("retry-time-is-free", "C30", byWorkers)
+	// BouncesForEver puts a first attempt behind a running retry, however often that has sent it back.
+	BouncesForEver = define("bounces-for-ever", "C30", byWorkers)
 	// RetriesGoLast delivers a due retry only if no first attempt waits.
 	RetriesGoLast = define("retries-go-last", "C30", byWorkers)
 )
