@@ -469,9 +469,8 @@ func (printer) StartProcess(ctx context.Context, address string, _ *oncemq.Messa
 
 func ExampleTracer() {
 	cluster := must(oncetest.Start(1))
-	defer cluster.Close()
 	c := must(oncemq.Dial(ctx, cluster.URLs(), &oncemq.Config{Tracing: oncemq.Tracer(printer{})}))
-	defer c.Close(ctx)
+	defer func() { check(errors.Join(c.Close(ctx), cluster.Close())) }()
 	check(c.Send(ctx, "orders", oncemq.NewText("pears")))
 	// Output: send orders <nil>
 }
