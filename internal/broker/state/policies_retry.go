@@ -19,7 +19,9 @@ func (pt *policyTable) sharesTime(s *subscription) bool {
 }
 
 // holdsForBounced reports whether dispatcher.passesOver may be true for links of s.
-func (pt *policyTable) holdsForBounced(s *subscription) bool { return s.retries.hasBounced() && pt.sharesTime(s) }
+func (pt *policyTable) holdsForBounced(s *subscription) bool {
+	return s.retries.hasBounced() && pt.sharesTime(s)
+}
 
 // suppliedByRetryFor returns the settings that take their values from retry-for. applying lists the policies of an
 // address, least specific first.
