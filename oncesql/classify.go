@@ -235,6 +235,16 @@ func (c errorCode) rollsBack() bool {
 	return strings.HasPrefix(c.state, "40") || slices.Contains([]int64{1020, 1205, 1206}, c.number)
 }
 
+// refusesCommit reports whether a COMMIT that has failed with this error is certainly undone: by a conflict, a deferred
+// constraint or a trigger. With others, such as a terminated session, it may have been waiting for the standby.
+func (c errorCode) refusesCommit() bool {
+	if c.dialect == sqlite {
+		return true
+	}
+	class := c.state[:min(len(c.state), 2)]
+	return (class == "40" && c.state != "40003") || class == "22" || class == "23" || class == "P0"
+}
+
 func (c errorCode) missingOrForbidden() bool {
 	return c.state == "42P01" || c.state == "42501" || slices.Contains([]int64{1044, 1109, 1142, 1146}, c.number)
 }

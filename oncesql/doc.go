@@ -2,7 +2,8 @@
 // MySQL and SQLite, detects which one it is using, and imports no driver. What it says of MariaDB also holds for MySQL,
 // except for [XA]. For a pgx.Tx, see package [github.com/oncemq/oncemq/oncesql/oncepgx].
 //
-// Use the first of these that meets your need; docs/messaging/databases.md compares them:
+// Begin with a [Service], which handles messages and sends others in the transactions of your database. It consists of
+// an inbox and an outbox. For other needs, use the first of these that fits; docs/messaging/databases.md compares them:
 //
 //   - [Inbox]: each message changes the database exactly once. Messages must have IDs; docs/messaging/identity.md
 //     says when two are the same.

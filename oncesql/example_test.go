@@ -21,6 +21,7 @@ import (
 // The examples share these. The tests, which need more drivers, are in test/guarantees/database.
 var (
 	ctx     = context.Background()
+	urls    string
 	db      *sql.DB
 	client  *oncemq.Client
 	session *oncemq.Session
@@ -37,7 +38,8 @@ func TestMain(m *testing.M) {
 	must(db.Exec("CREATE TABLE sales (fruit TEXT)"))
 	cluster := must(oncetest.Start(1))
 	defer cluster.Close()
-	client = must(oncemq.Dial(ctx, cluster.URLs(), nil))
+	urls = cluster.URLs()
+	client = must(oncemq.Dial(ctx, urls, nil))
 	session = must(client.OpenSession(ctx, nil))
 	m.Run()
 }
@@ -61,6 +63,51 @@ func sold(fruit string) (n int) {
 
 func receive(queue string) any {
 	return must(must(session.NewReceiver(ctx, queue, nil)).Receive(ctx)).Message.Value
+}
+
+type order struct{ Fruit string }
+
+// A request places an order, and a handler records the sale and tells the packers.
+func ExampleService() {
+	// This database has another program's tables too, so the service must be told which are its own.
+	options := &oncesql.ServiceOptions{InboxTable: "oncemq.inbox", OutboxTable: "oncemq.outbox"}
+	service := must(oncesql.NewService("shop", urls, db, options))
+	oncesql.Handle(service, "new-orders", &oncesql.HandlerOptions{Concurrency: 2},
+		func(ctx context.Context, tx *sql.Tx, o order) error {
+			if _, err := tx.ExecContext(ctx, "INSERT INTO sales VALUES ($1)", o.Fruit); err != nil {
+				return err
+			}
+			return service.Send(ctx, tx, "packers", o, nil)
+		})
+	check(service.Start(ctx))
+
+	err := service.Transaction(ctx, func(ctx context.Context, tx *sql.Tx) error {
+		return service.Send(ctx, tx, "new-orders", order{"grapes"}, &oncemq.Message{GroupID: "customer 7"})
+	})
+	if errors.Is(err, oncesql.ErrCommitUnknown) {
+		fmt.Println("ask the caller to try again")
+	}
+	fmt.Println(receive("packers"), sold("grapes"), service.Health(ctx).Database)
+	check(service.Stop())
+	// Output: {"Fruit":"grapes"} 1 true
+}
+
+// A migration creates the tables, and the service runs until its context ends.
+func ExampleService_DDL() {
+	options := &oncesql.ServiceOptions{NoCreateTables: true, InboxTable: "seen", OutboxTable: "unsent"}
+	service := must(oncesql.NewService("stock", urls, db, options))
+	for _, statement := range must(service.DDL(oncesql.PostgreSQL)) {
+		must(db.Exec(statement))
+	}
+	running, stop := context.WithCancel(ctx)
+	oncesql.Handle(service, "counts", nil, func(_ context.Context, _ *sql.Tx, m *oncemq.Message) error {
+		fmt.Println(m.Value)
+		stop() // the handler still commits
+		return nil
+	})
+	check(client.Send(ctx, "counts", oncemq.NewText("7 melons")))
+	check(service.Run(running))
+	// Output: 7 melons
 }
 
 // An order is delivered twice but recorded as one sale.

@@ -30,6 +30,14 @@ var ErrTxEnded = errors.New("oncesql: the database transaction ended before its 
 //
 // If the connection is lost or ctx ends during the commit, InTx can return an error although the commit has happened.
 func InTx(ctx context.Context, db *sql.DB, fn func(context.Context, *sql.Tx) error) error {
+	return inCheckedTx(ctx, db, commitAtEnd, fn, func(tx *transaction) error { return tx.commit(ctx) })
+}
+
+// inCheckedTx is InTx with another rule for fn, and with the caller's way to commit.
+func inCheckedTx(
+	ctx context.Context, db *sql.DB, rule commitRule,
+	fn func(context.Context, *sql.Tx) error, commit func(*transaction) error,
+) error {
 	d, err := cachedDialect(ctx, db)
 	if err != nil {
 		return err
@@ -42,11 +50,11 @@ func InTx(ctx context.Context, db *sql.DB, fn func(context.Context, *sql.Tx) err
 	undone := new(atomic.Bool)
 	running.Store(tx.Tx, undone)
 	defer running.Delete(tx.Tx)
-	if err := tx.run(ctx, fn, commitAtEnd); err != nil {
+	if err := tx.run(ctx, fn, rule); err != nil {
 		undone.Store(tx.undone && !errors.Is(err, errInDoubt))
 		return err
 	}
-	err = tx.commit(ctx)
+	err = commit(tx)
 	if errors.Is(err, errMayBeCancelled) && lacksStandby(ctx, db) {
 		return nil
 	}

@@ -22,25 +22,36 @@ func Handle(
 	ctx context.Context, inbox *oncesql.Inbox, pool *pgxpool.Pool, d *oncemq.Delivery,
 	fn func(context.Context, pgx.Tx) error,
 ) error {
-	db := sql.OpenDB(lender{pool: pool})
+	db := lend(pool)
 	defer func() { _ = db.Close() }()
-	db.SetMaxIdleConns(0)
 	return inbox.Handle(otherdb.With(ctx, db), d, func(ctx context.Context, view *sql.Tx) error {
-		var s *session
-		if _, err := view.ExecContext(context.WithValue(ctx, sessionKey{}, &s), ""); err != nil {
-			return err
-		}
-		s.working.Lock()
-		defer s.working.Unlock()
-		if err := ctx.Err(); err != nil { // the session may be back in the pool
-			return err
-		}
-		err := fn(otherdb.With(ctx, nil), handledTx{s.tx, view})
-		if s.Conn().PgConn().IsBusy() {
-			return errors.Join(err, oncesql.ErrRowsOpen)
-		}
-		return err
+		return inSession(ctx, view, func(tx pgx.Tx) error { return fn(otherdb.With(ctx, nil), tx) })
 	})
+}
+
+// lend returns a sql.DB that borrows a connection of pool for each transaction.
+func lend(pool *pgxpool.Pool) *sql.DB {
+	db := sql.OpenDB(lender{pool: pool})
+	db.SetMaxIdleConns(0)
+	return db
+}
+
+// inSession calls fn with the transaction behind view, which must belong to a result of lend.
+func inSession(ctx context.Context, view *sql.Tx, fn func(pgx.Tx) error) error {
+	var s *session
+	if _, err := view.ExecContext(context.WithValue(ctx, sessionKey{}, &s), ""); err != nil {
+		return err
+	}
+	s.working.Lock()
+	defer s.working.Unlock()
+	if err := ctx.Err(); err != nil { // the session may be back in the pool
+		return err
+	}
+	err := fn(handledTx{s.tx, view})
+	if s.Conn().PgConn().IsBusy() {
+		return errors.Join(err, oncesql.ErrRowsOpen)
+	}
+	return err
 }
 
 // handledTx is the transaction of Handle's function, or one that is nested in it.

@@ -1,5 +1,7 @@
-// Package oncepgx lets an inbox and an outbox of package oncesql work in a pgx.Tx. Its functions behave like the
-// methods of the same names. Only [Handle] begins and ends a transaction.
+// Package oncepgx lets package oncesql work in a pgx.Tx. Begin with [NewService].
+//
+// The functions for a separate inbox or outbox behave like the methods of the same names. Only [Handle] begins and ends
+// a transaction.
 //
 // They do not use the field DB. CreateTable, Clean and Relay do, so set it to stdlib.OpenDBFromPool of your pool.
 package oncepgx

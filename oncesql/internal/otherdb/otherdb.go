@@ -1,4 +1,5 @@
-// Package otherdb lets package oncepgx run one call of an inbox on a sql.DB of its own, and report a warning.
+// Package otherdb lets package oncepgx run one call of an inbox on a sql.DB of its own, report a warning, and give a
+// service its pool.
 package otherdb
 
 import (

@@ -103,8 +103,8 @@ func (w *goWorker) open(ctx context.Context, dsn string) (*sql.DB, error) {
 	if name, traced := strings.CutSuffix(w.Library, "+otel"); traced {
 		return otelsql.Open(name, dsn)
 	}
-	if !strings.HasPrefix(w.Library, "pgx/") {
-		plain, err := sql.Open(w.Library, dsn)
+	if name := strings.TrimSuffix(w.Library, "/service-sql"); !strings.HasPrefix(name, "pgx/") {
+		plain, err := sql.Open(name, dsn)
 		if err != nil || w.NoPrimary == "" {
 			return plain, err
 		}
@@ -156,6 +156,9 @@ func (w *goWorker) run(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = db.Close() }()
+	if strings.Contains(w.Library, "/service") {
+		return runService(ctx, w, db)
+	}
 	if w.NoPrimary == "" {
 		db.SetMaxOpenConns(2)
 	}
@@ -194,10 +197,7 @@ func (w *goWorker) handle(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery
 	if err := json.Unmarshal([]byte(body), &p); err != nil {
 		return err
 	}
-	w.mu.Lock()
-	steps := p.Attempts[min(w.attempts[body], len(p.Attempts)-1)]
-	w.attempts[body]++
-	w.mu.Unlock()
+	steps := w.nextAttempt(body, p)
 	inside, outside, _ := strings.Cut(strings.Join(steps, "\n"), "then\n")
 	play := func(ctx context.Context, db *sql.Tx, lines string) error {
 		for line := range strings.Lines(lines) {
@@ -220,6 +220,16 @@ func (w *goWorker) handle(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery
 	}
 	return play(ctx, nil, outside)
 }
+
+func (w *goWorker) nextAttempt(body string, p payment) []string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.attempts[body]++
+	return p.Attempts[min(w.attempts[body], len(p.Attempts))-1]
+}
+
+// runService is set by service_ways_test.go, because no release has a service.
+var runService func(ctx context.Context, w *goWorker, db *sql.DB) error
 
 // handleWithPgx is set by pgx_test.go, because no release has oncepgx.Handle.
 var handleWithPgx func(ctx context.Context, w *goWorker, d *oncemq.Delivery, p payment, steps []string) error

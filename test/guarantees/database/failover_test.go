@@ -41,7 +41,10 @@ var failoverWays = []way{
 	{"pgx", "postgres"},
 	{"pgx/pgxpool", "postgres"},
 	{"pgx/oncepgx", "postgres"},
+	{"pgx/service", "postgres"},
+	{"pgx/service-sql", "postgres"},
 	{"mysql", "mariadb"},
+	{"mysql/service-sql", "mariadb"},
 	{"jdbc", "postgres"},
 	{"jdbc", "mariadb"},
 	{"psycopg", "postgres"},
@@ -111,6 +114,9 @@ func TestInboxesGoOnAfterAFailover(t *testing.T) {
 				s.leadJavaOverTCP(w.library)
 				createBookings(s.db)
 				check((&oncesql.Inbox{DB: s.db.DB}).CreateTable(b.ctx))
+				if w.isService() { // it could not create the table in a database that is read-only
+					check((&oncesql.Outbox{DB: s.db.DB}).CreateTable(b.ctx))
+				}
 				c := newCell(t, b, &site{db: s.db, pooled: s.pooled}, driverOf(w), w)
 				if s.pooled != "" {
 					c.way.database = "pgbouncer"
@@ -209,7 +215,7 @@ func leavesAVanishedHost(c *cell, s *outageSite) {
 func manualsLimits(w way) string {
 	driver := "psycopg, psycopg 2"
 	switch {
-	case w.isJava():
+	case w.isJava(), w.isService():
 		return ""
 	case w.library == "mysql":
 		driver = "go-sql-driver"

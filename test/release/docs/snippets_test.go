@@ -28,6 +28,11 @@ var goImports = []string{
 
 // goScope is what a Go snippet may use without declaring it.
 const goScope = `
+type Order struct {
+	ID, Customer string
+	Cents        int
+}
+
 var (
 	ctx              context.Context
 	client           *oncemq.Client
@@ -42,7 +47,8 @@ var (
 	outbox           *oncesql.Outbox
 	pool             *pgxpool.Pool
 	orm              *gorm.DB
-	sale             struct{}
+	service          *oncesql.Service[pgx.Tx]
+	order            Order
 	db               *sql.DB
 	sqlTx            *sql.Tx
 	password, saved  string

@@ -211,6 +211,9 @@ func TestExamplesShowEveryName(t *testing.T) {
 		info := &types.Info{Uses: map[*ast.Ident]types.Object{}, Types: map[ast.Expr]types.TypeAndValue{}}
 		must((&types.Config{Importer: imports}).Check("examples", set, []*ast.File{file}, info))
 		for _, o := range info.Uses {
+			if method, ok := o.(*types.Func); ok {
+				o = method.Origin() // that of the generic type
+			}
 			shown[o] = true
 		}
 		for _, v := range info.Types {

@@ -1,0 +1,244 @@
+package oncesql
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/oncemq/oncemq"
+)
+
+// This file starts and stops a service, and keeps its parts running in between.
+
+const (
+	// restartPause is how long a part of the service rests after it has failed.
+	restartPause = 5 * time.Second
+	// dialTimeout is how often the service reports that it cannot reach the broker.
+	dialTimeout = 10 * time.Second
+	// handlersTimeout is how long a stopping service waits for its workers. They get 8 s, and 3 s for their commits.
+	handlersTimeout = 11 * time.Second
+	// closeTimeout is how long it then waits for each of the relay, the client and the pool.
+	closeTimeout  = time.Second
+	healthTimeout = 5 * time.Second
+)
+
+// life is the state of a service between its creation and its end.
+type life struct {
+	mu                 sync.Mutex
+	handlers           []*handler
+	isStarted, isEnded bool
+	end                context.CancelFunc // nil unless Start has succeeded
+
+	parts  sync.WaitGroup
+	client atomic.Pointer[oncemq.Client]
+	hangs  atomic.Bool // a handler was still running when the service stopped waiting
+}
+
+func (l *life) add(h *handler) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.isStarted {
+		panic("oncesql: Handle was called after Start")
+	}
+	if slices.ContainsFunc(l.handlers, func(other *handler) bool { return other.address == h.address }) {
+		panic(fmt.Sprintf("oncesql: the service has a handler for %q already", h.address))
+	}
+	l.handlers = append(l.handlers, h)
+}
+
+// Start prepares the tables, and starts the handlers and the relay. It does not wait for the broker. From then on, the
+// service reports each error to ServiceOptions.OnError and tries again, until Stop. ctx limits only the call itself.
+//
+// Start fails if the database cannot be used within ServiceOptions.Timeout, or if the pool is too small for the
+// handlers. It may then be called again.
+func (s *Service[Tx]) Start(ctx context.Context) error { return s.core.start(ctx) }
+
+func (s *service) start(ctx context.Context) error {
+	t, err := s.prepare(ctx)
+	if err != nil {
+		return err
+	}
+	l := &s.life
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.isStarted || l.isEnded {
+		return errors.New("oncesql: a service can start only once")
+	}
+	reserved := 1
+	if !s.opts.NoRelay && t.inbox.dialect == postgres {
+		reserved++ // the relay keeps one for LISTEN
+	}
+	if err := divide(l.handlers, s.pool.Size(), reserved); err != nil {
+		return err
+	}
+	for _, h := range l.handlers {
+		h.inbox = &Inbox{DB: s.pool.DB(), Consumer: h.opts.Inbox, Table: t.inbox.name, CountNetworkErrors: true}
+	}
+	l.isStarted = true
+	ctx, l.end = context.WithCancel(context.WithoutCancel(ctx))
+	l.parts.Go(func() { s.repeat(ctx, "connecting to the broker", func() error { return s.serve(ctx, t) }) })
+	if s.opts.CleanAfter > 0 {
+		l.parts.Go(func() { s.clean(ctx, t) })
+	}
+	return nil
+}
+
+// repeat calls part until ctx ends, and reports its errors.
+func (s *service) repeat(ctx context.Context, what string, part func() error) {
+	for {
+		began := time.Now()
+		err := part()
+		if ctx.Err() != nil {
+			return
+		}
+		s.report(fmt.Errorf("oncesql: %s: %w", what, err))
+		if pause(ctx, restartPause-time.Since(began), nil) != nil {
+			return
+		}
+	}
+}
+
+// serve runs the handlers and the relay on a new client, until ctx ends or the client gives up.
+func (s *service) serve(ctx context.Context, t *preparedTables) error {
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	c, err := s.dial(ctx, end)
+	if err != nil {
+		return err
+	}
+	s.life.client.Store(c)
+	var workers, relay sync.WaitGroup
+	for _, h := range s.life.handlers {
+		workers.Go(func() { s.repeat(ctx, "handling "+h.address, func() error { return h.consume(ctx, c) }) })
+	}
+	relaying, endRelay := context.WithCancel(context.WithoutCancel(ctx)) // it sends what the last handlers store
+	if !s.opts.NoRelay {
+		relay.Go(func() { s.repeat(relaying, "relaying", func() error { return t.outbox.Relay(relaying, c) }) })
+	}
+	<-ctx.Done()
+	s.life.hangs.Store(!endsWithin(workers.Wait, handlersTimeout))
+	endRelay()
+	endsWithin(relay.Wait, closeTimeout)
+	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
+	defer cancel()
+	_ = c.Close(closing) // the socket is closed in any case
+	return context.Cause(ctx)
+}
+
+// dial returns a client that calls giveUp if it ends by itself, as when its password is no longer valid.
+func (s *service) dial(ctx context.Context, giveUp context.CancelCauseFunc) (*oncemq.Client, error) {
+	cfg := s.opts.Client
+	cfg.OnEvent = func(e oncemq.Event) {
+		if closed, ok := e.(oncemq.Closed); ok && closed.Err != nil {
+			giveUp(closed.Err)
+		}
+		if s.opts.Client.OnEvent != nil {
+			s.opts.Client.OnEvent(e)
+		}
+	}
+	limited, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	c, err := oncemq.Dial(limited, s.urls, &cfg)
+	if err != nil && ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	return c, err
+}
+
+// endsWithin calls wait, and reports whether it has returned in time. Otherwise it goes on in the background.
+func endsWithin(wait func(), limit time.Duration) bool {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		wait()
+	}()
+	select {
+	case <-done:
+		return true
+	case <-time.After(limit):
+		return false
+	}
+}
+
+// clean deletes the old IDs of all inboxes now and then, until ctx ends.
+func (s *service) clean(ctx context.Context, t *preparedTables) {
+	names := []string{s.name}
+	for _, h := range s.life.handlers {
+		names = append(names, h.opts.Inbox)
+	}
+	slices.Sort(names)
+	names = slices.Compact(names)
+	interval := min(max(s.opts.CleanAfter/10, time.Second), time.Hour)
+	for ctx.Err() == nil {
+		for _, name := range names {
+			inbox := Inbox{DB: s.pool.DB(), Consumer: name, Table: t.inbox.name}
+			limited, cancel := context.WithTimeout(ctx, time.Hour) // or a silent connection would end all cleaning
+			_, err := inbox.Clean(limited, time.Now().Add(-s.opts.CleanAfter))
+			cancel()
+			if err != nil && ctx.Err() == nil {
+				s.report(fmt.Errorf("oncesql: cleaning the inbox %q: %w", name, err))
+			}
+		}
+		_ = pause(ctx, interval, nil)
+	}
+}
+
+// Stop takes no more messages, and gives running handlers 8 s before it ends their transactions. It then stops the
+// relay, and closes the client and any pool that the service has opened. Messages that are still stored wait for the
+// next relay.
+//
+// Stop returns within 15 s, with an error if a handler is still running. Further calls do nothing.
+func (s *Service[Tx]) Stop() error {
+	l := &s.core.life
+	l.mu.Lock()
+	l.isEnded = true
+	end := l.end
+	l.mu.Unlock()
+	if end != nil {
+		end()
+	}
+	endsWithin(l.parts.Wait, handlersTimeout+2*closeTimeout)
+	endsWithin(s.core.pool.Close, closeTimeout)
+	if l.hangs.Swap(false) {
+		return errors.New("oncesql: the service has stopped, but a handler ignores its context and is still running")
+	}
+	return nil
+}
+
+// Run is Start, and Stop once ctx has ended. Use it in a program that only handles messages.
+func (s *Service[Tx]) Run(ctx context.Context) error {
+	err := s.Start(ctx)
+	if err == nil {
+		<-ctx.Done()
+	}
+	return errors.Join(err, s.Stop())
+}
+
+// Health is the state of a Service. It takes transactions while Database is true, even if Broker is not.
+type Health struct {
+	// Database is true if the database answers.
+	Database bool
+	// Broker is true if the service is connected, and all its handlers have attached.
+	Broker bool
+	// Outbox is zero unless the database answers.
+	Outbox OutboxStatus
+}
+
+// Health returns the service's state within 5 s. It reads every row of the outbox.
+func (s *Service[Tx]) Health(ctx context.Context) (h Health) {
+	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
+	defer cancel()
+	if t, err := s.core.prepare(ctx); err == nil {
+		h.Outbox, err = t.outbox.Status(ctx)
+		h.Database = err == nil || errors.Is(err, errOldTable)
+	}
+	l := &s.core.life
+	if c := l.client.Load(); c != nil && c.IsConnected() { // the handlers no longer change
+		h.Broker = !slices.ContainsFunc(l.handlers, func(h *handler) bool { return !h.attached.Load() })
+	}
+	return h
+}

@@ -1,0 +1,200 @@
+package oncesql
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+)
+
+// A service's default tables on PostgreSQL. A schema of their own keeps them out of generated migrations.
+const (
+	serviceSchema = "oncemq"
+	serviceInbox  = serviceSchema + ".inbox"
+	serviceOutbox = serviceSchema + ".outbox"
+	createSchema  = "CREATE SCHEMA IF NOT EXISTS " + serviceSchema
+)
+
+// serviceTables prepares a service's tables at their first use.
+type serviceTables struct {
+	preparing chan struct{} // a lock for which a caller can stop waiting
+	prepared  atomic.Pointer[preparedTables]
+}
+
+type preparedTables struct {
+	inbox  *table
+	outbox *Outbox
+}
+
+// tablesIn returns the inbox, without a consumer, and the outbox that the service has in a kind of database.
+func (s *service) tablesIn(database Database) (*Inbox, *Outbox) {
+	inbox, outbox := inboxTable, outboxTable
+	if database == PostgreSQL {
+		inbox, outbox = serviceInbox, serviceOutbox
+	}
+	return &Inbox{DB: s.pool.DB(), Table: cmp.Or(s.opts.InboxTable, inbox)},
+		&Outbox{DB: s.pool.DB(), Table: cmp.Or(s.opts.OutboxTable, outbox), Tracing: s.opts.Client.Tracing, report: s.report}
+}
+
+func usesServiceSchema(database Database, inbox *Inbox, outbox *Outbox) bool {
+	inSchema := func(name string) bool { return newTable(database, name).schema() == serviceSchema }
+	return database == PostgreSQL && (inSchema(inbox.Table) || inSchema(outbox.Table))
+}
+
+// DDL returns the statements that create the service's tables, as [Inbox.DDL] does. It does not use the database.
+func (s *Service[Tx]) DDL(database Database) ([]string, error) {
+	inbox, outbox := s.core.tablesIn(database)
+	var schema []string
+	if usesServiceSchema(database, inbox, outbox) {
+		schema = []string{createSchema}
+	}
+	forInbox, err := inbox.DDL(database)
+	if err != nil {
+		return nil, err
+	}
+	forOutbox, err := outbox.DDL(database)
+	return slices.Concat(schema, forInbox, forOutbox), err
+}
+
+// prepare returns the tables. Until it has succeeded once, it checks them and creates those that are missing.
+func (s *service) prepare(ctx context.Context) (*preparedTables, error) {
+	if t := s.tables.prepared.Load(); t != nil {
+		return t, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, max(s.opts.Timeout, defaultTimeout))
+	defer cancel()
+	select {
+	case s.tables.preparing <- struct{}{}:
+		defer func() { <-s.tables.preparing }()
+	case <-ctx.Done():
+		return nil, fmt.Errorf("oncesql: waiting for the service's tables: %w", ctx.Err())
+	}
+	if t := s.tables.prepared.Load(); t != nil {
+		return t, nil
+	}
+	t, err := s.prepareTables(ctx, s.pool.DB())
+	if err != nil {
+		return nil, err
+	}
+	s.tables.prepared.Store(t)
+	return t, nil
+}
+
+func (s *service) prepareTables(ctx context.Context, db *sql.DB) (*preparedTables, error) {
+	database, err := databaseOf(ctx, db)
+	if err != nil {
+		return nil, err
+	}
+	inbox, outbox := s.tablesIn(database)
+	if database == PostgreSQL {
+		if err := s.checkNoOtherTables(ctx, db); err != nil {
+			return nil, err
+		}
+		if err := s.checkDriver(ctx, db); err != nil {
+			return nil, err
+		}
+	}
+	if s.opts.NoCreateTables {
+		err = checkExist(ctx, db, newTable(database, inbox.Table), newTable(database, outbox.Table))
+	} else {
+		err = createTables(ctx, database, inbox, outbox)
+	}
+	return &preparedTables{inbox: newTable(database, inbox.Table), outbox: outbox}, err
+}
+
+func checkExist(ctx context.Context, db *sql.DB, tables ...*table) error {
+	for _, t := range tables {
+		if exists, err := t.has(ctx, db, object{}); !exists {
+			return cmp.Or(err, t.wrap(errors.New("it is missing, and NoCreateTables is set: run the statements of DDL")))
+		}
+	}
+	return nil
+}
+
+func createTables(ctx context.Context, database Database, inbox *Inbox, outbox *Outbox) error {
+	if usesServiceSchema(database, inbox, outbox) {
+		err := inTx(ctx, inbox.DB, func(tx *sql.Tx) error { return createServiceSchema(ctx, tx) })
+		if err != nil {
+			return fmt.Errorf("oncesql: creating the schema %s: %w; run the statements of DDL as a user who may, "+
+				"or name tables in another schema", serviceSchema, err)
+		}
+	}
+	if err := inbox.CreateTable(ctx); err != nil {
+		return err
+	}
+	return outbox.CreateTable(ctx)
+}
+
+// createServiceSchema asks the catalogue first, because even IF NOT EXISTS needs the permission to create schemas.
+func createServiceSchema(ctx context.Context, tx *sql.Tx) error {
+	if _, err := tx.ExecContext(ctx, "SELECT pg_advisory_xact_lock(hashtext('oncesql "+serviceSchema+"'))"); err != nil {
+		return err
+	}
+	exists, err := hasRow(ctx, tx, "SELECT 1 FROM pg_namespace WHERE nspname = '"+serviceSchema+"'")
+	if err == nil && !exists {
+		_, err = tx.ExecContext(ctx, createSchema)
+	}
+	return err
+}
+
+// findByColumns selects a table that has three columns, other than the one named last.
+const findByColumns = `SELECT CAST(CAST(c.oid AS regclass) AS text) FROM pg_class c
+	JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_attribute a ON a.attrelid = c.oid
+	WHERE c.relkind IN ('r', 'p') AND a.attname IN ($1, $2, $3) AND n.nspname || '.' || c.relname <> $4
+	GROUP BY c.oid HAVING count(*) = 3 ORDER BY 1 LIMIT 1`
+
+// checkNoOtherTables keeps a program that has used an Inbox or an Outbox from beginning again with empty tables. It
+// would repeat the work of redelivered messages, and leave stored ones behind.
+func (s *service) checkNoOtherTables(ctx context.Context, db *sql.DB) error {
+	for _, kind := range []struct {
+		option, named, own string
+		columns            []any
+	}{
+		{"InboxTable", s.opts.InboxTable, serviceInbox, []any{"consumer", "id", "handled_at"}},
+		{"OutboxTable", s.opts.OutboxTable, serviceOutbox, []any{"seq", "order_key", "message"}},
+	} {
+		if kind.named != "" {
+			continue
+		}
+		others, err := queryAll(ctx, db, oneText, findByColumns, append(kind.columns, kind.own)...)
+		if err != nil {
+			return classifyOwn(ctx, fmt.Errorf("oncesql: looking for earlier tables: %w", err))
+		}
+		if len(others) > 0 && !hasUsedOwnTables(ctx, db) {
+			return fmt.Errorf("oncesql: the database has the table %s already: to keep it, set ServiceOptions.%s to its "+
+				"name, spelled as before; if it is another program's, set that to %s", others[0], kind.option, kind.own)
+		}
+	}
+	return nil
+}
+
+// hasUsedOwnTables reports whether the default tables have certainly had a row. Errors mean that they are missing.
+func hasUsedOwnTables(ctx context.Context, db *sql.DB) bool {
+	hasHandled, _ := hasRow(ctx, db, "SELECT 1 FROM "+serviceInbox+" LIMIT 1")
+	hasSent, _ := hasRow(ctx, db, "SELECT 1 FROM pg_sequences WHERE schemaname = '"+serviceSchema+
+		"' AND sequencename = 'outbox_seq_seq' AND last_value IS NOT NULL")
+	return hasHandled || hasSent
+}
+
+// checkDriver reports a PostgreSQL driver that hides a cancelled wait for the standby, if there is a standby.
+func (s *service) checkDriver(ctx context.Context, db *sql.DB) error {
+	if lacksStandby(ctx, db) {
+		return nil
+	}
+	conn, err := db.Conn(ctx)
+	if err != nil {
+		return classifyOwn(ctx, fmt.Errorf("oncesql: connecting to the database: %w", err))
+	}
+	defer func() { _ = conn.Close() }() // it only returns to the pool
+	return conn.Raw(func(driverConn any) error {
+		pgx := pgxConn(untraced(driverConn))
+		if !pgx.IsValid() || pgx.MethodByName("Config").Call(nil)[0].Elem().FieldByName("OnNotice").IsNil() {
+			s.report(errors.New("oncesql: this pool hides a commit that has not reached the standby: " +
+				"open it with oncepgx.Open, or set its OnNotice to oncepgx.OnNotice"))
+		}
+		return nil
+	})
+}
