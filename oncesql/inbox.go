@@ -120,7 +120,7 @@ func (b *Inbox) entryOf(t *table, d *oncemq.Delivery) (e *entry, uses *received.
 // only after tx has committed, and pass an error to Delivery.Fail. The error is ErrTxEnded if tx is no longer open;
 // begin tx with [InTx] to check that at its end too.
 //
-// Commit tx for a repeat too. On PostgreSQL, that waits until a synchronous standby has the earlier work.
+// Commit tx for a repeat too. That waits until a synchronous standby has the earlier work.
 //
 // fresh speaks only of tx. A send in the broker's transaction must be made for a repeat too, and the first one after
 // this call is logged as a warning with slog.Default.

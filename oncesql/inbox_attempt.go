@@ -71,7 +71,7 @@ func (a *attempt) run(ctx context.Context, fn func(context.Context, *sql.Tx) err
 // skipRepeat returns the verdict on a message that was handled before, once no failover can undo that work.
 func (a *attempt) skipRepeat(ctx context.Context) error {
 	verdict := a.checkSends(ctx)
-	if a.dialect != postgres || oncemq.IsRetryLater(verdict) {
+	if a.dialect == sqlite || oncemq.IsRetryLater(verdict) {
 		return verdict
 	}
 	err := a.tx.commitAfter(ctx, func(ctx context.Context, tx *sql.Tx) error { return a.confirmRepeat(ctx, tx) })

@@ -73,16 +73,19 @@ func (e *entry) addRows(ctx context.Context, q querier, rows ...sideRow) (rowSet
 	return added, nil
 }
 
-// confirmRepeat makes the commit for a skipped message wait for PostgreSQL's standby; see standby.go.
-// A lock would do that too, but needs the right to update. It writes an ID row, because Record may store no other
-// kind, and a row-level policy or a partition may rely on that.
+// confirmRepeat makes the commit for a skipped message wait for a standby; see standby.go.
+// On PostgreSQL, a lock would do that too, but needs the right to update. It writes an ID row there, because Record may
+// store no other kind, and a row-level policy or a partition may rely on that. MySQL's row stays until it is cleaned.
 func (e *entry) confirmRepeat(ctx context.Context, q querier) error {
-	if e.dialect != postgres {
-		return nil
+	id, now := fmt.Sprintf("repeat.%016x%016x", rand.Uint64(), rand.Uint64()), time.Now().UnixMilli()
+	if e.dialect == postgres {
+		return e.wrap(writeAndUndo(ctx, q, e.sql(insertInto)+"VALUES "+e.tuple(key(e.consumer), id, now)))
 	}
-	id := fmt.Sprintf("repeat.%016x%016x", rand.Uint64(), rand.Uint64())
-	row := e.tuple(key(e.consumer), id, time.Now().UnixMilli())
-	return e.wrap(writeAndUndo(ctx, q, e.sql(insertInto)+"VALUES "+row))
+	if hasReplica, err := e.dialect.hasReplica(ctx, q); !hasReplica {
+		return e.wrap(err)
+	}
+	_, err := e.addRows(ctx, q, sideRow{id, now})
+	return err
 }
 
 // noteScope lets the entry find its table after the function has changed to a tenant's role, schema or database.

@@ -218,7 +218,7 @@ func (r *LastResource) committed(ctx context.Context, t *table, id string) (bool
 			const insert = "INSERT INTO {table} (name, id) VALUES ('%s', '%s')"
 			return t.wrap(writeAndUndo(ctx, tx, fmt.Sprintf(t.sql(insert), r.Name, rand.Text())))
 		}
-		return nil
+		return r.writeForReplica(ctx, t, tx)
 	})
 	if errors.Is(err, errMissing) {
 		return false, nil
@@ -226,9 +226,24 @@ func (r *LastResource) committed(ctx context.Context, t *table, id string) (bool
 	return err == nil, classifyOwn(ctx, err)
 }
 
+// writeForReplica makes the commit of tx wait for a semi-synchronous replica, if there is one. It leaves no row.
+func (r *LastResource) writeForReplica(ctx context.Context, t *table, tx *sql.Tx) error {
+	if hasReplica, err := t.dialect.hasReplica(ctx, tx); !hasReplica {
+		return t.wrap(err)
+	}
+	id := rand.Text()
+	if _, err := t.exec(ctx, tx, insertCommit, r.Name, id); err != nil {
+		return err
+	}
+	_, err := t.exec(ctx, tx, deleteCommit, r.Name, id)
+	return err
+}
+
+const deleteCommit = "DELETE FROM {table} WHERE name = ? AND id = ?"
+
 // forget deletes the row of a transaction that the broker has committed.
 func (r *LastResource) forget(ctx context.Context, t *table, id string) error {
-	_, err := t.exec(ctx, r.DB, "DELETE FROM {table} WHERE name = ? AND id = ?", r.Name, id)
+	_, err := t.exec(ctx, r.DB, deleteCommit, r.Name, id)
 	return err
 }
 

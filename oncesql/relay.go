@@ -46,7 +46,7 @@ type relay struct {
 // If a relay sends a message but cannot delete its row, it sends the message again, and the broker discards the repeat
 // by its DuplicateID. The address must therefore remember IDs (by default 20,000 for 24 h) until a relay runs again.
 //
-// If PostgreSQL has a synchronous standby, a relay sends a row only once that has it.
+// If the database has a synchronous standby or a semi-synchronous replica, a relay sends a row only once that has it.
 //
 // A message that the broker refuses or holds back stays in the table, and blocks later messages with the same To and
 // GroupID; see Status. Blocked rows do not slow down those for other addresses. A message for a temporary address that
@@ -278,15 +278,17 @@ func (r *relay) move(ctx context.Context, t *table, s selection) (batch []*row, 
 		if err := l.do(ctx, read); err != nil || len(batch) == 0 {
 			return err
 		}
-		if !l.hasStandby {
+		mustConfirm, err := l.mustConfirm(ctx, s)
+		if err != nil {
+			return t.wrap(err)
+		}
+		if !mustConfirm {
 			return send(l)
 		}
 		for _, x := range batch {
 			confirmed[x.seq] = true
 		}
-		return l.do(ctx, func(ctx context.Context, q querier) error {
-			return t.wrap(writeAndUndo(ctx, q, t.sql(deleteList)+seqList(batch)))
-		})
+		return l.do(ctx, func(ctx context.Context, q querier) error { return t.wrap(t.confirmBatch(ctx, q, batch)) })
 	})
 	if err != nil || len(confirmed) == 0 {
 		return batch, more, err

@@ -119,6 +119,18 @@ func (l *lease) do(ctx context.Context, step func(context.Context, querier) erro
 	return err
 }
 
+// mustConfirm reports whether a batch has to wait for a standby. On MySQL, that takes the right to mark rows.
+func (l *lease) mustConfirm(ctx context.Context, s selection) (must bool, err error) {
+	if l.dialect != mysql || s.unmarked {
+		return l.hasStandby, nil
+	}
+	err = l.do(ctx, func(ctx context.Context, q querier) (err error) {
+		must, err = l.dialect.hasReplica(ctx, q)
+		return err
+	})
+	return must, err
+}
+
 // confirm returns nil if the relay still has the lock. It asks the database unless that has answered lately. It is safe
 // for concurrent use.
 func (l *lease) confirm(ctx context.Context) error {

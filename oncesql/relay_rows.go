@@ -128,6 +128,22 @@ func (t *table) nextBlocked(ctx context.Context, q querier, after string) (strin
 	return found[0], t.wrap(err)
 }
 
+// flipGroup changes a row, and a second one restores it.
+const flipGroup = "UPDATE {table} SET blocked_group = IF(blocked_group IS NULL, order_key, NULL) WHERE seq = ?"
+
+// confirmBatch makes the commit wait until a standby has the batch, and leaves its rows as they are.
+func (t *table) confirmBatch(ctx context.Context, q querier, batch []*row) error {
+	if t.dialect == postgres {
+		return writeAndUndo(ctx, q, t.sql(deleteList)+seqList(batch))
+	}
+	for range 2 {
+		if _, err := q.ExecContext(ctx, t.sql(flipGroup), batch[0].seq); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // settleBatch deletes the rows that are done, and marks the others as blocked.
 func (t *table) settleBatch(ctx context.Context, q querier, s selection, batch []*row) error {
 	type mark struct{ address, reason string }

@@ -13,12 +13,33 @@ import (
 // PostgreSQL shows a commit that its synchronous standby lacks, if a cancellation or a restart has ended the wait for
 // that standby. A failover then removes rows that could be read. So a transaction whose reads decide something at the
 // broker first writes and commits. That commit waits until the standby has it, and with it all earlier ones.
+//
+// MySQL and MariaDB do the same to a semi-synchronous replica after a restart. Their commit waits only if it adds to
+// the binary log, which an undone write does not.
 
 // hasStandbySQL is true if the server's commits wait for a standby.
 const hasStandbySQL = "current_setting('synchronous_standby_names') <> ''"
 
+// hasReplicaSQL returns a row if MySQL's or MariaDB's commits wait for a replica. A plug-in may define the variable.
+const hasReplicaSQL = "SHOW GLOBAL VARIABLES WHERE Value = 'ON' AND " +
+	"Variable_name IN ('rpl_semi_sync_master_enabled', 'rpl_semi_sync_source_enabled')"
+
+// hasReplica reports whether the server is MySQL or MariaDB with semi-synchronous replication.
+func (d dialect) hasReplica(ctx context.Context, q querier) (bool, error) {
+	if d != mysql {
+		return false, nil
+	}
+	found, err := hasRow(ctx, q, hasReplicaSQL)
+	return found, classifyOwn(ctx, err)
+}
+
 var errUnconfirmed = oncemq.RetryLater(
 	errors.New("the wait for the standby was cancelled, so a failover may undo the commit"))
+
+// errClosedAfterCommit exists because MySQL, when it shuts down, reports success for the commits that wait for its
+// replica. It then answers no further statement.
+var errClosedAfterCommit = oncemq.RetryLater(
+	errors.New("the connection was lost right after the commit, so a failover may undo it"))
 
 // errMayBeCancelled means that a commit has succeeded on the primary, while its context ended.
 var errMayBeCancelled = errors.New("the commit may not have reached a standby")
@@ -40,7 +61,7 @@ func writeAndUndo(ctx context.Context, tx querier, write string) error {
 
 // inConfirmedTx is inTx with the checks of confirmCommit.
 func (d dialect) inConfirmedTx(ctx context.Context, db *sql.DB, fn func(context.Context, *sql.Tx) error) error {
-	if d != postgres {
+	if d == sqlite {
 		return inTx(ctx, db, func(tx *sql.Tx) error { return fn(ctx, tx) })
 	}
 	tx, err := begin(ctx, db, d)

@@ -270,7 +270,9 @@ func (tx *transaction) commit(ctx context.Context) (err error) {
 	if tx.seen.committed && !tx.hook.rule.anyTime { // the function has called Commit
 		err = nil
 	}
-	tx.release(ctx, err == nil)
+	if lost := tx.release(ctx, err == nil); lost && ctx.Err() == nil {
+		err = errClosedAfterCommit
+	}
 	if err != nil {
 		return classifyOwn(ctx, fmt.Errorf("oncesql: committing the database transaction: %w", err))
 	}
@@ -287,12 +289,12 @@ func (tx *transaction) rollback(ctx context.Context) (disconnected bool) {
 }
 
 // release returns the connection to its pool as it was before begin. clean is set if the transaction has
-// certainly ended.
-func (tx *transaction) release(ctx context.Context, clean bool) {
+// certainly ended. lost is set if MySQL has then failed to answer.
+func (tx *transaction) release(ctx context.Context, clean bool) (lost bool) {
 	conn := tx.conn
 	tx.conn = nil
 	if conn == nil {
-		return
+		return false
 	}
 	defer tx.cancel()
 	tx.hook.remove(conn)
@@ -303,9 +305,9 @@ func (tx *transaction) release(ctx context.Context, clean bool) {
 		// Turning autocommit on would commit a transaction that is still open.
 		if clean {
 			_, err := conn.ExecContext(ctx, "SET autocommit = @oncesql_autocommit")
-			clean = err == nil
+			lost = err != nil
 		}
-		if !clean {
+		if lost || !clean {
 			discard(conn)
 		}
 	case tx.dialect == sqlite && !clean:
@@ -313,4 +315,5 @@ func (tx *transaction) release(ctx context.Context, clean bool) {
 		_, _ = conn.ExecContext(ctx, "ROLLBACK")
 	}
 	_ = conn.Close() // fails only if it is closed already
+	return lost
 }

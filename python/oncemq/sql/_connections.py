@@ -17,6 +17,7 @@ from ._classify import excuse, is_read_only
 from ._database import Database, adapt, is_connection, packages_of, resolved
 from ._hooks.private import pool_of
 from ._hooks.psycopg2 import free_place, note_pools
+from ._replica import answer_after_commit
 from ._sharing import Shared
 from ._silence import Limit
 from ._standby import confirmed_commit
@@ -145,17 +146,17 @@ class Connections:
 async def transaction(database: Database) -> AsyncIterator[None]:
     """Do Database.transaction, and keep a read-only connection out of its pool. A new one may lead to the primary.
 
-    Raises RetryLater if the commit's wait for a standby was cancelled.
+    Raises RetryLater if the commit's wait for a standby was cancelled, or may have been ended by a shutdown.
     """
-    with contextlib.ExitStack() as past_commit:
-        async with database.transaction():
-            past_commit.enter_context(confirmed_commit(await database.driver()))
-            try:
-                yield
-            except Exception as error:
-                if (database.source or database.pooled) and is_read_only(error):  # the caller may need its own again
-                    await database.discard()
-                raise
+    async with contextlib.AsyncExitStack() as past_commit, database.transaction():
+        past_commit.enter_context(confirmed_commit(await database.driver()))
+        try:
+            yield
+        except Exception as error:
+            if (database.source or database.pooled) and is_read_only(error):  # the caller may need its own again
+                await database.discard()
+            raise
+        await past_commit.enter_async_context(answer_after_commit(database))
 
 
 def is_closed(connection: Any) -> bool:

@@ -218,8 +218,8 @@ class Inbox(_Core):
     def record(self, db: Any, message: Message) -> bool:
         """Store the message's ID in the caller's transaction, and return whether the message is new.
 
-        It waits for another open transaction with that ID. Commit db before the message, also for a repeat: on
-        PostgreSQL, that waits until a synchronous standby has the earlier work. Raises NoTransaction.
+        It waits for another open transaction with that ID. Commit db before the message, also for a repeat: that
+        waits until a synchronous standby has the earlier work. Raises NoTransaction.
         """
         return block(self._record, db, message)
 

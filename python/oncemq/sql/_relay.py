@@ -13,7 +13,18 @@ from .._pool import log
 from ._connections import Connections, transaction
 from ._database import Dialect
 from ._outbox_schema import OutboxTable
-from ._relay_rows import BATCH_ROWS, Batch, Fate, Row, Selection, next_blocked, read_batch, settle, write_and_undo
+from ._relay_rows import (
+    BATCH_ROWS,
+    Batch,
+    Fate,
+    Row,
+    Selection,
+    confirm,
+    must_confirm,
+    next_blocked,
+    read_batch,
+    settle,
+)
 from ._relay_send import MAX_REMEMBERED, Courier
 from ._relay_turn import Turn
 from ._silence import SILENCE
@@ -148,7 +159,7 @@ class Relay:
     async def _move(self, selection: Selection, confirmed: frozenset[int] = frozenset()) -> Batch:
         """Send a batch, and record the fates of its rows in the table.
 
-        PostgreSQL can show rows that its synchronous standby lacks. So a first transaction only confirms a batch. Its
+        A primary can show rows that its synchronous standby lacks. So a first transaction only confirms a batch. Its
         commit frees the lock, so the second reads again, and sends the rows whose seq is confirmed.
         """
         step = 1 if selection.address else BATCH_ROWS
@@ -156,13 +167,14 @@ class Relay:
             batch = await read_batch(turn, self._table, selection)
             if confirmed:
                 batch = Batch([row for row in batch.rows if row.seq in confirmed], batch.more)
-            if turn.has_standby and batch.rows and not confirmed:
-                await write_and_undo(turn.database, self._table, batch.rows)
+            is_confirming = bool(batch.rows) and not confirmed and await must_confirm(turn, selection)
+            if is_confirming:
+                await confirm(turn.database, self._table, batch.rows)
             elif turn.database.dialect is not Dialect.SQLITE or not batch.rows:
                 await self._courier.deliver(turn, batch.rows, step)
                 await settle(turn.database, self._table, selection, batch.rows)
                 return batch
-        if turn.has_standby:
+        if is_confirming:
             return await self._move(selection, frozenset(row.seq for row in batch.rows))
         await self._courier.deliver(turn, batch.rows, step)  # SQLite's transaction would lock out writers meanwhile
         async with self._transaction() as turn:

@@ -10,6 +10,7 @@ from ._classify import mysql_number
 from ._database import Database, Dialect, text_of
 from ._outbox_schema import OutboxTable
 from ._relay_turn import Turn, transfer_time
+from ._replica import has_replica
 from ._silence import SILENCE
 
 BATCH_ROWS = 256
@@ -20,6 +21,8 @@ _UNSAFE_UPDATE = 1175  # from MySQL's sql_safe_updates
 _COLUMNS = "SELECT seq, order_key, length(message) AS size"
 _MARK = """UPDATE {table} {by_seq} SET blocked_address = ?, blocked_reason = ?, blocked_group = order_key
 WHERE blocked_reason <> ? AND seq IN """
+# It changes a row, and a second one restores it.
+_FLIP_GROUP = "UPDATE {table} SET blocked_group = IF(blocked_group IS NULL, order_key, NULL) WHERE seq = ?"
 
 
 class Fate(enum.Enum):
@@ -122,8 +125,17 @@ async def next_blocked(database: Database, table: OutboxTable, after: str) -> st
     return text_of(rows[0][0]) if rows else ""
 
 
-async def write_and_undo(database: Database, table: OutboxTable, rows: list[Row]) -> None:
-    """Make PostgreSQL's commit wait until its standby has the rows. It waits only after a write, even an undone one."""
+async def must_confirm(turn: Turn, selection: Selection) -> bool:
+    """Return whether a batch has to wait for a standby. On MySQL, that takes the right to mark rows."""
+    return turn.has_standby or (not selection.unmarked and await has_replica(turn.database))
+
+
+async def confirm(database: Database, table: OutboxTable, rows: list[Row]) -> None:
+    """Make the commit wait until a standby has the rows, by a write that leaves them as they are."""
+    if database.dialect is Dialect.MYSQL:
+        for _ in range(2):
+            await table.run(database, _FLIP_GROUP, rows[0].seq)
+        return
     await database.execute("SAVEPOINT oncemq_write")
     await table.run(database, "DELETE FROM {table} WHERE seq IN " + _numbers([row.seq for row in rows]))
     await database.execute("ROLLBACK TO SAVEPOINT oncemq_write")

@@ -12,6 +12,7 @@ from typing import Any
 from .._handler import Fatal
 from ._classify import has_sqlstate
 from ._database import Database, Dialect, Statement, text_of
+from ._replica import has_replica
 from ._table import Table
 
 UNFINISHED = 1 << 62  # the lowest marker
@@ -144,12 +145,16 @@ class Rows:
             self._marked.append(key)
 
     async def confirm_repeat(self, database: Database) -> None:
-        """Make PostgreSQL's commit wait for its standby, by an undone insert. A lock would need the right to update.
+        """Make the commit wait for a standby, by an insert. A lock would need the right to update.
 
-        The earlier work may show on the primary alone, after a cancelled commit or a restart.
+        The earlier work may show on the primary alone, after a cancelled commit or a restart. PostgreSQL's insert is
+        undone, and MySQL's row stays until it is cleaned.
         """
-        if database.dialect is Dialect.POSTGRES:
-            await self.has(database, (self.places, "repeat." + secrets.token_hex(16)))
+        key = (self.places, "repeat." + secrets.token_hex(16))
+        if await has_replica(database):
+            await self._insert(database, key, now())
+        elif database.dialect is Dialect.POSTGRES:
+            await self.has(database, key)
             await database.execute("RELEASE SAVEPOINT oncemq_probe")  # a caller's batch may have many repeats
 
     async def withdraw(self, database: Database, keys: Iterable[Key]) -> None:

@@ -29,7 +29,9 @@ func (db database) forPython() string {
 		file, _, _ := strings.Cut(db.DSN, "?")
 		return file
 	}
-	return regexp.MustCompile(`^root@unix\((.*)\)/(.*)`).ReplaceAllString(db.DSN, "mysql+pymysql:///$2?unix_socket=$1")
+	bySocket := regexp.MustCompile(`^(\w+)@unix\((.*)\)/(.*)`)
+	url := bySocket.ReplaceAllString(db.DSN, "mysql+pymysql:///$3?user=$1&unix_socket=$2")
+	return strings.Replace(url, "?user=root&", "?", 1) // the drivers then use the current user
 }
 
 func TestPythonInboxAndOutbox(t *testing.T) {

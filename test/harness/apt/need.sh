@@ -19,7 +19,10 @@ directory) works ls /usr/sbin/slapd /usr/bin/ldapadd || install slapd ldap-utils
 haproxy | pgbouncer) test -x "/usr/sbin/$1" || install "$1" ;;
 iptables | unzip) have "$1" || install "$1" ;;
 java) have mvn javac || install openjdk-17-jdk-headless maven ;;
-mariadb) works ls /usr/sbin/mariadbd /usr/lib/galera/libgalera_smm.so || install mariadb-server-core galera-4 ;;
+mariadb)
+	works ls /usr/sbin/mariadbd /usr/bin/my_print_defaults /usr/lib/galera/libgalera_smm.so ||
+		install mariadb-server-core mariadb-client-core galera-4
+	;;
 mariadb-headers) have mariadb_config pkg-config || install libmariadb-dev pkg-config ;;
 node) have node npm || install nodejs npm ;;
 php) works php --ri stomp || install php-cli php-stomp ;;

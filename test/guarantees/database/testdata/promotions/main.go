@@ -1,12 +1,14 @@
-// Command promotions has two workers and a relay for promotions_test.go: promotions BROKER DATABASE.
+// Command promotions has two workers and a relay for booking_services_test.go: promotions BROKER DATABASE.
 package main
 
 import (
 	"context"
 	"database/sql"
 	"os"
+	"strings"
 	"time"
 
+	_ "github.com/go-sql-driver/mysql"
 	_ "github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/oncemq/oncemq"
@@ -23,7 +25,11 @@ func main() {
 	ctx := context.Background()
 	client, err := oncemq.Dial(ctx, os.Args[1], &oncemq.Config{Failover: oncemq.Failover{Silence: time.Hour}})
 	check(err)
-	db, err := sql.Open("pgx", os.Args[2])
+	driver, book := "mysql", "SELECT book(?)"
+	if strings.HasPrefix(os.Args[2], "postgres:") {
+		driver, book = "pgx", "SELECT book($1)"
+	}
+	db, err := sql.Open(driver, os.Args[2])
 	check(err)
 	inbox := &oncesql.Inbox{DB: db, Consumer: "go"}
 	outbox := &oncesql.Outbox{DB: db, Table: "go.outbox"}
@@ -35,7 +41,7 @@ func main() {
 		defer cancel()
 		return inbox.Handle(ctx, order, func(ctx context.Context, tx *sql.Tx) error {
 			var receipt string
-			if err := tx.QueryRowContext(ctx, "SELECT book($1)", order.Message.Value).Scan(&receipt); err != nil {
+			if err := tx.QueryRowContext(ctx, book, order.Message.Value).Scan(&receipt); err != nil {
 				return err
 			}
 			return outbox.Add(ctx, tx, &oncemq.Message{To: "receipts.go", Value: receipt})

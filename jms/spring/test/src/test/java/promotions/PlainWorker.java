@@ -14,7 +14,7 @@ import java.sql.PreparedStatement;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 
-/** Two workers and a relay for promotions_test.go, without Spring: PlainWorker BROKER DATABASE. */
+/** Two workers and a relay for booking_services_test.go, without Spring: PlainWorker BROKER DATABASE. */
 public final class PlainWorker {
     private static final HikariDataSource POOL = new HikariDataSource();
     private static final Inbox INBOX = new Inbox("java");

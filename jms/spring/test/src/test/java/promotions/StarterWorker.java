@@ -7,7 +7,7 @@ import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jms.annotation.JmsListener;
 import org.springframework.messaging.handler.annotation.SendTo;
 
-/** Two workers and a relay for promotions_test.go. */
+/** Two workers and a relay for booking_services_test.go. */
 @SpringBootApplication
 class StarterWorker {
     private final JdbcTemplate jdbc;

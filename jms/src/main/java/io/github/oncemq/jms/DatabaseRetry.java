@@ -1,6 +1,7 @@
 package io.github.oncemq.jms;
 
 import java.sql.Connection;
+import java.sql.DatabaseMetaData;
 import java.sql.SQLException;
 import java.sql.SQLNonTransientConnectionException;
 import java.sql.SQLNonTransientException;
@@ -35,6 +36,7 @@ public final class DatabaseRetry {
     }
 
     private static final Logger LOG = LoggerFactory.getLogger(DatabaseRetry.class);
+    private static final int PING_SECONDS = 30;
     private static final long FIRST_PAUSE_MILLIS = 10;
     private static final long MAX_PAUSE_MILLIS = 1000;
 
@@ -109,11 +111,11 @@ public final class DatabaseRetry {
     }
 
     /**
-     * Checks the warnings of a connection that has just committed. If a commit is cancelled while it waits for a
-     * synchronous standby, PostgreSQL reports success, although a failover may undo it. {@link #run(DataSource, Work)}
-     * makes this check by itself.
+     * Checks a connection that has just committed. A commit that waits for a synchronous standby can report success,
+     * although a failover may undo it. PostgreSQL does that with a warning if the commit is cancelled. MySQL does it
+     * when it shuts down, and then answers no ping. {@link #run(DataSource, Work)} makes this check by itself.
      *
-     * @throws SQLException in that case, after clearing the warnings. It is {@linkplain #isTransient transient}.
+     * @throws SQLException in those cases, after clearing the warnings. It is {@linkplain #isTransient transient}.
      */
     public static void checkCommit(Connection connection) throws SQLException {
         for (SQLWarning warning = connection.getWarnings(); warning != null; warning = warning.getNextWarning()) {
@@ -123,6 +125,15 @@ public final class DatabaseRetry {
                         "the wait for the standby was cancelled, so a failover may undo the commit", "40003", warning);
             }
         }
+        if (isMySql(connection) && !connection.isValid(PING_SECONDS)) {
+            throw new SQLException(
+                    "the connection was lost right after the commit, so a failover may undo it", "08007");
+        }
+    }
+
+    private static boolean isMySql(Connection connection) throws SQLException {
+        DatabaseMetaData server = connection.getMetaData();
+        return server != null && "MySQL".equals(server.getDatabaseProductName());
     }
 
     /** That warning has no SQLSTATE of its own, and its text is translated. PostgreSQL's driver shows its source. */

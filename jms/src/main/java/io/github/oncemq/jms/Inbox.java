@@ -69,7 +69,7 @@ public final class Inbox {
      * work only then, in the same transaction, and acknowledge it after the commit. Roll back after any exception. If
      * another open transaction has recorded the same ID, this call waits for it.
      *
-     * <p>Commit for a repeat too. On PostgreSQL, that waits until a synchronous standby has the earlier work.
+     * <p>Commit for a repeat too. That waits until a synchronous standby has the earlier work.
      *
      * @throws MessageFormatRuntimeException if the message has no ID, or the inbox cannot tell whether it is a repeat.
      *     Let such a message fail, so that it becomes a dead letter.

@@ -65,13 +65,16 @@ final class InboxEntry {
     }
 
     /**
-     * Makes PostgreSQL's commit wait for its standby. The earlier work may show on the primary alone,
-     * after a cancelled commit or a restart. A lock would need the right to update.
+     * Makes the commit wait for a standby. The earlier work may show on the primary alone, after a cancelled commit or
+     * a restart. A lock would need the right to update. MySQL's row stays until it is cleaned.
      */
     private void confirmRepeat() throws SQLException {
+        String id = "repeat." + UUID.randomUUID();
         if (table.isPostgres()) {
             table.writeAndUndo("INSERT INTO {table} (consumer, id, handled_at) VALUES (?, ?, ?)",
-                    places, "repeat." + UUID.randomUUID(), System.currentTimeMillis());
+                    places, id, System.currentTimeMillis());
+        } else if (table.hasStandby()) {
+            insert(places, id);
         }
     }
 

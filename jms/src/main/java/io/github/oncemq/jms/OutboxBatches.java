@@ -1,6 +1,7 @@
 package io.github.oncemq.jms;
 
 import java.sql.SQLException;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -13,6 +14,10 @@ final class OutboxBatches {
     static final int MAX_ROWS = 256;
     private static final int ENOUGH_BYTES = 4 << 20;
     private static final int UNSAFE_UPDATE = 1175; // how MySQL with sql_safe_updates refuses a join
+    private static final Set<Integer> ACCESS_DENIED = Set.of(1142, 1143); // MySQL's codes for a table and a column
+    /** It changes a row, and a second one restores it. */
+    private static final String FLIP_GROUP =
+            "UPDATE {table} SET blocked_group = IF(blocked_group IS NULL, order_key, NULL) WHERE seq = ?";
 
     private OutboxBatches() {}
 
@@ -57,14 +62,29 @@ final class OutboxBatches {
         return found.isEmpty() ? "" : found.get(0);
     }
 
-    /** Reports whether the database is PostgreSQL with a synchronous standby. */
-    static boolean hasStandby(Table table) throws SQLException {
-        return table.isPostgres() && table.number("SELECT length(current_setting('synchronous_standby_names'))") > 0;
-    }
-
-    /** Makes the commit wait until the standby has the rows. */
-    static void writeAndUndo(Table table, Set<Long> seqs) throws SQLException {
-        table.writeAndUndo("DELETE FROM {table} WHERE " + among(seqs));
+    /**
+     * Makes the commit wait until a standby has the rows, and leaves them as they are. It returns false if there is
+     * none, or if MySQL's user may not update the table.
+     */
+    static boolean confirm(Table table, Set<Long> seqs) throws SQLException {
+        if (!table.hasStandby()) {
+            return false;
+        }
+        if (table.isPostgres()) {
+            table.writeAndUndo("DELETE FROM {table} WHERE " + among(seqs));
+            return true;
+        }
+        long seq = Collections.min(seqs);
+        try {
+            table.execute(FLIP_GROUP, seq);
+        } catch (SQLException e) {
+            if (!ACCESS_DENIED.contains(e.getErrorCode())) {
+                throw e;
+            }
+            return false;
+        }
+        table.execute(FLIP_GROUP, seq);
+        return true;
     }
 
     /** Deletes the rows that are done, and marks the others as blocked. */

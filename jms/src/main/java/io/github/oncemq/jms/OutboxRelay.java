@@ -236,7 +236,7 @@ public final class OutboxRelay implements AutoCloseable {
     }
 
     /**
-     * PostgreSQL can show rows that its synchronous standby lacks. So a first transaction only confirms a batch. Its
+     * A primary can show rows that its synchronous standby lacks. So a first transaction only confirms a batch. Its
      * commit frees the lock, so the second reads again, and sends the rows whose seq is confirmed.
      */
     private List<OutboxRow> move(String address, long after, Set<Long> confirmed) throws SQLException {
@@ -245,11 +245,11 @@ public final class OutboxRelay implements AutoCloseable {
             long lockedAt = System.nanoTime();
             OutboxLocks.lockRelay(table);
             List<OutboxRow> batch = OutboxBatches.read(table, address, after);
+            Set<Long> seqs = batch.stream().map(row -> row.seq).collect(Collectors.toSet());
             if (!confirmed.isEmpty()) {
                 batch = batch.stream().filter(row -> confirmed.contains(row.seq)).collect(Collectors.toList());
-            } else if (!batch.isEmpty() && OutboxBatches.hasStandby(table)) {
-                batch.forEach(row -> confirming.add(row.seq));
-                OutboxBatches.writeAndUndo(table, confirming);
+            } else if (!batch.isEmpty() && OutboxBatches.confirm(table, seqs)) {
+                confirming.addAll(seqs);
                 return List.of();
             }
             try (RelayTurn held = new RelayTurn(table, lockedAt, timer)) {

@@ -151,6 +151,17 @@ final class Table {
         });
     }
 
+    /**
+     * Reports whether commits wait for a synchronous standby or a semi-synchronous replica. MySQL's wait only if they
+     * add to the binary log, which an undone write does not.
+     */
+    boolean hasStandby() throws SQLException {
+        String question = isPostgres() ? "SELECT 1 WHERE current_setting('synchronous_standby_names') <> ''"
+                : "SHOW GLOBAL VARIABLES WHERE Value = 'ON' " // a plug-in may define the variable
+                        + "AND Variable_name IN ('rpl_semi_sync_master_enabled', 'rpl_semi_sync_source_enabled')";
+        return !query(question, row -> true).isEmpty();
+    }
+
     /** Changes nothing. PostgreSQL's commit waits for its standby only after a write, even an undone one. */
     void writeAndUndo(String template, Object... arguments) throws SQLException {
         execute("SAVEPOINT oncemq_write; " + template + "; ROLLBACK TO oncemq_write; RELEASE oncemq_write", arguments);

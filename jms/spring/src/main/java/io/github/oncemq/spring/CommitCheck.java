@@ -13,6 +13,7 @@ import org.springframework.transaction.support.TransactionSynchronizationManager
 final class CommitCheck implements TransactionSynchronization {
     private final DataSource database;
     private Connection connection;
+    private Connection behindPool; // the driver's own connection, only on MySQL
     private SQLException failure;
 
     private CommitCheck(DataSource database) {
@@ -32,6 +33,14 @@ final class CommitCheck implements TransactionSynchronization {
     public void beforeCommit(boolean readOnly) {
         connection = DataSourceUtils.getConnection(database);
         DataSourceUtils.releaseConnection(connection, database); // the transaction still holds it
+        try {
+            if ("MySQL".equals(connection.getMetaData().getDatabaseProductName())) {
+                Connection own = connection.unwrap(Connection.class);
+                behindPool = own == connection ? null : own;
+            }
+        } catch (SQLException e) {
+            behindPool = null; // a pool may hide it, and a lost connection fails the commit
+        }
     }
 
     /** An exception from here would skip the application's own callbacks, which a repeat does not register again. */
@@ -40,6 +49,10 @@ final class CommitCheck implements TransactionSynchronization {
         try {
             if (!connection.isClosed()) { // some managers give it back with the commit
                 DatabaseRetry.checkCommit(connection);
+            } else if (behindPool != null && behindPool.isClosed()) {
+                // Hibernate has ignored the failure of its next statement, after which the pool dropped the connection.
+                throw new SQLException(
+                        "the connection was lost right after the commit, so a failover may undo it", "08007");
             }
         } catch (SQLException e) {
             failure = e;
