@@ -262,7 +262,7 @@ func periodOf(key, text string, byDefault time.Duration) (time.Duration, error) 
 }
 
 func (a *api) drain(w http.ResponseWriter, r *http.Request) error {
-	var want drainBody
+	var want overBody
 	if err := bodyOf(r, &want); err != nil {
 		return badRequest(fmt.Errorf(`%w; want {"over": "10s", "grace": "8s"}`, err))
 	}
@@ -278,6 +278,9 @@ func (a *api) rebalance(w http.ResponseWriter, r *http.Request) error {
 	var want overBody
 	if err := bodyOf(r, &want); err != nil {
 		return badRequest(fmt.Errorf(`%w; want {"over": "10s"}`, err))
+	}
+	if want.Grace != "" {
+		return badRequest(errors.New(`only a drain takes "grace"; want {"over": "10s"}`))
 	}
 	over, err := periodOf("over", want.Over, defaultOver)
 	if err != nil {
@@ -316,12 +319,9 @@ type transferBody struct {
 	To uint64 `json:"to"`
 }
 
-type drainBody struct {
-	Over string `json:"over"`
-	// Grace is how long a client may take to finish the messages that it holds, such as "1m". The default is 8 s.
-	Grace string `json:"grace"`
-}
-
+// overBody serves both a drain and a rebalance, because generated clients know it by this name.
 type overBody struct {
 	Over string `json:"over"`
+	// Grace is how long a drain lets a client finish the messages that it holds, such as "1m". The default is 8 s.
+	Grace string `json:"grace"`
 }

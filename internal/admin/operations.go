@@ -276,7 +276,7 @@ func clusterOperations() []operation {
 		op("getQuorum", "GET /api/v1/node/quorum", "Show whether this node can stop without losing the quorum",
 			viewer, (*api).quorum, nil, Quorum{}, ""),
 		op("drainNode", "POST /api/v1/node/drain", "Drain this node: move its clients and leadership away",
-			manager, (*api).drain, drainBody{}, NodeService{}, ""),
+			manager, (*api).drain, overBody{}, NodeService{}, ""),
 		op("undrain", "POST /api/v1/node/undrain", "Undrain this node",
 			manager, (*api).undrain, nil, NodeService{}, ""),
 		op("rebalanceNode", "POST /api/v1/node/rebalance",
