@@ -46,9 +46,9 @@ type Outbox struct {
 	// Tracing, if not nil, makes a span of each Add, and stores its context in the message. A relay leaves that as it is.
 	Tracing oncemq.Tracer
 
-	lazy   lazyTable
-	locks  lockCheck
-	report func(error) // takes the place of Logger, if it is not nil
+	lazy  lazyTable
+	locks lockCheck
+	owner *service // if it is not nil, its hook takes the place of Logger
 }
 
 func (o *Outbox) table(ctx context.Context, q querier) (*table, error) {
@@ -76,8 +76,8 @@ func (o *Outbox) CreateTable(ctx context.Context) error {
 }
 
 func (o *Outbox) warn(what string, err error) {
-	if o.report != nil {
-		o.report(fmt.Errorf("oncesql: %s: %w", what, err))
+	if o.owner != nil {
+		o.owner.report(fmt.Errorf("oncesql: %s: %w", what, err))
 		return
 	}
 	cmp.Or(o.Logger, slog.Default()).Warn(what, "err", err)

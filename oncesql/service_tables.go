@@ -36,7 +36,7 @@ func (s *service) tablesIn(database Database) (*Inbox, *Outbox) {
 		inbox, outbox = serviceInbox, serviceOutbox
 	}
 	return &Inbox{DB: s.pool.DB(), Table: cmp.Or(s.opts.InboxTable, inbox)},
-		&Outbox{DB: s.pool.DB(), Table: cmp.Or(s.opts.OutboxTable, outbox), Tracing: s.opts.Client.Tracing, report: s.report}
+		&Outbox{DB: s.pool.DB(), Table: cmp.Or(s.opts.OutboxTable, outbox), Tracing: s.opts.Client.Tracing, owner: s}
 }
 
 func usesServiceSchema(database Database, inbox *Inbox, outbox *Outbox) bool {
