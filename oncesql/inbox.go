@@ -83,7 +83,7 @@ func (b *Inbox) Handle(ctx context.Context, d *oncemq.Delivery, fn func(context.
 	if err := checkID(d.Message); err != nil {
 		return errors.Join(err, d.Reject(ctx, err.Error()))
 	}
-	err := b.once(ctx, d, fn)
+	err := b.once(ctx, d, fn, func() {})
 	if ctx.Err() != nil && !errors.Is(err, oncemq.ErrRejected) {
 		err = oncemq.RetryLater(err)
 	}
@@ -96,14 +96,16 @@ func (b *Inbox) Handle(ctx context.Context, d *oncemq.Delivery, fn func(context.
 }
 
 // once commits fn's work together with the entry of d, unless that is already stored.
-func (b *Inbox) once(ctx context.Context, d *oncemq.Delivery, fn func(context.Context, *sql.Tx) error) error {
+func (b *Inbox) once(
+	ctx context.Context, d *oncemq.Delivery, fn func(context.Context, *sql.Tx) error, onBegin func(),
+) error {
 	db := otherdb.Or(ctx, b.DB)
 	t, err := b.table(ctx, db)
 	if err != nil {
 		return err
 	}
 	e, uses := b.entryOf(t, d)
-	a := attempt{entry: e, inbox: b, db: db, uses: uses, inHandler: received.InHandler(d)}
+	a := attempt{entry: e, inbox: b, db: db, uses: uses, inHandler: received.InHandler(d), onBegin: onBegin}
 	return a.run(ctx, fn)
 }
 

@@ -21,7 +21,8 @@ type attempt struct {
 	db        *sql.DB
 	uses      *received.Uses
 	tx        *transaction
-	inHandler bool // of Consume
+	inHandler bool   // of Consume
+	onBegin   func() // called when tx has begun
 }
 
 // run claims the entry, and does the work unless the message was handled before.
@@ -32,6 +33,7 @@ func (a *attempt) run(ctx context.Context, fn func(context.Context, *sql.Tx) err
 		return err
 	}
 	defer a.tx.rollback(ctx)
+	a.onBegin()
 	a.tx.countNetworkErrors = a.inbox.CountNetworkErrors
 	if a.rights, err = a.inbox.rightsOn(ctx, a.table, a.tx); err != nil {
 		return a.failClaim(err)

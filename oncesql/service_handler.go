@@ -90,12 +90,20 @@ const timeoutGrace = time.Second
 func (h *handler) consume(ctx context.Context, c *oncemq.Client) error {
 	defer h.attached.Store(false)
 	return oncemq.ConsumeWith(ctx, c, h.address, &oncemq.ConsumeOptions{
-		Workers:      h.workers,
-		OnError:      func(err *oncemq.ConsumeError) { h.service.report(err) },
-		OnSubscribed: func() { h.attached.Store(true) },
-		// The inbox gets as much time as the function, to find a connection and to commit.
-		HandlerTimeout: h.opts.Timeout + timeoutGrace + max(h.opts.Timeout, defaultTimeout),
+		Workers:        h.workers,
+		OnError:        func(err *oncemq.ConsumeError) { h.service.report(err) },
+		OnSubscribed:   func() { h.attached.Store(true) },
+		HandlerTimeout: connectionWait + h.lifetime() + timeoutGrace,
 	}, h.handle)
+}
+
+// connectionWait limits the wait for a transaction to begin. The inbox tries other connections meanwhile, and needs
+// minutes to get through a busy pooler.
+const connectionWait = 10 * time.Minute
+
+// lifetime limits a transaction that has begun. The inbox's own statements get as much time as the function.
+func (h *handler) lifetime() time.Duration {
+	return h.opts.Timeout + timeoutGrace + max(h.opts.Timeout, defaultTimeout)
 }
 
 // handle implements oncemq.Handler.
@@ -109,16 +117,19 @@ func (h *handler) handle(ctx context.Context, _ *oncemq.Tx, d *oncemq.Delivery) 
 	}
 	lasting, end := context.WithCancel(ctx) // that of the transaction
 	defer end()
+	limit := time.AfterFunc(connectionWait, end)
+	defer limit.Stop()
 	wasSlow := false
-	err = h.inbox.once(otherdb.With(lasting, h.service.pool.Work()), d, func(ctx context.Context, view *sql.Tx) error {
+	call := func(ctx context.Context, view *sql.Tx) error {
 		defer time.AfterFunc(h.opts.Timeout+timeoutGrace, end).Stop()
 		return h.service.pool.Call(ctx, view, func(tx any) (err error) {
 			wasSlow, err = h.callWithin(otherdb.With(ctx, nil), view, func(ctx context.Context) error { return fn(ctx, tx) })
 			return err
 		})
-	})
-	if errors.Is(ctx.Err(), context.DeadlineExceeded) && !wasSlow && !errors.Is(err, oncemq.ErrRejected) {
-		return oncemq.RetryLater(err) // the inbox's own statements have used up the time
+	}
+	err = h.inbox.once(otherdb.With(lasting, h.service.pool.Work()), d, call, func() { limit.Reset(h.lifetime()) })
+	if err != nil && !limit.Stop() && !wasSlow && !errors.Is(err, oncemq.ErrRejected) {
+		return oncemq.RetryLater(fmt.Errorf("oncesql: the database did not answer in time: %w", err))
 	}
 	return err
 }
