@@ -1,6 +1,7 @@
 package database
 
 import (
+	"os/exec"
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/testkit"
@@ -50,6 +51,10 @@ func (p *promotions) startServices(t *testing.T) {
 	}
 	commands := p.commands(dsn)
 	commands["node"] = stomp.NodeWithPackageOf(t, treeOf(*release), "promotions.js", p.b.URLs(), dsn("node"))
+	if *release == "" {
+		const name = "go_service"
+		commands[name] = exec.Command(buildGoService(), p.b.URLs(), dsn(name), name, name+".inbox")
+	}
 	for name, cmd := range commands {
 		must(p.primary.Exec("CREATE USER " + name + "; CREATE SCHEMA AUTHORIZATION " + name))
 		p.startService(name, cmd)

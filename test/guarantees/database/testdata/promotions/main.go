@@ -44,7 +44,8 @@ func main() {
 			if err := tx.QueryRowContext(ctx, book, order.Message.Value).Scan(&receipt); err != nil {
 				return err
 			}
-			return outbox.Add(ctx, tx, &oncemq.Message{To: "receipts.go", Value: receipt})
+			m := &oncemq.Message{To: "receipts.go", Value: receipt, GroupID: order.Message.GroupID}
+			return outbox.Add(ctx, tx, m)
 		})
 	}
 	check(oncemq.ConsumeWith(ctx, client, "orders.go", &oncemq.ConsumeOptions{Workers: 2}, handle))

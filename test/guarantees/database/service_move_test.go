@@ -1,0 +1,76 @@
+package database
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/testkit"
+)
+
+// withoutServices is the last release that had only the separate calls.
+const withoutServices = "3517cc2a"
+
+func buildGoService() string {
+	return buildWithRelease("", "service", string(must(os.ReadFile("testdata/service/main.go"))))
+}
+
+// Three instances are killed in the middle of their work, one by one, and services replace them. Both kinds handle the
+// same groups, and relay from the same table.
+func TestReleasedProgramMovesToAServiceUnderLoad(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	const customers, ordersPerStep = 12, 120
+	b, db := newBrokerFor(t, time.Hour), newDatabase(t, "pgx")
+	must(db.Exec(bookingSchema + "; CREATE SCHEMA go"))
+	b.setPolicy("orders.go", map[string]any{"groups": "serial", "max-failures": 10})
+	released := buildWithRelease(withoutServices, "promotions", string(must(os.ReadFile("testdata/promotions/main.go"))))
+	start := func(args ...string) *localcluster.Process {
+		p := &localcluster.Process{Args: args, Log: t.TempDir() + "/log"}
+		check(p.Start())
+		t.Cleanup(func() { check(p.Stop(syscall.SIGKILL)) })
+		return p
+	}
+	orders := 0
+	work := func() { // it leaves half of the new orders waiting
+		for range ordersPerStep {
+			orders++
+			id := strconv.Itoa(orders)
+			b.send("orders.go", &oncemq.Message{ID: id, Value: id, GroupID: fmt.Sprint("customer-", orders%customers)})
+		}
+		until("orders are booked", func() bool { return db.count("bookings") >= orders-ordersPerStep/2 })
+	}
+
+	var old []*localcluster.Process
+	for range 3 {
+		old = append(old, start(released, b.URLs(), db.DSN))
+		work()
+	}
+	for _, instance := range old {
+		start(buildGoService(), b.URLs(), db.DSN, "go", "oncemq_inbox")
+		work()
+		check(instance.Stop(syscall.SIGKILL))
+		work()
+	}
+	until("all is sent", func() bool { return b.depth("orders.go") == 0 && db.count("go.outbox") == 0 })
+
+	want(t, "bookings and receipts", [2]int{db.count("bookings"), b.depth("receipts.go")}, [2]int{orders, orders})
+	receipts, last := b.receiver("receipts.go"), map[string]int{}
+	for range orders {
+		d := must(receipts.Receive(b.ctx))
+		var id int
+		check(db.QueryRow("SELECT id FROM bookings WHERE receipt = $1", d.Message.Value).Scan(&id))
+		if group := d.Message.GroupID; id <= last[group] {
+			t.Errorf("%s has the receipt for order %d after that for %d", group, id, last[group])
+		}
+		last[d.Message.GroupID] = id
+		check(d.Accept(b.ctx))
+	}
+	want(t, "groups", len(last), customers)
+	t.Logf("%d orders, each booked once, and their receipts in order", orders)
+}
