@@ -92,6 +92,7 @@ docs: setup-site
 clean:
 	rm -rf "$${XDG_CACHE_HOME:-$$HOME/.cache}/oncemq"
 	rm -rf bin dist .cache test/harness/jms/target jms/target jms/*/target examples/*/target test/harness/clients/target
+	rm -rf examples/shop/mailer/target
 
 # Tools. A make of their own installs them, because it must look for them after the links are there.
 

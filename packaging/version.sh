@@ -24,7 +24,7 @@ copies() {
 
 copies '^' packaging/VERSION
 copies 'oncemq-[a-z-]*</artifactId>\s*<version>' jms/pom.xml jms/*/pom.xml jms/spring/test/pom.xml \
-	examples/spring/pom.xml docs/clients/spring.md
+	examples/spring/pom.xml examples/shop/mailer/pom.xml docs/clients/spring.md
 copies '\sversion = "' python/pyproject.toml
 copies '"version": "' package.json
 copies '\sversion: |appVersion: "?v' packaging/helm/Chart.yaml

@@ -17,6 +17,7 @@ WITH   := GOBIN="$(CURDIR)/$(BIN)"
 PIP    := -m pip install -q --disable-pip-version-check
 NPM     = npm install --prefix "$$(realpath $(@D))" --silent --no-audit --no-fund
 FETCH  := mvn -q -B org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy
+SPRING_EXAMPLES := examples/spring/target/ready examples/shop/mailer/target/ready
 STARTER_TESTS := jms/spring/test/target/boot3/ready jms/spring/test/target/boot4/ready
 
 NAMES := all unit tests lint lint-java compat long dist site jms spring spring-artemis
@@ -40,7 +41,7 @@ lint: $(BIN)/golangci-lint $(BIN)/shellcheck $(BIN)/actionlint $(CACHE)/java/rea
 	$(CACHE)/console/ready $(STOMP)/ready $(PROTON)/libraries
 
 # The linters compile our Java programs with these.
-lint-java: jms jms/spring/test/target/boot3/ready examples/spring/target/ready spring-artemis clients
+lint-java: jms jms/spring/test/target/boot3/ready $(SPRING_EXAMPLES) spring-artemis clients
 
 compat: $(BIN)/apidiff $(CACHE)/java/ready jms
 
@@ -53,7 +54,7 @@ site: $(CACHE)/site-tools/ready
 
 jms: test/harness/jms/target/ready
 
-spring: examples/spring/target/ready $(STARTER_TESTS)
+spring: $(SPRING_EXAMPLES) $(STARTER_TESTS)
 
 spring-artemis: examples/spring-artemis/target/ready
 
@@ -168,7 +169,9 @@ $(STARTER_TESTS): jms/spring/target/ready jms/spring/test/pom.xml $(shell find j
 	cd jms/spring/test && mvn -q -B -P $(notdir $(@D)) test-compile dependency:copy-dependencies
 	touch $@
 
-examples/spring/target/ready: jms/spring/target/ready examples/spring/pom.xml $(shell find examples/spring/src -type f)
+examples/spring/target/ready: $(shell find examples/spring/src -type f)
+examples/shop/mailer/target/ready: $(shell find examples/shop/mailer/src -type f)
+$(SPRING_EXAMPLES): %/target/ready: jms/spring/target/ready %/pom.xml
 	rm -rf $(@D)
 	cd $(@D:/target=) && mvn -q -B compile dependency:copy-dependencies -DoutputDirectory=target/lib -DincludeScope=runtime
 	cd $(@D:/target=) && mvn -q -B dependency:copy-dependencies -DoutputDirectory=target/test-lib

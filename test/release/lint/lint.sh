@@ -96,7 +96,8 @@ lint_go() {
     [ "$(git ls-files -co --exclude-standard -- "$dir/*.go" | grep -vc /testdata/)" != 0 ] || continue
     module=$(module_of "$dir")
     patterns[$module]+=" ./$(realpath --relative-to="$module" "$dir")/..."
-    if [ "$dir" = . ]; then patterns[onceotel]=./... patterns[test]=./... patterns[packaging/mkimage]=./...; fi
+    [ "$dir" = . ] || continue
+    for module in onceotel test packaging/mkimage examples/shop/shipping; do patterns[$module]=./...; done
   done
   for module in "${!patterns[@]}"; do
     read -ra packages <<<"${patterns[$module]}"
@@ -154,11 +155,12 @@ lint_clients() {
   done
 }
 
-java=() clients=() spring=() starter=() artemis=() beans=() shell=() python=() typed=() javascript=() workflows=()
+java=() clients=() spring=() mailer=() starter=() artemis=() beans=() shell=() python=() typed=() javascript=() workflows=()
 while read -r file; do
   case $file in
     jms/spring/*.java) starter+=("$file") ;;
     examples/spring/*.java) spring+=("$file") ;;
+    examples/shop/*.java) mailer+=("$file") ;;
     examples/spring-artemis/*.java) artemis+=("$file") ;;
     examples/appserver/*.java) beans+=("$file") ;;
     test/harness/clients/*.java) clients+=("$file") ;;
@@ -180,6 +182,7 @@ lint_all_java() {
   lint_clients "${clients[@]}"
   ((${#starter[@]} == 0)) || lint_java 'jms/spring/test/target/boot3/dependency/*' "${starter[@]}"
   ((${#spring[@]} == 0)) || lint_java 'examples/spring/target/test-lib/*' "${spring[@]}"
+  ((${#mailer[@]} == 0)) || lint_java 'examples/shop/mailer/target/test-lib/*' "${mailer[@]}"
   ((${#artemis[@]} == 0)) || lint_java 'examples/spring-artemis/target/lib/*' "${artemis[@]}"
   ((${#beans[@]} == 0)) || lint_java "$cache/clients/jakartaee/*" "${beans[@]}"
 }

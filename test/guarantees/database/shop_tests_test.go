@@ -1,0 +1,27 @@
+package database
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/testkit"
+)
+
+const shopExample = "../../../examples/shop"
+
+func TestShopsShippingPassesItsOwnTest(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	test := exec.Command("go", "test", "-C", shopExample+"/shipping", "-count=1", "-v")
+	test.Env = append(os.Environ(), "DATABASE_URL="+newDatabase(t, "pgx").DSN)
+	out, err := test.CombinedOutput()
+	want(t, string(out), err == nil && strings.Contains(string(out), "--- PASS"), true)
+}
+
+func TestShopsMailerPassesItsOwnTest(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	mavenTest(t, shopExample+"/mailer")
+}
