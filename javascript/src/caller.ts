@@ -6,7 +6,7 @@ const context = new AsyncLocalStorage<{ owner?: object }>();
 let running = 0;
 let timer: NodeJS.Timeout | undefined;
 
-/** Calls a function of the program. Until it has ended, isCalledBy(owner) is true in all code that it starts. */
+/** Calls a function of the program. Until it has ended, caller() is owner in all code that it starts. */
 export async function callFor<T>(owner: object, work: () => T | Promise<T>): Promise<T> {
   const call: { owner?: object } = { owner };
   running++;
@@ -19,8 +19,8 @@ export async function callFor<T>(owner: object, work: () => T | Promise<T>): Pro
   }
 }
 
-export function isCalledBy(owner: object): boolean {
-  return context.getStore()?.owner === owner;
+export function caller(): object | undefined {
+  return context.getStore()?.owner;
 }
 
 /** An enabled context slows down every promise of the process. Switching it for each message would cost more. */

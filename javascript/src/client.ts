@@ -1,5 +1,5 @@
 // The client.
-import { callFor, isCalledBy } from "./caller.js";
+import { caller, callFor } from "./caller.js";
 import { Deadline, type WaitOptions } from "./deadline.js";
 import { checkOptions, checkResult, describe, NoReply, OncemQError, OutcomeUnknown, RolledBack, rolledBack }
   from "./errors.js";
@@ -45,8 +45,7 @@ export interface ConsumeOptions {
 export async function connect(urls: string | readonly string[], options: ConnectOptions = {}): Promise<Client> {
   const pool = new Pool(readSettings(urls, options));
   try {
-    await pool.deadline({ signal: options.signal }).during((deadline) =>
-      pool.borrow(deadline, (session) => session.connect(deadline)));
+    await pool.connect(options.signal);
   } catch (error) {
     await pool.close();
     throw error;
@@ -233,7 +232,7 @@ export class Client {
       }
       await this.#pool.close();
     });
-    return isCalledBy(this) ? Promise.resolve() : this.#closing;
+    return caller() === this ? Promise.resolve() : this.#closing;
   }
 
   async #run<T>(call: () => Promise<T>): Promise<T> {

@@ -53,6 +53,12 @@ const QUOTED = /--[^\r\n]*|\/\*.*?\*\/|\be'(?:[^'\\]|\\.|'')*'|'[^']*'|(?<![\w$]
 /** A statement that ends a transaction. It may also follow what is left of a nested comment. */
 const ENDING = /(?:^|;|\*\/)\s*(commit|end|abort|prepare\s+transaction|rollback(?!\s+(\w+\s+)?to\b))\b/i;
 
+/** Returns an error if the statement would end its transaction. */
+export function refusalOf(text: string): Error | undefined {
+  if (!ENDING.test(text.replace(QUOTED, " "))) return undefined;
+  return new Error("the function must not commit or roll back: return or throw, or use a savepoint");
+}
+
 /** Calls work with a connection on which no statement can run outside the transaction that has the inbox's rows. */
 export async function guarded(db: Database, work: (db: InboxConnection) => Promise<void>): Promise<void> {
   const running = new Set<unknown>();
@@ -62,8 +68,8 @@ export async function guarded(db: Database, work: (db: InboxConnection) => Promi
     const text = typeof query === "string" ? query : query.text;
     if (hasReturned) {
       refusal = new BadHandler("the inbox's transaction has ended: its function must await all its work");
-    } else if (ENDING.test(text.replace(QUOTED, " "))) {
-      refusal ??= new Error("an inbox's function must not commit or roll back: return or throw, or use a savepoint");
+    } else {
+      refusal ??= refusalOf(text);
     }
     return refusal ? Promise.reject(refusal) : start(db, [query, ...rest], running);
   };

@@ -62,6 +62,14 @@ export class OutcomeExpired extends OutcomeUnknown {
   override name = "OutcomeExpired";
 }
 
+/**
+ * The database may or may not keep a service's transaction: the answer to its commit was lost, or the standby has not
+ * confirmed it. Its rows and its messages share one fate. Repeat the work only in a way that recognizes a repeat.
+ */
+export class CommitUnknown extends OncemQError {
+  override name = "CommitUnknown";
+}
+
 /** The request was stored and may have been handled, but the wait for its reply has ended. */
 export class NoReply extends OncemQError {
   override name = "NoReply";
@@ -112,6 +120,7 @@ export function brokerError(text: string, code: string, details: Partial<Refused
 
 /** The cure for a topic that is read without a subscription. */
 export const NAME_A_SUBSCRIPTION = "name a subscription, as in topic://TOPIC::NAME";
+export const WENT_ON = "the function went on after a failed statement, so its work is rolled back: use a savepoint";
 
 /** Returns the error for a connection that has ended. Another node may do better. */
 export function lost(text: string): Unavailable {

@@ -1,14 +1,12 @@
 // An inbox in PostgreSQL, for a pool of the package pg.
 import { type Database, type DatabasePool, guarded, type InboxConnection } from "./database.js";
-import { BadHandler, checkOptions, checkResult, describe, Reject, RetryLater } from "./errors.js";
+import { BadHandler, checkOptions, checkResult, describe, Reject, RetryLater, WENT_ON } from "./errors.js";
 import { consumerKeys, Entry } from "./inbox-rows.js";
 import type { Message } from "./message.js";
 import { isTransient, sqlState } from "./sql-errors.js";
-import { begin, borrow, limited, type Loan } from "./sql-pool.js";
-import { checkTable, joinTransaction, type QueryFunction, queryOf } from "./sql-query.js";
+import { begin, borrow, READ_ONLY, rollBack } from "./sql-pool.js";
+import { checkTable, joinTransaction, type Query, type QueryFunction, queryOf } from "./sql-query.js";
 import { type Transaction, Work } from "./transaction.js";
-
-const READ_ONLY = "25006";
 
 /** Stores each message's ID in the SQL transaction of its work, to recognize a redelivery. */
 export class Inbox {
@@ -56,23 +54,24 @@ export class Inbox {
       if (!(tx instanceof Work)) throw new BadHandler("the parameters of an inbox's handler are (tx, message)");
       tx.inboxCalls++;
       try {
-        await inTransaction(pool, (db) => this.#once(db, message, async (guard) => {
+        await inTransaction(pool, (db) => this.once(queryOf(db), message, () => guarded(db, async (guard) => {
           checkResult(await work(guard, message));
           tx.checkUse();
-        }));
+        })));
       } finally {
         tx.inboxCalls--;
       }
     };
   }
 
-  async #once(db: Database, message: Message, work: (db: InboxConnection) => Promise<void>): Promise<void> {
-    const entry = new Entry(queryOf(db), this.#table, this.#consumer, message);
+  /** @internal Calls work in the open transaction of query, unless the message was handled before. */
+  async once(query: Query, message: Message, work: (entry: Entry) => Promise<void>): Promise<void> {
+    const entry = new Entry(query, this.#table, this.#consumer, message);
     if (!await entry.claim().catch(retryLater)) return;
     entry.origin.working = entry.note();
     entry.origin.lineage = entry.lineage;
     try {
-      await guarded(db, work);
+      await work(entry);
     } finally {
       entry.origin.working = "";
       entry.origin.lineage = undefined;
@@ -117,7 +116,8 @@ export class Inbox {
   }
 }
 
-function retryLater(cause: unknown): never {
+/** Throws the error as one that counts no failure, unless it is a Reject. */
+export function retryLater(cause: unknown): never {
   if (cause instanceof Reject || cause instanceof RetryLater) throw cause;
   throw new RetryLater(`the inbox's database: ${describe(cause)}`, { cause });
 }
@@ -131,9 +131,7 @@ async function inTransaction(pool: DatabasePool, work: (db: Database) => Promise
     try {
       await work(db);
       // PostgreSQL answers the COMMIT of a failed transaction with ROLLBACK, and no error.
-      if (await loan.commit() !== "COMMIT") {
-        throw new Error("the function went on after a failed statement, so its work is rolled back: use a savepoint");
-      }
+      if (await loan.commit() !== "COMMIT") throw new Error(WENT_ON);
       isReusable = true;
     } catch (error) {
       // After a failover, a new connection may lead to the primary.
@@ -143,12 +141,4 @@ async function inTransaction(pool: DatabasePool, work: (db: Database) => Promise
   } finally {
     loan.giveBack(isReusable);
   }
-}
-
-/** Returns whether the database has confirmed it in time. It may have to wait for a statement of the program. */
-function rollBack(loan: Loan): Promise<boolean> {
-  const answered = loan.db.query("ROLLBACK").catch(() => {
-    loan.isLost = true;
-  });
-  return limited(answered).then(() => true, () => false);
 }

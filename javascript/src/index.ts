@@ -4,8 +4,8 @@ export type { ConsumeOptions, Outcome, SendOptions } from "./client.js";
 export type { Database, DatabasePool, InboxConnection } from "./database.js";
 export type { WaitOptions } from "./deadline.js";
 export {
-  NoReply, OncemQError, OutcomeExpired, OutcomeUnknown, Refused, Reject, RetryAfter, RetryLater, RolledBack,
-  TransactionEnded, Unavailable,
+  CommitUnknown, NoReply, OncemQError, OutcomeExpired, OutcomeUnknown, Refused, Reject, RetryAfter, RetryLater,
+  RolledBack, TransactionEnded, Unavailable,
 } from "./errors.js";
 export { Inbox } from "./inbox.js";
 export { jsonMessage, readJson } from "./json.js";
@@ -13,6 +13,8 @@ export { Message } from "./message.js";
 export type { DeadLetter, MessageFields, MessageId, Property } from "./message.js";
 export { Outbox } from "./outbox.js";
 export type { Blockage, OutboxStatus, RelayOptions } from "./outbox.js";
+export { Service } from "./service.js";
+export type { HandlerOptions, Health, ServiceOptions } from "./service.js";
 export type { ConnectOptions } from "./settings.js";
 export { classify } from "./sql-errors.js";
 export type { QueryFunction } from "./sql-query.js";

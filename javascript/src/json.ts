@@ -36,7 +36,7 @@ export function readJson<T = unknown>(message: Message, check = (value: unknown)
   return orReject("the body does not fit its type", () => check(value));
 }
 
-function orReject<T>(problem: string, step: () => T): T {
+export function orReject<T>(problem: string, step: () => T): T {
   try {
     return step();
   } catch (cause) {

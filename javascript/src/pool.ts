@@ -51,6 +51,11 @@ export class Pool {
     return reason instanceof Unavailable && this.outage ? lost(`${reason.message}: ${this.outage}`) : reason;
   }
 
+  /** Connects one session. It throws Refused, or Unavailable after the client's time-out. */
+  async connect(signal?: AbortSignal): Promise<void> {
+    await this.deadline({ signal }).during((deadline) => this.borrow(deadline, (session) => session.connect(deadline)));
+  }
+
   isConnected(): boolean {
     return [...this.#all].some((session) => session.isConnected);
   }

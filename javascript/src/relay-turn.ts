@@ -4,7 +4,7 @@ import type { Deadline } from "./deadline.js";
 import { describe } from "./errors.js";
 import { lockOf, RELAY } from "./outbox-locks.js";
 import { sqlState } from "./sql-errors.js";
-import { begin, borrow, limited, SILENCE_MS } from "./sql-pool.js";
+import { begin, limited, SILENCE_MS, withLoan } from "./sql-pool.js";
 
 /** The server ends this wait before the relay would. It would otherwise keep a waiting session for each attempt. */
 const LOCK_WAIT_MS = 20_000;
@@ -79,18 +79,13 @@ export function transferTime(bytes: number): number {
 }
 
 /** Calls work with the lock, and commits. After any error it closes the connection, as a new one may do better. */
-export async function takeTurn<T>({ pool, table, stopping }: Source, work: (turn: Turn) => Promise<T>): Promise<T> {
-  const loan = await borrow(pool, stopping);
-  const turn = new Turn(loan.db, table);
-  let isReusable = false;
-  try {
+export function takeTurn<T>({ pool, table, stopping }: Source, work: (turn: Turn) => Promise<T>): Promise<T> {
+  return withLoan(pool, stopping, async (loan) => {
+    const turn = new Turn(loan.db, table);
     await begin(pool, loan.db, "BEGIN ISOLATION LEVEL READ COMMITTED", stopping);
     await turn.lock(stopping);
     const result = await work(turn);
     await limited(loan.commit());
-    isReusable = true;
     return result;
-  } finally {
-    loan.giveBack(isReusable);
-  }
+  });
 }

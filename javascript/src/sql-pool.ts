@@ -7,6 +7,8 @@ import { RetryLater } from "./errors.js";
 /** How long this package waits for a database that has no reason to be slow. */
 export const SILENCE_MS = 30_000;
 
+export const READ_ONLY = "25006";
+
 /** Waits for the database. It throws Unavailable after ms, or the reason of stopping. */
 export function limited<T>(answer: Promise<T>, ms = SILENCE_MS, stopping?: Deadline): Promise<T> {
   return new Deadline(ms, stopping).during((deadline) => deadline.race(answer));
@@ -73,6 +75,19 @@ export async function borrow(pool: DatabasePool, stopping?: Deadline): Promise<L
   }
 }
 
+/** Lends a connection to work, and closes it after an error. */
+export async function withLoan<T>(pool: DatabasePool, until: Deadline, work: (loan: Loan) => Promise<T>): Promise<T> {
+  const loan = await borrow(pool, until);
+  let isReusable = false;
+  try {
+    const result = await work(loan);
+    isReusable = true;
+    return result;
+  } finally {
+    loan.giveBack(isReusable);
+  }
+}
+
 /** A busy PgBouncer looks like silence, and lets its clients wait for up to 120 s. */
 const BUSY_MS = 130_000;
 /** By pool, since when no BEGIN has got a prompt answer. */
@@ -88,4 +103,12 @@ export async function begin(pool: DatabasePool, db: Database, statement = "BEGIN
     if (performance.now() - asked < SILENCE_MS / 2) slowSince.delete(pool);
     else slowSince.set(pool, since);
   }
+}
+
+/** Returns whether the database has confirmed it in time. It may have to wait for a statement of the program. */
+export function rollBack(loan: Loan): Promise<boolean> {
+  const answered = loan.db.query("ROLLBACK").catch(() => {
+    loan.isLost = true;
+  });
+  return limited(answered).then(() => true, () => false);
 }

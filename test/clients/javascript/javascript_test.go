@@ -39,9 +39,9 @@ func run(t testing.TB, cmd *exec.Cmd, env ...string) {
 	}
 }
 
-func startPostgres(t *testing.T) (url string) {
+func startPostgres(t *testing.T, settings ...string) (url string) {
 	cluster.NeedSetup(t, "/usr/lib/postgresql")
-	postgres := must(localcluster.StartPostgres(t.Context()))
+	postgres := must(localcluster.StartPostgres(t.Context(), settings...))
 	t.Cleanup(func() { testkit.Must(t, postgres.Close()) })
 	return postgres.URL
 }
@@ -53,7 +53,11 @@ func runTests(t *testing.T, file string, c *cluster.Cluster, site map[string]str
 	site["tcp"] = c.Nodes[0].AMQP
 	site["admin"] = c.Nodes[0].Admin
 	site["binary"] = cluster.Binary(t)
-	cmd := stomp.Node(t, root+"javascript/test/"+file)
+	node := stomp.Node
+	if site["library"] == "prisma" {
+		node = stomp.NodeWithORMs
+	}
+	cmd := node(t, root+"javascript/test/"+file)
 	if *only != "" {
 		cmd.Args = slices.Insert(cmd.Args, len(cmd.Args)-1, "--test-name-pattern="+*only)
 	}
@@ -102,6 +106,23 @@ func TestInboxAndOutbox(t *testing.T) {
 	runTests(t, "inbox.test.js", c, map[string]string{"postgres": url})
 	runTests(t, "outbox.test.js", c, map[string]string{"postgres": url})
 	t.Run("has the keys of Go and Python", func(t *testing.T) { compareInboxes(t, c, url) })
+}
+
+func TestService(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 1)
+	cluster.CLI(t, c.Nodes[0].Admin, "", "policy", "set", "#", "max-failures=1")
+	// The standby is missing, but only a test that asks for it waits.
+	url := startPostgres(t, "synchronous_standby_names=*", "synchronous_commit=local")
+	for _, library := range testkit.ByForm([]string{"url"}, []string{"url", "pg", "prisma"}) {
+		t.Run(library, func(t *testing.T) {
+			runTests(t, "service.test.js", c, map[string]string{"postgres": url, "library": library})
+		})
+	}
+	t.Run("life", func(t *testing.T) {
+		site := map[string]string{"postgres": url, "library": "url", "long": testkit.ByForm("", "yes")}
+		runTests(t, "service-life.test.js", c, site)
+	})
 }
 
 func TestClassifyKnowsTheErrorsOfORMs(t *testing.T) {

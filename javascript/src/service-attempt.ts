@@ -1,0 +1,99 @@
+// One SQL transaction of a service, whichever library runs it: its time limit, its statements and its outcome.
+import { callFor } from "./caller.js";
+import { type Deadline, LONGEST } from "./deadline.js";
+import { checkResult, CommitUnknown, describe, OncemQError, RetryLater, WENT_ON } from "./errors.js";
+import { classify, sqlState } from "./sql-errors.js";
+import type { Query } from "./sql-query.js";
+
+const ABORTED = "25P02";
+/** The SQLSTATEs with which a commit has certainly failed: conflicts, bad data, constraints and triggers. */
+const REFUSES_COMMIT = /^(40(?!003)|22|23|P0)/;
+
+/** An open transaction. */
+export interface OpenTransaction {
+  /** Runs the service's own statements. */
+  query: Query;
+  /** Calls work with the library's transaction, on which no statement can commit, roll back or come late. */
+  lend(work: (tx: object) => Promise<void>): Promise<void>;
+}
+
+/** Begins a transaction, calls body, and commits unless that or a statement has failed, or the attempt has ended. */
+export type Transact = (attempt: Attempt, body: (open: OpenTransaction) => Promise<void>) => Promise<void>;
+
+/** By the transaction that each has lent. */
+export const attempts = new WeakMap<object, Attempt>();
+
+export class Attempt {
+  /** The program's function runs in "work". */
+  stage: "begin" | "work" | "check" | "commit" = "begin";
+  /** Whether the database's state has made the latest statement fail. */
+  hasOutage = false;
+  hasSent = false;
+  /** The statements and the sends that are running. */
+  readonly statements = new Set<Promise<unknown>>();
+  readonly sends = new Set<Promise<unknown>>();
+  #timer?: NodeJS.Timeout;
+
+  /** Once ended has passed, the library sends no commit, and gives the transaction up. */
+  constructor(readonly ended: Deadline) {}
+
+  /** Replaces the time limit with one that passes in ms. */
+  limit(ms: number): void {
+    clearTimeout(this.#timer);
+    if (ms > LONGEST || this.ended.passed) return;
+    this.#timer = setTimeout(() => {
+      const isWaiting = this.stage !== "work" || this.statements.size > 0;
+      if (isWaiting) this.ended.pass(new RetryLater(`the limit of ${ms} ms has passed during a wait for the database`));
+      else this.ended.pass(new OncemQError(`the function did not finish within ${ms} ms`));
+    }, ms);
+  }
+
+  /** Notes a running statement, and returns its result. */
+  async track<T>(statement: Promise<T>): Promise<T> {
+    this.statements.add(statement);
+    try {
+      const result = await statement;
+      this.hasOutage = false;
+      return result;
+    } catch (error) {
+      if (sqlState(error) !== ABORTED) this.hasOutage = classify(error) instanceof RetryLater;
+      throw error;
+    } finally {
+      this.statements.delete(statement);
+    }
+  }
+
+  /** Calls the program's function, and waits for the sends that it has not awaited. */
+  async call<T>(open: OpenTransaction, work: (tx: never) => T | PromiseLike<T>): Promise<T> {
+    let result!: T;
+    this.stage = "work";
+    await open.lend(async (tx) => {
+      attempts.set(tx, this);
+      result = checkResult(await callFor(this, async () => await work(tx as never)));
+      while (this.sends.size > 0) await Promise.all(this.sends);
+    });
+    this.stage = "check";
+    return result;
+  }
+
+  /** Notes that the commit comes next. It throws if the attempt has ended. */
+  beginCommit(): void {
+    if (this.ended.passed) throw this.ended.reason;
+    this.stage = "commit";
+  }
+
+  /** Runs the transaction. It throws as soon as the attempt ends, even if body goes on. */
+  async run(transact: Transact, body: (open: OpenTransaction) => Promise<void>): Promise<void> {
+    try {
+      await this.ended.race(transact(this, body));
+    } catch (cause) {
+      const state = sqlState(cause);
+      if (state === ABORTED) throw new OncemQError(WENT_ON, { cause });
+      if (this.stage !== "commit" || REFUSES_COMMIT.test(state)) throw cause;
+      throw new CommitUnknown(`the outcome of the database's commit is unknown: ${describe(cause)}`, { cause });
+    } finally {
+      clearTimeout(this.#timer);
+      this.ended.pass("the transaction has ended");
+    }
+  }
+}

@@ -1,0 +1,137 @@
+// A service's arguments, tables, start and stop.
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { createRequire } from "node:module";
+import * as net from "node:net";
+import { test } from "node:test";
+import { Inbox, Outbox, Service } from "oncemq";
+import pg from "pg";
+import { site } from "./nodes.js";
+import { gate, setUp, until } from "./services.js";
+
+test("bad arguments are refused at once", () => {
+  const url = "postgres://database.invalid/shop";
+  assert.throws(() => new Service("", site.tcp, url), /needs a name/);
+  assert.throws(() => new Service("shop", "htp://mq", url), /must begin with stomp/);
+  assert.throws(() => new Service("shop", site.tcp, ""), /must begin with postgres/);
+  assert.throws(() => new Service("shop", site.tcp, new pg.Client()), /must be a URL/);
+  assert.throws(() => new Service("shop", site.tcp, { $transaction() {} }), /databaseUrl/);
+  assert.throws(() => new Service("shop", site.tcp, url, { inboxTable: "Inbox" }), /lower-case/);
+  assert.throws(() => new Service("shop", site.tcp, url, { timeout: -1 }), /above 0/);
+  assert.throws(() => new Service("shop", site.tcp, url, /** @type {{}} */ ({ relais: false })), /no option/);
+  const service = new Service("shop", site.tcp, url);
+  service.handle("topic://paid", () => {});
+  assert.throws(() => service.handle("topic://paid::shop", () => {}), /only once/);
+  assert.throws(() => service.handle("other", () => {}, { concurrency: 0 }), /above 0/);
+});
+
+test("it starts and takes transactions while the broker is down, and cleans its inbox", async (t) => {
+  const { name, url, book, booked, count, another } = await setUp(t);
+  let isUp = false;
+  const front = net.createServer((near) => {
+    if (!isUp) return void near.destroy();
+    const far = net.connect(Number(site.tcp.split(":")[1]), "127.0.0.1").on("error", () => {});
+    near.on("error", () => {}).pipe(far).pipe(near);
+  });
+  await once(front.unref().listen(0, "127.0.0.1"), "listening");
+  const service = another({ cleanAfter: 1 }, url, `127.0.0.1:${/** @type {net.AddressInfo} */ (front.address()).port}`);
+  service.handle(name, (tx) => book(tx, "a"), { inbox: "other" });
+  await service.start();
+  await service.transaction((tx) => service.send(tx, name, "a"));
+  const { database, broker, outbox } = await service.health();
+  assert.deepEqual([database, broker, outbox?.rows], [true, false, 1]);
+  isUp = true;
+  await until(booked);
+  await until(async () => await count("oncemq.inbox") === 0);
+});
+
+test("without its database it does not start, and says so in its health", async (t) => {
+  const { url, name, another } = await setUp(t);
+  const service = another({}, url.replace(name, "missing"));
+  await assert.rejects(service.start(), /preparing the service's tables.*missing/);
+  assert.deepEqual(await service.health(), { database: false, broker: false, outbox: undefined });
+});
+
+test("it can leave its tables to a migration, and many instances can create them at once", async (t) => {
+  const { admin, another } = await setUp(t);
+  const service = another({ createTables: false, relay: false });
+  await assert.rejects(service.start(), /oncemq.inbox is missing/);
+  for (const statement of service.ddl()) await admin.query(statement);
+  await service.start();
+  await admin.query("DROP SCHEMA oncemq CASCADE");
+  await Promise.all([1, 2, 3, 4].map(() => another({ relay: false }).start()));
+});
+
+test("it never begins with empty tables beside released ones", async (t) => {
+  const { admin, name, count, another } = await setUp(t);
+  /** @param {import("oncemq").ServiceOptions} options */
+  const use = (options) => {
+    const service = another(options);
+    return service.transaction((tx) => service.send(tx, name, "a"));
+  };
+  await admin.query("CREATE SCHEMA shop");
+  await new Inbox("shop", { table: "shop.seen" }).createTable(admin);
+  await new Outbox().createTable(admin);
+  await assert.rejects(use({}), /shop.seen already/);
+  await assert.rejects(use({ inboxTable: "shop.seen" }), /oncemq_outbox already/);
+  await use({ inboxTable: "shop.seen", outboxTable: "oncemq_outbox" });
+  assert.equal(await count("oncemq_outbox"), 1);
+  assert.equal(await count("pg_namespace WHERE nspname = 'oncemq'"), 0);
+  await use({ inboxTable: "oncemq.inbox", outboxTable: "oncemq.outbox" });
+  await use({}); // its own tables are in use now
+});
+
+test("handlers leave the last connection of a program's pool, whose missing settings are reported", async (t) => {
+  const { url, name, errors, count, another } = await setUp(t);
+  const pool = new pg.Pool({ connectionString: url, max: 4, query_timeout: 120_000 });
+  t.after(() => pool.end());
+  const greedy = another({}, pool);
+  greedy.handle(name, () => {}, { concurrency: 3 });
+  await assert.rejects(greedy.start(), /need 5/);
+  const [service, bank] = [another({}, pool), gate()];
+  let running = 0;
+  service.handle(name, () => ++running && bank.opened);
+  await service.start();
+  for (let n = 0; n < 9; n++) await service.transaction((tx) => service.send(tx, name, n));
+  await until(async () => running >= 2 && await count("oncemq.outbox") === 0);
+  assert.equal(running, 2);
+  assert.match(errors.join(), /pool.on\("error"\).*needs pipeline/);
+  bank.open();
+});
+
+test("stop lets a running handler finish, and takes no more work", async (t) => {
+  const { service, name, book, booked, place } = await setUp(t);
+  const [began, bank] = [gate(), gate()];
+  service.handle(name, async (tx, /** @type {string} */ account) => {
+    began.open();
+    await bank.opened;
+    await book(tx, account);
+  }, { concurrency: 1 });
+  await place(name, "a");
+  await place(name, "b");
+  await service.start();
+  await began.opened;
+  const stopped = service.stop();
+  bank.open();
+  await Promise.all([stopped, service.stop()]);
+  assert.equal(await booked(), "a");
+  await assert.rejects(place(name));
+});
+
+test("SIGTERM ends a CommonJS program whose handler hangs, and counts no failure", { skip: !site.long }, async (t) => {
+  const { service, name, url, book, booked, place } = await setUp(t);
+  const program = spawn(process.execPath, ["--input-type=commonjs", "-e", `
+    const { Service } = require(${JSON.stringify(createRequire(import.meta.url).resolve("oncemq"))});
+    const service = new Service("${name}", "${site.tcp}", "${url}", { timeout: 600_000, silence: 120_000 });
+    service.handle("${name}", () => new Promise(() => console.log("hangs")));
+    service.run();`], { stdio: ["ignore", "pipe", "inherit"] });
+  t.after(() => program.kill("SIGKILL"));
+  await place(name);
+  await once(program.stdout, "data");
+  program.kill("SIGTERM");
+  assert.deepEqual(await once(program, "exit"), [0, null]);
+  service.handle(name, (tx) => book(tx, "a"));
+  await service.start();
+  await until(booked);
+});

@@ -1,0 +1,191 @@
+// A service's handlers and transactions, with each kind of database.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { CommitUnknown, Message, readJson, RetryLater } from "oncemq";
+import { cli, drain, site } from "./nodes.js";
+import { gate, setUp, until } from "./services.js";
+
+const LOCKED = "pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'";
+const OPEN = "pg_stat_activity WHERE datname = current_database() AND state = 'idle in transaction'";
+
+test("a handler's rows and sends commit together, once, in tables outside the program's schema", async (t) => {
+  const { service, name, client, book, booked, count, place, next } = await setUp(t);
+  let attempts = 0;
+  service.handle(`topic://${name}.sales`, async (tx, /** @type {string} */ account, message) => {
+    await book(tx, account);
+    await service.send(tx, `${name}.receipts`, { account, group: message.groupId }, { groupId: "all" });
+    if (++attempts === 1) throw new RetryLater("not yet");
+  }, { concurrency: 1 });
+  await service.start();
+  await until(async () => (await service.health()).broker);
+  for (const body of ['"a"', '"a"', "{"]) await client.send(`topic://${name}.sales`, body, { id: body, groupId: "g" });
+  assert.match((await next(`DLQ.${name}.sales`)).deadLetter?.description ?? "", /not JSON/);
+  await place(`topic://${name}.sales`, "b");
+  assert.deepEqual(readJson(await next(`${name}.receipts`)), { account: "a", group: "g" });
+  assert.deepEqual(readJson(await next(`${name}.receipts`)), { account: "b" });
+  assert.equal(await booked(), "a,b");
+  assert.equal(await count("pg_tables WHERE schemaname = 'public'"), 1);
+  await cli("sub", "info", `${name}.sales`, name);
+});
+
+test("a splitter keeps its parts, even if they are equal or not awaited", async (t) => {
+  const { service, name, client, booked, book, place, next } = await setUp(t);
+  service.handle(name, (tx, _, message) => {
+    for (const part of ["x", "x", message, message, new Message("end")]) void service.send(tx, `${name}.parts`, part);
+  });
+  let parts = 0;
+  service.handle(`${name}.parts`, async (tx, body) => {
+    await book(tx, `${++parts} ${body}`);
+    if (body === "end") await service.send(tx, `${name}.done`, parts);
+  }, { concurrency: 1, parse: ({ body }) => body });
+  await place(name);
+  await service.start();
+  await next(`${name}.done`);
+  assert.equal(await booked(), '1 "x",2 "x",3 "a",4 "a",5 end');
+  assert.deepEqual(await drain(client, `DLQ.${name}.parts`), []);
+});
+
+test("a handler's mistakes and a bank's errors count, and commit nothing", async (t) => {
+  const { service, name, client, book, run, booked, count, place, next } = await setUp(t);
+  const refused = Object.assign(new Error("the bank refuses"), { code: "ECONNREFUSED" });
+  /** @type {Record<string, (tx: any) => unknown>} */
+  const mistakes = {
+    "went on after a failed statement": (tx) => Promise.allSettled([book(tx, "went on after a failed statement")]),
+    "must not commit": (tx) => Promise.allSettled([run(tx, "COMMIT")]),
+    "or roll back": (tx) => Promise.allSettled([run(tx, "ROLLBACK")]).then(() => book(tx, "outside")),
+    "the bank refuses": () => Promise.reject(refused),
+    "cannot begin inside": () => place(`${name}.never`),
+  };
+  service.handle(name, async (tx, /** @type {string} */ mistake) => {
+    await book(tx, mistake);
+    await service.send(tx, `${name}.never`, mistake);
+    await mistakes[mistake](tx);
+  });
+  await service.start();
+  for (const mistake of Object.keys(mistakes)) {
+    await place(name, mistake);
+    assert.match((await next(`DLQ.${name}`)).deadLetter?.description ?? "", new RegExp(mistake));
+  }
+  assert.equal(await booked(), "");
+  assert.equal(await count("oncemq.inbox"), 0);
+  await until(async () => await count("oncemq.outbox") === 0);
+  assert.deepEqual(await drain(client, `${name}.never`), []);
+});
+
+test("an outage counts no failure, even if the handler catches it, and a savepoint lets work go on", async (t) => {
+  const { service, name, book, run, nest, booked, place, next } = await setUp(t);
+  /** @type {((tx: any) => unknown)[]} */
+  const attempts = [
+    (tx) => run(tx, "DELETE FROM missing"),
+    (tx) => Promise.allSettled([run(tx, "DO 'BEGIN RAISE deadlock_detected; END'")]),
+    (tx) => run(tx, "SELECT pg_terminate_backend(pg_backend_pid())"),
+    (tx) => assert.rejects(nest(tx, async (inner) => book(inner, "a"))),
+  ];
+  service.handle(name, async (tx) => {
+    await book(tx, "a");
+    await service.send(tx, `${name}.done`, attempts.length);
+    await attempts.shift()?.(tx);
+  }, { concurrency: 1 });
+  await place(name);
+  await service.start();
+  assert.equal((await next(`${name}.done`)).body, "1");
+  assert.equal(await booked(), "a");
+});
+
+test("the time limit counts for a handler that hangs, whose transaction ends without it", async (t) => {
+  const { service, name, book, booked, count, place, next } = await setUp(t);
+  const bank = gate();
+  /** @type {Promise<unknown> | undefined} */
+  let late;
+  service.handle(name, (tx) => {
+    late = bank.opened.then(() => book(tx, "late"));
+    return late;
+  }, { timeout: 100 });
+  await place(name);
+  await service.start();
+  assert.match((await next(`DLQ.${name}`)).deadLetter?.description ?? "", /did not finish within 100 ms/);
+  await until(async () => await count(OPEN) === 0);
+  bank.open();
+  await assert.rejects(late ?? assert.fail());
+  assert.equal(await booked(), "");
+});
+
+test("a stalled statement counts no failure, and no later transaction commits half of its work", async (t) => {
+  const { service, name, admin, errors, book, run, booked, count, place, another } = await setUp(t);
+  await admin.query("CREATE TABLE credits ()");
+  const migration = await admin.connect();
+  await migration.query("BEGIN; LOCK TABLE credits");
+  const hasty = another({ timeout: 200 });
+  await assert.rejects(hasty.transaction(async (tx) => {
+    await book(tx, "half");
+    await run(tx, "INSERT INTO credits DEFAULT VALUES");
+  }), /200 ms/);
+  service.handle(name, (tx) => run(tx, "INSERT INTO credits DEFAULT VALUES"), { timeout: 200 });
+  await place(name);
+  await service.start();
+  await until(() => errors.some((each) => /^RetryLater.*200 ms/.test(each)));
+  await migration.query("COMMIT");
+  migration.release();
+  await until(async () => await count("credits") === 1 && await count(LOCKED) === 0);
+  await service.transaction((tx) => book(tx, "next"));
+  assert.equal(await booked(), "next");
+});
+
+test("a handler that loses its message loses its transaction", async (t) => {
+  const { service, name, book, booked, count, place, errors } = await setUp(t);
+  await cli("policy", "set", name, "settle-timeout=1s", "max-failures=1");
+  service.handle(name, (tx) => Promise.all([book(tx, "a"), gate().opened]));
+  await place(name);
+  await service.start();
+  await until(() => errors.some((each) => each.includes("has lost its message")));
+  await until(async () => await count(OPEN) === 0);
+  assert.equal(await booked(), "");
+});
+
+test("a transaction is checked before its commit, and nothing outlasts its rollback", async (t) => {
+  const { service, name, admin, book, run, booked, count } = await setUp(t);
+  await admin.query("CREATE TABLE later (n INT UNIQUE DEFERRABLE INITIALLY DEFERRED)");
+  /** @param {string} text */
+  const attempt = (text) => service.transaction(async (tx) => {
+    await book(tx, "a");
+    await service.send(tx, name, "a");
+    await Promise.allSettled([run(tx, text)]);
+  });
+  await assert.rejects(attempt("SELECT 1/0"), /^OncemQError: the function went on/);
+  await assert.rejects(attempt("ROLLBACK"), /must not commit or roll back/);
+  await assert.rejects(attempt("INSERT INTO later VALUES (1), (1)"), (error) => !(error instanceof CommitUnknown));
+  const slow = gate();
+  /** @type {Promise<unknown>[]} */
+  let overtaken = [];
+  await assert.rejects(service.transaction((tx) => {
+    overtaken = [service.send(tx, name, "a"), slow.opened.then(() => book(tx, "late"))];
+    return Promise.all([...overtaken, Promise.reject(new Error("invalid"))]);
+  }), /invalid/);
+  slow.open();
+  await Promise.allSettled(overtaken);
+  assert.equal(await booked(), "");
+  assert.equal(await count("oncemq.outbox"), 0);
+  assert.equal(await service.transaction(() => "result"), "result");
+  assert.equal(await count("oncemq.inbox"), 0);
+});
+
+test("it sends in the caller's own transaction, and not outside one", async (t) => {
+  const { service, name, admin, database, transact, count } = await setUp(t);
+  await transact((tx) => service.send(tx, name, "a", { groupId: "g" }));
+  await assert.rejects(service.send(site.library === "url" ? admin : database, name, "b"), /outside a transaction/);
+  assert.equal(await count("oncemq.outbox"), 1);
+});
+
+test("a transaction that only reads waits for the standby, and its outcome may be unknown", async (t) => {
+  const { service, admin, run, count } = await setUp(t);
+  const waiting = "pg_stat_activity WHERE datname = current_database() AND wait_event = 'SyncRep'";
+  // Prisma hides the warning with which PostgreSQL answers a cancelled wait.
+  for (const end of site.library === "prisma" ? ["terminate"] : ["terminate", "cancel"]) {
+    const unknown = assert.rejects(service.transaction((tx) => run(tx, "SET LOCAL synchronous_commit = on")),
+      CommitUnknown);
+    await Promise.race([unknown, until(async () => await count(waiting) === 1)]);
+    await admin.query(`SELECT pg_${end}_backend(pid) FROM ${waiting}`);
+    await unknown;
+    await until(async () => await count(waiting) === 0);
+  }
+});
