@@ -109,7 +109,8 @@ export async function setUp(t, options) {
     ...library, name, url, admin, client, errors, service, another,
     /** @type {(address: string, value?: unknown) => Promise<void>} */
     place: (address, value = "a") => service.transaction((tx) => service.send(tx, address, value)),
-    count: async (/** @type {string} */ rows) => Number((await admin.query(`SELECT count(*) FROM ${rows}`)).rows[0].count),
+    /** @type {(rows: string) => Promise<number>} */
+    count: async (rows) => Number((await admin.query(`SELECT count(*) FROM ${rows}`)).rows[0].count),
     booked: async () => (await admin.query("TABLE bookings ORDER BY 1")).rows.map(({ account }) => account).join(),
     next: (/** @type {string} */ queue) => client.transaction(async (tx) => {
       const message = await tx.receive(queue);

@@ -2,6 +2,7 @@
 import { createInterface } from "node:readline";
 import { Inbox } from "oncemq";
 import { connectTo, openLibrary } from "./libraries.js";
+import { runService } from "./services.js";
 
 /** @type {(command: Record<string, any>, signal: AbortSignal) => Promise<void>} */
 async function serve(command, signal) {
@@ -31,6 +32,7 @@ for await (const line of createInterface(process.stdin)) {
   }
   const stop = new AbortController();
   workers.set(command.Worker, stop);
-  void serve(command, stop.signal).then(() => "", String)
+  const run = command.Library.includes("/service") ? runService : serve;
+  void run(command, stop.signal).then(() => "", String)
     .then((error) => console.log(JSON.stringify({ Worker: command.Worker, Error: error })));
 }

@@ -35,7 +35,7 @@ func (d drivers) of(w way) *driver {
 	} else if w.isJava() {
 		key = "java"
 	} else if w.isNode() {
-		key = "node"
+		key = fmt.Sprint("node ", w.isService())
 	}
 	switch {
 	case d.started[key] != nil:
@@ -51,6 +51,9 @@ func (d drivers) of(w way) *driver {
 func driverCommand(t *testing.T, commit string, w way) *exec.Cmd {
 	if w.isJava() {
 		return javaCommand(t, "oncemq.InboxDriver")
+	}
+	if w.isNode() && w.isService() {
+		return stomp.NodeWithORMs(t, "driver.js")
 	}
 	if w.isNode() {
 		return stomp.Node(t, "driver.js")

@@ -66,10 +66,16 @@ var failoverWays = []way{
 	{"node/pg", "postgres"},
 	{"node/drizzle", "postgres"},
 	{"node/knex", "postgres"},
+	{"node/service-url", "postgres"},
+	{"node/service-pg", "postgres"},
+	{"node/service-prisma", "postgres"},
 }
 
 // failoverLack returns why a way cannot play one of inboxFailovers, or "" if it can.
 func failoverLack(row string, w way) string {
+	if w.isNode() && w.isService() {
+		return nodeServiceLacks[w.library+" "+row]
+	}
 	if row == vanished && w.isNode() {
 		return "recipes_test.go plays this with the page's own programs."
 	}

@@ -18,7 +18,7 @@ export function connectTo(urls) {
  * While the file exists, it adds a byte to it and throws.
  * @param {string} noPrimary
  */
-function findPrimary(noPrimary) {
+export function findPrimary(noPrimary) {
   try {
     writeFileSync(noPrimary, ".", { flag: /** @type {any} */ (constants.O_WRONLY | constants.O_APPEND) });
   } catch {

@@ -10,6 +10,13 @@ import (
 	"github.com/oncemq/oncemq/test/harness/stomp"
 )
 
+// nodeServiceLacks says why a service cannot play one of inboxFailovers, by its library and the row.
+var nodeServiceLacks = map[string]string{
+	"node/service-url no-primary":     "The service connects by itself.",
+	"node/service-prisma no-primary":  "Prisma connects by itself.",
+	"node/service-prisma busy-pooler": "Prisma waits for a pooler only as long as for a silent server.",
+}
+
 func (s outboxSite) nodeCommand(library string) *exec.Cmd {
 	return stomp.Node(s, "outbox_driver.js", s.b.URLs(), library, s.db.DSN, s.table)
 }

@@ -54,6 +54,7 @@ func (p *promotions) startServices(t *testing.T) {
 	if *release == "" {
 		const name = "go_service"
 		commands[name] = exec.Command(buildGoService(), p.b.URLs(), dsn(name), name, name+".inbox")
+		commands["node_service"] = stomp.Node(t, "promotions_service.js", p.b.URLs(), dsn("node_service"))
 	}
 	for name, cmd := range commands {
 		must(p.primary.Exec("CREATE USER " + name + "; CREATE SCHEMA AUTHORIZATION " + name))

@@ -23,6 +23,8 @@ import (
 // own transaction.
 var serviceWays = []way{
 	{"pgx/service-sql", "postgres"},
+	{"node/service-url", "postgres"},
+	{"node/service-prisma", "postgres"},
 }
 
 var serviceRows = strings.Fields(`race failure bad-message nested swallowed commit commit-fail rollback-raise

@@ -34,7 +34,7 @@ func (w way) isGo() bool { return w.uses("pgx", "mysql", "sqlite") }
 
 func (w way) isJava() bool { return w.uses("jdbc") }
 
-// isNode holds for the libraries of libraries.js, which play only the rows of failover_test.go.
+// isNode holds for the libraries of libraries.js, which play only the rows of failover_test.go, and of services.js.
 func (w way) isNode() bool { return w.uses("node") }
 
 func (w way) isPython() bool { return !w.isGo() && !w.isJava() && !w.isNode() }
@@ -170,6 +170,8 @@ func ownEnds(w way) string {
 		return "Django refuses commit and rollback in an atomic block."
 	case w.uses("asyncpg"):
 		return "A connection of asyncpg has no commit or rollback."
+	case w.isNode():
+		return "The service for Node.js refuses a commit or rollback of its function."
 	}
 	return ""
 }
