@@ -22,7 +22,7 @@ class MailerTest {
     @Test
     void writesOneReceiptThroughAFailover() {
         String id = UUID.randomUUID().toString();
-        jms.convertAndSend("topic://paid", json.of(new Order(id, "alice", 500, "")));
+        jms.send("topic://paid", json.of(new Order(id, "alice", 500, "")));
         cluster.leader().kill();
         await().atMost(Duration.ofMinutes(2)).until(() -> receipts(id) == 1);
     }
