@@ -3,6 +3,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"log"
 	"os"
 	"os/signal"
@@ -42,9 +43,8 @@ func migrate(ctx context.Context, database string) error {
 	if err != nil {
 		return err
 	}
-	defer db.Close(ctx)
 	_, err = db.Exec(ctx, "CREATE TABLE IF NOT EXISTS shipments (seq serial, id text, customer text, note text)")
-	return err
+	return errors.Join(err, db.Close(ctx))
 }
 
 func main() {

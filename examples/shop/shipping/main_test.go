@@ -23,11 +23,11 @@ func TestShipsOnceWhenTheBrokersCommitIsLost(t *testing.T) {
 	defer stop()
 	client, err := oncemq.Dial(ctx, cluster.URLs(), nil)
 	check(t, err)
-	defer client.Close(ctx)
 	id := rand.Text()
 	paid, err := oncemq.NewJSON(order{ID: id, Customer: "alice"})
 	check(t, err)
 	check(t, client.Send(ctx, "topic://paid", paid))
+	check(t, client.Close(ctx))
 
 	dropped := cluster.DropCommit()
 	ended := make(chan error, 1)
@@ -46,9 +46,9 @@ func TestShipsOnceWhenTheBrokersCommitIsLost(t *testing.T) {
 
 	db, err := pgx.Connect(t.Context(), database)
 	check(t, err)
-	defer db.Close(t.Context())
 	var shipments int
 	check(t, db.QueryRow(t.Context(), "SELECT count(*) FROM shipments WHERE id = $1", id).Scan(&shipments))
+	check(t, db.Close(t.Context()))
 	if shipments != 1 {
 		t.Errorf("the order has %d shipments, want 1", shipments)
 	}

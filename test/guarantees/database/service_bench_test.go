@@ -87,7 +87,7 @@ func bookWithSeparateCalls(ctx context.Context, urls, dsn string, handled func()
 	check(inbox.CreateTable(ctx))
 	check(outbox.CreateTable(ctx))
 	client := must(oncemq.Dial(ctx, urls, nil))
-	defer client.Close(ctx)
+	defer func() { _ = client.Close(ctx) }()
 	var relay sync.WaitGroup
 	defer relay.Wait()
 	relay.Go(func() { _ = outbox.Relay(ctx, client) })
