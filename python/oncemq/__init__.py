@@ -5,7 +5,7 @@
             tx.send("receipts", f"paid: {order.body}")
         client.consume("orders", handle)
 
-oncemq.aio has the same calls for asyncio, oncemq.sql an inbox and an outbox, and oncemq.testing real nodes for tests.
+oncemq.aio has the same calls for asyncio, oncemq.sql a service with a database, and oncemq.testing nodes for tests.
 Failovers and the errors that consume recovers from go to the logger "oncemq".
 """
 

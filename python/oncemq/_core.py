@@ -33,10 +33,10 @@ class ClientCore:
         self.pool = Pool(settings, self, waiter)
         self.topics = Topics(self.pool, self.timeout)
 
-    async def connect(self) -> None:
+    async def connect(self, cancelled: Callable[[], bool] = bool) -> None:
         """Open the first connection."""
         timeout = self.timeout
-        await self._run(lambda job: job.session.run(nothing, job.deadline(timeout)))
+        await self._run(lambda job: job.session.run(nothing, job.deadline(timeout, cancelled)))
 
     async def is_connected(self, timeout: float) -> bool:
         """Return whether a node answers in time. Free sessions notice a lost connection only when they use it."""

@@ -4,6 +4,7 @@ The rules that run on the application's side are coroutines, which both interfac
 Waiter. That of asyncio suspends them. The blocking one never does, so block can run them without an event loop.
 """
 
+import functools
 import queue
 from collections.abc import Callable, Coroutine
 from typing import Any, Literal, ParamSpec, Protocol, TypeVar
@@ -80,6 +81,11 @@ class _BlockingMailbox:
             return self._events.get(timeout=seconds)
         except queue.Empty:
             return False
+
+
+def blocking(function: Callable[_P, Coroutine[Any, Any, _T]]) -> Callable[_P, _T]:
+    """Return a function that calls block."""
+    return functools.wraps(function)(lambda *arguments, **options: block(function, *arguments, **options))
 
 
 def block(function: Callable[_P, Coroutine[Any, Any, _T]], /, *arguments: _P.args, **options: _P.kwargs) -> _T:

@@ -1,4 +1,4 @@
-"""An inbox and an outbox, which make a database change happen once for each message, and the other way round.
+"""Service, and its inbox and outbox, make a database change happen once for each message, and the other way round.
 
 They use the same tables as Go's oncesql, on PostgreSQL, MySQL, MariaDB or SQLite. Each argument db is a DB-API
 connection, a SQLAlchemy Session or Connection, or a Django connection. oncemq.sql.aio has the same for asyncio.
@@ -8,5 +8,7 @@ from ._database import NoTransaction
 from ._inbox import Inbox
 from ._outbox import Outbox
 from ._outbox_status import Blockage, OutboxStatus
+from ._service import Health, Service
+from ._service_work import CommitUnknown
 
-__all__ = ["Blockage", "Inbox", "NoTransaction", "Outbox", "OutboxStatus"]
+__all__ = ["Blockage", "CommitUnknown", "Health", "Inbox", "NoTransaction", "Outbox", "OutboxStatus", "Service"]

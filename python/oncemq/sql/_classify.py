@@ -59,7 +59,7 @@ def is_transient(error: BaseException) -> bool:
             return False
         if getattr(cause, "connection_invalidated", False):  # SQLAlchemy
             return True
-        if _is_asyncpg_timeout(cause):
+        if isinstance(cause, TimeoutError) and came_through(cause, "asyncpg."):  # its command_timeout
             return True
         if (number := mysql_number(cause)) is not None:
             # MySQL's connector has no number for a lost connection that it notices by itself.
@@ -77,10 +77,10 @@ def is_transient(error: BaseException) -> bool:
     return any("OperationalError" in _class_names(each) and not _is_from(each, Dialect.SQLITE) for each in last)
 
 
-def _is_asyncpg_timeout(error: BaseException) -> bool:
-    """Its command_timeout raises a plain TimeoutError, so only the origin tells it from one of the program."""
+def came_through(error: BaseException, prefix: str) -> bool:
+    """Return whether such a module has passed the error on. Only that tells its time-out from one of the program."""
     modules = (frame.f_globals.get("__name__", "") for frame, _ in traceback.walk_tb(error.__traceback__))
-    return isinstance(error, TimeoutError) and any(module.startswith("asyncpg.") for module in modules)
+    return any(module.startswith(prefix) for module in modules)
 
 
 def is_read_only(error: BaseException) -> bool:
@@ -120,9 +120,9 @@ def is_mysql_rollback(error: BaseException) -> bool:
     return any(mysql_number(cause) in (1020, 1205, 1206, 1213, 3101) for cause in _causes(error))
 
 
-def has_sqlstate(error: BaseException, state: str) -> bool:
-    """Return whether PostgreSQL has caused the error with that code."""
-    return state in map(_sqlstate, _causes(error))
+def has_sqlstate(error: BaseException, *states: str) -> bool:
+    """Return whether PostgreSQL has caused the error with one of those codes, or classes of them."""
+    return any(_sqlstate(cause).startswith(states) for cause in _causes(error))
 
 
 def _sqlstate(error: BaseException) -> str:

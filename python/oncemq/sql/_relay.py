@@ -4,10 +4,11 @@ import collections
 import contextlib
 import itertools
 import time
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 
 from .._core import ClientCore
 from .._deadline import Deadline, back_off
+from .._errors import Refused
 from .._handler import Fatal
 from .._pool import log
 from ._connections import Connections, transaction
@@ -43,6 +44,7 @@ class Relay:
     def __init__(self, table: OutboxTable, client: ClientCore, connections: Connections, poll: float) -> None:
         if not poll > 0:
             raise ValueError(f"poll is {poll} s: it must be positive")
+        self.on_error: Callable[[Exception], object] = bool  # it gets the errors that are logged
         self._table = table
         self._client = client
         self._connections = connections
@@ -72,6 +74,7 @@ class Relay:
                 self._marks = False  # the table or the permissions may have changed
                 if not stopped.passed():
                     log.warning("the relay of %s will try again: %s", self._table.name, error)
+                    self.on_error(error)
             else:
                 failures = 0
                 pause = 0 if busy else min(self._poll, self._retry_at - time.monotonic())
@@ -155,6 +158,7 @@ class Relay:
             if row.fate is Fate.REFUSED:
                 name = self._table.name
                 log.warning("row %d stays in %s, and holds up the rest of its group: %s", row.seq, name, row.reason)
+                self.on_error(Refused(f"row {row.seq} stays in {name}: {row.reason}"))
 
     async def _move(self, selection: Selection, confirmed: frozenset[int] = frozenset()) -> Batch:
         """Send a batch, and record the fates of its rows in the table.

@@ -8,6 +8,7 @@ SQLAlchemy.
 
 from ._database import NoTransaction
 from ._inbox import AsyncInbox as Inbox
-from ._outbox_aio import Outbox
+from ._outbox import AsyncOutbox as Outbox
+from ._service import AsyncService as Service
 
-__all__ = ["Inbox", "NoTransaction", "Outbox"]
+__all__ = ["Inbox", "NoTransaction", "Outbox", "Service"]

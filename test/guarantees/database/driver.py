@@ -14,6 +14,7 @@ import logging
 import signal
 import sys
 import threading
+import types
 from importlib import import_module
 
 import integrations
@@ -54,11 +55,11 @@ class Worker:
         self.connections = {}  # those connections, by DSN
         self.attempts = collections.Counter()
         self.plays = {}  # by the id of a message in hand
-        self.stopping = False
+        self.stopped = threading.Event()
         self.client = None
 
     def stop(self):
-        self.stopping = True
+        self.stopped.set()
         if self.client:
             self.client.stop()
 
@@ -68,7 +69,7 @@ class Worker:
         module = oncemq.aio if self.library.awaited else oncemq
         async with entered(self.library.connector()), entered(client := module.connect(command["Nodes"], timeout=600)):
             self.client = client
-            if self.stopping:
+            if self.stopped.is_set():
                 return
             if command["CreateTable"]:
                 with contextlib.closing(self.library.connect()) as db:
@@ -84,15 +85,18 @@ class Worker:
 
     async def handle(self, tx, message):
         """Play the steps of one attempt. Those after "then" follow the inbox's commit, outside it."""
-        attempts = json.loads(message.body)["Attempts"]
-        steps = attempts[min(self.attempts[message.body], len(attempts) - 1)]
-        self.attempts[message.body] += 1
+        steps = self.next_attempt(message)
         inside, _, outside = "\n".join(steps).partition("then\n")
         self.plays[id(message)] = functools.partial(self.play, tx, inside)
         if inside != "skip\n":
             with integrations.span():
                 await self.call_inbox(tx, message, steps[0])
         await self.play(tx, outside, None, message)
+
+    def next_attempt(self, message):
+        attempts = json.loads(message.body)["Attempts"]
+        self.attempts[message.body] += 1
+        return attempts[min(self.attempts[message.body], len(attempts)) - 1]
 
     async def call_inbox(self, tx, message, first):
         """The attempt's first step may choose a tenant, on a connection that the handler keeps."""
@@ -182,6 +186,28 @@ class Worker:
                 raise RuntimeError(line)
 
 
+class ServiceWorker(Worker):
+    """It keeps the released tables, as a program does that has moved over."""
+
+    async def run(self):
+        command, awaited = self.command, self.library.awaited
+        sql = import_module("oncemq.sql.aio") if awaited else oncemq.sql
+        tables = {"inbox_table": "oncemq_inbox", "outbox_table": "oncemq_outbox"}
+        async with entered(self.library.connector()):
+            service = sql.Service(command["Inbox"], command["Nodes"], self.library.for_service(), **tables)
+            self.outbox = types.SimpleNamespace(add=lambda db, to, body: service.send(db, to, oncemq.Message(body)))
+
+            async def work(db, message: oncemq.Message):
+                await self.play(None, "\n".join(self.next_attempt(message)), db, message)
+
+            function = work if awaited else functools.wraps(work)(lambda db, message: block(work, db, message))
+            service.handle(command["From"], concurrency=command["Concurrency"])(function)
+            if command["NoPrimary"]:
+                service._pool.connect = with_primary(service._pool.connect, command["NoPrimary"])
+            async with entered(service):
+                await asyncio.to_thread(self.stopped.wait) if awaited else self.stopped.wait()
+
+
 def serve(worker):
     error = ""
     try:
@@ -198,7 +224,7 @@ def report(command, error):
 
 def start(command):
     try:
-        workers[command["Worker"]] = Worker(command)
+        workers[command["Worker"]] = (ServiceWorker if "/service" in command["Library"] else Worker)(command)
     except ImportError as error:  # a release may have no inbox for asyncio
         report(command, repr(error))
     else:

@@ -288,13 +288,32 @@ class AsyncSQLAlchemy(SQLAlchemy):
         return engine, module.async_sessionmaker(engine)
 
 
+@library("sqlalchemy/service", "sqlalchemy/service-engine")
+class SQLAlchemyService(SQLAlchemy):
+    """The service gets the URL, or an engine."""
+
+    def for_service(self):
+        return self.engine if self.variant == "service-engine" else self.dsn
+
+    def small(self, **settings):
+        return {}
+
+
+@library("sqlalchemy-async/service", "sqlalchemy-async/service-engine")
+class AsyncSQLAlchemyService(SQLAlchemyService, AsyncSQLAlchemy):
+    """The URL uses psycopg, and the engine asyncpg."""
+
+    def create(self):
+        return AsyncSQLAlchemy("", self.database, self.dsn, True, self.limits).create()
+
+
 @functools.cache
 def set_up_django():
     import_module("django.conf").settings.configure(DATABASES={"default": {}})
     import_module("django").setup()
 
 
-@library("django", "django/pool")
+@library("django", "django/pool", "django/service")
 class Django(Library):
     def load(self):
         set_up_django()
@@ -308,6 +327,8 @@ class Django(Library):
         if self.variant:
             options = {"host": url.hostname, "port": url.port, "user": url.username, "password": url.password}
             options["pool"] = self.small(min_size=1, max_size=4, num_workers=1, timeout=600) or True
+        if self.variant == "service":  # the default pool has no space for four handlers
+            options["pool"] = {"min_size": 1, "max_size": 6}
         own = {"ENGINE": "django.db.backends." + backend, "NAME": name, "OPTIONS": options | self.limits}
         import_module(own["ENGINE"] + ".base")
         self.connections = import_module("django.db").connections
@@ -315,6 +336,8 @@ class Django(Library):
 
     def connect(self):
         return self.connections[self.alias]
+
+    for_service = connect
 
     @contextlib.contextmanager
     def connector(self):

@@ -25,6 +25,7 @@ var serviceWays = []way{
 	{"pgx/service-sql", "postgres"},
 	{"node/service-url", "postgres"},
 	{"node/service-prisma", "postgres"},
+	{"sqlalchemy/service", "postgres"},
 }
 
 var serviceRows = strings.Fields(`race failure bad-message nested swallowed commit commit-fail rollback-raise

@@ -158,6 +158,9 @@ func (s scenario) lackOf(w way) string {
 			return reason
 		}
 	}
+	if w.isPython() && w.isService() && (s.name == "commit" || s.name == "commit-fail") {
+		return "Python's service refuses the commit of a session."
+	}
 	if s.lack == nil {
 		return ""
 	}
