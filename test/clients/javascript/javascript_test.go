@@ -39,7 +39,7 @@ func run(t testing.TB, cmd *exec.Cmd, env ...string) {
 	}
 }
 
-func startPostgres(t *testing.T, settings ...string) (url string) {
+func startPostgres(t testing.TB, settings ...string) (url string) {
 	cluster.NeedSetup(t, "/usr/lib/postgresql")
 	postgres := must(localcluster.StartPostgres(t.Context(), settings...))
 	t.Cleanup(func() { testkit.Must(t, postgres.Close()) })
@@ -138,7 +138,7 @@ func TestProgramsOfThePageWork(t *testing.T) {
 	t.Parallel()
 	c, dir := cluster.Start(t, 1), t.TempDir()
 	page := string(must(os.ReadFile(root + "docs/clients/javascript.md")))
-	page += string(must(os.ReadFile(root + "docs/clients/javascript-databases.md")))
+	page += string(must(os.ReadFile(root + "docs/reference/javascript-inbox-outbox.md")))
 	page = strings.ReplaceAll(page, "mq1,mq2,mq3", c.Nodes[0].AMQP)
 	c.Check(os.WriteFile(dir+"/page.js", must(os.ReadFile("page.js")), 0o600))
 	args := []string{c.URLs()}
@@ -153,10 +153,26 @@ func TestProgramsOfThePageWork(t *testing.T) {
 	run(t, stomp.NodeWithORMs(t, dir+"/page.js", args...), "DATABASE_URL="+startPostgres(t), "ONCEMQ="+cluster.Binary(t))
 }
 
+func TestServicesOfTheGuideWork(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	c, dir := cluster.Start(t, 1), t.TempDir()
+	cluster.CLI(t, c.Nodes[0].Admin, "", "queue", "create", "orders", "groups=serial", "retry-for=1h")
+	c.Check(os.WriteFile(dir+"/guide.js", must(os.ReadFile("guide.js")), 0o600))
+	var files []string
+	for i, block := range must(manual.Read(root, "docs/clients/javascript-databases.md")).In("js") {
+		code := strings.NewReplacer("mq1,mq2,mq3", c.Nodes[0].AMQP, "env.PORT", `env.PORT, "127.0.0.1"`).Replace(block.Code)
+		files = append(files, fmt.Sprintf("./block%d.js", i))
+		c.Check(os.WriteFile(filepath.Join(dir, files[i]), []byte(code), 0o600))
+	}
+	_, port, _ := strings.Cut(must(localcluster.FreeAddrs(1))[0], ":")
+	run(t, stomp.NodeWithORMs(t, dir+"/guide.js", files...), "DATABASE_URL="+startPostgres(t), "PORT="+port)
+}
+
 func TestSettingsOfThePageLetNoLibraryCommitHalfOfATransaction(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
-	dir, shop := t.TempDir(), must(manual.Read(root, "docs/clients/javascript-databases.md")).In("js")[0].Code
+	dir, shop := t.TempDir(), must(manual.Read(root, "docs/reference/javascript-inbox-outbox.md")).In("js")[0].Code
 	testkit.Must(t, os.WriteFile(dir+"/shop.js", []byte(shop), 0o600))
 	testkit.Must(t, os.WriteFile(dir+"/stalled.js", must(os.ReadFile("stalled.js")), 0o600))
 	run(t, stomp.NodeWithORMs(t, dir+"/stalled.js"), "DATABASE_URL="+startPostgres(t))

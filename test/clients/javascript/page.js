@@ -1,4 +1,4 @@
-// Runs the programs of the pages for Node.js in docs/clients. The arguments are a URL and their files.
+// Runs the programs of the pages on the client, inbox and outbox of Node.js. The arguments are a URL and their files.
 import assert from "node:assert/strict";
 import { connect } from "oncemq";
 import pg from "pg";

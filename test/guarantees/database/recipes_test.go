@@ -91,7 +91,7 @@ func (r *recipe) nodePage(queue string) *exec.Cmd {
 	must(r.db.Exec("CREATE TABLE bookings (account TEXT, cents INT)"))
 	r.table = "bookings"
 	r.message.Value = map[string]any{"account": "alice", "cents": int32(5)}
-	blocks := must(manual.Read("../../..", "docs/clients/javascript-databases.md")).In("js")
+	blocks := must(manual.Read("../../..", "docs/reference/javascript-inbox-outbox.md")).In("js")
 	at := slices.IndexFunc(blocks, func(b manual.Block) bool { return strings.Contains(b.Code, `consume("`+queue) })
 	code := strings.Replace(r.onOwnQueue(blocks[at].Code, queue), "stomp://mq1,mq2,mq3", r.b.URLs(), 1)
 	dir := r.t.TempDir()

@@ -50,7 +50,7 @@ func NodeWithORMs(t testing.TB, file string, args ...string) *exec.Cmd {
 	cluster.NeedSetup(t, orms+"/ready")
 	cmd := Node(t, file, args...)
 	cmd.Path = orms + "/node/bin/node"
-	for _, name := range []string{"@prisma", "sequelize", "typeorm"} {
+	for _, name := range []string{"@prisma", "express", "sequelize", "typeorm"} {
 		testkit.Must(t, os.Symlink(orms+"/node_modules/"+name, filepath.Dir(cmd.Args[1])+"/node_modules/"+name))
 	}
 	return cmd
