@@ -25,6 +25,10 @@ func BenchmarkEncoding(b *testing.B) {
 	run(b, stomp.Node(b, "encoding.js", cluster.Start(b, 1).URLs()))
 }
 
+func BenchmarkServiceBesideSeparateCalls(b *testing.B) {
+	run(b, stomp.NodeWithORMs(b, "service_speed.js", cluster.Start(b, 1).URLs(), startPostgres(b), *messages))
+}
+
 func BenchmarkMemory(b *testing.B) {
 	_, port, _ := strings.Cut(cluster.Start(b, 1).Nodes[0].AMQP, ":")
 	cmd := stomp.Node(b, "memory.js", port)
