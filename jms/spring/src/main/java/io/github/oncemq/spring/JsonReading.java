@@ -9,6 +9,7 @@ import java.nio.ByteBuffer;
 import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
 import java.util.Set;
+import org.apache.qpid.jms.provider.amqp.message.AmqpJmsMessageFacade;
 import org.springframework.core.annotation.AnnotatedElementUtils;
 import org.springframework.jms.annotation.JmsListener;
 import org.springframework.jms.config.MethodJmsListenerEndpoint;
@@ -50,19 +51,28 @@ final class JsonReading extends JsonSending {
         if (parameter == null || !(message instanceof TextMessage || message instanceof BytesMessage)) {
             return converter.fromMessage(message);
         }
-        if (isPlain && !parameter.springConverts(message instanceof TextMessage ? String.class : byte[].class)) {
+        Class<?> body = message instanceof TextMessage ? String.class : byte[].class;
+        if (isPlain && (!parameter.springConverts(body) || parameter.isList() && isJsonArray(message))) {
             return read(message);
         }
         try {
             return converter.fromMessage(message);
         } catch (MessageConversionException | IllegalArgumentException e) {
             // The second comes from a converter that has no name for the property with the class.
-            boolean lacksClass = e.getCause() == null || e.getCause() instanceof ClassNotFoundException;
+            // A message that names an unknown class is of another kind, even if its fields fit.
+            boolean lacksClass = e.getCause() == null;
             if (lacksClass && JACKSON_CONVERTERS.contains(converter.getClass().getName())) {
                 return read(message);
             }
             throw e;
         }
+    }
+
+    /** Spring would cut such a text at its commas, and leave the brackets and quotes in the parts. */
+    private static boolean isJsonArray(Message message) throws JMSException {
+        AmqpJmsMessageFacade fields = OutboxSession.fieldsOf(message);
+        return fields != null && String.valueOf(fields.getContentType()).startsWith("application/json")
+                && textOf(message).stripLeading().startsWith("[");
     }
 
     private Object read(Message message) throws JMSException {

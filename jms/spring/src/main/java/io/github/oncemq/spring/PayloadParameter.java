@@ -5,6 +5,7 @@ import static org.springframework.core.GenericTypeResolver.resolveType;
 import jakarta.jms.Session;
 import java.lang.reflect.Type;
 import java.util.Arrays;
+import java.util.Collection;
 import java.util.List;
 import java.util.Optional;
 import org.springframework.core.MethodParameter;
@@ -54,6 +55,12 @@ record PayloadParameter(ResolvableType type, boolean isOptional) {
         }
         Payload annotation = parameter.getParameterAnnotation(Payload.class);
         return new PayloadParameter(type, annotation != null && !annotation.required());
+    }
+
+    /** Returns whether it is a collection, or an array of more than the body's own bytes or characters. */
+    boolean isList() {
+        Class<?> raw = type.toClass();
+        return Collection.class.isAssignableFrom(raw) || raw.isArray() && raw != byte[].class && raw != char[].class;
     }
 
     /** Returns whether Spring by itself makes the type from such a body, as it makes a number from text. */

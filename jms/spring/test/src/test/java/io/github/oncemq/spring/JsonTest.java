@@ -102,6 +102,8 @@ class JsonTest {
             assertThat(resultOf(jms, ".optional", "")).isEqualTo(Optional.empty());
             assertThat(resultOf(jms, ".text", "\"quoted\"")).isEqualTo("\"quoted\"");
             assertThat(resultOf(jms, ".words", "a,b")).isEqualTo(List.of("a", "b"));
+            jms.send(queue + ".words", context.getBean(JsonMessages.class).of(List.of("a,b", "c")));
+            assertThat(got.poll(2, TimeUnit.MINUTES)).isEqualTo(List.of("a,b", "c"));
             jms.send(queue + ".echo", context.getBean(JsonMessages.class).of(ORDER));
             Message reply = jms.receive(queue + ".replies");
             assertThat(Nodes.text(reply)).isEqualTo(PEARS);
@@ -125,7 +127,8 @@ class JsonTest {
     @ParameterizedTest
     @NullSource
     @ValueSource(strings = "_type")
-    void jacksonsConverterNeedsNoClassName(String property) {
+    void jacksonsConverterNeedsNoClassNameButTakesNoWrongOne(String property) {
+        Nodes.admin(CLUSTER, "PUT", "/policies/" + queue, "{\"max-failures\": 1}");
         String third = "org.springframework.jms.support.converter.JacksonJsonMessageConverter";
         String name = ClassUtils.isPresent(third, null) ? third : third.replace("JacksonJson", "MappingJackson2");
         var converter = (MessageConverter) BeanUtils.instantiateClass(ClassUtils.resolveClassName(name, null));
@@ -135,10 +138,11 @@ class JsonTest {
             JmsTemplate jms = context.getBean(JmsTemplate.class);
             assertThat(resultOf(jms, "", PEARS)).isEqualTo(ORDER);
             jms.convertAndSend(queue, ORDER, message -> {
-                message.setStringProperty("_type", "another.services.Order");
+                message.setStringProperty("_type", "shop.Cancellation");
                 return message;
             });
-            assertThat(got.poll(2, TimeUnit.MINUTES)).isEqualTo(ORDER);
+            Nodes.await(() -> !got.isEmpty() || CLUSTER.depth("DLQ." + queue) == 1);
+            assertThat(got).hasSize(property == null ? 1 : 0); // without that property, the name means nothing
         });
     }
 
