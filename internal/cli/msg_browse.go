@@ -40,7 +40,7 @@ func browseMessages(c *call) error {
 	b := admin.Browse{Queue: c.args[0], Narrow: admin.Narrowing{
 		Since: since, Until: until, NewestFirst: c.is("newest-first"), Subscription: c.text("id"),
 	}}
-	if topic, name, ok := strings.Cut(b.Queue, "::"); ok && !command.IsTemporary(b.Queue) {
+	if topic, name, ok := cutSubscription(b.Queue); ok && !command.IsTemporary(b.Queue) {
 		s, err := findOne[admin.Subscription](c, "subscription "+name, "subscriptions",
 			"topic="+topic, "name="+name, exactly("id", c.text("id")))
 		if err != nil {
@@ -49,6 +49,16 @@ func browseMessages(c *call) error {
 		b.Queue, b.Narrow.Subscription = topic, s.ID
 	}
 	return c.browse(b, messageColumns)
+}
+
+// cutSubscription splits TOPIC::NAME, which may be spelled as in a client, with topic://. ok is false for other text,
+// which is returned unchanged.
+func cutSubscription(address string) (topic, name string, ok bool) {
+	topic, name, ok = strings.Cut(address, "::")
+	if ok {
+		topic = strings.TrimPrefix(topic, "topic://")
+	}
+	return topic, name, ok
 }
 
 func (c *call) browse(b admin.Browse, columns string) error {

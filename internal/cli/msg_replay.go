@@ -52,7 +52,7 @@ func replayCommands() []*cobra.Command {
 }
 
 func listReplays(c *call) error {
-	source, _, _ := strings.Cut(c.args[0], "::")
+	source, _, _ := cutSubscription(c.args[0])
 	path := admin.Path("queues", source, "replays")
 	rows, _, err := admin.List[object](c.Context(), c.api, path, "replays", url.Values{})
 	if err != nil {
@@ -136,7 +136,7 @@ func newReplayer(c *call) (*replayer, error) {
 			return nil, fmt.Errorf("%w: --resume continues a replay as it began, so leave out --%s", config.ErrUsage, flag)
 		}
 	}
-	x.source, q.Subscription, _ = strings.Cut(c.args[0], "::")
+	x.source, q.Subscription, _ = cutSubscription(c.args[0])
 	x.wait, _ = time.ParseDuration(c.text("wait")) // the flag's type has checked it
 	q.WaitMillis = uint32(min(max(0, x.wait.Milliseconds()), math.MaxUint32))
 	var errs [3]error

@@ -77,6 +77,7 @@ func commandsRefuseTheOtherKind(o operator, _ testNode) {
 	}
 	wantText(o.T, "a missing topic", o.run(exitFailed, "topic rm kind.none"), "there is no topic")
 	wantText(o.T, "a missing subscription", o.run(exitFailed, "msg browse kind.t::none"), "see oncemq sub ls")
+	o.run(exitOK, "msg browse topic://kind.t::kind")
 	wantText(o.T, "a missing user", o.run(exitFailed, "token ls none"), "see oncemq user ls")
 	wantText(o.T, "a new wildcard", o.run(exitFailed, "sub create kind.* s"), "a consumer must create the first")
 	for _, line := range []string{"msg count kind.t::kind", "msg move kind.t::kind kind.q"} {
