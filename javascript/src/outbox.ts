@@ -90,7 +90,8 @@ export class Outbox {
   /**
    * Arranges for a Message, or a message with that body, to be sent if the open transaction of db commits. It needs no
    * broker. Await it, and roll back after any error. Concurrent calls in one transaction keep the order of the calls.
-   * A call that a rollback overtakes, as under Promise.all, stores nothing.
+   * A call that began before its transaction's rollback stores nothing. One that begins later can join the connection's
+   * next transaction, so let all branches of your work end before you roll back.
    *
    * It returns the duplicate ID, which is random unless the program has set one. A received message does not pass its
    * own on. Messages with the same address and groupId arrive in commit order: this call locks that pair until the
