@@ -9,7 +9,9 @@ import dataclasses
 import functools
 import inspect
 import itertools
+import multiprocessing
 import os
+import signal
 import socket
 import threading
 import time
@@ -86,7 +88,7 @@ class Shop:
 
     def service(self, urls=None, size=20, **options):
         kind = oncemq.sql.aio.Service if self.awaited else oncemq.sql.Service
-        options["on_error"] = self.errors.append
+        options.setdefault("on_error", self.errors.append)
         service = kind(self.name, urls or self.cluster.urls, self.database(size), **options)
         self.ends.append(service.stop)
         return service
@@ -450,3 +452,42 @@ def test_an_address_has_one_handler():
     service.handle("topic://paid")(print)
     with pytest.raises(ValueError, match="has a handler"):
         service.handle("topic://paid::shop")(print)
+
+
+@on("url", long=["engine"])
+async def test_a_forked_child_has_connections_of_its_own(shop):
+    service = shop.service(NO_BROKER)
+
+    def note_connection():
+        with service.transaction() as db:
+            db.execute(sqlalchemy.text("INSERT INTO done VALUES (pg_backend_pid())"))
+
+    note_connection()
+    child = multiprocessing.get_context("fork").Process(target=note_connection)
+    child.start()
+    child.join()
+    note_connection()
+    assert (shop.count("done"), shop.count("(SELECT DISTINCT n FROM done) AS connections")) == (3, 2)
+
+
+@on("url", long=["async-url"])
+async def test_run_outlasts_a_missing_queue_and_ends_after_its_handler_at_sigterm(shop):
+    queue = shop.name + ".sales"
+    shop.cluster.run("policy", "set", queue, "auto-create=false")
+
+    def create_the_queue(error):
+        if isinstance(error, oncemq.Refused) and not shop.errors:
+            shop.errors.append(error)
+            shop.cluster.run("queue", "create", queue)
+
+    service = shop.service(on_error=create_the_queue)
+
+    @shop.handle(service, queue, concurrency=1)
+    async def book(db, sale):
+        os.kill(os.getpid(), signal.SIGTERM)
+        await shop.run(db, "INSERT INTO done VALUES (1)")
+
+    await shop.place(service, queue)
+    await done(service.run())
+    assert (shop.count("done"), len(shop.errors)) == (1, 1)
+    assert signal.getsignal(signal.SIGTERM) is signal.SIG_DFL

@@ -1,4 +1,4 @@
-"""Runs the code of docs/clients/python-databases.md on $DATABASE_URL: around_databases_page.py URLS CODE"""
+"""Runs the code of docs/reference/python-inbox-outbox.md on $DATABASE_URL: around_databases_page.py URLS CODE"""
 
 import os
 import sys

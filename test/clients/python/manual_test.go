@@ -65,7 +65,7 @@ func TestManualsDatabaseExamplesRun(t *testing.T) {
 	cluster.NeedSetup(t, "/usr/lib/postgresql")
 	postgres := must(localcluster.StartPostgres(t.Context(), "fsync=off"))
 	t.Cleanup(func() { testkit.Must(t, postgres.Close()) })
-	code := must(manual.Read("../../..", "docs/clients/python-databases.md")).Code("python")
+	code := must(manual.Read("../../..", "docs/reference/python-inbox-outbox.md")).Code("python")
 	cmd := cluster.Python(t, must(filepath.Abs("around_databases_page.py")), cluster.Start(t, 1).URLs(), code)
 	cmd.Env = append(cmd.Env, "DATABASE_URL="+postgres.URL)
 	cmd.Stderr = t.Output()

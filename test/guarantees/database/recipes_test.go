@@ -109,7 +109,7 @@ func (r *recipe) pythonPage() *exec.Cmd {
 	must(r.db.Exec("CREATE TABLE orders (item TEXT); CREATE TABLE sales (item TEXT)"))
 	r.table = "sales"
 	r.message.Value = "plums"
-	page := must(manual.Read("../../..", "docs/clients/python-databases.md"))
+	page := must(manual.Read("../../..", "docs/reference/python-inbox-outbox.md"))
 	code, _, _ := strings.Cut(r.onOwnQueue(page.Code("python"), "sales"), "import oncemq.sql.aio")
 	code += "db.execute('DELETE FROM oncemq_outbox')\ndb.commit()\n" // the page has added a message of its own
 	return cluster.Python(r.t, "-c", code+"run_worker(oncemq.connect('"+r.b.URLs()+"'))")

@@ -1,0 +1,44 @@
+"""Uses a service without a broker, for service_python_test.go: service_tasks.py TASK DATABASE."""
+
+import asyncio
+import sys
+
+import oncemq.sql.aio
+import sqlalchemy
+
+task, url = sys.argv[1:]
+NO_BROKER = "amqp://broker.invalid"
+
+
+def psycopg():
+    """Run a transaction that only reads."""
+    with oncemq.sql.Service("shop", NO_BROKER, url, timeout=600).transaction():
+        pass
+
+
+def asyncpg():
+    async def read():
+        own = url.replace("postgres:", "postgresql+asyncpg:").partition("?")[0]
+        async with oncemq.sql.aio.Service("shop", NO_BROKER, own, timeout=600).transaction():
+            pass
+
+    asyncio.run(read())
+
+
+def alembic():
+    """Store a message, and then apply the migration that Alembic generates with its defaults, for no models."""
+    from alembic.autogenerate import produce_migrations
+    from alembic.migration import MigrationContext
+    from alembic.operations import Operations
+
+    service = oncemq.sql.Service("shop", NO_BROKER, url)
+    with service.transaction() as db:
+        service.send(db, "receipts", "paid")
+    with service.transaction() as db:
+        context = MigrationContext.configure(db.connection())
+        for step in produce_migrations(context, sqlalchemy.MetaData()).upgrade_ops.ops:
+            for operation in getattr(step, "ops", [step]):
+                Operations(context).invoke(operation)
+
+
+globals()[task]()
