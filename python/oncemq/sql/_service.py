@@ -1,13 +1,14 @@
-"""The service, in its blocking form and for asyncio."""
+"""The service, blocking and for asyncio. It uses the parts behind consume and relay, because those take SIGTERM."""
 
 import contextlib
 import math
 import os
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator, Sequence
+from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from functools import partial
-from typing import Any, NamedTuple, Self, TypeVar
+from typing import Any, Self, TypeVar
 
 from .. import _client, aio
 from .._connection import Source
@@ -30,7 +31,8 @@ from ._service_work import Handler, divide, guarded, kind_of, latest
 _F = TypeVar("_F", bound=Callable[..., Any])
 
 
-class Health(NamedTuple):
+@dataclass(frozen=True)
+class Health:
     """Whether the database answers; whether the broker does, with all handlers attached; and the outbox, if known."""
 
     database: bool
@@ -39,8 +41,6 @@ class Health(NamedTuple):
 
 
 class _Core:
-    """It uses the parts behind consume and relay, because those calls take SIGTERM."""
-
     _awaited: bool
 
     def __init__(

@@ -117,13 +117,13 @@ def missing_limits(driver: Any) -> list[str]:
 
 
 class Tables:
-    """The inbox and the outbox in one kind of database. named has the program's name for each, or None."""
+    """The inbox, and an outbox without NOTIFY, whose lock would serialize commits. named has their names, or None."""
 
     def __init__(self, named: dict[str, str | None], awaited: bool, tracing: bool, dialect: Dialect) -> None:
         prefix = "oncemq." if dialect is Dialect.POSTGRES else "oncemq_"
         self._names = {kind: name or prefix + kind for kind, name in named.items()}
         self.inbox = partial(AsyncInbox if awaited else Inbox, table=self._names["inbox"])  # it takes a consumer
-        self.outbox = (AsyncOutbox if awaited else Outbox)(table=self._names["outbox"], tracing=tracing)
+        self.outbox = (AsyncOutbox if awaited else Outbox)(table=self._names["outbox"], notify=False, tracing=tracing)
         self._inbox = self.inbox("")
         self._unnamed = [kind for kind in named if not named[kind] and dialect is Dialect.POSTGRES]
         self._has_schema = dialect is Dialect.POSTGRES and any(each.startswith(prefix) for each in self._names.values())
