@@ -119,7 +119,7 @@ class Shop:
         return self.own.execute("SELECT count(*) FROM " + rows).fetchone()[0]
 
     def sessions_in_transaction(self):
-        return self.count("pg_locks WHERE relation = 'done'::regclass AND database = " + THIS_DATABASE)
+        return self.count("pg_locks WHERE relation = 'oncemq.inbox'::regclass AND database = " + THIS_DATABASE)
 
     def reported(self, text):
         return any(text in str(each) for each in self.errors)
@@ -229,7 +229,7 @@ async def test_the_banks_time_counts_but_not_the_databases(shop):
     async def begin_another(db, sale):
         await shop.place(service, "never")
 
-    @shop.handle(service, stalled, concurrency=1, timeout=0.5)
+    @shop.handle(service, stalled, concurrency=1, timeout=1)
     async def wait_for_the_database(db, sale):
         attempts.append(sale)
         await shop.run(db, "SELECT pg_sleep(3)")
@@ -244,17 +244,14 @@ async def test_the_banks_time_counts_but_not_the_databases(shop):
 
 
 async def hang(shop, service, queue, **options):
-    """Start a handler that writes, hangs, and writes again. Return once its transaction has ended."""
+    """Start a handler that hangs. The result waits for the end of its transaction, and then lets it try to write."""
     began, go_on, late_errors = threading.Event(), threading.Event(), []
 
     @shop.handle(service, queue, concurrency=1, **options)
     async def book(db, sale):
         if began.is_set():
             return
-        try:
-            await shop.run(db, "INSERT INTO done VALUES (1)")
-        finally:
-            began.set()
+        began.set()
         while not go_on.is_set():
             with contextlib.suppress(asyncio.CancelledError):
                 await shop.until(go_on.is_set)
@@ -280,7 +277,7 @@ async def hang(shop, service, queue, **options):
 @on("django")
 async def test_the_time_limit_ends_the_transaction_of_a_handler_that_hangs(shop):
     queue = shop.queue("sales", "max-failures=1")
-    release = await hang(shop, shop.service(), queue, timeout=1)
+    release = await hang(shop, shop.service(), queue, timeout=0.2)
     await release()
     await shop.until(lambda: shop.cluster.depth("DLQ." + queue))
     assert not shop.count("done")

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/cluster"
 	"github.com/oncemq/oncemq/test/harness/stomp"
 )
 
@@ -55,6 +56,7 @@ func (p *promotions) startServices(t *testing.T) {
 		const name = "go_service"
 		commands[name] = exec.Command(buildGoService(), p.b.URLs(), dsn(name), name, name+".inbox")
 		commands["node_service"] = stomp.Node(t, "promotions_service.js", p.b.URLs(), dsn("node_service"))
+		commands["python_service"] = cluster.Python(t, "promotions_service.py", p.b.URLs(), dsn("python_service"))
 	}
 	for name, cmd := range commands {
 		must(p.primary.Exec("CREATE USER " + name + "; CREATE SCHEMA AUTHORIZATION " + name))

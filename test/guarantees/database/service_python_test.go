@@ -105,6 +105,17 @@ func TestPythonServiceConfirmsNoReadThatTheStandbyLacks(t *testing.T) {
 	}
 }
 
+func TestPythonServiceChecksItsTransactionsInOtherDatabases(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	cluster.NeedSetup(t, pythonLibraries)
+	for kind, scheme := range map[string]string{"sqlite": "sqlite:///", "mysql": ""} {
+		db := newDatabase(t, kind)
+		runPython(t, nil, "service_tasks.py", "check", scheme+db.forPython())
+		want(t, kind+": rows and messages", fmt.Sprint(db.count("done"), db.count("oncemq_outbox")), "1 1")
+	}
+}
+
 func TestAlembicLeavesAServicesTablesAlone(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()

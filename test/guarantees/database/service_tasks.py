@@ -1,6 +1,7 @@
 """Uses a service without a broker, for service_python_test.go: service_tasks.py TASK DATABASE."""
 
 import asyncio
+import contextlib
 import sys
 
 import oncemq.sql.aio
@@ -23,6 +24,19 @@ def asyncpg():
             pass
 
     asyncio.run(read())
+
+
+def check():
+    """Commit a transaction, and lose the first half of another."""
+    service = oncemq.sql.Service("shop", NO_BROKER, url)
+    insert = sqlalchemy.text("INSERT INTO done VALUES (1)")
+    with service.transaction() as db:
+        db.execute(insert)
+        service.send(db, "receipts", "paid")
+    with contextlib.suppress(oncemq.sql.NoTransaction), service.transaction() as db:
+        db.execute(insert)
+        db.rollback()
+        db.execute(insert)
 
 
 def alembic():
