@@ -23,6 +23,7 @@ These install their tools, as root with apt-get:
   long/PACKAGE        run the long form of a package under test/, as in long/clients/qpid
   lint, fmt           run the linters, on everything or on DIRS; format the Go code
   docs                build the manual as a site with search, in SITE
+  demo-shop           run the shop in four languages with a temporary node and database
   demo-spring         run the Spring Boot example with a temporary node and database
   dist, dist-host     build all files of a release in dist/; only those for this machine
   compare             rewrite docs/reference/benchmarks.md; see COMPARE=-help
@@ -60,7 +61,7 @@ INSTALL := $(MAKE) -f test/tools.mk
 WITH    := GOBIN="$(CURDIR)/$(BIN)" PATH="$(CURDIR)/$(BIN):$(CURDIR)/.cache/containers/bin:$$PATH"
 
 .PHONY: build help demo quick sim generate-reference clean links setup long long-continue lint fmt docs
-.PHONY: demo-spring deb image dist dist-host test-packaging compare generate-screenshots record-replay-logs record-fixtures
+.PHONY: demo-shop demo-spring deb image dist dist-host test-packaging compare generate-screenshots record-replay-logs record-fixtures
 
 build:
 	$(GO) build -o bin/oncemq ./cmd/oncemq
@@ -70,6 +71,10 @@ help:
 
 demo:
 	$(GO) run ./cmd/oncemq demo --duration 60s
+
+demo-shop: build links
+	$(INSTALL) shop
+	pg_virtualenv -t examples/shop/run.sh
 
 demo-spring: build links
 	$(INSTALL) examples/spring/target/ready debian-postgres
@@ -92,7 +97,7 @@ docs: setup-site
 clean:
 	rm -rf "$${XDG_CACHE_HOME:-$$HOME/.cache}/oncemq"
 	rm -rf bin dist .cache test/harness/jms/target jms/target jms/*/target examples/*/target test/harness/clients/target
-	rm -rf examples/shop/mailer/target
+	rm -rf examples/shop/mailer/target examples/shop/api/node_modules
 
 # Tools. A make of their own installs them, because it must look for them after the links are there.
 

@@ -21,7 +21,7 @@ SPRING_EXAMPLES := examples/spring/target/ready examples/shop/mailer/target/read
 STARTER_TESTS := jms/spring/test/target/boot3/ready jms/spring/test/target/boot4/ready
 
 NAMES := all unit tests lint lint-java compat long dist site jms spring spring-artemis
-NAMES += modules clients long-clients client-programs helm mysql orms vulnerabilities keycloak
+NAMES += modules clients long-clients client-programs helm mysql orms shop vulnerabilities keycloak
 # Make would take the name of a folder, as in "make setup-test", for a target that is up to date.
 FOLDERS := $(filter-out $(NAMES),$(wildcard *))
 .PHONY: $(NAMES) $(FOLDERS)
@@ -46,7 +46,7 @@ lint-java: jms jms/spring/test/target/boot3/ready $(SPRING_EXAMPLES) spring-arte
 compat: $(BIN)/apidiff $(CACHE)/java/ready jms
 
 long: all spring long-clients $(CACHE)/brokers/ready spring-artemis debian-php $(PROTON)/drivers mysql \
-	$(CACHE)/integrations/ready orms
+	$(CACHE)/integrations/ready orms shop
 
 dist: $(BIN)/nfpm $(BIN)/cyclonedx-gomod helm jms $(PROTON)/ready $(STOMP)/ready
 
@@ -150,6 +150,21 @@ $(CACHE)/orms/ready: $(wildcard test/harness/stomp/orms/*)
 	PATH="$(ORM_NODE)/bin:$$PATH" $(NPM) --ignore-scripts
 	cd $(@D) && CHECKPOINT_DISABLE=1 PRISMA_SCHEMA_ENGINE_BINARY=/bin/true \
 		node/bin/node node_modules/.bin/prisma generate --no-hints
+	touch $@
+
+SHOP_API := examples/shop/api
+shop: $(SHOP_API)/node_modules/ready examples/shop/mailer/target/ready $(PROTON)/libraries debian-postgres
+
+# The API gets this checkout's package, in place of the one that its package.json names.
+$(SHOP_API)/node_modules/ready: $(CACHE)/orms/ready $(STOMP)/ready $(CURDIR)/package.json $(wildcard javascript/src/*) \
+		$(SHOP_API)/package.json $(SHOP_API)/prisma/schema.prisma
+	rm -rf $(@D)
+	mkdir $(@D)
+	packaging/npm.sh "$$(cat packaging/VERSION)" $(@D)
+	cd $(SHOP_API) && PATH="$(ORM_NODE)/bin:$$PATH" npm install --silent --no-audit --no-fund --ignore-scripts \
+		--no-save --no-package-lock oncemq@file:"$$(ls node_modules/*.tgz)"
+	cd $(SHOP_API) && CHECKPOINT_DISABLE=1 PRISMA_SCHEMA_ENGINE_BINARY=/bin/true \
+		$(ORM_NODE)/bin/node node_modules/.bin/prisma generate --no-hints
 	touch $@
 
 # Java.

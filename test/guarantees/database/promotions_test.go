@@ -85,11 +85,6 @@ func (p *promotions) showUnconfirmedCommits(endWaits func()) {
 	awaitCommits("waits for the standby with all workers and its relay", workersPerService+1)
 }
 
-func (p *promotions) restartPrimary() {
-	p.primary.crash()
-	p.primary.start()
-}
-
 func (p *promotions) endWaitingSessions() {
 	must(p.primary.Exec("SELECT pg_terminate_backend(pid, 600000) FROM " + waitingForStandby))
 }

@@ -46,6 +46,11 @@ func (r *replicated) promote() {
 	r.lead(r.standby)
 }
 
+func (r *replicated) restartPrimary() {
+	r.primary.crash()
+	r.primary.start()
+}
+
 // replica is one of the servers, with its superuser's pool.
 type replica struct {
 	database
