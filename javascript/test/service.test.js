@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CommitUnknown, Message, readJson, RetryLater } from "oncemq";
+import pg from "pg";
 import { cli, drain, site } from "./nodes.js";
 import { gate, setUp, until } from "./services.js";
 
@@ -52,7 +53,7 @@ test("a handler's mistakes and a bank's errors count, and commit nothing", async
   const mistakes = {
     "went on after a failed statement": (tx) => Promise.allSettled([book(tx, "went on after a failed statement")]),
     "must not commit": (tx) => Promise.allSettled([run(tx, "COMMIT")]),
-    "or roll back": (tx) => Promise.allSettled([run(tx, "ROLLBACK")]).then(() => book(tx, "outside")),
+    "or roll back": (tx) => Promise.allSettled([run(tx, "ROLLBACK"), book(tx, "outside")]),
     "the bank refuses": () => Promise.reject(refused),
     "cannot begin inside": () => place(`${name}.never`),
   };
@@ -111,9 +112,14 @@ test("the time limit counts for a handler that hangs, whose transaction ends wit
 });
 
 test("a stalled statement counts no failure, and no later transaction commits half of its work", async (t) => {
-  const { service, name, admin, errors, book, run, booked, count, place, another } = await setUp(t);
+  /** @type {pg.Client[]} */
+  const own = [];
+  t.after(() => own[0]?.end()); // first, because a pool cannot end while its statement waits
+  const { service, name, url, admin, errors, book, run, booked, count, place, another } = await setUp(t);
   await admin.query("CREATE TABLE credits ()");
-  const migration = await admin.connect();
+  const migration = new pg.Client(url);
+  own.push(migration);
+  await migration.connect();
   await migration.query("BEGIN; LOCK TABLE credits");
   const hasty = another({ timeout: 200 });
   await assert.rejects(hasty.transaction(async (tx) => {
@@ -125,7 +131,6 @@ test("a stalled statement counts no failure, and no later transaction commits ha
   await service.start();
   await until(() => errors.some((each) => /^RetryLater.*200 ms/.test(each)));
   await migration.query("COMMIT");
-  migration.release();
   await until(async () => await count("credits") === 1 && await count(LOCKED) === 0);
   await service.transaction((tx) => book(tx, "next"));
   assert.equal(await booked(), "next");
@@ -134,7 +139,7 @@ test("a stalled statement counts no failure, and no later transaction commits ha
 test("a handler that loses its message loses its transaction", async (t) => {
   const { service, name, book, booked, count, place, errors } = await setUp(t);
   await cli("policy", "set", name, "settle-timeout=1s", "max-failures=1");
-  service.handle(name, (tx) => Promise.all([book(tx, "a"), gate().opened]));
+  service.handle(name, (tx) => Promise.all([book(tx, "a"), gate().opened]), { timeout: 3_600_000 });
   await place(name);
   await service.start();
   await until(() => errors.some((each) => each.includes("has lost its message")));
