@@ -6,7 +6,7 @@ import type { Origin } from "./origin.js";
 const MAX_STEPS = 32;
 const DIGITS = 16;
 const NEW_WORK = /#replay-[0-9a-f]{12}/g;
-const FORM = /^work:\w+:(\w*):(\w+):(?:own|new):(\d{1,18}):((?:\w{16}[#\w-]{0,20}\.\w{16},){1,32})$/;
+const FORM = /^work:\w+:(\w*):(\w+):(own|new):(\d{1,18}):((?:\w{16}[#\w-]{0,20}\.\w{16},){1,32})$/;
 
 /** One attempt of an inbox to handle a message. A step is the name of such work, a dot, and the key of a message. */
 export class Lineage {
@@ -21,6 +21,8 @@ export class Lineage {
   readonly sent = new Set<string>();
   readonly #inbox: string;
   readonly #queue: string;
+  /** Whether a program has chosen the ID of an earlier step, so that other work may send it too. */
+  readonly #followsOwnId: boolean = false;
 
   constructor(consumer: string, id: string, origin: Origin) {
     const { sentTo, first, here, expired, trail, inboxCalls } = origin;
@@ -30,22 +32,24 @@ export class Lineage {
     this.#inbox = hashName(consumer);
     this.#queue = hashName(here);
     const note = trail.notes.find((each) => each.startsWith(startOf(id)));
-    const [, inbox, queue, time, steps] = FORM.exec(`${note},`) ?? [];
+    const [, inbox, queue, kind, time, steps] = FORM.exec(`${note},`) ?? [];
     if (!steps || inbox !== this.#inbox && queue !== this.#queue) return;
     this.earlier = steps.split(",").slice(0, -1).map((step) => shiftMark(step, markOf(id)));
     this.time = Number(time);
+    this.#followsOwnId = kind === "own";
     this.isCut = this.earlier.length >= MAX_STEPS - 1;
   }
 
   /** Notes that the work sends a message with a new ID. Returns its note, and what to call if the send fails. */
-  sends(id: string): [note: string, undo: () => void] {
+  sends(id: string, isOwn = true): [note: string, undo: () => void] {
     const step = `${this.name}.${digest(id, DIGITS)}`;
     const isNew = !this.sent.has(step);
     this.sent.add(step);
-    const steps = [...this.earlier, step];
+    const steps = [...this.earlier, step].map((each) => shiftMark(each, 2 ** 48 - markOf(id)));
     steps.splice(1, steps.length - MAX_STEPS);
-    // The send is stored even if the work then fails. With "own", no inbox skips it without a dead letter.
-    const note = `${startOf(id)}${this.#inbox}:${this.#queue}:own:${Date.now()}:${steps.join()}`;
+    // A send past an outbox is stored even if the work then fails. With "own", no inbox skips it without a dead letter.
+    const kind = isOwn || this.#followsOwnId ? "own" : "new";
+    const note = `${startOf(id)}${this.#inbox}:${this.#queue}:${kind}:${Date.now()}:${steps.join()}`;
     return [note, () => isNew && this.sent.delete(step)];
   }
 }

@@ -3,8 +3,9 @@ import { randomUUID } from "node:crypto";
 import { Client } from "./client.js";
 import type { Database, DatabasePool } from "./database.js";
 import { checkOptions } from "./errors.js";
-import { checkedId, type Outgoing, Parts } from "./identity.js";
+import { checkedId, Parts } from "./identity.js";
 import { asMessage, type Message, type MessageFields, ORIGIN } from "./message.js";
+import type { WorkIds } from "./outbox-ids.js";
 import { insertInGroup, orderKey } from "./outbox-locks.js";
 import { checkAddress } from "./receiver.js";
 import { Relay } from "./relay.js";
@@ -98,15 +99,26 @@ export class Outbox {
    * transaction ends. The ttl and the delay count from this call.
    */
   async add(db: Database | QueryFunction, address: string, message: unknown, fields?: MessageFields): Promise<string> {
-    checkAddress(address);
-    return this.#spans.sending(address, asMessage(message, fields), (traced) =>
-      this.#insert(db, address, traced, fields?.duplicateId));
+    return this.addFor(db, address, asMessage(message, fields), fields?.duplicateId);
   }
 
-  async #insert(db: Database | QueryFunction, address: string, given: Message, passedId?: string): Promise<string> {
+  /** @internal With ids, the message belongs to a handler's work, which gives it its lineage and its default ID. */
+  addFor(db: Database | QueryFunction, to: string, given: Message, passedId?: string, ids?: WorkIds): Promise<string> {
+    checkAddress(to);
+    return this.#spans.sending(to, given, (traced) => this.#insert(db, to, traced, passedId, ids));
+  }
+
+  async #insert(
+    db: Database | QueryFunction, address: string, given: Message, passedId?: string, ids?: WorkIds,
+  ): Promise<string> {
     const chosenId = passedId ?? ownId(given);
-    const duplicateId = chosenId ?? randomUUID();
-    const parts = new Parts((outgoing) => encodeRow(address, outgoing, chosenId ? undefined : duplicateId));
+    const duplicateId = chosenId ?? ids?.derive(address, given) ?? randomUUID();
+    const parts = new Parts(({ message, trail }) => {
+      const notes = ids?.notesFor(duplicateId, Boolean(chosenId), trail?.notes) ?? trail?.notes ?? [];
+      const inventedId = chosenId ? undefined : duplicateId;
+      // A relay sends a row to its field to. With a list of earlier addresses, the broker would store its repeats.
+      return encode({ message, to: address, trail: { ...trail, notes, via: undefined, inventedId } });
+    });
     const sections = parts.add(address, { ...given, duplicateId }, duplicateId);
     const order = orderKey(`${address}\0${given.groupId || duplicateId}`);
     const share = await joinTransaction(db, this.#table);
@@ -153,9 +165,4 @@ export class Outbox {
 function ownId(message: Message): string | undefined {
   const id = checkedId(message);
   return id && id !== message[ORIGIN]?.id ? id : undefined;
-}
-
-/** A relay sends a row to its field to. With a list of earlier addresses, the broker would store a relay's repeats. */
-function encodeRow(to: string, { message, trail }: Outgoing, inventedId?: string): Buffer {
-  return encode({ message, to, trail: { notes: [], ...trail, via: undefined, inventedId } });
 }

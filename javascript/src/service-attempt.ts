@@ -2,6 +2,7 @@
 import { callFor } from "./caller.js";
 import { type Deadline, LONGEST } from "./deadline.js";
 import { checkResult, CommitUnknown, describe, OncemQError, RetryLater, WENT_ON } from "./errors.js";
+import type { WorkIds } from "./outbox-ids.js";
 import { classify, sqlState } from "./sql-errors.js";
 import type { Query } from "./sql-query.js";
 
@@ -28,6 +29,8 @@ export class Attempt {
   stage: "begin" | "work" | "check" | "commit" = "begin";
   /** Whether the database's state has made the latest statement fail. */
   hasOutage = false;
+  /** Only a handler's attempt has them. */
+  ids?: WorkIds;
   hasSent = false;
   /** The statements and the sends that are running. */
   readonly statements = new Set<Promise<unknown>>();

@@ -6,8 +6,9 @@ import { Deadline } from "./deadline.js";
 import { checkOptions, CommitUnknown, describe, OncemQError, RetryLater } from "./errors.js";
 import { retryLater } from "./inbox.js";
 import { jsonMessage, orReject, readJson } from "./json.js";
-import { type Message, type MessageFields, ORIGIN } from "./message.js";
+import { asMessage, type Message, type MessageFields, ORIGIN } from "./message.js";
 import type { OutboxStatus } from "./outbox.js";
+import { WorkIds } from "./outbox-ids.js";
 import { Pool } from "./pool.js";
 import { checkAddress } from "./receiver.js";
 import { Attempt, attempts } from "./service-attempt.js";
@@ -120,7 +121,8 @@ export class Service<Db extends string | object = string> {
       const attempt = new Attempt(new Deadline(Infinity, this.#halted, signal));
       await attempt.run(this.#library.transact, (open) => {
         attempt.limit(patience);
-        return records.once(open.query, message, async () => {
+        return records.once(open.query, message, async (entry) => {
+          attempt.ids = new WorkIds(entry, message.redelivered);
           attempt.limit(timeout);
           await attempt.call(open, (tx) => handler(tx, value, message));
           attempt.limit(patience);
@@ -139,9 +141,12 @@ export class Service<Db extends string | object = string> {
    */
   async send(tx: TransactionOf<Db>, address: string, value: unknown, fields?: MessageFields): Promise<void> {
     const attempt = attempts.get(tx as object);
-    const message = ORIGIN in Object(value) ? value : jsonMessage(value);
+    const message = asMessage(ORIGIN in Object(value) ? value : jsonMessage(value), fields);
     const db = this.#library.queryIn(tx);
-    const sending = this.#tables.prepare().then(() => this.#tables.outbox.add(db, address, message, fields));
+    const owner = attempt ?? caller(); // tx may be a nested transaction
+    const ids = owner instanceof Attempt ? owner.ids : undefined;
+    const sending = this.#tables.prepare().then(() =>
+      this.#tables.outbox.addFor(db, address, message, fields?.duplicateId, ids));
     attempt?.sends.add(sending);
     await sending.finally(() => attempt?.sends.delete(sending));
     if (attempt) attempt.hasSent = true;

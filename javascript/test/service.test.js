@@ -2,8 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CommitUnknown, Message, readJson, RetryLater } from "oncemq";
-import pg from "pg";
-import { cli, drain, site } from "./nodes.js";
+import { bodies, cli, drain, site } from "./nodes.js";
 import { gate, setUp, until } from "./services.js";
 
 const LOCKED = "pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'";
@@ -44,6 +43,40 @@ test("a splitter keeps its parts, even if they are equal or not awaited", async 
   await next(`${name}.done`);
   assert.equal(await booked(), '1 "x",2 "x",3 "a",4 "a",5 end');
   assert.deepEqual(await drain(client, `DLQ.${name}.parts`), []);
+});
+
+test("work that is replayed after a restore sends only what has changed", async (t) => {
+  const { service, name, admin, client, nest, count, place, next } = await setUp(t);
+  await cli("policy", "set", name, "history=1h");
+  let runs = 0;
+  service.handle(name, async (tx, _, message) => {
+    for (const part of ["x", "x", message]) await service.send(tx, `${name}.out`, part);
+    await nest(tx, (inner) => service.send(inner, `${name}.out`, "nested"));
+    await service.send(tx, `${name}.runs`, ++runs);
+  });
+  await place(name);
+  await service.start();
+  await next(`${name}.runs`);
+  await until(async () => JSON.parse((await cli("queue", "info", name, "-o", "json")).stdout).depth === 0);
+  await admin.query("DELETE FROM oncemq.inbox");
+  await cli("msg", "replay", name, "--since", "1h", "--partial", "--same-work", "--name", "restore");
+  assert.equal((await next(`${name}.runs`)).body, "2");
+  await until(async () => await count("oncemq.outbox") === 0);
+  assert.deepEqual(await bodies(client, `${name}.out`), ['"x"', '"x"', '"a"', '"nested"']);
+});
+
+test("a job's successor is not handled if the job was done again without sending it", async (t) => {
+  const { service, name, admin, client, next } = await setUp(t);
+  let runs = 0;
+  service.handle(name, (tx) => service.send(tx, `${name}.next`, ++runs));
+  await client.send(name, "0", { id: "job" });
+  await service.start();
+  const stale = await next(`${name}.next`);
+  await admin.query("DELETE FROM oncemq.inbox");
+  await client.send(name, "0", { id: "job", properties: { oncemq_replay: "restore" } });
+  await next(`${name}.next`);
+  await client.send(name, stale);
+  assert.match((await next(`DLQ.${name}`)).deadLetter?.description ?? "", /done again without it/);
 });
 
 test("a handler's mistakes and a bank's errors count, and commit nothing", async (t) => {

@@ -1,0 +1,44 @@
+// The duplicate IDs of the messages that a service's handler sends.
+import { randomUUID } from "node:crypto";
+import { digest, withNotes } from "./decide.js";
+import type { Entry } from "./inbox-rows.js";
+import { jsonMessage } from "./json.js";
+import type { Message } from "./message.js";
+import { deathsOf } from "./origin.js";
+import { encode } from "./sections.js";
+
+/**
+ * If a database is restored and the work is done again, the same messages get the same IDs. Other content always gets
+ * another ID, so it is never skipped.
+ */
+export class WorkIds {
+  readonly #work: string;
+  /** By the hash of a content, how often it was sent. */
+  readonly #counts = new Map<string, number>();
+
+  /** No two deliveries get the same IDs, except through a replay: an earlier one may have sent equal messages. */
+  constructor(readonly entry: Entry, isRedelivered: boolean) {
+    const { annotations } = entry.origin;
+    const isUnfinished = "unfinished" in Object(annotations["x-opt-oncemq-replay"]); // its original was redelivered
+    const work = jsonMessage([entry.table, entry.note(), deathsOf(annotations)]).body;
+    this.#work = isRedelivered || isUnfinished ? randomUUID() : work;
+  }
+
+  /** Returns the ID of the next message. It leaves out the fields that differ in a repeat. */
+  derive(to: string, message: Message): string {
+    const properties = { ...message.properties };
+    for (const name of ["traceparent", "tracestate", "oncemq_replay"]) delete properties[name];
+    const bare = { ...message, id: message.id ?? 0, timestamp: new Date(0), ttl: undefined, properties };
+    const content = digest(encode({ to, message: bare }));
+    const count = (this.#counts.get(content) ?? 0) + 1;
+    this.#counts.set(content, count);
+    return digest(`${this.#work} ${content} ${count}`);
+  }
+
+  /** Returns a message's notes with its lineage. */
+  notesFor(id: string, isOwn: boolean, notes: string[] = []): string[] {
+    if (id === this.entry.origin.id) return notes;
+    const [note] = this.entry.lineage.sends(id, isOwn);
+    return withNotes(notes.filter((each) => !each.startsWith("work:")), note);
+  }
+}
