@@ -4,6 +4,7 @@ import { type Database, type DatabasePool, guarded, refusalOf } from "./database
 import { LONGEST } from "./deadline.js";
 import { OncemQError, WENT_ON } from "./errors.js";
 import type { Transact } from "./service-attempt.js";
+import { framed } from "./service-framed.js";
 import { sqlState } from "./sql-errors.js";
 import { begin, borrow, READ_ONLY, rollBack, SILENCE_MS } from "./sql-pool.js";
 import { type QueryFunction, queryOf } from "./sql-query.js";
@@ -28,7 +29,9 @@ export function libraryOf(database: any, databaseUrl?: string): Library {
   if (databaseUrl !== undefined) throw new TypeError("the option databaseUrl is only for Prisma");
   if (typeof database === "string") return withUrl(database);
   if (database?.totalCount !== undefined) return withPool(database);
-  throw new TypeError("the database must be a URL, a pg.Pool or a PrismaClient");
+  if (database?.$client?.totalCount !== undefined) return withDrizzle(database);
+  if (database?.client?.driverName === "pg" && !database.isTransaction) return withKnex(database);
+  throw new TypeError("the database must be a URL, a pg.Pool, a PrismaClient, or Drizzle or Knex on a pool of pg");
 }
 
 /** The pool needs no query_timeout, because the service limits each wait, and then closes the connection. */
@@ -84,6 +87,63 @@ function transactIn(pool: DatabasePool): Transact {
     } finally {
       loan.giveBack(isReusable);
     }
+  };
+}
+
+function withDrizzle(orm: any): Library {
+  const plain = withPool(orm.$client);
+  let copying: ReturnType<typeof copyDrizzle> | undefined;
+  const transact = framed(plain.transact, async (connection, work) => {
+    copying ??= copyDrizzle(orm);
+    const copyOn = await copying;
+    return copyOn(connection).transaction(work);
+  });
+  let sql: (...template: unknown[]) => unknown;
+  try {
+    sql = require("drizzle-orm").sql;
+  } catch (cause) {
+    throw new TypeError("the package oncemq cannot load drizzle-orm", { cause });
+  }
+  const queryIn = (tx: any): QueryFunction => (text, values) => {
+    const parts = text.split(/\$\d+/);
+    return tx.execute(sql(Object.assign(parts, { raw: parts }), ...values));
+  };
+  return { ...plain, transact, queryIn };
+}
+
+/** Drizzle cannot run a transaction on a given connection. This returns what makes a copy of it for one. */
+async function copyDrizzle(orm: any): Promise<(client: object) => any> {
+  try {
+    const imported = await import("drizzle-orm/node-postgres" as string);
+    // Its errors must have the classes that the program has loaded.
+    const { drizzle } = orm instanceof imported.NodePgDatabase ? imported : require("drizzle-orm/node-postgres");
+    const { pgTable, text } = require("drizzle-orm/pg-core");
+    const sample: string = orm.select().from(pgTable("t", { snakeCase: text(), camel_case: text() })).toSQL().sql;
+    const casing = ["snake_case", "camelCase"].find((name) => sample.includes(name));
+    return (client) => drizzle({ client, casing, schema: orm._.fullSchema, cache: orm.$cache });
+  } catch (cause) {
+    throw new TypeError("a service needs Drizzle from drizzle-orm/node-postgres", { cause });
+  }
+}
+
+function withKnex(knex: any): Library {
+  const { client } = knex;
+  const connect = async () => {
+    const db = await client.acquireConnection();
+    const release = (destroy: boolean) => {
+      if (!destroy) return client.releaseConnection(db);
+      // Knex drops a connection once it has had its event "end", which follows this callback.
+      db.end(() => setImmediate(() => client.releaseConnection(db)));
+      db.connection.stream.destroy(); // a silent server would never confirm the end
+    };
+    return { query: db.query.bind(db), on: db.on.bind(db), off: db.off.bind(db), release };
+  };
+  const pool = { totalCount: 0, connect } as unknown as DatabasePool; // the service and the relay only borrow
+  return {
+    pool,
+    size: client.config.connectionPool?.options?.max ?? client.config.pool?.max ?? 10,
+    transact: framed(transactIn(pool), (connection, work) => knex.transaction(work, { connection })),
+    queryIn: (tx) => (text, values) => tx.raw(text.replace(/\$\d+/g, "?"), values),
   };
 }
 

@@ -57,9 +57,10 @@ export interface Health {
 
 type Consumer = { handle: Handler; inbox: string; concurrency?: number; isAttached?: boolean };
 
-/** The transaction of a PrismaClient, or else of pg. */
+/** The transaction of a PrismaClient, of Drizzle or Knex, or else of pg. */
 type TransactionOf<Db> =
-  Db extends { $transaction: unknown } ? Omit<Db, "$connect" | "$disconnect" | "$extends" | "$on"> : InboxConnection;
+  Db extends { $transaction: unknown } ? Omit<Db, "$connect" | "$disconnect" | "$extends" | "$on">
+  : Db extends { transaction(work: (tx: infer Tx) => never): unknown } ? Tx : InboxConnection;
 
 /** Handles messages and runs transactions on PostgreSQL. The rows and the messages of each commit together, once. */
 export class Service<Db extends string | object = string> {
@@ -81,7 +82,7 @@ export class Service<Db extends string | object = string> {
 
   /**
    * name is that of the inbox and of subscriptions, so all instances need the same. urls is as for connect. database is
-   * a URL, or a pg.Pool or a PrismaClient, which the service neither changes nor closes.
+   * a URL, or a pg.Pool, a PrismaClient, Drizzle or Knex, which the service neither changes nor closes.
    * This connects to nothing, and throws TypeError or RangeError for a bad argument.
    */
   constructor(name: string, urls: string | readonly string[], database: Db, options: ServiceOptions = {}) {

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CommitUnknown, Message, readJson, RetryLater } from "oncemq";
+import pg from "pg";
 import { bodies, cli, drain, site } from "./nodes.js";
 import { gate, setUp, until } from "./services.js";
 
@@ -205,6 +206,28 @@ test("a transaction is checked before its commit, and nothing outlasts its rollb
   assert.equal(await count("oncemq.outbox"), 0);
   assert.equal(await service.transaction(() => "result"), "result");
   assert.equal(await count("oncemq.inbox"), 0);
+});
+
+const ofDrizzle = { skip: site.library !== "drizzle" };
+test("Drizzle keeps its schema and the classes of its errors", ofDrizzle, async (t) => {
+  const { service, book } = await setUp(t);
+  const { DrizzleQueryError } = await import("drizzle-orm");
+  await service.transaction((tx) => book(tx, "a"));
+  const found = await service.transaction((/** @type {any} */ tx) => tx.query.bookings.findMany());
+  assert.deepEqual(found, [{ Account: "a", Cents: 5 }]);
+  await assert.rejects(service.transaction((tx) => book(tx, "a")), DrizzleQueryError);
+});
+
+test("Knex cannot end the transaction early", { skip: site.library !== "knex" }, async (t) => {
+  const { service, book, booked, count } = await setUp(t);
+  for (const end of ["commit", "rollback"]) {
+    await assert.rejects(service.transaction(async (/** @type {any} */ tx) => {
+      await book(tx, end);
+      await tx[end]();
+    }), /must not commit or roll back/);
+  }
+  await until(async () => await count(OPEN) === 0);
+  assert.equal(await booked(), "");
 });
 
 test("it sends in the caller's own transaction, and not outside one", async (t) => {

@@ -41,6 +41,33 @@ const LIBRARIES = {
       end: () => pool.end(),
     };
   },
+  async drizzle(connectionString) {
+    const { drizzle } = await import("drizzle-orm/node-postgres");
+    const { integer, pgTable, text } = await import("drizzle-orm/pg-core");
+    const bookings = pgTable("bookings", { Account: text(), Cents: integer() }); // they need the casing
+    const orm = drizzle(connectionString, { schema: { bookings }, casing: "snake_case" });
+    orm.$client.on("error", () => {});
+    return {
+      database: orm,
+      book: (tx, Account) => tx.insert(bookings).values({ Account, Cents: 5 }),
+      run: (tx, statement) => tx.execute(statement),
+      nest: (tx, work) => tx.transaction(work),
+      transact: (work) => orm.transaction(work),
+      end: () => orm.$client.end(),
+    };
+  },
+  async knex(connection) {
+    const { default: knex } = await import("knex");
+    const orm = knex({ client: "pg", connection });
+    return {
+      database: orm,
+      book: (tx, account) => tx("bookings").insert({ account, cents: 5 }),
+      run: (tx, text) => tx.raw(text),
+      nest: (tx, work) => tx.transaction(work),
+      transact: (work) => orm.transaction(work),
+      end: () => orm.destroy(),
+    };
+  },
   async prisma(connectionString) {
     // The linters run without these packages, so their names are no literals.
     const [{ PrismaPg }, { PrismaClient }] = await Promise.all(

@@ -114,7 +114,7 @@ func TestService(t *testing.T) {
 	cluster.CLI(t, c.Nodes[0].Admin, "", "policy", "set", "#", "max-failures=1")
 	// The standby is missing, but only a test that asks for it waits.
 	url := startPostgres(t, "synchronous_standby_names=*", "synchronous_commit=local")
-	for _, library := range testkit.ByForm([]string{"url"}, []string{"url", "pg", "prisma"}) {
+	for _, library := range testkit.ByForm([]string{"url"}, []string{"url", "pg", "prisma", "drizzle", "knex"}) {
 		t.Run(library, func(t *testing.T) {
 			runTests(t, "service.test.js", c, map[string]string{"postgres": url, "library": library})
 		})

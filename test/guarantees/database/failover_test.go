@@ -75,6 +75,8 @@ var failoverWays = []way{
 	{"node/service-url", "postgres"},
 	{"node/service-pg", "postgres"},
 	{"node/service-prisma", "postgres"},
+	{"node/service-drizzle", "postgres"},
+	{"node/service-knex", "postgres"},
 }
 
 // failoverLack returns why a way cannot play one of inboxFailovers, or "" if it can.

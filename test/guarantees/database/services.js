@@ -1,5 +1,6 @@
 // The part of the driver for Node.js that runs a service. Each pool has only the settings that the manual asks for.
 import { once } from "node:events";
+import { callbackify } from "node:util";
 import { RetryLater, Service } from "oncemq";
 import pg from "pg";
 import { findPrimary } from "./libraries.js";
@@ -30,6 +31,25 @@ const LIBRARIES = {
   async pg(url, noPrimary) {
     const pool = openPool(url, noPrimary);
     return { database: pool, run: (tx, text) => tx.query(text), end: () => pool.end() };
+  },
+  async drizzle(url, noPrimary) {
+    const { drizzle } = await import("drizzle-orm/node-postgres");
+    const pool = openPool(url, noPrimary);
+    return { database: drizzle(pool), run: (tx, text) => tx.execute(text), end: () => pool.end() };
+  },
+  async knex(connectionString, noPrimary) {
+    const { default: knex } = await import("knex");
+    const afterCreate = callbackify(async (/** @type {pg.Client} */ db) => {
+      try {
+        findPrimary(noPrimary);
+      } catch (error) {
+        await db.end();
+        throw error;
+      }
+    });
+    const log = { warn: console.error, error: console.error };
+    const orm = knex({ client: "pg", connection: { connectionString }, pool: { afterCreate }, log });
+    return { database: orm, run: (tx, text) => tx.raw(text), end: () => orm.destroy() };
   },
   async prisma(connectionString) {
     // The linters run without these packages, so their names are no literals.
