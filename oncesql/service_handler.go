@@ -26,7 +26,7 @@ type HandlerOptions struct {
 
 // Handle makes a service call fn for each message of a queue, or of the subscription topic://TOPIC::NAME. With
 // topic://TOPIC, the subscription has the service's name. Handle panics after Start, for a second handler of an
-// address, and for a negative option.
+// address or of a subscription's name, and for a negative option.
 //
 // value is the body, read by [oncemq.Message.ReadJSON]. If V is *oncemq.Message, it is the message itself instead.
 //
@@ -80,6 +80,12 @@ type handler struct {
 	workers int
 
 	attached atomic.Bool
+}
+
+// subscription returns the name of the handler's subscription, or "" for a queue.
+func (h *handler) subscription() string {
+	_, name, _ := strings.Cut(h.address, "::")
+	return name
 }
 
 // timeoutGrace is how long a transaction outlasts its handler's time limit. A driver closes a connection whose

@@ -47,6 +47,11 @@ func (l *life) add(h *handler) {
 	if slices.ContainsFunc(l.handlers, func(other *handler) bool { return other.address == h.address }) {
 		panic(fmt.Sprintf("oncesql: the service has a handler for %q already", h.address))
 	}
+	name := h.subscription()
+	if name != "" && slices.ContainsFunc(l.handlers, func(other *handler) bool { return other.subscription() == name }) {
+		panic(fmt.Sprintf("oncesql: the service has a subscription %q to another topic: "+
+			"give each its own name, as in topic://TOPIC::NAME", name))
+	}
 	l.handlers = append(l.handlers, h)
 }
 

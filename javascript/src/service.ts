@@ -115,6 +115,10 @@ export class Service<Db extends string | object = string> {
     checkPositive({ concurrency, timeout });
     if (typeof handler !== "function") throw new TypeError("the handler must be a function of (tx, value, message)");
     if (this.#broker || this.#handlers.has(source)) throw new TypeError(`handle ${source} only once, and before start`);
+    const name = source.split("::")[1];
+    if (name && [...this.#handlers.keys()].some((other) => other.split("::")[1] === name)) {
+      throw new TypeError(`another topic has the subscription ${name}: name each, as in topic://TOPIC::NAME`);
+    }
     const records = this.#tables.inbox(inbox);
     const patience = Math.max(timeout, SILENCE_MS); // for the inbox's statements, and for the commit
     const handle: Handler = async ({ signal }, message) => {

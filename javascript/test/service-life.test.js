@@ -23,6 +23,7 @@ test("bad arguments are refused at once", () => {
   const service = new Service("shop", site.tcp, url);
   service.handle("topic://paid", () => {});
   assert.throws(() => service.handle("topic://paid::shop", () => {}), /only once/);
+  assert.throws(() => service.handle("topic://refunded", () => {}), /name each/);
   assert.throws(() => service.handle("other", () => {}, { concurrency: 0 }), /above 0/);
 });
 

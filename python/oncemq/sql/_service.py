@@ -104,6 +104,9 @@ class _Core:
             check_handler(function, self._awaited, "(db, value)")
             if self._is_running() or address in self._handlers:
                 raise ValueError(f"the service has started, or has a handler for {address!r} already")
+            name = address.partition("::")[2]
+            if name and any(other.partition("::")[2] == name for other in self._handlers):
+                raise ValueError(f"another topic has the subscription {name!r}: name each, as in topic://TOPIC::NAME")
             own_inbox = self._tables.inbox(inbox or self._name)
             self._handlers[address] = Handler(function, kind_of(function), concurrency, seconds, own_inbox)
             return function

@@ -449,6 +449,8 @@ def test_an_address_has_one_handler():
     service.handle("topic://paid")(print)
     with pytest.raises(ValueError, match="has a handler"):
         service.handle("topic://paid::shop")(print)
+    with pytest.raises(ValueError, match="name each"):
+        service.handle("topic://refunded")(print)
 
 
 @on("url", long=["engine"])

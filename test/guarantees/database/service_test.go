@@ -298,3 +298,11 @@ func TestGoServiceRefusesBadArguments(t *testing.T) {
 		wantErrorText(t, err, text)
 	}
 }
+
+func TestGoServiceRefusesOneSubscriptionNameForTwoTopics(t *testing.T) {
+	s := must(oncepgx.NewService("shop", noBroker, "postgres://database.invalid/shop", nil))
+	oncesql.Handle(s, "topic://paid", nil, bookSale)
+	oncesql.Handle(s, "topic://refunded::refunds", nil, bookSale)
+	defer func() { wantErrorText(t, fmt.Errorf("%v", recover()), "give each its own name") }()
+	oncesql.Handle(s, "topic://cancelled", nil, bookSale)
+}
