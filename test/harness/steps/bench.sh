@@ -102,6 +102,10 @@ round-trips)
 serial-groups)
 	bench SerialGroups ./bench/commands
 	;;
+service)
+	needs debian-postgres .cache/proton/libraries .cache/stomp/ready orms
+	bench 'GoService|PythonService|ServiceBeside' -p 1 ./guarantees/database ./clients/javascript
+	;;
 standby)
 	process_test -v -run TestBenchmarkStandbyLatency ./operations/deployment -bench-standby
 	;;
