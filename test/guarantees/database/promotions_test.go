@@ -73,16 +73,18 @@ const waitingForStandby = "pg_stat_activity WHERE wait_event IN ('SyncRep', 'obj
 // showUnconfirmedCommits cuts the standby off, and ends the waits of each service's commits. Their rows show on the
 // primary alone. It returns when each worker and relay has read them and waits again, whatever it has done in between.
 func (p *promotions) showUnconfirmedCommits(endWaits func()) {
-	awaitCommits := func(what string, n int) {
+	awaitCommits := func(what string, relays int) {
 		p.await(what, func(s *bookingService) bool {
 			p.addOrders()
+			// A commit that waited for another service's NOTIFY has left no row, so its relay may have nothing to read.
+			n := workersPerService + min(relays, p.primary.count(s.name+".outbox"))
 			return p.primary.count(waitingForStandby+" AND usename = '"+s.name+"'") >= n
 		})
 	}
 	p.link.moveTo("")
-	awaitCommits("has a worker that waits for the standby", workersPerService) // one may be the relay's
+	awaitCommits("has a worker that waits for the standby", 0) // one may be the relay's
 	endWaits()
-	awaitCommits("waits for the standby with all workers and its relay", workersPerService+1)
+	awaitCommits("waits for the standby with all workers and its relay", 1)
 }
 
 func (p *promotions) endWaitingSessions() {

@@ -104,7 +104,7 @@ serial-groups)
 	;;
 service)
 	needs debian-postgres .cache/proton/libraries .cache/stomp/ready orms
-	bench 'GoService|PythonService|ServiceBeside' -p 1 ./guarantees/database ./clients/javascript
+	bench 'GoService|PythonService|ServiceBeside' ./guarantees/database ./clients/javascript
 	;;
 standby)
 	process_test -v -run TestBenchmarkStandbyLatency ./operations/deployment -bench-standby
