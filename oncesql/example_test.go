@@ -88,7 +88,7 @@ func ExampleService() {
 		fmt.Println("ask the caller to try again")
 	}
 	fmt.Println(receive("packers"), sold("grapes"), service.Health(ctx).Database)
-	check(service.Stop())
+	check(service.Stop(ctx))
 	// Output: {"Fruit":"grapes"} 1 true
 }
 

@@ -196,9 +196,25 @@ func (s *service) clean(ctx context.Context, t *preparedTables) {
 // relay, and closes the client and any pool that the service has opened. Messages that are still stored wait for the
 // next relay.
 //
-// Stop returns within 15 s, with an error if a handler is still running. Further calls do nothing.
-func (s *Service[Tx]) Stop() error {
-	l := &s.core.life
+// Stop returns within 15 s, with an error if a handler is still running. If ctx ends meanwhile, it returns that error,
+// and the service stops in the background. A context that has already ended sets no limit, so you can pass that of
+// your signal. Further calls do nothing.
+func (s *Service[Tx]) Stop(ctx context.Context) error {
+	if ctx.Err() != nil {
+		ctx = context.WithoutCancel(ctx)
+	}
+	stopped := make(chan error, 1)
+	go func() { stopped <- s.core.stop() }()
+	select {
+	case err := <-stopped:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (s *service) stop() error {
+	l := &s.life
 	l.mu.Lock()
 	l.isEnded = true
 	end := l.end
@@ -207,7 +223,7 @@ func (s *Service[Tx]) Stop() error {
 		end()
 	}
 	endsWithin(l.parts.Wait, handlersTimeout+2*closeTimeout)
-	endsWithin(s.core.pool.Close, closeTimeout)
+	endsWithin(s.pool.Close, closeTimeout)
 	if l.hangs.Swap(false) {
 		return errors.New("oncesql: the service has stopped, but a handler ignores its context and is still running")
 	}
@@ -220,7 +236,7 @@ func (s *Service[Tx]) Run(ctx context.Context) error {
 	if err == nil {
 		<-ctx.Done()
 	}
-	return errors.Join(err, s.Stop())
+	return errors.Join(err, s.core.stop())
 }
 
 // Health is the state of a Service. It takes transactions while Database is true, even if Broker is not.

@@ -42,7 +42,7 @@ func newGoService(t *testing.T, urls, database string, options oncesql.ServiceOp
 		s.errors = append(s.errors, err.Error())
 	}
 	s.Service = must(oncepgx.NewService("shop", urls, database, &options))
-	t.Cleanup(func() { want(t, "the service's end", s.Stop(), nil) })
+	t.Cleanup(func() { want(t, "the service's end", s.Stop(t.Context()), nil) })
 	return s
 }
 
@@ -279,7 +279,7 @@ func TestGoServiceLeavesThePoolsLastConnection(t *testing.T) {
 	until("the relay has sent all", func() bool { return b.depth("sales") == 9 })
 	want(t, "further handlers", len(began), 0)
 	close(goOn)
-	check(s.Stop())
+	check(s.Stop(t.Context()))
 }
 
 func TestGoServiceRefusesBadArguments(t *testing.T) {
@@ -305,4 +305,15 @@ func TestGoServiceRefusesOneSubscriptionNameForTwoTopics(t *testing.T) {
 	oncesql.Handle(s, "topic://refunded::refunds", nil, bookSale)
 	defer func() { wantErrorText(t, fmt.Errorf("%v", recover()), "give each its own name") }()
 	oncesql.Handle(s, "topic://cancelled", nil, bookSale)
+}
+
+func TestGoServiceReadsNoTopicWithoutASubscription(t *testing.T) {
+	t.Parallel()
+	b, db := newBroker(t), newDatabase(t, "pgx")
+	b.send("topic://sales", oncemq.NewText("creates the topic"))
+	s := newGoService(t, b.URLs(), db.DSN, oncesql.ServiceOptions{})
+	oncesql.Handle(s.Service, "sales", nil, bookSale)
+	check(s.Start(b.ctx))
+	s.awaitError("is a topic, not a queue")
+	want(t, "the health of the broker's side", s.Health(b.ctx).Broker, false)
 }
