@@ -37,8 +37,8 @@ export class Attempt {
   readonly sends = new Set<Promise<unknown>>();
   #timer?: NodeJS.Timeout;
 
-  /** Once ended has passed, the library sends no commit, and gives the transaction up. */
-  constructor(readonly ended: Deadline) {}
+  /** Once ended has passed, the library sends no commit, and gives the transaction up. The function has timeout ms. */
+  constructor(readonly ended: Deadline, readonly timeout: number) {}
 
   /** Replaces the time limit with one that passes in ms. */
   limit(ms: number): void {

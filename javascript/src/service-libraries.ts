@@ -3,10 +3,10 @@
 import { type Database, type DatabasePool, guarded, refusalOf } from "./database.js";
 import { LONGEST } from "./deadline.js";
 import { OncemQError, WENT_ON } from "./errors.js";
-import type { Transact } from "./service-attempt.js";
+import type { Attempt, Transact } from "./service-attempt.js";
 import { framed } from "./service-framed.js";
 import { sqlState } from "./sql-errors.js";
-import { begin, borrow, READ_ONLY, rollBack, SILENCE_MS } from "./sql-pool.js";
+import { begin, borrow, limited, READ_ONLY, rollBack, SILENCE_MS } from "./sql-pool.js";
 import { type QueryFunction, queryOf } from "./sql-query.js";
 
 export interface Library {
@@ -61,6 +61,16 @@ function withPool(pool: any): Library {
 
 /** When an attempt ends early, this closes its connection, so nothing that the function does later can commit. */
 function transactIn(pool: DatabasePool): Transact {
+  let hasOwnLimit: boolean | undefined;
+  // The server does not notice a closed socket while a statement waits, so such sessions would pile up behind a lock.
+  const beginLimited = async (db: Database, { ended, timeout }: Attempt) => {
+    const limit = `SET LOCAL statement_timeout = ${Math.min(timeout + 1000, LONGEST)}`;
+    if (hasOwnLimit !== undefined) return begin(pool, db, hasOwnLimit ? "BEGIN" : `BEGIN; ${limit}`, ended);
+    await begin(pool, db, "BEGIN", ended);
+    const { rows } = await limited(db.query("SHOW statement_timeout"), SILENCE_MS, ended);
+    hasOwnLimit = rows[0].statement_timeout !== "0";
+    if (!hasOwnLimit) await limited(db.query(limit), SILENCE_MS, ended);
+  };
   return async (attempt, body) => {
     const { ended } = attempt;
     const loan = await borrow(pool, ended);
@@ -71,7 +81,7 @@ function transactIn(pool: DatabasePool): Transact {
     const db = { query } as Database;
     let isReusable = false;
     try {
-      await begin(pool, loan.db, "BEGIN", ended);
+      await beginLimited(loan.db, attempt);
       await ended.race(body({ query: queryOf(db), lend: (work) => guarded(db, work) }));
       attempt.beginCommit();
       if (await ended.race(loan.commit()) !== "COMMIT") {

@@ -123,7 +123,7 @@ export class Service<Db extends string | object = string> {
     const patience = Math.max(timeout, SILENCE_MS); // for the inbox's statements, and for the commit
     const handle: Handler = async ({ signal }, message) => {
       const value = parse ? orReject("the message does not parse", () => parse(message)) : readJson<Value>(message);
-      const attempt = new Attempt(new Deadline(Infinity, this.#halted, signal));
+      const attempt = new Attempt(new Deadline(Infinity, this.#halted, signal), timeout);
       await attempt.run(this.#library.transact, (open) => {
         attempt.limit(patience);
         return records.once(open.query, message, async (entry) => {
@@ -165,7 +165,7 @@ export class Service<Db extends string | object = string> {
   async transaction<T>(work: (tx: TransactionOf<Db>) => T | PromiseLike<T>): Promise<T> {
     if (caller() instanceof Attempt) throw new TypeError("a transaction cannot begin inside another: use the open one");
     await this.#tables.prepare();
-    const attempt = new Attempt(new Deadline(Infinity, this.#halted));
+    const attempt = new Attempt(new Deadline(Infinity, this.#halted), this.#options.timeout);
     let result!: T;
     attempt.limit(this.#options.timeout);
     await this.#note(attempt.run(this.#library.transact, async (open) => {

@@ -160,6 +160,8 @@ test("a stalled statement counts no failure, and no later transaction commits ha
     await book(tx, "half");
     await run(tx, "INSERT INTO credits DEFAULT VALUES");
   }), /200 ms/);
+  const waiting = "pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'";
+  if (site.library !== "prisma") await until(async () => await count(waiting) === 0);
   service.handle(name, (tx) => run(tx, "INSERT INTO credits DEFAULT VALUES"), { timeout: 200 });
   await place(name);
   await service.start();

@@ -17,7 +17,7 @@ from .._message import Message
 from .._waiting import blocking
 from ._classify import came_through, has_sqlstate, is_mysql_rollback, is_transient
 from ._connections import Connections, close_connection, is_closed, transaction
-from ._database import Database, NoTransaction, SQLAlchemy, adapt
+from ._database import Database, Dialect, NoTransaction, SQLAlchemy, adapt
 from ._inbox import AsyncInbox, Inbox
 from ._ledger import consumer_keys
 from ._rows import Rows
@@ -26,6 +26,12 @@ from ._silence import SILENCE, Limit
 
 _ACTIVE = 1  # libpq's PQTRANS_ACTIVE
 _REFUSALS = ("22", "23", "40001", "40P01", "P0")  # the SQLSTATEs with which a commit has certainly failed
+
+# The server does not notice a closed socket while a statement waits, so such sessions would pile up behind a lock.
+_LIMIT_STATEMENTS = (
+    "SELECT set_config('statement_timeout', '{}', true) WHERE current_setting('statement_timeout') = '0'"
+)
+_LONGEST_LIMIT = 2**31 - 1  # ms
 
 latest: ContextVar["Guard | None"] = ContextVar("oncemq_service", default=None)
 
@@ -67,6 +73,9 @@ class Guard(Limit):
         if isinstance(self.database, SQLAlchemy):
             self._connection = await self.database.blocking_connection()
             import_module("sqlalchemy.event").listen(self.database.blocking_db(), "before_commit", self._refuse_commit)
+        if self.database.dialect is Dialect.POSTGRES and not self._awaited:  # a cancelled task cancels its statement
+            ms = min((self._due - time.monotonic() + 1) * 1000, _LONGEST_LIMIT)
+            await self.database.execute(_LIMIT_STATEMENTS.format(max(int(ms), 1)))
         timer = asyncio.timeout(self._due - time.monotonic()) if self._awaited else None
         latest.set(self)  # for good, because FastAPI may leave a block in another context
         self.is_running = True

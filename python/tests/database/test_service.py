@@ -243,6 +243,16 @@ async def test_the_banks_time_counts_but_not_the_databases(shop):
     assert shop.reported("cannot begin inside a handler") and shop.reported("took over 0.2 s")
 
 
+@on("url", long=["async-url", "django"])
+async def test_a_statement_that_is_given_up_does_not_stay_at_the_server(shop):
+    service = shop.service(timeout=0.5)
+    with pytest.raises(TimeoutError):
+        async with entered(service.transaction()) as db:
+            await shop.run(db, "SELECT pg_sleep(3600)")
+    sleeping = "pg_stat_activity WHERE datname = current_database() AND wait_event = 'PgSleep'"
+    await shop.until(lambda: not shop.count(sleeping))
+
+
 async def hang(shop, service, queue, **options):
     """Start a handler that hangs. The result waits for the end of its transaction, and then lets it try to write."""
     began, go_on, late_errors = threading.Event(), threading.Event(), []
