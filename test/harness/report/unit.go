@@ -95,7 +95,7 @@ func productPackages(checkout fs.FS) ([]string, error) {
 		if err != nil || name == "." {
 			return err
 		}
-		foreign := name == "test" || name == "packaging" || name[0] == '.'
+		foreign := name == "test" || name == "packaging" || name == "examples/shop" || name[0] == '.'
 		output := slices.Contains([]string{"testdata", "target", "node_modules"}, entry.Name())
 		if entry.IsDir() && (foreign || output) {
 			return fs.SkipDir
