@@ -113,7 +113,7 @@ func Diff(have, want *File, prune bool) (changes []Change, kept []Kept, err erro
 		order.noteRemoval(q)
 	}
 	oldSubscriptions, keptSubscriptions := pruneSubscriptions(have, want, removedNames(changes, admin.KindTopic))
-	changes = slices.Concat(changes, oldSubscriptions, order.arrange(oldPolicies))
+	changes = append(changes, slices.Concat(oldSubscriptions, order.arrange(oldPolicies))...)
 	return append(changes, administratorsLast(have, oldUsers, oldRoles)...), append(kept, keptSubscriptions...), nil
 }
 

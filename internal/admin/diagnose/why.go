@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"net/url"
-	"slices"
 
 	"github.com/oncemq/oncemq/internal/admin"
 )
@@ -40,7 +39,8 @@ func (Service) Why(ctx context.Context, from admin.Source, kind, name string) (e
 	}
 	e.Retrying, e.Retries = retries.Total, retries.Retries
 	e.Failing = max(retries.Failing, retries.Total) // an older node has only the latter
-	e.Reasons = slices.Concat(problems.Reasons, haltedGroupSteps(&q, e.Retries), routes)
+	e.Reasons = append(problems.Reasons, haltedGroupSteps(&q, e.Retries)...) // never nil, which JSON would show as null
+	e.Reasons = append(e.Reasons, routes...)
 	e.RouteNotes = notes
 	e.Settings, _, err = admin.List[admin.Origin](ctx, from, admin.Path("addresses", q.Name, "policy"), "settings", nil)
 	if err != nil {
