@@ -30,6 +30,9 @@ func TestGatewayConformance(t *testing.T) {
 		"Artemis 2.19": {core.VersionClientID, false, map[string]string{prepared: local, found: unknown}},
 		"HornetQ":      {core.VersionHornetQ, false, map[string]string{prepared: local, found: unknown}},
 	} {
+		if !c.xa {
+			c.unsupported["wind-down/prepared transaction"] = local
+		}
 		c.unsupported["memory/held sender"] = "the suite's client ignores credit, and sends no chunks"
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

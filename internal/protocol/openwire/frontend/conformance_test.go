@@ -39,6 +39,9 @@ func TestGatewayConformance(t *testing.T) {
 			"fencing/old connection changes nothing": stays,
 		}},
 	} {
+		if !c.mode.xa {
+			c.unsupported["wind-down/prepared transaction"] = local
+		}
 		if c.mode.failover {
 			c.unsupported["limits/full cluster"] = "the state judges numbered sends, and the case fills only the gateway"
 		}
