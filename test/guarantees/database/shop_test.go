@@ -28,7 +28,9 @@ const (
 
 // shopTables has the table in which each service records its orders, and the column with their IDs.
 var shopTables = []struct{ service, table, id string }{
-	{"api", "orders", "id"}, {"payments", "payments", "id"}, {"shipping", "shipments", "id"},
+	{"api", "orders", "id"},
+	{"payments", "payments", "id"},
+	{"shipping", "shipments", "id"},
 	{"mailer", "receipts", "order_id"},
 }
 
