@@ -38,7 +38,7 @@ func (Service) Why(ctx context.Context, from admin.Source, kind, name string) (e
 		return e, err
 	}
 	e.Retrying, e.Retries = retries.Total, retries.Retries
-	e.Failing = max(retries.Failing, retries.Total) // an older node has only the latter
+	e.Failing = max(retries.Failing, retries.Total)                          // an older node has only the latter
 	e.Reasons = append(problems.Reasons, haltedGroupSteps(&q, e.Retries)...) // never nil, which JSON would show as null
 	e.Reasons = append(e.Reasons, routes...)
 	e.RouteNotes = notes
