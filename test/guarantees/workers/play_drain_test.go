@@ -22,6 +22,8 @@ func (r *run) drainWorkersNode(grace time.Duration) (isDrained func() bool) {
 	all := r.connections()
 	id := all[slices.IndexFunc(all, func(c admin.Connection) bool { return c.Consumers > 0 })].Node
 	node := r.site.Nodes[id-1]
+	// A drained node closes its port, and its proxy must too. Some clients leave a node only if they cannot connect.
+	node.Proxy.StopListening()
 	cluster.CLI(r, node.Admin, "", "cluster", "drain", "--over=0s", "--timeout=0", "--grace="+grace.String())
 	return func() bool {
 		var s admin.NodeService
