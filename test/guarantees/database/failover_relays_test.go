@@ -68,9 +68,9 @@ func relayFailoverLack(row string, w way) string {
 	return ""
 }
 
+// Each cell has its own processes, and all run at once. That leaves no room for other tests.
 func TestRelaysGoOnAfterAFailover(t *testing.T) {
 	testkit.LongOnly(t)
-	t.Parallel()
 	b, servers := newBrokerFor(t, time.Hour), newOutageServers(t)
 	var cells sync.WaitGroup
 	for _, w := range failoverRelays {

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"os"
 	"regexp"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -105,9 +106,9 @@ func failoverLack(row string, w way) string {
 	return ""
 }
 
+// All cells run at once, which leaves no room for other tests. A service must start within 30 s.
 func TestInboxesGoOnAfterAFailover(t *testing.T) {
 	testkit.LongOnly(t)
-	t.Parallel()
 	b, drivers, servers := newBrokerFor(t, time.Hour), newDrivers(t, *release), newOutageServers(t)
 	var cells sync.WaitGroup
 	var starting sync.Mutex
@@ -146,9 +147,19 @@ func TestInboxesGoOnAfterAFailover(t *testing.T) {
 	cells.Wait()
 }
 
-// goRun runs a subtest at once, whatever -parallel says.
+// goRun runs a subtest at once, whatever -parallel says. A panic fails only that subtest. Otherwise it would stop the
+// shared servers before it is printed, and another subtest's panic could hide it.
 func goRun(group *sync.WaitGroup, t *testing.T, name string, test func(*testing.T)) {
-	group.Go(func() { t.Run(name, test) })
+	group.Go(func() {
+		t.Run(name, func(t *testing.T) {
+			defer func() {
+				if cause := recover(); cause != nil {
+					t.Errorf("panic: %v\n%s", cause, debug.Stack())
+				}
+			}()
+			test(t)
+		})
+	})
 }
 
 // fillPool books payments that need several connections at once.

@@ -120,7 +120,7 @@ func startMariaDB(flags ...string) (dsn string, stop func() error) {
 
 // mariadb is the server for all tests that do not reconfigure it.
 var mariadb = sync.OnceValue(func() string {
-	dsn, stop := startMariaDB()
+	dsn, stop := startMariaDB("--max-connections=700")
 	atEnd(stop)
 	// Stored routines need this one of the system tables.
 	tables := string(must(os.ReadFile("/usr/share/mysql/mysql_system_tables.sql")))
