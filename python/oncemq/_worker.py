@@ -203,15 +203,15 @@ class Worker:
         awaited = not self._borrowed.waiter.threads
         tx.consumes(message)
         handler = self._bind(tx, message)
-        try:
-            self._begin_call(tx.state)
+        self._begin_call(tx.state)
+        try:  # nothing else belongs here, or a signal's exception in it would count as the handler's
             result = await handler() if awaited else handler()
-            self._end_call()
         except Exception as error:
             self._end_call()
             if isinstance(error, Fatal) or self._borrowed.inherited():
                 raise
             return await self._abort(tx, error)
+        self._end_call()
         try:
             await tx.check_answered()
         except Reject as error:  # any other exception is an interruption, and not the handler's
@@ -227,9 +227,8 @@ class Worker:
         self._running.calls[state.subject.key] = self._call
 
     def _end_call(self) -> None:
-        """It may be called again, as after a signal's exception has interrupted it."""
-        if self._call:
-            self._running.calls.pop(self._call.subject.key, None)
+        assert self._call
+        self._running.calls.pop(self._call.subject.key, None)
         self._call = None
 
     async def _abort(self, tx: TransactionCore, error: Exception) -> Exception | None:

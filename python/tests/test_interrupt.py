@@ -314,7 +314,6 @@ class ApplicationThreadTest(Sweep):
         self.expect_outcome(tx)
         self.sweep(scenario)
 
-    @nodes.long_only
     def test_consume(self):
         def scenario():
             def handle(tx, message):
