@@ -27,7 +27,7 @@ var product = []string{
 // built has the results of today's set-up that the release's tests use. Read only.
 var built = []string{
 	".cache/bin", ".cache/brokers", ".cache/clients", ".cache/console", ".cache/containers", ".cache/mysql",
-	".cache/proton", ".cache/released", ".cache/rhea", ".cache/stomp", "jms/*/target",
+	".cache/orms", ".cache/proton", ".cache/released", ".cache/rhea", ".cache/stomp", "jms/*/target",
 }
 
 // reworded has, by page, a line of output in the release's manual that is advice for people and has changed since.
