@@ -152,14 +152,16 @@ func (s *wholeShop) order(customer int, n int64) bool {
 }
 
 // finished returns how many orders have passed every service, or -1 if a database does not answer.
-func (s *wholeShop) finished() int {
-	var counts []int
+func (s *wholeShop) finished() int { return slices.Min(s.recorded()) }
+
+// recorded returns how many orders each service has recorded, or -1 where its database does not answer.
+func (s *wholeShop) recorded() (counts []int) {
 	for i, db := range s.databases {
 		count := -1
 		_ = db.QueryRow("SELECT count(*) FROM " + shopTables[i].table).Scan(&count)
 		counts = append(counts, count)
 	}
-	return slices.Min(counts)
+	return counts
 }
 
 func (s *wholeShop) await(what string, holds func() bool) {
@@ -168,13 +170,17 @@ func (s *wholeShop) await(what string, holds func() bool) {
 	}
 }
 
+// awaitProgress waits for each service, also for one that is ahead of the others. A service that is still starting
+// would end at a fault of its database, and nothing here would restart it.
 func (s *wholeShop) awaitProgress() {
-	before := -1
+	var before []int
 	s.await("the databases answer", func() bool {
-		before = s.finished()
-		return before >= 0
+		before = s.recorded()
+		return slices.Min(before) >= 0
 	})
-	s.await("further orders are finished", func() bool { return s.finished() >= before+10 })
+	for i, x := range shopTables {
+		s.await(x.service+" has recorded further orders", func() bool { return s.recorded()[i] >= before[i]+10 })
+	}
 }
 
 // audit compares each database and the bank with the confirmed orders.
