@@ -86,7 +86,8 @@ class Guard(Limit):
         except Exception as error:
             if timer and timer.expired():
                 self.has_passed = True
-                self.is_excused |= came_through(error.__cause__ or error, "sqlalchemy.engine.")  # the cancellation
+                cancellation = error.__context__ or error  # before Python 3.11.3, the timer sets no cause
+                self.is_excused |= came_through(cancellation, "sqlalchemy.engine.")
             raise
         finally:
             self.is_running = False
