@@ -74,6 +74,11 @@ func addressCommands() []operation {
 			id := detail[command.SubscriptionInfo](b, b.must(query)).ID
 			return &command.SubscriptionChange{Topic: crowdedTopic, ID: id, Action: command.SubscriptionPurge}
 		}),
+		entry("SubscriptionTransfer", 0, func(b *broker) command.Command {
+			query := &command.SubscriptionQuery{Requester: b.requester(), SubscriptionName: b.subscribe(crowdedTopic)}
+			id := detail[command.SubscriptionInfo](b, b.must(query)).ID
+			return &command.SubscriptionTransfer{Topic: crowdedTopic, ID: id, User: command.Anonymous}
+		}),
 	}
 }
 

@@ -16,6 +16,7 @@ const (
 	headerTTL      = 2
 
 	propertyMessageID     = 0
+	propertyUserID        = 1
 	propertySubject       = 3
 	propertyReplyTo       = 4
 	propertyExpiryTime    = 8
@@ -66,6 +67,20 @@ func sectionStart(b []byte) (code byte, at int) {
 	return 0, 0
 }
 
+// CutSection splits the first section off b. code is 0 for an unknown descriptor, and value is nil if b does not begin
+// with a section.
+func CutSection(b []byte) (code byte, value Encoded, rest []byte) {
+	if len(b) == 0 || b[0] != CodeDescribed {
+		return 0, nil, nil
+	}
+	c := Cursor{b[1:]}
+	descriptor, value := c.NextPair()
+	if code, _ = sectionStart(b); code == 0 {
+		code = byte(sectionCodes[string(descriptor.Name())])
+	}
+	return code, value, c.left
+}
+
 // SectionValue returns a section of a Head without its descriptor. It returns nil for an absent section.
 func SectionValue(section []byte) Encoded {
 	_, at := sectionStart(section)
@@ -109,6 +124,12 @@ func (h *Head) MessageID() Encoded {
 		return v
 	}
 	return nil
+}
+
+// UserID returns the user-id, which is empty if the message has none.
+func (h *Head) UserID() []byte {
+	user, _ := listField(h.Properties, propertyUserID).Text()
+	return user
 }
 
 // ReplyTo returns the reply-to, which is empty if the message has none.

@@ -58,6 +58,9 @@ func valueSize(b []byte, depth int) int {
 // state's other rules use the second. Replaying a log must give the same state, so neither may change.
 type Cursor struct{ left []byte }
 
+// CursorAt returns a Cursor for the values in b.
+func CursorAt(b []byte) Cursor { return Cursor{b} }
+
 // Rest returns the bytes that have not been read.
 func (c *Cursor) Rest() []byte { return c.left }
 
@@ -105,6 +108,14 @@ func (c *Cursor) NextEncoded() Encoded {
 	v := c.left[:n]
 	c.left = c.left[n:]
 	return v
+}
+
+// NextElement returns the next element of an array with that constructor, including any size prefix. At the end and at
+// a malformed element it returns nil. The constructor must not be one of a type that takes no bytes.
+func (c *Cursor) NextElement(code byte) []byte {
+	data, _ := dataOf(code, c.left)
+	c.left = c.left[len(data):]
+	return data
 }
 
 // NextPair returns the next key and value of a map, as NextEncoded reads them. Both are nil if either is missing.

@@ -1,12 +1,28 @@
 package message
 
 import (
+	"bytes"
 	"encoding/binary"
 	"slices"
 )
 
 // senderDepth is above the nesting of any valid message, so that no entry can hide the ones after it.
 const senderDepth = 64
+
+// NamesOtherSender reports whether h has a user-id other than user, or anything else that WithSender leaves out.
+func (h *Head) NamesOtherSender(user string) bool {
+	if claimed := h.UserID(); len(claimed) > 0 && string(claimed) != user {
+		return true
+	}
+	return hasSenderClaim(h.MessageAnnotations, SectionMessageAnnotations) ||
+		hasSenderClaim(h.ApplicationProperties, SectionApplicationProperties)
+}
+
+// hasSenderClaim runs for nearly every send, so it decodes only a section that has part of such a name.
+func hasSenderClaim(section []byte, code byte) bool {
+	mayHave := bytes.Contains(section, []byte("JMSXUserID")) || bytes.Contains(section, []byte("VALIDATED_USER"))
+	return mayHave && !bytes.Equal(withoutSenderClaims(section, code), section)
+}
 
 // WithSender returns the sections of h in a new slice, with user as the user-id, or with none if user is empty. It
 // leaves out the application properties and annotations that a client could take for the sender. The result is stored

@@ -43,6 +43,7 @@ func (w *checker) checkMessage(m *message) {
 		}
 	}
 	w.checkRemoved(m)
+	w.checkUsedID(m)
 	if final := w.rulesOf(m.queue).final; final != nil {
 		final(m)
 	}

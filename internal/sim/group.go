@@ -40,15 +40,18 @@ func (w *workload) startOrdered() {
 }
 
 // startRivals starts a producer and three consumers. Two of the consumers close or crash in the middle of their
-// work. Each accepts its messages one at a time. Outside serial groups it releases none, because a released message
-// would come back after those that it has prefetched.
+// work. Each accepts its messages one at a time.
 func (w *workload) startRivals(queue string) {
 	p := w.newProducer(queue+"-sender", queue, 80)
 	p.pace = 8 * w.knobs.think
 	w.jobs = append(w.jobs, p)
+	var outage func(*message) bool
+	if queue != serial && w.knobs.firstLevel == 0 {
+		outage = w.planOutage(queue)
+	}
 	for i := range 3 {
 		c := w.newConsumer(fmt.Sprint(queue, i), queue, 1_000)
-		c.bad = queue == serial
+		c.bad, c.mustFail = queue == serial, outage
 		w.jobs = append(w.jobs, c)
 		if i == 2 {
 			break
@@ -63,11 +66,35 @@ func (w *workload) startRivals(queue string) {
 	}
 }
 
+// planOutage returns a function that fails some messages of a queue without retry settings until they have backed off
+// once or twice. None of them may become a dead letter, or be overtaken (C33).
+func (w *workload) planOutage(queue string) func(*message) bool {
+	const atOnce = 10
+	w.checker.outlasts = queue
+	failures, limits := map[*message]int{}, map[*message]int{}
+	return func(m *message) bool {
+		if _, known := limits[m]; !known {
+			limits[m] = 0
+			if w.chance(15) {
+				limits[m] = atOnce + w.rng.IntN(2)
+			}
+		}
+		if failures[m] == atOnce {
+			w.count("retry after a default back-off")
+		}
+		failures[m]++
+		return failures[m] <= limits[m]
+	}
+}
+
 // checkOrdered checks the order across consumers (K4). No message may be consumed before an earlier one of its
 // group or its exclusive queue, whichever consumer held the earlier one. Dead letters are exempt.
 func (w *checker) checkOrdered() {
 	last, left := map[string]*consumeAttempt{}, map[string]*message{}
 	for _, m := range w.history.list {
+		if m.dead && m.queue == w.outlasts {
+			w.fail("K2", "%s is a dead letter after a short outage", m.about())
+		}
 		if m.queue != grouped && m.queue != exclusive || m.dead {
 			continue
 		}

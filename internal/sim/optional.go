@@ -55,6 +55,10 @@ func (w *workload) startOptionalClients(maxClients int, any func() string) {
 		maxClients -= 3
 		w.startSlowSweeps()
 	}
+	if w.knobs.repeats && w.knobs.firstLevel == 0 && !w.knobs.features && maxClients >= 3 {
+		maxClients -= 3
+		w.startOutbox()
+	}
 	if w.knobs.features {
 		w.startFeatures(maxClients)
 	}

@@ -38,6 +38,7 @@ type checker struct {
 	queues        map[string]*Object
 	churned       map[string]bool // queues that are deleted and purged while clients use them
 	ruled         []ruledQueue    // queues with a policy that the checkers must know
+	outlasts      string          // the queue whose messages fail only for a while, or empty
 	history       history
 	logTime       time.Duration // see watchTime
 	logOrigin     int64         // the steady time from which logTime counts, in ms

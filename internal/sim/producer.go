@@ -149,6 +149,8 @@ type consumer struct {
 	color string         // the color that it selects, or "" for all
 	stays bool           // it keeps consuming while the run winds down
 
+	// mustFail, if set, reports whether the message that is about to be settled fails.
+	mustFail func(m *message) bool
 	// handle, if set, is called before a delivery is settled.
 	handle func(d *client.Delivery, m *message)
 	// failed, if set, is called when a failure is confirmed. at is the log's time before the failure was
@@ -211,7 +213,9 @@ func (c *consumer) settle(d *client.Delivery, m *message, breaks int) {
 	var state amqp.DeliveryState = &amqp.Accepted{}
 	h := &consumeAttempt{m: m, call: c.w.nextMoment(), by: c.a.name}
 	back := false
-	if c.bad && c.w.chance(30) {
+	if c.mustFail != nil && c.mustFail(m) {
+		state, back = &amqp.Modified{DeliveryFailed: true}, true
+	} else if c.bad && c.w.chance(30) {
 		switch c.w.rng.IntN(3) {
 		case 0:
 			state, back = &amqp.Released{}, true

@@ -24,7 +24,8 @@ The same, and the home dies with its client. Nobody can say what was written: st
 nothing that may have been seen comes as if it were new.`},
 		{name: "3.2-poison", play: poison, about: `
 A message crashes its consumer, again and again; four innocent ones are prefetched behind it each time. The loss of a connection
-counts for the oldest delivery of a link alone: after ten failures the poison is a dead letter, and its neighbours are not.`},
+counts for the oldest delivery of a link alone: at max-failures=10 the poison is a dead letter, and its neighbours
+are not.`},
 		{name: "3.3-absent-is-not-accepted", play: absentIsNotAccepted, breaks: []mutant.Mutant{mutant.AbsentAccepted, mutant.AnyAttempt}, about: `
 A consumer's connection breaks while it works on a message; its grace period ends, and the message goes to another. Then it resumes
 and accepts. The broker has that delivery no more: AMQP's "the sender settled it" would make Accept succeed, for work that is done
@@ -168,6 +169,8 @@ func gatewayLost(s *stage) {
 }
 
 func poison(s *stage) {
+	tenAttempts := []command.PolicyValue{{Setting: command.MaxFailures, Number: 10}}
+	s.order(s.third, &command.PolicyPut{Pattern: "a", Values: tenAttempts})
 	p := s.goClient("producer", s.third)
 	for range 5 {
 		p.stores("a")

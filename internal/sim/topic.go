@@ -65,9 +65,10 @@ func (s *subscription) wants(m *message) bool {
 }
 
 // due reports whether the subscription must deliver a message: it matches, and was published while the
-// subscription existed.
+// subscription existed. An outbox's message must wait for its topic's only durable subscription.
 func (s *subscription) due(m *message) bool {
-	return m.sent == done && s.confirmed > 0 && m.call > s.confirmed && s.ending == 0 && s.wants(m)
+	existed := s.confirmed > 0 && (m.call > s.confirmed || m.outbox && s.durable)
+	return m.sent == done && existed && s.ending == 0 && s.wants(m)
 }
 
 // published records that a client received a message from a subscription, and checks that the message belongs

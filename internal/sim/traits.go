@@ -1,10 +1,12 @@
 package sim
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // traits are the headers and properties that decide when, in which order and to whom a message is delivered. In
@@ -14,6 +16,8 @@ type traits struct {
 	color    string
 	group    string // the group ID, or "" for none
 	unique   bool   // its ID is also its duplicate ID
+	usedID   string // the duplicate ID of an earlier message, which this one has too; or ""
+	outbox   bool   // it has the mark of an outbox's relay
 	// ttl and delay are 0 if not set. longTTL is longer than any run, so such a message must not expire.
 	ttl, delay time.Duration
 	// before and after are times of the log that bracket when the message was stored. after is 0 until the send
@@ -53,7 +57,7 @@ func (w *checker) assignTraits(m *message) {
 		m.delay = w.between(50*time.Millisecond, 3*time.Second)
 	}
 	if w.chance(15) {
-		m.ttl = w.between(100*time.Millisecond, 3*time.Second)
+		m.ttl = m.delay + w.between(100*time.Millisecond, 3*time.Second)
 		if w.chance(30) {
 			m.ttl = longTTL
 		}
@@ -78,6 +82,9 @@ func (m *message) encode(properties *msgcodec.Properties) (b []byte) {
 		}
 		b = msgcodec.AppendHeader(b, &h)
 	}
+	if m.outbox {
+		b = append(b, forward.OutboxSection()...)
+	}
 	if m.delay > 0 {
 		b = msgcodec.AppendMessageAnnotations(b,
 			msgcodec.Map{{Key: msgcodec.Symbol("x-opt-delivery-delay"), Value: m.delay.Milliseconds()}})
@@ -90,7 +97,7 @@ func (m *message) encode(properties *msgcodec.Properties) (b []byte) {
 	}
 	switch {
 	case m.unique:
-		b = msgcodec.AppendApplicationProperties(b, msgcodec.Map{{Key: "_AMQ_DUPL_ID", Value: m.id}})
+		b = msgcodec.AppendApplicationProperties(b, msgcodec.Map{{Key: "_AMQ_DUPL_ID", Value: cmp.Or(m.usedID, m.id)}})
 	case m.color != "":
 		b = msgcodec.AppendApplicationProperties(b, msgcodec.Map{{Key: "color", Value: m.color}})
 	}

@@ -153,6 +153,7 @@ func samples() []Command {
 		&ReplayBegin{8, Replay{"q", "fix", 1, 2, 3, 11, 4, 5, 6, 7, "f", "to", 8, true, 9, "anna"}, 10},
 		&BackoffEnd{Request: 8, Address: "t", Subscription: 9, DeadLetter: true, Positions: []uint64{3}},
 		&ReplayStep{Request: 8, Source: "q", ID: 9, Positions: []uint64{3, 2}, User: "anna"},
+		&SubscriptionTransfer{Request: 8, Topic: "t", ID: 9, User: "anna"},
 	}
 }
 

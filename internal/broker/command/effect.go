@@ -237,6 +237,8 @@ type LinkOpened struct {
 	Filter       []byte
 	// SubscriptionID tells a topic's subscription from an earlier one with the same name. It is 0 for a queue.
 	SubscriptionID uint64
+	// Undeletable is the answer to a request to delete the subscription, if an operator has declared it.
+	Undeletable *Refusal
 	// SettleTimeout is the address's settle-timeout in ms, or 0 if it has none.
 	SettleTimeout uint64
 	// Exclusive means that a policy lets only one of its consumers at a time get messages.

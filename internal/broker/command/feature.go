@@ -364,4 +364,26 @@ const (
 	GiveUpAnyWaiting Feature = Level10
 	// LossesCostMemory makes an address cost 64 bytes more, for its counts of consumed and lost messages.
 	LossesCostMemory Feature = Level10
+
+	// DefaultBackOff retries a message for an hour after its ten attempts, unless a policy has another schedule. If it
+	// expires meanwhile, it becomes a dead letter.
+	DefaultBackOff Feature = Level11
+	// RetriesKeepOrder lets sticky groups and exclusive subscriptions wait for a retry, by default and under retry-for.
+	RetriesKeepOrder Feature = Level11
+	// RetriesTakeTurns delivers due retries in the order in which they came due, and counts the memory for that.
+	RetriesTakeTurns Feature = Level11
+	// DeclaredSubscriptions keeps clients from replacing or deleting a subscription that an operator has created.
+	DeclaredSubscriptions Feature = Level11
+	// NamesakesAreRefused keeps a client from creating a durable subscription that its topic has for another user.
+	NamesakesAreRefused Feature = Level11
+	// IDsFillMemory lifts the default limit of 20,000 duplicate IDs, and evicts those of the busiest address first.
+	IDsFillMemory Feature = Level11
+	// BodiesAreCompared makes a dead letter of a message with a used duplicate ID and another body; before, it is skipped.
+	BodiesAreCompared Feature = Level11
+	// OutboxAwaitsSubscription lets a topic refuse an outbox's message until it has a route or a durable subscription.
+	OutboxAwaitsSubscription Feature = Level11
+	// ExpiryBeforeDelayIsRefused refuses a message that would expire before it is due, and so reach nobody.
+	ExpiryBeforeDelayIsRefused Feature = Level11
+	// FalseSendersAreStamped stamps a message that names another sender than its own, unless a policy allows that.
+	FalseSendersAreStamped Feature = Level11
 )

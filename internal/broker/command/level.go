@@ -19,14 +19,15 @@ const (
 	Level8 = 8 // v0.8.0: subscriptions that expire, retained passwords, and the names of programs
 	Level9 = 9 // v0.9.0: serial groups, retry-for, retries at a named time, and stall-time
 
-	Level10 = 10 // not released yet: every change of what an entry does belongs here
+	Level10 = 10 // v0.10.0: serial groups that follow the load, and a share of time for retries
+	Level11 = 11 // not released yet: every change of what an entry does belongs here
 
 	// ReleasedLevel is the highest level that is frozen: its behaviour and its stored bytes never change again.
-	ReleasedLevel = Level9
+	ReleasedLevel = Level10
 	// Level is the highest level that this binary knows. New clusters start at it.
 	Level = newestLevel + nextLevels
 
-	newestLevel = Level10
+	newestLevel = Level11
 )
 
 // MaxVersion is the longest version string in a command, in bytes.

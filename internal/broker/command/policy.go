@@ -43,8 +43,8 @@ const (
 	AutoCreate
 	// AutoDelete is 1 if an auto-created address is deleted once it is empty and unused.
 	AutoDelete
-	// DuplicateIDs is the number of duplicate IDs that an address remembers (C9). The default is 20,000, and 0
-	// means none.
+	// DuplicateIDs is the number of duplicate IDs that an address remembers (C9). 0 means none. By default,
+	// only memory limits it; below level 11, the default is 20,000.
 	DuplicateIDs
 	// DuplicateRetention is the time in ms for which a duplicate ID is remembered. The default is 24 h.
 	DuplicateRetention
@@ -54,7 +54,8 @@ const (
 	// SettleTimeout is the time in ms for which a delivery may be the oldest unsettled one of its link, before
 	// the link is closed [8.9].
 	SettleTimeout
-	// StampSender is 1 if the broker replaces each message's user-id with the user that sent it.
+	// StampSender is 1 if the broker replaces each message's user-id with the user that sent it. By default it replaces
+	// only a false one, and with 0 none.
 	StampSender
 	// QueueOf names an address whose routes feed the queue, and whose consumers read the queue.
 	QueueOf
@@ -73,6 +74,8 @@ const (
 	// StallTime is the time in ms for which a message may stay unconsumed before monitoring reports it. 0 means for ever,
 	// and by default the nodes and the alert rules decide.
 	StallTime
+	// LiveOnly is 1 if a topic accepts the messages of an outbox even without a route or a durable subscription.
+	LiveOnly
 	settingEnd // one past the last
 )
 
@@ -164,15 +167,15 @@ var Settings = []SettingInfo{
 	},
 	{
 		Setting: MaxFailures, Name: "max-failures", Level: Level1, Max: 1 << 31,
-		Doc: "failed attempts before a message is dead-lettered (default 10); 0 means never",
+		Doc: "failed attempts before a message is dead-lettered, instead of an hour of retries; 0 means never",
 	},
 	{
 		Setting: RedeliveryDelay, Name: "redelivery-delay", Level: Level1, Unit: UnitMilliseconds, Max: maxDelay,
-		Doc: "ms to wait before redelivering after a failed attempt",
+		Doc: "ms to wait after a failed attempt, instead of an hour of retries; max-failures then defaults to 10",
 	},
 	{
 		Setting: RedeliveryMultiplier, Name: "redelivery-multiplier", Level: Level1, Kind: SettingFactor, Max: 100_00,
-		Doc: "factor by which the delay grows with each further failure (default 1)",
+		Doc: "factor by which the delay grows with each further failure (default 1 with redelivery-delay, else 2)",
 	},
 	{
 		Setting: MaxRedeliveryDelay, Name: "max-redelivery-delay", Level: Level1, Unit: UnitMilliseconds, Max: maxDelay,
@@ -216,7 +219,7 @@ var Settings = []SettingInfo{
 	},
 	{
 		Setting: DuplicateIDs, Name: "duplicate-ids", Level: Level1, Max: 10_000_000,
-		Doc: "number of duplicate IDs that the address remembers (default 20000)",
+		Doc: "number of duplicate IDs that the address remembers (default: as many as fit into memory)",
 	},
 	{
 		Setting: DuplicateRetention, Name: "duplicate-retention", Level: Level1, Unit: UnitMilliseconds, Max: maxDelay,
@@ -233,7 +236,7 @@ var Settings = []SettingInfo{
 	},
 	{
 		Setting: StampSender, Name: "stamp-sender", Level: Level5, Kind: SettingFlag, Max: 1,
-		Doc: "set each message's JMSXUserID to the user that sent it",
+		Doc: "true sets each message's JMSXUserID to its sender, false keeps any name (default: replace a false name)",
 	},
 	{
 		Setting: QueueOf, Name: "queue-of", Level: Level6, Kind: SettingText,
@@ -259,7 +262,7 @@ var Settings = []SettingInfo{
 	{
 		Setting: Groups, Name: "groups", Level: Level9, Kind: SettingChoice, Max: 1,
 		Choices: []string{"sticky", "serial"},
-		Doc:     "a group stays with one consumer (sticky), or has one message out at a time and waits for retries (serial)",
+		Doc:     "a group stays with one consumer (sticky), or has one message out at a time, with any consumer (serial)",
 	},
 	{
 		Setting: RetryFor, Name: "retry-for", Level: Level9, Unit: UnitMilliseconds, Min: 1000, Max: maxDelay,
@@ -268,6 +271,10 @@ var Settings = []SettingInfo{
 	{
 		Setting: StallTime, Name: "stall-time", Level: Level9, Unit: UnitMilliseconds, Min: 1000, Max: maxDelay,
 		Doc: "ms for which a message may stay unconsumed before it raises an alert (default 15 min); 0 means for ever",
+	},
+	{
+		Setting: LiveOnly, Name: "live-only", Level: Level11, Kind: SettingFlag, Max: 1,
+		Doc: "the topic is only for live listeners, so an outbox's events do not wait for a durable subscription",
 	},
 }
 

@@ -5,6 +5,8 @@ package command
 // Only the admin API proposes it, and it needs feature level 3. EffectQueue answers it, with Existed if an
 // equal subscription was there.
 //
+// From feature level 11, the subscription is then declared: no client can replace or delete it.
+//
 // The answer has MadePermanent if the command has removed the Disposal of that subscription.
 type SubscriptionCreate struct {
 	Request uint64

@@ -92,7 +92,7 @@ func (am *admission) storeSend(a *address, s sent, overlay []byte, from *clientK
 		return false
 	}
 	in := incoming{overlay: overlay, from: from, payer: payer, only: s.only, sentBy: s.commit, part: s.part}
-	in.read(am.stamped(a, s.message, s.user), &am.cluster.wall)
+	am.readSent(&in, a, s.message, s.user)
 	if s.only != nil {
 		am.entry.steps += len(a.subs)
 		return am.admit(a, &in)
@@ -105,7 +105,7 @@ func (am *admission) storeSend(a *address, s sent, overlay []byte, from *clientK
 
 // admitSent admits a message to a and to a's wildcard targets, and reports whether any of them keeps it.
 func (am *admission) admitSent(a *address, in *incoming) (stays bool) {
-	if in.due != 0 && am.addresses.schedules(a, in.payload) {
+	if in.due != 0 && am.addresses.schedules(a, in.rawHead) {
 		am.admitScheduled(a, in)
 		return true
 	}

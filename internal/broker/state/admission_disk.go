@@ -72,7 +72,11 @@ func (am *admission) postponeExpiry(s *subscription, seq uint64, mi uint32) {
 	if di == 0 {
 		di = am.deliveries.create(s, mi)
 	}
-	am.deliveries.records.At(di).attempt++ // a delay before the first attempt would be the sender's
+	d := am.deliveries.records.At(di)
+	d.attempt++ // a delay before the first attempt would be the sender's
+	if d.failures > 0 && am.cluster.has(command.RetriesKeepOrder) {
+		d.timed = true // no retry follows, so an exclusive subscription must not wait for one
+	}
 	am.backlog.startBackoff(s, di, lastDeathRetry)
 	am.subscriptions.markPosition(s)
 }

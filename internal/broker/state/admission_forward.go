@@ -5,6 +5,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 // This file moves dead, expired and evicted messages to other queues. Each such move is called a death, and is
@@ -53,17 +54,38 @@ func (am *admission) deadLetter(s *subscription, di uint32, reason, description 
 }
 
 // expireFor counts a message that expires in s, and forwards it to the expiry address. Nothing is forwarded if
-// the policy names no such address, or names the queue itself. The caller removes the message from s.
+// the policy names no such address, or names the queue itself, unless the message expires between its retries. The
+// caller removes the message from s.
 func (am *admission) expireFor(s *subscription, mi uint32) {
 	am.totals.counters.ExpiredMessages++
 	name := am.policies.rulesOf(s.address).expiryAddress
 	ownQueue := name == s.address.name && !s.address.topic
-	if name != "" && !ownQueue && (am.cluster.has(command.ForwardsAreAdmitted) || am.addresses.usableTarget(name)) {
+	switch {
+	case name != "" && !ownQueue && (am.cluster.has(command.ForwardsAreAdmitted) || am.addresses.usableTarget(name)):
 		am.forward(s, mi, name, reasonExpired, "")
-	} else {
+	case am.expiresBetweenRetries(s, mi):
+		am.totals.countDeadLetter(s.address)
+		am.forward(s, mi, am.addresses.deadLetters(s.address), reasonExpired, am.deliveries.lastError(s, mi))
+	default:
 		am.addresses.noteExpired(s)
 		am.history.record(s, mi, forward.Expired, "")
 	}
+}
+
+// expiresBetweenRetries reports whether an expired message has had to pause, or to wait behind one that has. Retries
+// that the broker schedules must not turn a message that fails into one that vanishes.
+func (am *admission) expiresBetweenRetries(s *subscription, mi uint32) bool {
+	r := am.policies.rulesOf(s.address)
+	if !r.keepsOrder || am.addresses.isOwnDLQ(s.address) || mutant.On(mutant.FailingMessageExpires) {
+		return false
+	}
+	if am.deliveries.exists(s, am.store.messages.At(mi).seq) {
+		d := am.deliveries.records.At(am.deliveries.of(s, mi))
+		if uint64(d.failures) > r.redelivery.atOnce || d.timed || d.retry {
+			return true
+		}
+	}
+	return am.backlog.mayBeHeldUp(s, mi) && !am.lacksSpace(s, mi) // a whole backlog must not overdraw the disks
 }
 
 // forward admits a copy of a dead or expired message of s to the named queue, or to the default dead-letter

@@ -75,7 +75,11 @@ func (am *admission) checkCommitMemory(c *command.Commit, p *plan) *command.Refu
 		if p.ids[i].known {
 			continue
 		}
-		am.addSend(&f, am.targetOrPlanned(&c.Sends[i], &planned), p.sent(c, i), &p.conn.identity)
+		a := am.targetOrPlanned(&c.Sends[i], &planned)
+		am.addSend(&f, a, p.sent(c, i), &p.conn.identity)
+		if p.ids[i].body == conflictBody {
+			f.deadLetters += forwardPeak(a, msgcodec.SplitHead(c.Sends[i].Message).Size, deathBytes+len(a.name))
+		}
 		if !f.fitsInto(&am.entry.memory) {
 			return refusal(command.CondLimit, "with the copies for wildcard subscriptions and routes, a node has memory "+
 				"for only %d of its %d messages: use smaller transactions, or raise the setting memory", i, len(c.Sends))

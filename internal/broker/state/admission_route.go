@@ -173,5 +173,8 @@ func (am *admission) routedOverlay(a *address, at routeArrival, in *incoming) []
 	if key, ok := idKey(&in.head); ok && !at.copied && forward.Route.Rule(forward.Via) == forward.Extended {
 		visits = visits.followedBy(itinerary{am.duplicates.visitOf(key, a.name, a.topic)})
 	}
+	if len(parseDeaths(in.overlay)) > 0 { // a retried conflict
+		return visits.addTo(msgcodec.MergeOverlay(in.overlay, at.via.overlay))
+	}
 	return visits.addTo(at.via.overlay)
 }

@@ -1,18 +1,33 @@
 package state
 
-import msgcodec "github.com/oncemq/oncemq/internal/message"
+import (
+	"github.com/oncemq/oncemq/internal/broker/command"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
+)
 
 // This file applies the policy setting stamp-sender. In an address that has it, a message's user-id is the user that
-// sent it, or absent if the broker cannot tell. The setting exists only from feature level 5 on.
+// sent it, or absent if the broker cannot tell. The setting exists only from feature level 5 on. Without it, only a
+// message with a false name is stamped, because a stamp costs disk writes.
 
-// stamped returns a message that user sends to a, as it must be stored. All its destinations share the
-// message, so the policy of a or of any of them is enough.
-func (am *admission) stamped(a *address, payload []byte, user string) []byte {
-	if !am.stamps(a) {
-		return payload
+// readSent fills in the fields for a message that user sends to a, as it must be stored. All its destinations share the
+// message, so the policy of a or of any of them is enough to stamp it.
+func (am *admission) readSent(in *incoming, a *address, payload []byte, user string) {
+	in.read(payload, &am.cluster.wall)
+	if am.stamps(a) || am.hasFalseSender(a, &in.head, user) {
+		in.replaceHead(in.head.WithSender(user))
 	}
-	head := msgcodec.SplitHead(payload)
-	return append(head.WithSender(user), payload[head.Size:]...)
+}
+
+// hasFalseSender reports whether user names somebody else as a message's sender, and may not. Those who manage the
+// cluster may, so that an import keeps its senders. So may the broker itself, its bridges, and a node without logins.
+func (am *admission) hasFalseSender(a *address, head *msgcodec.Head, user string) bool {
+	if user == command.Anonymous || user == command.BridgePrincipal || !am.cluster.has(command.FalseSendersAreStamped) ||
+		!head.NamesOtherSender(user) || am.policies.rulesOf(a).trustsSenders || mutant.On(mutant.FalseSenderIsKept) {
+		return false
+	}
+	permit := am.access.permit(user, nil)
+	return permit != nil && !permit.Allows(command.PermManage, command.ClusterAddress)
 }
 
 // stamps reports whether a send to a is stamped.

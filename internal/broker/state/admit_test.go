@@ -292,7 +292,8 @@ func TestRetryKeepsTheNewerValueOfARecreatedQueue(t *testing.T) {
 
 func TestMessageThatExpiresWhileDelayedReplacesNothing(t *testing.T) {
 	p := lastValueQueue(t)
-	p.send("q", note("a"), string(withTTL([]byte(delayed(hour, note("b"))), 4, 100)))
+	p.policy("q", number(command.DefaultTTL, 100), text(command.LastValueKey, "colour"))
+	p.send("q", string(withTTL([]byte(note("a")), 4, hour)), delayed(hour, note("b")))
 	p.tick(100)
 	p.wantContents("q", "a")
 }

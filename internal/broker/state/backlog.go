@@ -294,7 +294,7 @@ func (bl *backlog) releaseStandbyGroups(s *subscription, budget int) (used int) 
 	}
 	for _, id := range sortedKeys(s.groups.byID) {
 		if g := s.groups.byID[id]; used < budget && g.owner != active.id && bl.links.isLive(g.owner) {
-			bl.forgetGroup(s, g)
+			bl.takeFromOwner(s, g)
 			used++
 		}
 	}

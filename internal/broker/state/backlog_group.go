@@ -17,7 +17,7 @@ import (
 // Message groups. All messages with the same group-id (AMQP 1.0 section 3.2.4, or JMSXGroupID) go to one link, the
 // group's owner. That is the link that got the first of them, for as long as it is live, which means until it ends.
 // A group changes owner only while none of its messages is in flight, so they are processed in order (rule C11 in
-// docs/internals/rules.md). backlog_serial.go builds serial groups on this.
+// docs/internals/rules.md). backlog_serial.go builds serial groups on this, and lets groups wait for a retry.
 //
 // Each subscription scans its waiting messages and indexes them in heaps: one for each group, and one for the
 // messages without an owner. A link therefore never has to skip another link's message twice. Only the owners
@@ -36,6 +36,7 @@ type group struct {
 	owner      uint64 // ID of the owning link, lockedGroup or 0; an ended link stays the owner until held is 0
 	assignment uint64 // the value of groups.lastAssignment when it got its owner
 	held       uint32 // number of the group's deliveries that links hold, or that lock it during a back-off
+	backoffs   uint32 // how many of those are in back-off while a link owns the group
 	// waiting holds the group's indexed messages. first is the sequence number of the first of them, or 0 if
 	// there is none; it may be stale. The group is sorted by first in the heap listedIn, which belongs to its
 	// owner's link.groups or to groups.orphaned.
@@ -77,6 +78,7 @@ type groups struct {
 	orphaned              groupHeaps          // groups that have waiting messages but no live owner
 	byAge                 timers.Heap[*group] // groups that a link owns, oldest assignment first
 	locked                int                 // number of groups with the owner lockedGroup
+	backingOff            int                 // number of groups whose backoffs are not 0
 	byLoad                *loadIndex          // nil until the subscription dispatches serial groups
 	// blocked counts the indexed messages that a new link could not take. Only monitoring reads it.
 	blocked uint64
@@ -159,13 +161,24 @@ func (bl *backlog) initGroups(s *subscription) *groups {
 // countHeldGroups is called before the first link shares an unshared subscription. Ended links may still hold messages
 // for a transaction, which count in no group yet. Later messages of those groups must not overtake them.
 func (bl *backlog) countHeldGroups(s *subscription) {
-	if s.grouping() || len(s.links) > 0 || s.inFlight == 0 || !bl.cluster.has(command.SharingCountsHeldGroups) {
-		return
+	if !s.grouping() && len(s.links) == 0 && s.inFlight > 0 && bl.cluster.has(command.SharingCountsHeldGroups) {
+		bl.joinHeldGroups(s)
 	}
+}
+
+// joinHeldGroups makes the deliveries in flight count in their groups, which s has ignored until now. A group of which
+// several links hold messages is locked, unless all of them have ended.
+func (bl *backlog) joinHeldGroups(s *subscription) {
 	for _, l := range s.address.allLinks {
 		for di := l.first; di != 0 && l.sub == s; di = bl.deliveries.records.At(di).next {
 			bl.entry.steps++
-			if code := bl.store.groupCode(bl.deliveries.records.At(di).message); code != 0 && bl.deliveries.excluded[di].n == 0 {
+			code := bl.store.groupCode(bl.deliveries.records.At(di).message)
+			if code == 0 || bl.deliveries.excluded[di].n > 0 {
+				continue
+			}
+			if g := bl.ensureGroup(s, code); g.held > 0 && g.owner != l.id && len(s.links) > 0 {
+				bl.lockGroup(s, di)
+			} else {
 				bl.joinGroup(s, l, di, code)
 				bl.deliveries.mark(di)
 			}
@@ -173,10 +186,10 @@ func (bl *backlog) countHeldGroups(s *subscription) {
 	}
 }
 
-// mayReceive reports whether l may receive the next message of g: either l owns g, or g has no live owner and
-// nothing in flight. It is true if g is nil.
+// mayReceive reports whether l may receive the next message of g: either l owns g and none of it is in back-off, or
+// g has no live owner and nothing in flight. It is true if g is nil.
 func (bl *backlog) mayReceive(l *link, g *group) bool {
-	return g == nil || g.owner == l.id || (g.held == 0 && !bl.links.isLive(g.owner))
+	return g == nil || (g.owner == l.id && g.backoffs == 0) || (g.held == 0 && !bl.links.isLive(g.owner))
 }
 
 // groupAllows reports whether a waiting message has no group, or a group that l may receive from. Callers skip
@@ -262,11 +275,11 @@ func (bl *backlog) leaveGroup(s *subscription, di uint32) {
 	}
 	g := s.groups.byID[bl.store.groupCode(d.message)>>1]
 	g.held--
+	goesOn := d.flags&deliveryDelayed != 0 && g.owner != lockedGroup && s.groups.removeBackoff(g)
 	switch {
-	case g.held > 0:
-	case g.closed, g.owner == lockedGroup:
+	case g.held == 0 && (g.closed || g.owner == lockedGroup):
 		bl.forgetGroup(s, g)
-	case !bl.links.isLive(g.owner):
+	case goesOn, g.held == 0 && !bl.links.isLive(g.owner):
 		bl.enqueueGroup(s, g)
 		bl.offerGroups(s, g)
 	}

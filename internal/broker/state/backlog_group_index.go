@@ -191,9 +191,9 @@ func (bl *backlog) firstInGroups(s *subscription, l *link, in *timers.Heap[*grou
 			bl.enqueueGroup(s, g)
 		case bl.mayReceive(l, g):
 			return seq
-		case bl.links.isLive(g.owner): // its owner has been attached again
+		case g.backoffs == 0 && bl.links.isLive(g.owner): // its owner has been attached again
 			bl.enqueueGroup(s, g)
-		default: // leaveGroup enqueues it again once nothing of it is in flight
+		default: // leaveGroup enqueues it again once it can go on
 			in.Update(g, true)
 			g.listedIn = nil
 		}

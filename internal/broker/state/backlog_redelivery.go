@@ -7,12 +7,13 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// After a failed delivery attempt, a policy can make the message wait before it is delivered again. That wait is
-// the back-off. di is the slab index of a delivery, which is a message's state in one subscription.
+// After a failed delivery attempt, the retry schedule can make the message wait before it is delivered again. That
+// wait is the back-off. di is the slab index of a delivery, which is a message's state in one subscription.
 
 // redelivery holds the back-off settings, which delay a message after a failed attempt. Times are in ms.
 type redelivery struct {
-	delay      uint64 // after the first failure; 0 disables back-off
+	atOnce     uint64 // how many failures are followed by no back-off; only the default schedule has any
+	delay      uint64 // after the next failure; 0 disables back-off
 	multiplier uint64 // growth factor for each further failure, in hundredths
 	maxDelay   uint64 // upper limit; 0 means maxBackoff
 	jitter     uint64 // largest random deviation in either direction, in percent
@@ -51,10 +52,10 @@ func (r *redelivery) after(failures uint32, seed uint64) int64 {
 // backoffDelay returns how many ms a failed delivery must wait before it is delivered again, or 0.
 func (bl *backlog) backoffDelay(s *subscription, d *delivery) int64 {
 	r := &bl.policies.rulesOf(s.address).redelivery
-	if r.delay == 0 || d.failures == 0 {
+	if r.delay == 0 || uint64(d.failures) <= r.atOnce {
 		return 0
 	}
-	return r.after(d.failures, bl.store.messages.At(d.message).seq<<8+uint64(d.failures))
+	return r.after(d.failures-uint32(r.atOnce), bl.store.messages.At(d.message).seq<<8+uint64(d.failures))
 }
 
 // startBackoff delays a returned message for ms milliseconds. After that it waits at its original position.
@@ -65,9 +66,10 @@ func (bl *backlog) startBackoff(s *subscription, di uint32, ms int64) {
 	seq := bl.store.messages.At(d.message).seq
 	s.delayed.Add(seq)
 	if d.death.reason == 0 {
-		s.retrying.Add(seq)
+		s.addRetrying(seq, d)
+		bl.noteHoldUp(s, d, ms)
 	} else {
-		s.retrying.Remove(seq)
+		s.removeRetrying(seq)
 		s.retries.forgetFailing(seq)
 	}
 	bl.reviewLock(s, di)
@@ -82,6 +84,27 @@ func (bl *backlog) startBackoff(s *subscription, di uint32, ms int64) {
 	}
 	// a message that no link holds counts against the limit again, and may cause an eviction
 	bl.subscriptions.requestDispatch(s)
+}
+
+// holdUpMargin is the time in ms that a retry may take once it is due, and its followers may need to catch up.
+const holdUpMargin = 5 * 60_000
+
+// noteHoldUp advances s.heldUpUntil, if other messages must wait for a back-off of d that lasts ms.
+func (bl *backlog) noteHoldUp(s *subscription, d *delivery, ms int64) {
+	if bl.policies.rulesOf(s.address).keepsOrder && bl.isOrdered(s, d.message) {
+		s.heldUpUntil = max(s.heldUpUntil, uint32((bl.cluster.uptime+ms+holdUpMargin)/1000))
+		bl.subscriptions.markPosition(s)
+	}
+}
+
+// mayBeHeldUp reports whether a retry may have kept a message waiting until now. It does not tell one group from
+// another, which would need a record for each.
+func (bl *backlog) mayBeHeldUp(s *subscription, mi uint32) bool {
+	return bl.cluster.uptime/1000 < int64(s.heldUpUntil) && bl.isOrdered(s, mi) && !mutant.On(mutant.FollowerExpires)
+}
+
+func (bl *backlog) isOrdered(s *subscription, mi uint32) bool {
+	return bl.store.groupCode(mi) != 0 || bl.policies.exclusive(s)
 }
 
 // shortenBackoff applies a changed policy to a running back-off. It recomputes the back-off from since, the time of

@@ -1,6 +1,9 @@
 package state
 
 import (
+	"cmp"
+
+	"github.com/oncemq/oncemq/internal/broker/state/compact"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 )
 
@@ -11,12 +14,28 @@ import (
 type retries struct {
 	// due and others divide subscription.returned into the due retries and the rest.
 	due, others seqnum.Set
+	// line holds due again, in the order in which those retries get their turns.
+	line compact.Sorted[dueRetry]
+	// afterFailure holds those of subscription.retrying whose back-off follows from a failure, and not from a named time.
+	afterFailure seqnum.Set
 	// bounced holds those of others that have twice come back without an attempt, as from a JMS client's prefetch.
 	bounced seqnum.Set
 	// failing holds the messages that have failed or asked for a later attempt, wherever they are. It leaves out pending
 	// deaths, and a message that was held during a purge until it returns. Only monitoring reads it.
 	failing seqnum.Set
 	share   retryShare
+}
+
+// dueRetry is an element of retries.line.
+type dueRetry struct {
+	seq   uint64
+	since int64  // delivery.dueSince
+	code  uint32 // of its group; it is here because the message may be paged out
+}
+
+// Compare sorts by priority, and then by the time of coming due.
+func (x dueRetry) Compare(y dueRetry) int {
+	return cmp.Or(seqnum.ComparePriority(x.seq, y.seq), cmp.Compare(x.since, y.since), seqnum.Compare(x.seq, y.seq))
 }
 
 // ensureRetries returns s.retries, which it creates if necessary.
@@ -27,11 +46,29 @@ func (s *subscription) ensureRetries() *retries {
 	return s.retries
 }
 
+// addRetrying adds a message whose back-off begins to s.retrying.
+func (s *subscription) addRetrying(seq uint64, d *delivery) {
+	s.retrying.Add(seq)
+	if d.failures > 0 && !d.timed {
+		s.ensureRetries().afterFailure.Add(seq)
+	}
+}
+
+// removeRetrying removes a message from s.retrying, and reports whether it was there.
+func (s *subscription) removeRetrying(seq uint64) bool {
+	if s.retries != nil {
+		s.retries.afterFailure.Remove(seq)
+	}
+	return s.retrying.Remove(seq)
+}
+
 // addReturned adds a message to s.returned.
-func (s *subscription) addReturned(seq uint64, d *delivery) {
+func (bl *backlog) addReturned(s *subscription, seq uint64, d *delivery) {
 	switch {
 	case d.retry:
 		s.ensureRetries().due.Add(seq)
+		s.retries.line.Add(dueRetry{seq, d.dueSince, bl.store.groupOf(s.address, seq)})
+		bl.totals.dueRetries++
 	case d.attempt >= d.count+2:
 		s.ensureRetries().bounced.Add(seq)
 		s.retries.others.Add(seq)
@@ -54,15 +91,13 @@ func (bl *backlog) takeReturned(s *subscription, seq uint64, mi uint32) {
 		bl.subscriptions.requestDispatch(s)
 	}
 	s.retries.bounced.Remove(seq)
-	if s.retries.due.Remove(seq) && s.groups != nil {
-		bl.unindexRetry(s, seq, bl.store.groupCode(mi))
+	if !s.retries.due.Remove(seq) {
+		return
 	}
-}
-
-// forgetMessages empties the sets after a purge or a deletion. r may be nil.
-func (r *retries) forgetMessages() {
-	if r != nil {
-		*r = retries{share: r.share}
+	s.retries.line.Remove(dueRetry{seq: seq, since: bl.deliveries.records.At(bl.deliveries.of(s, mi)).dueSince})
+	bl.totals.dueRetries--
+	if s.groups != nil {
+		bl.unindexRetry(s, seq, bl.store.groupCode(mi))
 	}
 }
 

@@ -346,9 +346,8 @@ func (v *View) browsed(s *subscription, seq uint64, mi uint32) command.Browsed {
 		b.Held = d.link != 0
 		b.Delayed = d.flags&deliveryDelayed != 0
 	}
-	if s.lockedGroups() > 0 {
-		g := s.groups.byID[v.store.groupCode(mi)>>1]
-		b.GroupLocked = g != nil && g.owner == lockedGroup
+	if s.haltedGroups() > 0 {
+		b.GroupLocked = s.groups.byID[v.store.groupCode(mi)>>1].isHalted()
 	}
 	if v.deliveries.scheduled(s, mi) {
 		b.Delayed = true

@@ -43,6 +43,10 @@ func (cg *catalog) checkDeclare(c *command.SubscriptionDeclare, p *plan) *comman
 	}
 	if s := cg.subscriptions.named[keyNamed(c.SubscriptionName, p.conn)]; s != nil {
 		if s.address != p.address || s.options != declared(c) || !s.filter.same(p.filter) {
+			if s.declared {
+				return cmp.Or(cg.access.checkUnsubscribe(p.conn, s),
+					s.refuseOtherReader(command.CondPrecondition, c.Topic, declared(c), c.FilterText))
+			}
 			return refusal(command.CondPrecondition, "subscription %q exists with another topic, selector, no-local or "+
 				"sharing: use another name, or delete it first", s.fullName())
 		}
@@ -55,8 +59,13 @@ func (cg *catalog) checkDeclare(c *command.SubscriptionDeclare, p *plan) *comman
 		p.address = q
 		return refused
 	}
+	if refused = cg.subscriptions.checkNoNamesake(p.address, key); refused == nil && c.Implicit {
+		refused = cg.subscriptions.checkNoQualifiedNamesake(p.address, c.Name, p.conn)
+	}
 	needed := 1
 	switch {
+	case refused != nil:
+		return refused
 	case p.address == nil:
 		needed += p.conn.account.newQueues(c.Topic, command.Multicast)
 	case p.address.liveSubs >= maxSubscriptions:
@@ -120,7 +129,7 @@ func (cg *catalog) checkDrop(c *command.SubscriptionDrop, p *plan) *command.Refu
 	case s.attached() > 0:
 		return refusal(command.CondLocked, "subscription %q is in use: close its consumers first", s.fullName())
 	}
-	return cg.access.checkUnsubscribe(p.conn, p.subscription)
+	return cmp.Or(cg.access.checkUnsubscribe(p.conn, p.subscription), p.subscription.checkClientMayDelete())
 }
 
 func (cg *catalog) describeSubscription(name command.SubscriptionName, c *conn) *command.SubscriptionInfo {

@@ -34,6 +34,10 @@ var operatorCommands = []generator{
 		topic, id := c.subscriptionID()
 		return &command.SubscriptionChange{Topic: topic, ID: id, Action: command.SubscriptionAction(c.n(5))}
 	}),
+	weighted(4, func(c *chaos, _ *peer) *command.SubscriptionTransfer {
+		topic, id := c.subscriptionID()
+		return &command.SubscriptionTransfer{Topic: topic, ID: id, User: c.user()}
+	}),
 	weighted(5, func(c *chaos, _ *peer) *command.Publish {
 		return &command.Publish{Address: pick(c, c.queue(), c.queue(), "$events.a"), Message: c.message(), User: c.caller()}
 	}),

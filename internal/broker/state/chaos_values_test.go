@@ -297,6 +297,9 @@ func (c *chaos) message() []byte {
 	m := fmt.Append(nil, "message ", c.sent)
 	switch {
 	case c.trait("duplicate IDs", 20):
+		if c.chance(60) { // otherwise a used ID would always come with another body
+			m = []byte("message again")
+		}
 		m = unique(pick(c, "_AMQ_DUPL_ID", "_HQ_DUPL_ID"), fmt.Sprint(c.amount(9)), string(m), 1+c.n(3))
 	case c.chance(75):
 		m = coloured(string(m), 1+c.amount(3))
@@ -319,7 +322,7 @@ func (c *chaos) message() []byte {
 	}
 	if c.trait("delivery annotations", 3) {
 		name := pick[msgcodec.Symbol](c, command.RestoreAnnotation, command.NoReturnAnnotation,
-			command.SkipRoutesAnnotation, command.BridgeIDAnnotation)
+			command.SkipRoutesAnnotation, command.BridgeIDAnnotation, forward.FromOutbox)
 		m = append(msgcodec.AppendDeliveryAnnotations(nil, msgcodec.Map{{Key: name, Value: pick(c, "1", "2")}}), m...)
 	}
 	switch {

@@ -54,6 +54,7 @@ func (m *Machine) addHandlers() {
 		answered(m.entry, m.operator.checkQueuePause, m.operator.changeQueuePause),
 		answered(m.entry, m.subscriptions.checkCreate, m.operator.changeSubscriptionCreate),
 		answered(m.entry, m.operator.checkSubscriptionChange, m.operator.changeSubscriptionChange),
+		answered(m.entry, m.operator.checkSubscriptionTransfer, m.operator.changeSubscriptionTransfer),
 		answered(m.entry, m.operator.checkPublish, m.operator.changePublish),
 		on(unlessRefused(m.operator.checkMove), m.operator.changeMove),
 		answered(m.entry, m.dispatcher.checkBackoffEnd, m.dispatcher.changeBackoffEnd),

@@ -24,6 +24,7 @@ func TestDelay(t *testing.T) {
 		p.send("q", string(m))
 	}
 	b.do(1, &command.QueueCreate{Name: "q"})
+	b.policy("q", text(command.ExpiryAddress, "expired")) // otherwise 3 is refused
 	put("0", 1000, 0)
 	put("1", 0, 0)
 	put("2", 500, 0)

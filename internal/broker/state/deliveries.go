@@ -64,6 +64,7 @@ type delivery struct {
 	// announced is the value of link.announced when the gateway node was told of this delivery. It is 0 if a
 	// resuming client has reported that it already has the delivery.
 	announced uint64
+	dueSince  int64  // the cluster's uptime at which it last came due as a retry, or 0
 	attempt   uint32 // incremented by each dispatch, so that a late settlement of an earlier attempt is ignored
 	count     uint32 // AMQP's delivery-count
 	failures  uint32 // failures that count towards the redelivery limit
@@ -224,8 +225,11 @@ func (dl *deliveryTable) drop(s *subscription, di uint32) {
 		s.address.skipMarkers--
 	}
 	if d.flags&deliveryDelayed != 0 {
+		if dl.policies.awaitsRetry(s) {
+			dl.subscriptions.requestDispatch(s)
+		}
 		s.delayed.Remove(msg.seq)
-		s.retrying.Remove(msg.seq)
+		s.removeRetrying(msg.seq)
 	}
 	s.retries.forgetFailing(msg.seq)
 	dl.detach(di)

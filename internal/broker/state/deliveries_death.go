@@ -154,8 +154,8 @@ const maxHops = 32
 
 // pastDeath holds the fields of a recorded death that affect routing.
 type pastDeath struct {
-	queue string
-	hops  uint32
+	queue, reason string
+	hops          uint32
 }
 
 // parseDeaths returns the deaths that an overlay records, oldest first. Consumers can overwrite the annotation,
@@ -163,7 +163,9 @@ type pastDeath struct {
 func parseDeaths(overlay msgcodec.Encoded) (all []pastDeath) {
 	items, _ := overlay.Lookup(forward.DeathAnnotation).List32()
 	for death := items.NextEncoded(); death != nil && len(all) < forward.MaxDeaths; death = items.NextEncoded() {
-		all = append(all, pastDeath{string(death.Lookup("queue").Name()), death.Lookup("hops").Uint()})
+		all = append(all, pastDeath{
+			string(death.Lookup("queue").Name()), string(death.Lookup("reason").Name()), death.Lookup("hops").Uint(),
+		})
 	}
 	return all
 }

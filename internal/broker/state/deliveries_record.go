@@ -54,11 +54,12 @@ const (
 	storedTimed      = 1 << 6
 )
 
-// The number of excluded links shares its field with two flags, for delivery.retry and delivery.began.
+// The number of excluded links shares its field with three flags, for delivery.retry, began and dueSince.
 const (
 	storedExcludedMask = 15
 	storedRetry        = 1 << 4
 	storedBegan        = 1 << 5
+	storedDueSince     = 1 << 6
 )
 
 func (dl *deliveryTable) encode(dst []byte, di uint32) []byte {
@@ -91,10 +92,16 @@ func (dl *deliveryTable) encode(dst []byte, di uint32) []byte {
 	if d.retry {
 		field |= storedRetry
 	}
+	if d.dueSince != 0 {
+		field |= storedDueSince
+	}
 	if d.began != 0 {
 		dst = putUint(putUint(dst, field|storedBegan), uint64(d.began))
 	} else {
 		dst = putUint(dst, field)
+	}
+	if d.dueSince != 0 {
+		dst = putInt(dst, d.dueSince)
 	}
 	for _, id := range e.link[:e.n] {
 		dst = putUint(dst, id)
@@ -130,6 +137,9 @@ func readDeliveryRecord(s *subscription, v *varint.Reader) deliveryRecord {
 	r.retry = field&storedRetry != 0
 	if field&storedBegan != 0 {
 		r.began = uint32(v.Uint())
+	}
+	if field&storedDueSince != 0 {
+		r.dueSince = v.Int()
 	}
 	r.excluded.n = uint32(min(field&storedExcludedMask, maxExcluded))
 	for i := range r.excluded.n {

@@ -53,8 +53,8 @@ type dirtyDispatcher struct {
 // storedFlags are the delivery flags that are written to disk.
 const storedFlags = deliverySeen | deliverySkipped | deliveryDelayed | deliveryGrouped
 
-// redeliveryLimit is the default number of failures after which a message is dead-lettered (rule C13 in
-// docs/internals/rules.md).
+// redeliveryLimit is the default of max-failures (rule C13 in docs/internals/rules.md). The default schedule starts to
+// back off at that failure instead.
 const redeliveryLimit = 10
 
 // returnMode specifies how a delivery is counted when it returns to its queue (C8, C13).
@@ -157,6 +157,9 @@ func (dp *dispatcher) returnDelivery(l *link, di uint32, mode returnMode) {
 	}
 	dp.countAttempt(d, mode)
 	d.timed = mode.delay > 0
+	if mode.failure {
+		dp.joinLine(d)
+	}
 	dp.deliveries.mark(di)
 	dp.links.dropIfDrained(l)
 	// The subscription has been deleted, and its deletion job drops the message.

@@ -35,7 +35,7 @@ func (dp *dispatcher) canDispatch(s *subscription) bool {
 		return true
 	}
 	// While an ended link's deliveries are being returned, newer messages must not overtake them.
-	if s.returning > 0 || s.paused() || dp.stopsForLocks(s) {
+	if s.returning > 0 || s.paused() || dp.policies.awaitsRetry(s) || dp.stopsForLocks(s) {
 		return false
 	}
 	ready := s.ready
@@ -106,12 +106,14 @@ func (dp *dispatcher) dispatch(s *subscription, budget int) (used int) {
 	}
 	dp.subscriptions.park(s)
 	used += dp.backlog.dropFormerOwners(s, budget-used) // until it has finished, it leaves no budget for links
-	if s.returning == 0 && !s.paused() && len(s.ready)+s.parkedLinks.Len() > 0 {
+	awaitsRetry := dp.policies.awaitsRetry(s)
+	if s.returning == 0 && !s.paused() && !awaitsRetry && len(s.ready)+s.parkedLinks.Len() > 0 {
 		used += dp.dispatchToLinks(s, budget-used)
 	}
-	locked := s.lockedGroups()
+	halted := s.haltedGroups()
 	used += dp.admission.evict(s, budget-used)
-	if s.lockedGroups() < locked && used < budget { // an evicted message has freed its group
+	hasFreed := s.haltedGroups() < halted || (awaitsRetry && !dp.policies.awaitsRetry(s))
+	if hasFreed && used < budget { // others have waited for an evicted message
 		used += dp.dispatch(s, budget-used)
 	}
 	return used
@@ -250,11 +252,12 @@ func (dp *dispatcher) choose(s *subscription, l *link, carry *int, budget int) (
 		}
 		passed += cost
 	default:
-		seq, ok = dp.backlog.firstWaiting(s)
-		if ok && dp.retryYields(s, seq) {
-			seq = cmp.Or(s.firstAttemptLike(seq), seq)
+		var cost int
+		if seq, ok = dp.backlog.firstWaiting(s); s.retries.isDue(seq) {
+			seq, cost = dp.chooseBeside(l, seq, s.firstAttemptLike(seq), budget)
 		}
 		seq, ok, passed = s.withRestricted(l, seq, ok)
+		passed += cost
 	}
 	for *carry += passed + skipped; *carry >= passedPerStep; *carry -= passedPerStep {
 		steps++
@@ -276,17 +279,25 @@ func (dp *dispatcher) chooseMatch(s *subscription, l *link, budget int) (seq uin
 	if ok && (yields || earliest(seq, retry) == seq) {
 		return seq, true, steps
 	}
+	if found && dp.hasRivals(s, retry) {
+		longest, cost := dp.longestDue(l, retry, seq, budget-steps)
+		return longest, true, steps + cost/passedPerStep
+	}
 	return retry, found, steps
 }
 
-// chooseGrouped is like backlog.nextGrouped, but lets a first attempt pass a retry that must yield.
+// chooseGrouped is like backlog.nextGrouped, but lets another message pass a retry whose turn it is not.
 func (dp *dispatcher) chooseGrouped(s *subscription, l *link, budget int) (seq uint64, cost int, done bool) {
 	seq, cost, done = dp.backlog.nextGrouped(s, l, 0, budget)
-	if !done || seq == 0 || !dp.retryYields(s, seq) {
+	if !done || seq == 0 || (!dp.retryYields(s, seq) && !dp.hasRivals(s, seq)) {
 		return seq, cost, done
 	}
 	other, further, done := dp.backlog.nextGrouped(s, l, seq, budget-cost/passedPerStep)
-	return cmp.Or(other, seq), cost + further, done
+	if cost += further; !done {
+		return seq, cost, false
+	}
+	seq, further = dp.chooseBeside(l, seq, other, budget-cost/passedPerStep)
+	return seq, cost + further, true
 }
 
 // dispatchTo delivers the message seq to l, and uses up its credit.

@@ -4,10 +4,11 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// Under groups=serial or retry-for, due retries get a quarter of the consumers' time while other messages wait (rule
-// C30 in docs/internals/rules.md). Those others are called first attempts here, although some have been returned.
+// By default, and under groups=serial or retry-for, due retries get a quarter of the consumers' time while other
+// messages wait (rule C30 in docs/internals/rules.md). Those others are called first attempts here, although some have
+// been returned. dispatcher_line.go decides which retry goes.
 //
-// A due retry never goes before an earlier message. It lets later first attempts of its priority pass until it is the
+// A due retry never goes before an earlier first attempt. It lets later ones of its priority pass until it is the
 // retries' turn. A retry that goes out of turn has found no first attempt, so it uses spare time and costs nothing.
 //
 // Time is charged when a delivery ends. So a retry that hangs takes nothing from the others. di is the slab index of a
@@ -32,7 +33,7 @@ func (dp *dispatcher) retryYields(s *subscription, seq uint64) bool {
 		return false
 	}
 	// The group of a due retry takes memory, so no further group may start once they fill their part of it (C19).
-	if s.groups != nil && dp.backlog.groupsFillMemory(uint64(s.groups.locked)+s.retries.countDue()) {
+	if s.groups != nil && dp.backlog.groupsFillMemory(uint64(s.haltedGroups())+s.retries.countDue()) {
 		return false
 	}
 	return s.retries.share != retryShare{} || mutant.On(mutant.RetriesGoLast)

@@ -88,8 +88,11 @@ func (dp *dispatcher) makeAvailable(s *subscription, mi uint32) bool {
 		return d.flags&deliveryGone == 0
 	}
 	s.delayed.Remove(dp.store.messages.At(mi).seq)
-	if s.retrying.Remove(dp.store.messages.At(mi).seq) && dp.policies.sharesTime(s) {
+	// An expired message that has waited for disk space has a back-off too, but is no retry.
+	mayBeRetry := d.isFailing() || !dp.cluster.has(command.RetriesTakeTurns)
+	if s.removeRetrying(dp.store.messages.At(mi).seq) && mayBeRetry && dp.policies.sharesTime(s) {
 		d.retry = true
+		dp.joinLine(d)
 	}
 	d.flags &^= deliveryDelayed
 	dp.deliveries.forgetBackoff(di)

@@ -17,11 +17,12 @@ func (m *Machine) dumpDuplicates(p func(string, ...any)) {
 	d := m.duplicates
 	p("duplicates made %d due %d idle %d crowded %v", d.lastID, d.due.Next(), d.idle.Next(), m.duplicates.overBudget())
 	for _, w := range m.sortedDuplicates() {
+		p("duplicates %d rank %d conflicts %d", w.id, w.HeapKey(spareHeap), w.conflicts)
 		p("duplicates %d %q deleting %v most %d for %d from %d since %d used %d named %v", w.id, w.name, w.deleting, w.maxIDs,
 			w.retention, w.from, w.oldestAt, w.newestAt, d.byName[w.name] == w)
 		for i := w.first; i != 0; i = d.ids.At(i).next {
 			x := d.ids.At(i)
-			p("  %x at %d newest %v", x.hash, x.at, !w.deleting && d.newest[x.hash] == i)
+			p("  %x body %x at %d newest %v", x.hash, x.body, x.at, !w.deleting && d.newest[x.hash] == i)
 		}
 	}
 }
@@ -52,7 +53,8 @@ func (m *Machine) verifyDuplicates() error {
 			w.firstUnwritten != 0 || w.listed || w.marked || w.gone {
 			return fmt.Errorf("duplicate ids: %d in %+v", n, *w)
 		}
-		if w.timer[0] == 0 || (w.timer[1] == 0) != w.deleting || (d.byName[w.name] == w) == w.deleting {
+		if w.timer[0] == 0 || (w.timer[idleHeap] == 0) != w.deleting || (w.timer[spareHeap] == 0) != w.deleting ||
+			(d.byName[w.name] == w) == w.deleting {
 			return fmt.Errorf("duplicate ids: %+v is not indexed", *w)
 		}
 	}

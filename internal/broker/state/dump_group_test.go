@@ -12,8 +12,14 @@ func (m *Machine) dumpGroups(p func(string, ...any), s *subscription) {
 	if s.retrying.Len() > 0 {
 		p("    retrying %x", slices.Collect(s.retrying.All()))
 	}
+	if s.heldUpUntil != 0 {
+		p("    held up until %d", s.heldUpUntil)
+	}
 	if r := s.retries; r != nil && (r.due.Len() > 0 || r.share != retryShare{}) {
-		p("    due retries %x owe %+v", slices.Collect(r.due.All()), r.share)
+		p("    due retries %x owe %+v", slices.Collect(r.line.From(0)), r.share)
+	}
+	if r := s.retries; r != nil && r.afterFailure.Len() > 0 {
+		p("    after a failure %x", slices.Collect(r.afterFailure.All()))
 	}
 	if s.retries.hasBounced() {
 		p("    bounced %x", slices.Collect(s.retries.bounced.All()))
@@ -35,7 +41,8 @@ func (m *Machine) dumpGroups(p func(string, ...any), s *subscription) {
 	p("    groups last %d scan %x passed %x", gs.lastAssignment, scan, gs.passed)
 	for _, id := range sortedKeys(gs.byID) {
 		if g := gs.byID[id]; g.owner != 0 {
-			p("    group %x link %x since %d closed %v held %d", id, g.owner, g.assignment, g.closed, g.held)
+			p("    group %x link %x since %d closed %v held %d, %d in back-off",
+				id, g.owner, g.assignment, g.closed, g.held, g.backoffs)
 		}
 	}
 	for _, l := range s.links {
@@ -48,6 +55,9 @@ func (m *Machine) verifyGroups(s *subscription) error {
 	if r := s.retries; r != nil && r.due.Len()+r.others.Len() != s.returned.Len() {
 		return fmt.Errorf("%d due retries and %d others, but %d returned", r.due.Len(), r.others.Len(), s.returned.Len())
 	}
+	if r := s.retries; r != nil && r.due.Len() != uint64(r.line.Len()) {
+		return fmt.Errorf("%d due retries, but %d in line", r.due.Len(), r.line.Len())
+	}
 	gs := s.groups
 	if gs == nil {
 		return nil
@@ -56,7 +66,7 @@ func (m *Machine) verifyGroups(s *subscription) error {
 		return err
 	}
 	held := make(map[uint32][]*link)
-	count := make(map[uint32]uint32)
+	count, backoffs := make(map[uint32]uint32), make(map[uint32]uint32)
 	for _, l := range m.links.bySlot {
 		if l == nil || l.sub != s {
 			continue
@@ -85,10 +95,13 @@ func (m *Machine) verifyGroups(s *subscription) error {
 		di, id := m.deliveries.of(s, mi), m.store.groupCode(mi)>>1
 		switch d := m.deliveries.records.At(di); {
 		case d.link != 0 || d.flags&deliveryGrouped == 0:
-		case d.flags&deliveryDelayed == 0 || gs.byID[id].owner != lockedGroup:
+		case d.flags&deliveryDelayed == 0:
 			return fmt.Errorf("message %x counts in group %x, and is neither held nor in back-off", seq, id)
+		case gs.byID[id].owner == lockedGroup:
+			count[id]++
 		default:
 			count[id]++
+			backoffs[id]++
 		}
 	}
 	for id, links := range held {
@@ -104,7 +117,8 @@ func (m *Machine) verifyGroups(s *subscription) error {
 	known, blocked := 0, uint64(0)
 	for id, g := range gs.byID {
 		blocked += uint64(g.blocked)
-		if g.id != id || g.held != count[id] || g.owner == 0 && (g.held > 0 || g.first == 0) || g.marked ||
+		if g.id != id || g.held != count[id] || g.backoffs != backoffs[id] ||
+			g.owner == 0 && (g.held > 0 || g.first == 0) || g.marked ||
 			g.stored != (g.owner != 0 && g.owner != lockedGroup || gs.passed[id] != nil) ||
 			g.owner == lockedGroup && g.held == 0 {
 			return fmt.Errorf("group %x: %+v, %d are held", id, *g, count[id])
@@ -118,6 +132,9 @@ func (m *Machine) verifyGroups(s *subscription) error {
 	}
 	if known != len(gs.byAge.Items)+gs.locked {
 		return fmt.Errorf("%d groups have a key, but the counter is %d", known, len(gs.byAge.Items))
+	}
+	if len(backoffs) != gs.backingOff {
+		return fmt.Errorf("%d groups are in back-off, but the counter is %d", len(backoffs), gs.backingOff)
 	}
 	if blocked != gs.blocked {
 		return fmt.Errorf("%d messages are blocked, but the counter is %d", blocked, gs.blocked)

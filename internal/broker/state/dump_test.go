@@ -358,7 +358,7 @@ func (m *Machine) dumpDelivery(p func(string, ...any), di uint32) {
 		link, d.order, d.announced, d.attempt, d.count,
 		d.failures, d.gen, d.flags&storedFlags, m.deliveries.excluded[di], m.deliveries.overlays[di])
 	if d.retry || d.began != 0 {
-		p("    retry %v since %d", d.retry, d.began)
+		p("    retry %v since %d, due since %d", d.retry, d.began, d.dueSince)
 	}
 	if d.timed {
 		p("    timed")

@@ -16,7 +16,8 @@ func (m *Machine) dumpTopic(p func(string, ...any), a *address) {
 		p("  sub %x %+v key %+v selector %x deleting %v left %d ending %v refs %d", s.id, s.options, s.key, s.filter.bytes(),
 			s.deleting, s.remaining, s.ending, s.refs)
 		p("    text %q held %v lasting %v", s.filter.sourceText(), s.pinnedBy != nil, s.pinUntilClose)
-		p("    implicit since %d", s.implicitSince)
+		p("    implicit since %d declared %v namesakes %d", s.implicitSince, s.declared,
+			m.subscriptions.namesakes.Of(s.namesakeKey()).Len())
 		p("    priorities %x turn %x gen %d inflight %d returning %d deliveries %d", s.priorities, s.lastLink, s.purgeGen,
 			s.inFlight, s.returning, s.deliveries)
 		if s.deleting {

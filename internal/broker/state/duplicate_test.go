@@ -38,12 +38,12 @@ func TestDuplicateIsStoredOnce(t *testing.T) {
 	p.sendOnce("q", "1", "2", "3", "3")
 	p.sendOnce("r", "1")
 	// The second message has only a message-id, which is not a duplicate ID.
-	p.send("q", string(unique("_HQ_DUPL_ID", "1", "m", 1)), string(identified("1", []byte("m"))))
+	p.send("q", string(unique("_HQ_DUPL_ID", "1", "message 1", 1)), string(identified("1", []byte("m"))))
 	b.wantDepth("q", 4, 0)
 	b.wantDepth("r", 1, 0)
 	b.wantDuplicates(4)
 	wide := wrapMap(append(appendText(nil, "_AMQ_DUPL_ID"), 0xa0, 1, '3'), 2)
-	p.send("q", string(section(sectionApplication, wide...)))
+	p.send("q", string(section(sectionApplication, wide...))+string(section(0x77, text8("message 3")...)))
 	b.wantDuplicates(5)
 	for _, value := range []string{"\x40", "\xa1\x00", "\xb1\x00\x00\x00\x00"} { // null or empty, which means no ID
 		empty := append(text8("_AMQ_DUPL_ID"), value...)
@@ -251,8 +251,8 @@ func TestDuplicateWindowEdges(t *testing.T) {
 	b.wantDuplicates(6)
 }
 
-// The IDs of all addresses share a budget. Above it, the address that has gone longest without storing one
-// loses its IDs first, and they are counted.
+// The IDs of all addresses share a budget. If too many addresses have IDs, the one that has gone longest without
+// storing one loses its own. If they take too much memory, the one with the most does. Both losses are counted.
 func TestDuplicatesOfManyAddresses(t *testing.T) {
 	b := newBroker(t)
 	p := b.connect(1, "c")
@@ -284,7 +284,7 @@ func TestDuplicatesOfManyAddresses(t *testing.T) {
 		Node: 1, Memory: (b.m.duplicates.duplicateBytes()-3*duplicateCost)*100/duplicateShare + 100,
 	})
 	b.tick(0)
-	known(6, 0, 2)
+	known(4, 0, 4)
 	if n := b.m.Counters().ForgottenIDs; n != 8 {
 		t.Fatalf("%d are counted", n)
 	}

@@ -2,10 +2,10 @@ package state
 
 import (
 	"cmp"
+	"encoding/binary"
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/compact"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/broker/state/slab"
@@ -41,6 +41,8 @@ type duplicateTable struct {
 	lastID     uint64                           // ID of the newest window, and so the number ever created
 	due        timers.Heap[*duplicateWindow]    // windows, ordered by when their oldest ID must be forgotten
 	idle       timers.Heap[*duplicateWindow]    // windows, ordered by when they last stored an ID
+	spare      timers.Heap[*duplicateWindow]    // windows, ordered by which loses IDs first when memory is short
+	lastLoss   IDLoss                           // for monitoring; not stored
 	maxWindows int                              // limit on the number of addresses that remember IDs
 	checked    []checkedID                      // scratch
 	head       []byte                           // scratch
@@ -58,6 +60,7 @@ type dirtyDuplicates struct {
 // not scan it.
 type duplicateID struct {
 	hash   idHash
+	body   bodyHash
 	at     int64  // steady time at which its message was stored, in ms
 	window uint32 // index in duplicateTable.windows
 	next   uint32 // the next newer ID in the window, or 0
@@ -75,10 +78,12 @@ type duplicateWindow struct {
 	deleting           bool
 	maxIDs             uint64 // limit on the number of IDs, from the policies; 0 while deleting
 	retention          int64  // limit on their age in ms, from the policies; 0 while deleting
+	explicit           bool   // a policy has set maxIDs
+	conflicts          uint64 // how many of its IDs stand for conflicts, which do not count against maxIDs
 	first, last        uint32 // oldest and newest ID, as indexes in duplicateTable.ids
 	from, next         uint64 // the window's IDs have the numbers [from, next), which are part of their keys
 	oldestAt, newestAt int64  // steady times of the oldest and the newest ID
-	timer              [2]int // its index + 1 in duplicateTable.due and in duplicateTable.idle
+	timer              [3]int // its index + 1 in each of duplicateTable's heaps
 	// writtenTo is the number after the last ID that was written to disk. firstUnwritten is the slab index of
 	// the first ID that has not been written, or 0.
 	writtenTo      uint64
@@ -98,15 +103,28 @@ const (
 
 func (w *duplicateWindow) count() uint64 { return w.next - w.from }
 
-// HeapKey returns the window's key in duplicateTable.idle if which is 1, and otherwise in duplicateTable.due.
-// Key 0 keeps it out of the heap. The due time is rounded up to a multiple of forgetEvery.
+// countIDs is count without the conflicts.
+func (w *duplicateWindow) countIDs() uint64 { return w.count() - w.conflicts }
+
+func (w *duplicateWindow) overLimit() bool { return w.countIDs() > w.maxIDs || w.maxIDs == 0 }
+
+// The values of Which for the heaps of duplicateTable. That of due is 0.
+const (
+	idleHeap = 1 + iota
+	spareHeap
+)
+
+// HeapKey returns the window's key in one of the heaps. Key 0 keeps it out of the heap. The due time is rounded up to a
+// multiple of forgetEvery.
 func (w *duplicateWindow) HeapKey(which int) int64 {
 	switch {
-	case w.count() == 0 || (w.deleting && which == 1):
+	case w.count() == 0 || (w.deleting && which != 0):
 		return 0
-	case which == 1:
+	case which == idleHeap:
 		return w.newestAt
-	case w.count() > w.maxIDs:
+	case which == spareHeap:
+		return w.evictionRank()
+	case w.overLimit():
 		return 1 // due at once
 	}
 	at := w.oldestAt + w.retention
@@ -119,12 +137,16 @@ func (w *duplicateWindow) HeapIndex(which int) *int           { return &w.timer[
 // remembers reports whether an ID with that hash is remembered. It checks the ID's age against the retention in
 // r, because an expired ID may not have been removed yet.
 func (dt *duplicateTable) remembers(hash idHash, r *rules) bool {
-	i := dt.newest[hash]
-	if i == 0 {
-		return false
+	x := dt.find(hash)
+	return x != nil && dt.cluster.wall.steady()-x.at < int64(r.duplicateRetention)
+}
+
+// find returns the newest ID with that hash, or nil if there is none or it has been cleared.
+func (dt *duplicateTable) find(hash idHash) *duplicateID {
+	if i := dt.newest[hash]; i != 0 && !dt.windows[dt.ids.At(i).window].deleting {
+		return dt.ids.At(i)
 	}
-	x := dt.ids.At(i)
-	return !dt.windows[x.window].deleting && dt.cluster.wall.steady()-x.at < int64(r.duplicateRetention)
+	return nil
 }
 
 // rememberID records the duplicate ID of a message, if it has one. It must be called in the log entry that
@@ -140,7 +162,7 @@ func (dt *duplicateTable) rememberID(a *address, id checkedID) {
 		dt.addDuplicates(w)
 		dt.markDuplicates(w)
 	}
-	dt.appendID(w, duplicateID{hash: id.hash, at: dt.cluster.wall.steady()})
+	dt.appendID(w, duplicateID{hash: id.hash, body: id.body, at: dt.cluster.wall.steady()})
 	if w.firstUnwritten == 0 {
 		w.firstUnwritten = w.last
 	}
@@ -173,7 +195,7 @@ func (dt *duplicateTable) applyRules(w *duplicateWindow) {
 	} else {
 		r = dt.policies.rulesFor(w.name)
 	}
-	w.maxIDs, w.retention = r.duplicates, int64(r.duplicateRetention)
+	w.maxIDs, w.explicit, w.retention = dt.limitOf(&r), r.explicitDuplicates, int64(r.duplicateRetention)
 }
 
 // changeRules updates windows after a policy change. IDs beyond the new limits are forgotten over the following
@@ -207,6 +229,9 @@ func (dt *duplicateTable) appendID(w *duplicateWindow, id duplicateID) {
 	} else {
 		dt.ids.At(w.last).next = i
 	}
+	if id.body == conflictBody {
+		w.conflicts++
+	}
 	w.last, w.newestAt = i, id.at
 	w.next++
 }
@@ -215,6 +240,7 @@ func (dt *duplicateTable) appendID(w *duplicateWindow, id duplicateID) {
 func (dt *duplicateTable) reindex(w *duplicateWindow) {
 	dt.due.Update(w, w.gone)
 	dt.idle.Update(w, w.gone)
+	dt.spare.Update(w, w.gone)
 	if w.count() > 0 || w.gone {
 		return
 	}
@@ -245,40 +271,8 @@ func (dt *duplicateTable) clearDuplicates(name string) uint64 {
 // forgetOld forgets up to n IDs that exceed the window's limits on number and age.
 func (dt *duplicateTable) forgetOld(w *duplicateWindow, n int) {
 	from := w.from
-	for ; n > 0 && w.count() > 0 && (w.count() > w.maxIDs || dt.cluster.wall.steady()-w.oldestAt >= w.retention); n-- {
+	for ; n > 0 && w.count() > 0 && (w.overLimit() || dt.cluster.wall.steady()-w.oldestAt >= w.retention); n-- {
 		dt.forgetFirst(w)
-	}
-	dt.deleteForgotten(w, from)
-}
-
-// overBudget reports whether duplicate IDs use too much memory, or are kept for too many addresses.
-func (dt *duplicateTable) overBudget() bool {
-	budget := dt.totals.capacity.budget
-	tooLarge := budget > 0 && dt.duplicateBytes() > budget/100*duplicateShare
-	return tooLarge || len(dt.byName) > dt.maxWindows
-}
-
-// duplicateBytes returns the memory cost of all duplicate IDs.
-func (dt *duplicateTable) duplicateBytes() uint64 {
-	each := uint64(duplicateCost)
-	if !dt.cluster.has(command.HigherDuplicateCost) {
-		each = oldDuplicateCost
-	}
-	return uint64(dt.ids.Len())*each + uint64(len(dt.windows)-1-len(dt.free))*duplicateWindowCost
-}
-
-// evictIDs forgets up to n IDs to get back within the budget. It prefers IDs that are due anyway. Otherwise it
-// takes the oldest IDs of the address that has gone longest without storing one.
-func (dt *duplicateTable) evictIDs(n int) {
-	if dt.due.Next() <= dt.cluster.wall.steady() {
-		dt.forgetOld(dt.due.Items[0], n)
-		return
-	}
-	w := dt.idle.Items[0]
-	from := w.from
-	for ; n > 0 && w.count() > 0 && dt.overBudget(); n-- {
-		dt.forgetFirst(w)
-		dt.totals.counters.ForgottenIDs++
 	}
 	dt.deleteForgotten(w, from)
 }
@@ -301,6 +295,9 @@ func (dt *duplicateTable) forgetFirst(w *duplicateWindow) {
 		delete(dt.newest, x.hash)
 	}
 	dt.ids.Release(i)
+	if x.body == conflictBody {
+		w.conflicts--
+	}
 	if w.firstUnwritten == i {
 		w.firstUnwritten = x.next
 	}
@@ -349,6 +346,9 @@ func (dt *duplicateTable) flushDuplicates() {
 			if mutant.On(mutant.DuplicateForgotten) {
 				dt.writer.valueBuf[len(dt.writer.valueBuf)-1]++
 			}
+			if x.body != anyBody && !mutant.On(mutant.BodyHashForgotten) {
+				dt.writer.valueBuf = binary.BigEndian.AppendUint64(dt.writer.valueBuf, uint64(x.body))
+			}
 			dt.writer.keyBuf = keys.AppendNumbered(dt.writer.keyBuf[:0], dt.writer.group, keys.DuplicateID, w.id, number)
 			dt.writer.insert(dt.writer.keyBuf, dt.writer.valueBuf)
 			i = x.next
@@ -381,7 +381,11 @@ func (m *loader) duplicateRecord(kind byte, k, v *varint.Reader) error {
 	if number != w.next {
 		return missing("the preceding duplicate ID")
 	}
-	m.duplicates.appendID(w, duplicateID{at: v.Int(), hash: readID(v)})
+	x := duplicateID{at: v.Int(), hash: readID(v)}
+	if v.Len() > 0 {
+		x.body = bodyHash(v.BigEndian64())
+	}
+	m.duplicates.appendID(w, x)
 	w.writtenTo = w.next
 	return nil
 }

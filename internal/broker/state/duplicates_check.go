@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 
@@ -22,8 +23,11 @@ import (
 // checkedID is the result of checking a message's duplicate ID.
 type checkedID struct {
 	hash    idHash
+	body    bodyHash
 	present bool // the message has an ID, and its address remembers IDs
 	known   bool // the ID is already remembered, so the message is not stored
+	// differs is true if the ID came with another body before (duplicates_conflict.go).
+	differs bool
 	// refused is true if the policy refuses duplicates instead of skipping them. It matters only if known is
 	// true.
 	refused bool
@@ -51,10 +55,10 @@ func (id checkedID) countSkipped(c *Counters) {
 }
 
 // checkID looks up a message's duplicate ID among those that its address remembers. a is nil if the send will
-// create the address with that name. accepted is nil outside a transaction.
+// create the address with that name. accepted is nil outside a transaction. checkConflict completes the check.
 func (dt *duplicateTable) checkID(a *address, name string, message []byte, accepted itineraries) checkedID {
 	head := msgcodec.SplitHead(message)
-	id := dt.checkValue(a, name, &head, duplicateValue(head.ApplicationProperties))
+	id := dt.checkValue(a, name, message, &head, duplicateValue(head.ApplicationProperties))
 	return dt.checkReturn(id, a, name, &head, accepted)
 }
 
@@ -70,15 +74,15 @@ func (dt *duplicateTable) checkSent(a *address, c *command.Send, s sent) (id che
 	if c.Step.Number != 0 && !id.present {
 		head := msgcodec.SplitHead(c.Message)
 		value := msgcodec.SectionValue(head.DeliveryAnnotations).Lookup(command.BridgeIDAnnotation)
-		id = dt.checkValue(a, c.Address, &head, value)
+		id = dt.checkValue(a, c.Address, c.Message, &head, value)
 		id.refused = false
 	}
-	return id
+	return dt.checkConflict(id)
 }
 
 // checkValue is checkID for the encoded ID value, which may be nil.
 func (dt *duplicateTable) checkValue(
-	a *address, name string, head *msgcodec.Head, value msgcodec.Encoded,
+	a *address, name string, message []byte, head *msgcodec.Head, value msgcodec.Encoded,
 ) (id checkedID) {
 	if value == nil {
 		return id
@@ -97,7 +101,6 @@ func (dt *duplicateTable) checkValue(
 		text = value
 	}
 	id.present = true
-	id.refused = r.onDuplicate == command.DuplicateReject
 	id.hash = hashDuplicateID(name, isText, text)
 	id.known = dt.remembers(id.hash, &r) && !mutant.On(mutant.DuplicateStored)
 	if !isText && !id.known && dt.cluster.has(command.CanonicalDuplicateIDs) {
@@ -106,6 +109,13 @@ func (dt *duplicateTable) checkValue(
 		id.hash = hashDuplicateID(name, false, value.AppendCanonical(nil))
 		id.known = dt.remembers(id.hash, &r) && !mutant.On(mutant.DuplicateStored)
 	}
+	id.body = dt.hashBody(message[head.Size:])
+	if id.known {
+		first := dt.find(id.hash).body
+		id.differs = first != anyBody && first != id.body
+	}
+	// A relay takes a refusal for the proof that its message is stored.
+	id.refused = r.onDuplicate == command.DuplicateReject && !(id.differs && isFromOutbox(head))
 	id.restored = dt.cluster.has(command.ImportsAreNoDuplicates) && isRestored(head)
 	return id.exemptRestored()
 }
@@ -124,6 +134,12 @@ func (id checkedID) exemptRestored() checkedID {
 	return id
 }
 
+// sentInTx describes the sends of one transaction that share an idHash.
+type sentInTx struct {
+	count int
+	body  bodyHash // of the first
+}
+
 // checkIDs calls checkID for each send of a transaction. If two sends have the same ID,
 // the second is a duplicate, unless it returns to its address, or the first goes to a topic that would not keep it.
 // The result is valid until the next call.
@@ -135,7 +151,15 @@ func (dt *duplicateTable) checkIDs(c *command.Commit, p *plan) []checkedID {
 		dt.noteSettlement(accepted, dt.clients.linkOf(from, s), s.Ref, s.Outcome)
 	}
 	ids := dt.checked[:0]
-	var stored map[idHash]int
+	var stored map[idHash]sentInTx
+	note := func(id checkedID) (earlier sentInTx) {
+		if stored == nil {
+			stored = make(map[idHash]sentInTx)
+		}
+		earlier = stored[id.hash]
+		stored[id.hash] = sentInTx{earlier.count + 1, cmp.Or(earlier.body, id.body)}
+		return earlier
+	}
 	for i := range c.Sends {
 		s := &c.Sends[i]
 		if dt.addresses.dropsSend(s.Target, s.Address, s.Create) {
@@ -145,15 +169,15 @@ func (dt *duplicateTable) checkIDs(c *command.Commit, p *plan) []checkedID {
 		a := dt.addresses.targetOf(s)
 		id := dt.checkID(a, s.Address, s.Message, accepted)
 		if id.present && !id.known && len(c.Sends) > 1 && (a == nil || dt.addresses.wanted(a, p.sent(c, i), &from.identity)) {
-			if stored == nil {
-				stored = make(map[idHash]int)
+			if earlier := note(id); earlier.count > 0 {
+				id = dt.checkFurtherReturn(id, a, s, accepted, earlier.count)
+				id.differs = id.body != earlier.body
 			}
-			if earlier := stored[id.hash]; earlier > 0 {
-				id = dt.checkFurtherReturn(id, a, s, accepted, earlier)
-			}
-			stored[id.hash]++
 		}
-		ids = append(ids, id.exemptRestored())
+		if id = dt.checkConflict(id.exemptRestored()); id.body == conflictBody && note(id).count > 0 {
+			id.known = true
+		}
+		ids = append(ids, id)
 	}
 	dt.checked = ids
 	return ids
@@ -224,8 +248,8 @@ type DuplicatesInfo struct {
 	// none.
 	IDs            uint64
 	Oldest, Newest int64
-	// These come from the policies. Most is the limit on the number of IDs, and Retention the limit on their
-	// age in ms. Refuses is true if a duplicate is refused instead of skipped.
+	// These come from the policies. Most is the limit on the number of IDs, or NoIDLimit. Retention is the limit on
+	// their age in ms. Refuses is true if a duplicate is refused instead of skipped.
 	Most      uint64
 	Retention int64
 	Refuses   bool
@@ -240,10 +264,11 @@ func (v *View) Duplicates(address string) (info DuplicatesInfo, ok bool) {
 	}
 	r := v.policies.rulesFor(address)
 	info = DuplicatesInfo{
-		Most: r.duplicates, Retention: int64(r.duplicateRetention), Refuses: r.onDuplicate == command.DuplicateReject,
+		Most: v.duplicates.limitOf(&r), Retention: int64(r.duplicateRetention),
+		Refuses: r.onDuplicate == command.DuplicateReject,
 	}
 	if w != nil {
-		info.IDs = w.count()
+		info.IDs = w.countIDs()
 		info.Oldest = v.cluster.wall.fromSteady(w.oldestAt)
 		info.Newest = v.cluster.wall.fromSteady(w.newestAt)
 	}

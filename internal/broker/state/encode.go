@@ -159,7 +159,7 @@ func (s *subscription) encodePosition(dst []byte) []byte {
 	} else {
 		dst = putUint(dst, s.lastLink)
 	}
-	dst = putUint(dst, uint64(s.purgeGen))
+	dst = putUint(dst, uint64(s.heldUpUntil)<<32|uint64(s.purgeGen))
 	for _, pr := range s.priorities {
 		for _, n := range [...]uint64{pr.cursor, pr.purgeFrom | pr.purgedGaps, pr.purgeTo} {
 			dst = putUint(dst, n&seqnum.CounterMask)
@@ -193,6 +193,9 @@ func (s *subscription) encode(dst []byte) []byte {
 	}
 	if s.implicitSince != 0 {
 		return putUint(append(dst, implicitMark), s.implicitSince)
+	}
+	if s.declared {
+		dst = putUint(append(dst, implicitMark), 0)
 	}
 	return append(dst, s.filter.bytes()...)
 }

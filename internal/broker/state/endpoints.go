@@ -164,7 +164,7 @@ func (ep *endpoints) changeLinkEnd(c *command.LinkEnd, p *plan) {
 		}
 	}
 	ep.splitEnlisted(l, c.Enlisted)
-	if sub := l.sub; c.Terminus && sub.ofTopic() && sub.options.Durable &&
+	if sub := l.sub; c.Terminus && sub.ofTopic() && sub.options.Durable && sub.checkClientMayDelete() == nil &&
 		!slices.ContainsFunc(sub.links, func(x *link) bool { return x != l }) {
 		// the client has closed the last consumer, which unsubscribes (AMQP 1.0 section 2.6.4)
 		ep.subscriptions.end(sub)

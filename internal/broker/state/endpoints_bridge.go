@@ -187,7 +187,9 @@ func (ep *endpoints) grantClaim(c *command.BridgeClaim, p *plan) (last uint64) {
 	switch l := p.conn.links[c.Link]; {
 	case c.Final:
 		ep.bridges.dropClaim(k)
-		ep.unsubscribeClaim(k)
+		if s := ep.subscriptions.named[k.key.subscription()]; s == nil || !s.declared {
+			ep.unsubscribeClaim(k)
+		}
 	case key.source:
 		l.bridge, l.dispatched = k, next
 		ep.links.markCredit(l)

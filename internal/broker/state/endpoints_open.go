@@ -112,7 +112,7 @@ func (ep *endpoints) changeLinkOpen(c *command.LinkOpen, p *plan) {
 	}
 	if a.topic {
 		detail.Subscription, detail.Filter = l.sub.options, l.sub.filter.bytes()
-		detail.SubscriptionID = l.sub.id
+		detail.SubscriptionID, detail.Undeletable = l.sub.id, l.sub.checkClientMayDelete()
 	}
 	if to := ep.addresses.boundTo(a); to != nil {
 		subscribes := to.topic && to.name == c.Address && !c.Subscription.Existing

@@ -60,7 +60,7 @@ func (jb *jobs) removeAddress(a *address, notify func(c *conn, link uint32) bool
 		jb.subscriptions.unpin(sub)
 		sub.forgetLinks()
 		sub.inFlight = 0
-		sub.forgetWaiting()
+		jb.subscriptions.forgetWaiting(sub)
 	}
 	for _, l := range a.takeLinks() {
 		if l.conn != nil && !l.ended && notify(l.conn, l.number) {
@@ -78,7 +78,7 @@ func (jb *jobs) removeAddress(a *address, notify func(c *conn, link uint32) bool
 	s.forgetLinks()
 	s.filtered = nil
 	s.inFlight = 0
-	s.forgetWaiting()
+	jb.subscriptions.forgetWaiting(s)
 	jb.cleanUpDeleted(a)
 }
 
@@ -140,7 +140,6 @@ func (jb *jobs) purge(s *subscription) uint64 {
 		jb.startSweep(a) // the sweep job drops the delayed messages; below feature level 3 they stay until they are due
 	}
 	s.delayed = seqnum.Set{}
-	s.retrying = seqnum.Set{}
 	// Messages that exclude links are purged together with the other returned messages.
 	for _, p := range s.restricted {
 		jb.deliveries.dropExclusions(jb.deliveries.of(s, jb.pager.find(a, p.seq)))
@@ -151,7 +150,7 @@ func (jb *jobs) purge(s *subscription) uint64 {
 		s.purgedReturns = append(s.purgedReturns, purgedSet{s.purgeGen, s.returned})
 	}
 	s.returned, s.staleReturns = seqnum.Set{}, nil
-	s.retries.forgetMessages()
+	jb.subscriptions.forgetRetries(s)
 	for _, l := range s.filtered {
 		l.filter.matched = nil
 	}

@@ -34,13 +34,13 @@ type storedRules struct {
 	defaultTTL, maxTTL       uint64
 	expiryAddress, lastValue string
 	redelivery               redelivery
-	serial                   bool
+	serial, keepsOrder       bool
 }
 
 func (r *rules) stored() storedRules {
 	return storedRules{
 		defaultTTL: r.defaultTTL, maxTTL: r.maxTTL, expiryAddress: r.expiryAddress, lastValue: r.lastValue,
-		redelivery: r.redelivery, serial: r.serial,
+		redelivery: r.redelivery, serial: r.serial, keepsOrder: r.keepsOrder,
 	}
 }
 

@@ -27,9 +27,28 @@ func (op *operator) upgradeTo(level uint32) {
 	if command.KeepsHistory.NewIn(level) {
 		op.addresses.extendGapToNow(nil) // lower levels have deleted addresses without a trace
 	}
+	if command.IDsFillMemory.NewIn(level) {
+		op.duplicates.changeRules(slices.Collect(op.duplicates.order.From(0)))
+	}
 	if command.EmptiedPurgesEnd.NewIn(level) {
 		for _, s := range slices.Clone(op.subscriptions.cleanups) {
 			op.backlog.endEmptiedPurges(s)
+		}
+	}
+	if command.RetriesKeepOrder.NewIn(level) {
+		op.applyNewDefaults()
+	}
+}
+
+// applyNewDefaults refreshes the rules of all addresses. Only those with a back-off need a sweep, which makes its group
+// wait.
+func (op *operator) applyNewDefaults() {
+	op.policies.invalidateRules()
+	hasBackoff := func(s *subscription) bool { return s.retrying.Len() > 0 }
+	for _, inc := range sortedKeys(op.addresses.byInc) {
+		a := op.addresses.byInc[inc]
+		if op.policies.rulesOf(a).keepsOrder && (hasBackoff(a.queue) || slices.ContainsFunc(a.subs, hasBackoff)) {
+			op.jobs.startSweep(a)
 		}
 	}
 }

@@ -394,7 +394,8 @@ func (m *loader) position(s *subscription, v *varint.Reader) {
 	} else {
 		s.lastLink = v.Uint()
 	}
-	s.purgeGen = uint32(v.Uint())
+	both := v.Uint()
+	s.heldUpUntil, s.purgeGen = uint32(both>>32), uint32(both)
 	s.priorities = nil
 	for _, next := range s.address.nextSeq {
 		// Only the counter of a sequence number is stored. The priority code is that of next.

@@ -113,11 +113,11 @@ func (m *loader) delivery(k, v *varint.Reader) error {
 		a.skipMarkers++
 	case s.unreachable():
 	case r.flags&deliveryDelayed == 0:
-		s.restoreReturned(seq, &r)
+		m.restoreReturned(s, seq, &r)
 	case r.gen == s.purgeGen:
 		s.delayed.Add(seq)
 		if r.attempt > 0 && r.death.reason == 0 {
-			s.retrying.Add(seq)
+			s.addRetrying(seq, &r.delivery)
 		}
 		if r.attempt >= loopingAttempts {
 			r.excused = true // nothing else leads to a back-off
@@ -125,7 +125,7 @@ func (m *loader) delivery(k, v *varint.Reader) error {
 		}
 	}
 	if r.flags&deliveryGrouped != 0 && !s.unreachable() {
-		return m.countHeld(s, m.store.groupOf(a, seq))
+		return m.countHeld(s, m.store.groupOf(a, seq), &r.delivery)
 	}
 	return nil
 }
@@ -141,14 +141,14 @@ func (m *loader) restoreHeld(s *subscription, di uint32, l *link) error {
 	s.inFlight++
 	s.heldBytes += uint64(m.store.messages.At(d.message).size & sizeMask)
 	if d.flags&deliveryGrouped != 0 {
-		return m.countHeld(s, m.store.groupCode(d.message))
+		return m.countHeld(s, m.store.groupCode(d.message), d)
 	}
 	return nil
 }
 
 // restoreReturned adds a loaded delivery that no link holds to one of three lists of s: purgedReturns if it was
 // returned before a purge, restricted if some links must not get it again, and otherwise returned.
-func (s *subscription) restoreReturned(seq uint64, d *deliveryRecord) {
+func (m *loader) restoreReturned(s *subscription, seq uint64, d *deliveryRecord) {
 	if d.gen != s.purgeGen {
 		at, found := slices.BinarySearchFunc(s.purgedReturns, d.gen, func(x purgedSet, gen uint32) int {
 			return cmp.Compare(x.gen-s.purgeGen, gen-s.purgeGen) // oldest first, even if the generation has wrapped around
@@ -164,7 +164,7 @@ func (s *subscription) restoreReturned(seq uint64, d *deliveryRecord) {
 		s.restricted = slices.Insert(s.restricted, at, restrictedMessage{seq, d.excluded})
 		return
 	}
-	s.addReturned(seq, &d.delivery)
+	m.backlog.addReturned(s, seq, &d.delivery)
 }
 
 // positionTail loads the optional parts of a subscription's position. That of the groups has at least two numbers, and
@@ -220,7 +220,7 @@ func (m *loader) groupRecord(k, v *varint.Reader) error {
 }
 
 // countHeld counts a delivery in the group with that code. A group without a record is a locked one.
-func (m *loader) countHeld(s *subscription, code uint32) error {
+func (m *loader) countHeld(s *subscription, code uint32, d *delivery) error {
 	if s.groups == nil || (s.groups.byID[code>>1] == nil && !m.cluster.has(command.SerialGroups)) {
 		return missing("the group")
 	}
@@ -228,6 +228,8 @@ func (m *loader) countHeld(s *subscription, code uint32) error {
 	g.held++
 	if g.owner == 0 {
 		m.backlog.makeLocked(s, g)
+	} else if g.owner != lockedGroup && d.flags&deliveryDelayed != 0 {
+		s.groups.addBackoff(g)
 	}
 	return nil
 }

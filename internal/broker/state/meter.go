@@ -52,5 +52,8 @@ func (mm *memoryMeter) memoryUsed() uint64 {
 	if mm.cluster.has(command.SelectorsCostMemory) {
 		n += mm.totals.filterBytes
 	}
+	if mm.cluster.has(command.RetriesTakeTurns) {
+		n += mm.totals.dueRetries * dueRetryCost
+	}
 	return n + mm.duplicates.duplicateBytes()
 }

@@ -129,9 +129,9 @@ func (m *Machine) addMessaging() {
 	m.duplicates = &duplicateTable{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies, clients: m.clients,
 		addresses: m.addresses, store: m.store, deliveries: m.deliveries,
-		windows: make([]*duplicateWindow, 1), idle: timers.Heap[*duplicateWindow]{Which: 1},
-		maxWindows: maxDuplicateWindows,
-		newest:     make(map[idHash]uint32), byName: make(map[string]*duplicateWindow),
+		windows: make([]*duplicateWindow, 1), idle: timers.Heap[*duplicateWindow]{Which: idleHeap},
+		spare: timers.Heap[*duplicateWindow]{Which: spareHeap}, maxWindows: maxDuplicateWindows,
+		newest: make(map[idHash]uint32), byName: make(map[string]*duplicateWindow),
 	}
 	m.admission = &admission{
 		entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies, access: m.access, clients: m.clients,

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // A command's check step only reads, and leaves its findings in the plan p for the change step, which cannot fail.
@@ -81,8 +82,11 @@ func (op *operator) checkPublish(c *command.Publish, p *plan) (refused *command.
 		return refused
 	}
 	// A duplicate is accepted but not stored, so no limit applies to it.
-	if p.id = op.duplicates.checkID(p.address, c.Address, c.Message, nil); p.id.known {
+	if p.id = op.duplicates.checkAccepted(p.address, c.Address, c.Message, nil); p.id.known {
 		return nil
+	}
+	if refused = op.admission.checkReachable(p.address, c.Address, routing, c.Message); refused != nil {
+		return refused
 	}
 	if refused = op.totals.checkCapacity(); refused != nil {
 		return refused
@@ -106,13 +110,14 @@ func (op *operator) changePublish(c *command.Publish, p *plan) command.Effect {
 	// The only address that checkPublish allows to be created is an event topic.
 	a := op.addresses.findOrCreate(0, c.Address, command.Multicast, sender)
 	op.admission.charge(&p.footprint)
-	if op.admission.storeSend(a, sent{message: c.Message, user: c.User}, nil, nil, sender.payer()) {
-		op.duplicates.rememberID(a, p.id)
-	}
+	op.admission.storeChecked(a, sent{message: c.Message, user: c.User}, p.id, nil, sender.payer())
 	if sender.quotas.SendRate != 0 {
 		op.access.meterSends(sender, nil, 1)
 	}
-	return command.Effect{Existed: p.id.known}
+	if p.id.body == conflictBody {
+		return command.Effect{Reason: forward.ReasonDuplicateID}
+	}
+	return command.Effect{}
 }
 
 // checkFinalize allows the feature level to rise by one, once every member that is not leaving has announced

@@ -36,6 +36,7 @@ func (op *operator) changeSubscriptionCreate(c *command.SubscriptionCreate, p *p
 		existed = false
 	}
 	op.subscriptions.makeExplicit(p.subscription)
+	op.subscriptions.declare(p.subscription)
 	dropped := op.subscriptions.dropDisposal(p.subscription) // an operator relies on it from now on
 	op.subscriptions.noteFilterText(p.subscription, c.FilterText)
 	return command.Effect{Existed: existed, MadePermanent: dropped}

@@ -7,8 +7,8 @@ import (
 )
 
 // This file executes the Move command, with which an operator moves, copies (Keep) or removes (empty To) messages
-// of a queue. The destination is a queue, or a single subscription of a topic. mi is the slab index of a message,
-// and 0 means none.
+// of a queue. The destination is a queue, or a single subscription of a topic. Only a topic's conflicts can go to the
+// whole topic (admission_conflict.go). mi is the slab index of a message, and 0 means none.
 
 // checkMove sets p.address to the source queue, and p.subscription to the destination if that is a
 // subscription. Only copies are checked against the cluster's capacity and the user's quota, because only they
@@ -27,8 +27,14 @@ func (op *operator) checkMove(c *command.Move, p *plan) *command.Refusal {
 		if s := p.subscription; s == nil || s.unreachable() || s.ending || s.address != to {
 			return refusal(command.CondNotFound, "topic %+.300q has no such subscription; it may have been deleted", c.To)
 		}
-	case c.To != "" && (to == nil || to.topic):
-		return refusal(command.CondNotFound, "there is no queue %+.300q: create it first", c.To)
+	case c.To != "":
+		onlyUnsent, refused := op.admission.checkUnsent(p.address, to, c.Positions)
+		if refused != nil {
+			return refused
+		}
+		if to == nil || (to.topic && !onlyUnsent) {
+			return refusal(command.CondNotFound, "there is no queue %+.300q: create it first", c.To)
+		}
 	}
 	if !c.Keep {
 		return nil
@@ -72,19 +78,8 @@ func (op *operator) changeMove(c *command.Move, p *plan) {
 		if mi == 0 || !op.admission.movable(a.queue, mi) || (only != nil && !op.store.selects(only, mi)) {
 			continue
 		}
-		if to := done.to; to != nil {
-			in := op.admission.departure(a.queue, mi, reasonMoved, "")
-			in.only = only
-			if c.Keep {
-				in.payer = op.access.accounts.find(c.User).payer()
-			}
-			if e.Pending = op.cluster.has(command.ForwardsAreAdmitted) && op.admission.checkForward(to, &in) != nil; e.Pending {
-				break // later messages must not overtake it
-			}
-			at := op.backlog.ensurePriority(to, in.priority)
-			done.numbers = append(done.numbers, to.nextSeq[at])
-			op.admission.admitFrom(a, to, &in)
-			op.addresses.throttleIfFull(to)
+		if e.Pending = done.to != nil && !op.admitMoved(c, p, mi, &done); e.Pending {
+			break // later messages must not overtake it
 		}
 		moved.Kept++
 		if !c.Keep && !mutant.On(mutant.MovedStays) {
@@ -108,6 +103,27 @@ func (op *operator) changeMove(c *command.Move, p *plan) {
 		done.reply = len(op.entry.effects) - 1
 		op.moves = append(op.moves, done)
 	}
+}
+
+// admitMoved adds a message to the destination of a move. It reports false if that is full.
+func (op *operator) admitMoved(c *command.Move, p *plan, mi uint32, done *move) bool {
+	from, to := p.address, done.to
+	in := op.admission.departure(from.queue, mi, reasonMoved, "")
+	in.only = p.subscription
+	if c.Keep {
+		in.payer = op.access.accounts.find(c.User).payer()
+	}
+	if s, ok := op.admission.unsent(from, to, mi); ok && in.only == nil {
+		return op.admission.completeSend(from, to, s, &in)
+	}
+	if op.cluster.has(command.ForwardsAreAdmitted) && op.admission.checkForward(to, &in) != nil {
+		return false
+	}
+	at := op.backlog.ensurePriority(to, in.priority)
+	done.numbers = append(done.numbers, to.nextSeq[at])
+	op.admission.admitFrom(from, to, &in)
+	op.addresses.throttleIfFull(to)
+	return true
 }
 
 // countDisplaced corrects the replies to this entry's moves. A message that the destination has already dropped

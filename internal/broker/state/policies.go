@@ -64,14 +64,18 @@ type rules struct {
 	onDuplicate                uint8  // a command.Duplicate constant
 	exclusive                  bool
 	serial                     bool
+	keepsOrder                 bool // sticky groups and exclusive subscriptions wait for a retry
 	autoCreate                 bool
 	autoDelete                 bool
 	sendOnly                   bool
 	stampSender                bool
+	trustsSenders              bool // stamp-sender is explicitly false
+	liveOnly                   bool
+	explicitDuplicates         bool   // a policy has set duplicates
 	unwatched                  bool   // stall-time is 0
 	stallSeconds               uint32 // 0 leaves stall-time to the nodes and the alert rules
 	queueOf                    string // the address whose consumers read this queue, or empty
-	duplicates                 uint64 // how many duplicate IDs it remembers; 0 remembers none
+	duplicates                 uint64 // see duplicateTable.limitOf; 0 remembers no duplicate IDs
 	duplicateRetention         uint64 // ms
 	settleTimeout              uint64 // ms
 	subscriptionExpiry         uint64 // ms
@@ -79,10 +83,10 @@ type rules struct {
 }
 
 // defaultRules apply unless a policy overrides them (docs/reference/limits.md). The multiplier is in
-// hundredths.
+// hundredths. policyTable.completeRetries replaces the retry settings if no policy has any.
 var defaultRules = rules{
 	maxFailures: redeliveryLimit, redelivery: redelivery{multiplier: 100}, autoCreate: true,
-	duplicates: 20_000, duplicateRetention: 24 * 3_600_000,
+	duplicates: promisedIDs, duplicateRetention: 24 * 3_600_000,
 }
 
 // set applies one setting of a policy.
@@ -122,7 +126,7 @@ func (r *rules) set(v *command.PolicyValue) {
 	case command.AutoDelete:
 		r.autoDelete = n != 0
 	case command.DuplicateIDs:
-		r.duplicates = n
+		r.duplicates, r.explicitDuplicates = n, true
 	case command.DuplicateRetention:
 		r.duplicateRetention = n
 	case command.OnDuplicate:
@@ -130,7 +134,7 @@ func (r *rules) set(v *command.PolicyValue) {
 	case command.SettleTimeout:
 		r.settleTimeout = n
 	case command.StampSender:
-		r.stampSender = n != 0
+		r.stampSender, r.trustsSenders = n != 0, n == 0
 	case command.History:
 		r.history = n
 	case command.HistoryBytes:
@@ -145,6 +149,8 @@ func (r *rules) set(v *command.PolicyValue) {
 		r.stallSeconds, r.unwatched = uint32(n/1000), n == 0
 	case command.SendOnly:
 		r.sendOnly = n != 0
+	case command.LiveOnly:
+		r.liveOnly = n != 0
 	case command.QueueOf:
 		r.queueOf = v.Text
 	default:
@@ -167,20 +173,13 @@ func (pt *policyTable) applying(name string) []*policy {
 // rulesFor returns the rules for an address with that name, whether it exists or not.
 func (pt *policyTable) rulesFor(name string) rules {
 	r := defaultRules
-	if len(pt.list) == 0 {
-		return r
-	}
 	applying := pt.applying(name)
 	for _, p := range applying {
 		for i := range p.values {
 			r.set(&p.values[i])
 		}
 	}
-	if r.retryFor != 0 {
-		for _, o := range suppliedByRetryFor(applying) {
-			r.set(&o.PolicyValue)
-		}
-	}
+	pt.completeRetries(&r, applying)
 	if command.IsTemporary(name) { // only its own connection may read it, and its name never returns
 		r.history = 0
 	}

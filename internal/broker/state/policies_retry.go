@@ -5,17 +5,73 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 // The setting retry-for stands for values of the settings in command.RetrySettings. They count as part of its policy.
+// An address without retry-for, max-failures and redelivery-delay follows the default schedule: ten attempts at once,
+// and then those of retry-for=1h.
 
 // retryForBackoff is the back-off that retry-for supplies.
 var retryForBackoff = redelivery{delay: 1000, multiplier: 200, maxDelay: 60_000, jitter: 20}
 
+// defaultRetryTime is the time in ms that the pauses of the default schedule fill.
+const defaultRetryTime = 3_600_000
+
+// completeRetries sets the rules that follow from the retry settings in applying, or from their absence.
+func (pt *policyTable) completeRetries(r *rules, applying []*policy) {
+	var values []command.PolicyValue
+	for _, p := range applying {
+		values = append(values, p.values...)
+	}
+	switch {
+	case r.retryFor != 0:
+		for _, o := range suppliedByRetryFor(applying) {
+			r.set(&o.PolicyValue)
+		}
+	case !namesRetries(values) && pt.cluster.has(command.DefaultBackOff):
+		r.setDefaultSchedule(values)
+	}
+	r.keepsOrder = (r.retryFor != 0 || r.hasDefaultSchedule()) && pt.cluster.has(command.RetriesKeepOrder)
+}
+
+// namesRetries reports whether values has a setting that replaces the default schedule.
+func namesRetries(values []command.PolicyValue) bool {
+	return slices.ContainsFunc(values, func(v command.PolicyValue) bool {
+		return v.Setting == command.RetryFor || v.Setting == command.MaxFailures || v.Setting == command.RedeliveryDelay
+	})
+}
+
+// setDefaultSchedule lets the retry settings among values shape the pauses. Later ones win.
+func (r *rules) setDefaultSchedule(values []command.PolicyValue) {
+	r.redelivery = retryForBackoff
+	for i := range values {
+		if slices.Contains(command.RetrySettings, values[i].Setting) {
+			r.set(&values[i])
+		}
+	}
+	r.redelivery.atOnce = redeliveryLimit - 1
+	if !mutant.On(mutant.TenAttemptsOnly) {
+		r.maxFailures = r.redelivery.atOnce + r.redelivery.attemptsIn(defaultRetryTime)
+	}
+}
+
+func (r *rules) hasDefaultSchedule() bool { return r.redelivery.atOnce > 0 }
+
+// groupsWait reports whether the groups of a wait while one of their messages is in back-off.
+func (pt *policyTable) groupsWait(a *address) bool { return pt.serial(a) || pt.rulesOf(a).keepsOrder }
+
+// awaitsRetry reports whether s delivers nothing, because it is exclusive and a failed message is in back-off.
+func (pt *policyTable) awaitsRetry(s *subscription) bool {
+	return s.retries != nil && s.retries.afterFailure.Len() > 0 && pt.exclusive(s) && pt.rulesOf(s.address).keepsOrder &&
+		!mutant.On(mutant.ExclusiveGoesOn)
+}
+
 // sharesTime reports whether s limits the time of its retries; see dispatcher_share.go.
 func (pt *policyTable) sharesTime(s *subscription) bool {
 	r := pt.rulesOf(s.address)
-	return (r.serial || r.retryFor != 0) && !r.exclusive && pt.cluster.has(command.RetriesShareTime)
+	return (r.serial || r.retryFor != 0 || r.hasDefaultSchedule()) && !r.exclusive &&
+		pt.cluster.has(command.RetriesShareTime)
 }
 
 // holdsForBounced reports whether dispatcher.passesOver may be true for links of s.
@@ -79,21 +135,26 @@ func (r *redelivery) attemptsIn(ms uint64) uint64 {
 type RetrySchedule struct {
 	// Attempts is 0 if there is no limit.
 	Attempts uint64
+	// AtOnce is how many attempts are followed by no pause, before those of Delays begin.
+	AtOnce uint64
 	// Delays lists the pauses between attempts for as long as they grow. Any further ones equal the last.
 	Delays []uint64
 	// Total is the sum of all pauses, at most 100 years. It means nothing if Attempts is 0.
 	Total uint64
 }
 
-// ScheduleOf returns the schedule of an address that has the settings of View.PolicyOf.
-func ScheduleOf(settings []command.PolicyValue) RetrySchedule {
+// ScheduleOf returns the schedule of an address that has the settings of View.PolicyOf, at a feature level.
+func ScheduleOf(level uint32, settings []command.PolicyValue) RetrySchedule {
 	r := defaultRules
 	for i := range settings {
 		r.set(&settings[i])
 	}
-	schedule := RetrySchedule{Attempts: r.maxFailures}
+	if !namesRetries(settings) && command.DefaultBackOff.In(level) {
+		r.setDefaultSchedule(settings)
+	}
+	schedule := RetrySchedule{Attempts: r.maxFailures, AtOnce: r.redelivery.atOnce}
 	delay := min(r.redelivery.delay, r.redelivery.limit())
-	for left := r.maxFailures - 1; left > 0 && delay > 0; left-- { // without a limit, left wraps around
+	for left := r.maxFailures - schedule.AtOnce - 1; left > 0 && delay > 0; left-- { // without a limit, left wraps around
 		schedule.Delays = append(schedule.Delays, delay)
 		if r.redelivery.grow(delay) == delay {
 			schedule.Total += delay * min(left, 100*maxBackoff/delay)

@@ -108,11 +108,12 @@ func TestDispositionsSetCountAndFirstAcquirer(t *testing.T) {
 	}
 }
 
-// A message that is rejected or fails ten times moves to the dead-letter queue, with annotations that give the
+// A message that is rejected or fails too often moves to the dead-letter queue, with annotations that give the
 // reason (C13).
 func TestRejectedAndFailedMessagesAreDeadLettered(t *testing.T) {
 	b := newBroker(t)
 	p := b.connect(1, "p")
+	p.policy("q", tenFailures)
 	p.receiver(1, "q", 100)
 	p.send("q", "bad")
 	for i := range 10 {

@@ -58,7 +58,7 @@ func TestFirstAttemptsPassDueRetriesOnlyUnderTheSettingsThatPromiseIt(t *testing
 		"retry-for":     {command.Level, []command.PolicyValue{retryForHour}, shared},
 		"serial groups": {command.Level, []command.PolicyValue{delay, serialGroups}, shared},
 		"a delay alone": {command.Level, []command.PolicyValue{delay}, inOrder},
-		"exclusive":     {command.Level, []command.PolicyValue{number(command.Exclusive, 1), retryForHour}, inOrder},
+		"exclusive":     {command.Level, []command.PolicyValue{delay, exclusively, serialGroups}, inOrder},
 		"level 9":       {command.Level9, []command.PolicyValue{retryForHour}, inOrder},
 	} {
 		withAndWithoutSelector(t, name, func(t *testing.T, open *command.LinkOpen) {
@@ -289,17 +289,24 @@ func playMixedRetries(t *testing.T, seed uint64) (faults []string) {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	p := newBroker(t).connect(1, "p")
 	open := command.LinkOpen{Address: "q", Create: true}
+	isShared := seed%6 != 3
 	if seed%3 == 0 {
-		open.Routing, open.Subscription = command.Multicast, command.Subscription{Name: "s", Shared: true, Durable: true}
+		open.Routing, open.Subscription = command.Multicast, command.Subscription{Name: "s", Shared: isShared, Durable: true}
 	}
 	var links []uint32
 	attach := func() {
 		open.Link++
-		open.Filter = onlyIf(!open.Subscription.Shared && rng.IntN(2) == 0, parsed(t, "JMSPriority = 4"))
+		open.Filter = onlyIf(!open.Subscription.Durable && rng.IntN(2) == 0, parsed(t, "JMSPriority = 4"))
 		p.attach(new(open), 0)
 		links = append(links, open.Link)
 	}
-	setPolicy := func() { p.policy("q", number(command.Groups, min(rng.Uint64N(3), 1)), retryForHour) }
+	setPolicy := func() {
+		values := []command.PolicyValue{number(command.Exclusive, rng.Uint64N(5)/4), number(command.Groups, rng.Uint64N(2))}
+		if rng.IntN(3) > 0 {
+			values = append(values, retryForHour)
+		}
+		p.policy("q", values...)
+	}
 	setPolicy()
 	attach()
 	s := p.m.clients.conns[p.id].links[1].sub
@@ -332,7 +339,7 @@ func playMixedRetries(t *testing.T, seed uint64) (faults []string) {
 		case n < 97 && len(links) > 1:
 			links = slices.DeleteFunc(links, func(other uint32) bool { return other == link })
 			p.do(1, &command.LinkEnd{Conn: p.id, Link: link, Closed: true})
-		case len(links) < 3:
+		case len(links) < 3 && isShared:
 			attach()
 		}
 		for _, e := range p.kind(command.EffectDeliver) {

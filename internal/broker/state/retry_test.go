@@ -60,15 +60,18 @@ func TestRetryForYieldsOnlyToTheSameOrAMoreSpecificPattern(t *testing.T) {
 		general, specific values
 		want              string
 	}{
-		{nil, nil, "{10 [] 0}"},
-		{nil, values{number(command.RetryFor, 3000)}, "{3 [1000 2000] 3000}"},
-		{values{seven, retryInHour}, values{forHour}, "{66 [1000 2000 4000 8000 16000 32000 60000] 3603000}"},
-		{values{forHour}, values{seven}, "{7 [1000 2000 4000 8000 16000 32000] 63000}"},
-		{nil, values{seven, forHour}, "{7 [1000 2000 4000 8000 16000 32000] 63000}"},
-		{nil, values{number(command.RedeliveryDelay, hour/4), forHour}, "{5 [900000] 3600000}"},
-		{nil, values{number(command.MaxRedeliveryDelay, 500), forHour}, "{7201 [500] 3600000}"},
-		{nil, values{number(command.RedeliveryDelay, 0), forHour}, "{66 [] 0}"},
-		{values{seven, forHour}, values{number(command.RetryFor, 0)}, "{7 [] 0}"},
+		{nil, nil, "{75 9 [1000 2000 4000 8000 16000 32000 60000] 3603000}"},
+		{values{number(command.MaxFailures, 10)}, nil, "{10 0 [] 0}"},
+		{nil, values{retryInHour}, "{10 0 [3600000] 32400000}"},
+		{nil, values{number(command.RetryFor, 0)}, "{10 0 [] 0}"},
+		{nil, values{number(command.RetryFor, 3000)}, "{3 0 [1000 2000] 3000}"},
+		{values{seven, retryInHour}, values{forHour}, "{66 0 [1000 2000 4000 8000 16000 32000 60000] 3603000}"},
+		{values{forHour}, values{seven}, "{7 0 [1000 2000 4000 8000 16000 32000] 63000}"},
+		{nil, values{seven, forHour}, "{7 0 [1000 2000 4000 8000 16000 32000] 63000}"},
+		{nil, values{number(command.RedeliveryDelay, hour/4), forHour}, "{5 0 [900000] 3600000}"},
+		{nil, values{number(command.MaxRedeliveryDelay, 500), forHour}, "{7201 0 [500] 3600000}"},
+		{nil, values{number(command.RedeliveryDelay, 0), forHour}, "{66 0 [] 0}"},
+		{values{seven, forHour}, values{number(command.RetryFor, 0)}, "{7 0 [] 0}"},
 	} {
 		b := newBroker(t)
 		b.policy("#", c.general...)
@@ -77,7 +80,7 @@ func TestRetryForYieldsOnlyToTheSameOrAMoreSpecificPattern(t *testing.T) {
 		for _, origin := range b.m.PolicyOf("q") {
 			settings = append(settings, origin.PolicyValue)
 		}
-		if got := fmt.Sprint(ScheduleOf(settings)); got != c.want {
+		if got := fmt.Sprint(ScheduleOf(command.Level, settings)); got != c.want {
 			t.Errorf("%v under %v gives %s, want %s", c.specific, c.general, got, c.want)
 		}
 	}

@@ -101,3 +101,42 @@ func TestEachUserOfAnXABranchIsTheSenderOfItsOwnMessages(t *testing.T) {
 		}
 	}
 }
+
+func TestFalseSenderIsReplacedByDefault(t *testing.T) { testFalseSender(t) }
+
+func testFalseSender(t testing.TB) {
+	with := func(key, value string) string {
+		return string(msgcodec.AppendApplicationProperties(nil, msgcodec.Map{{Key: key, Value: value}}))
+	}
+	property, value := with("_AMQ_VALIDATED_USER", "boss"), with("about", "JMSXUserID")
+	off := []command.PolicyValue{number(command.StampSender, 0)}
+	for name, tt := range map[string]struct {
+		level         uint32
+		role          string
+		policy        []command.PolicyValue
+		message, want string
+	}{
+		"a false name":       {command.Level, command.RoleClient, nil, forged(), "alice"},
+		"a false property":   {command.Level, command.RoleClient, nil, property, "alice"},
+		"no name":            {command.Level, command.RoleClient, nil, value, ""},
+		"an administrator":   {command.Level, command.RoleAdmin, nil, forged(), "boss"},
+		"stamp-sender=false": {command.Level, command.RoleClient, off, forged(), "boss"},
+		"level 10":           {command.Level10, command.RoleClient, nil, forged(), "boss"},
+	} {
+		b := newBrokerAt(t, tt.level)
+		b.queues("q")
+		b.policy("q", tt.policy...)
+		b.do(1, &command.UserPut{Rule: command.UserNew, Name: "alice"}, &command.AccessPut{
+			Subject: command.Subject{Name: "alice"}, Revision: command.AnyRevision,
+			Access: command.Access{Roles: []string{tt.role}},
+		})
+		p := b.connect(1, "p")
+		p.send("q", tt.message)
+		p.receiver(9, "q", 1)
+		stored := p.body(p.one(command.EffectDeliver))
+		head := msgcodec.SplitHead([]byte(stored))
+		if string(head.UserID()) != tt.want || (tt.want == "alice" && strings.Contains(stored, "boss")) {
+			t.Fatalf("%s: want the sender %q in %q", name, tt.want, stored)
+		}
+	}
+}

@@ -57,6 +57,9 @@ func (sn *senderTable) checkSend(c *command.Send, p *plan) checkResult {
 			}
 			return proceed // changeSend counts the duplicate
 		}
+		p.refusal = sn.admission.checkReachable(p.address, c.Address, c.Routing, c.Message)
+	}
+	if p.refusal == nil {
 		s := p.single
 		if p.refusal = sn.admission.checkSendRoom(p.address); p.refusal == nil || looksLikeReply(c, p) {
 			p.refusal = sn.admission.checkSendLimits(p, sendTarget{c.Target, c.Address}, c.Routing, s, true)
@@ -130,10 +133,7 @@ func (sn *senderTable) changeSend(c *command.Send, p *plan) {
 		sender := p.conn.account
 		p.address = sn.addresses.findOrCreate(c.Target, c.Address, c.Routing, sender)
 		sn.admission.charge(&p.footprint)
-		kept := sn.admission.storeSend(p.address, p.single, nil, &p.conn.identity, sender.payer())
-		if kept {
-			sn.duplicates.rememberID(p.address, p.id)
-		}
+		kept := sn.admission.storeChecked(p.address, p.single, p.id, &p.conn.identity, sender.payer())
 		if sender.quotas.SendRate != 0 && c.Link != 0 {
 			sn.access.meterSends(sender, p.conn, 1)
 		}

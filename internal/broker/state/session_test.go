@@ -326,6 +326,7 @@ func TestSoleConnection(t *testing.T) {
 func TestLostConnectionChargesOnlyItsOldestDelivery(t *testing.T) {
 	b := newBroker(t)
 	p := b.connect(1, "p")
+	p.policy("q", tenFailures)
 	p.createAndSend("q", "poison", "x", "y")
 	for range 9 {
 		c := b.connect(2, "c")

@@ -88,6 +88,7 @@ type Counters struct {
 	// Depending on the policy, they were accepted or refused (C9).
 	Duplicates uint64
 	// ForgottenIDs counts duplicate IDs that were forgotten early, because all addresses together had too many.
+	// It leaves out those beyond the newest 20,000 of an address without an explicit limit.
 	ForgottenIDs uint64
 	// ExpiredMessages counts messages that expired before they were consumed. A topic's message counts once for
 	// each subscription.

@@ -28,6 +28,8 @@ type subscriptionTable struct {
 	byID   map[uint64]*subscription
 	named  map[subscriptionKey]*subscription  // durable and shared subscriptions
 	order  compact.Sorted[listedSubscription] // those that are not being deleted
+	// namesakes holds the durable subscriptions until they are forgotten.
+	namesakes compact.Groups[namesakeKey, *subscription]
 
 	toDispatch []*subscription        // those that may have something to deliver
 	cleanups   []*subscription        // those with a deletion or purge in progress, sorted by ID
@@ -72,6 +74,8 @@ type subscription struct {
 	// retrying holds those of delayed that are in back-off, except pending deaths.
 	retrying seqnum.Set
 	retries  *retries // nil until a message fails or bounces
+	// heldUpUntil is the uptime, in seconds, until which a retry may have kept other messages waiting.
+	heldUpUntil uint32
 	// restricted holds, in delivery order, the returned messages that some link has settled as
 	// undeliverable-here. They are not in returned.
 	restricted []restrictedMessage
@@ -125,13 +129,21 @@ func (s *subscription) waiting() uint64 {
 }
 
 // forgetWaiting empties the lists of a deleted subscription, whose job finds the messages by their numbers.
-func (s *subscription) forgetWaiting() {
+func (sb *subscriptionTable) forgetWaiting(s *subscription) {
 	s.returned = seqnum.Set{}
 	s.delayed = seqnum.Set{}
-	s.retrying = seqnum.Set{}
-	s.retries.forgetMessages()
+	sb.forgetRetries(s)
 	s.restricted = nil
 	s.purgedReturns = nil
+}
+
+// forgetRetries empties the sets of failed messages after a purge or a deletion.
+func (sb *subscriptionTable) forgetRetries(s *subscription) {
+	s.retrying = seqnum.Set{}
+	if r := s.retries; r != nil {
+		sb.totals.dueRetries -= r.due.Len()
+		*r = retries{share: r.share}
+	}
 }
 
 // attached counts the links that are on a connection.

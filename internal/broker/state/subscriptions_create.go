@@ -8,6 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -57,7 +58,13 @@ func (sb *subscriptionTable) checkSubscribe(c *command.LinkOpen, p *plan) *comma
 		return refusal(command.CondInvalid, "a durable or shared subscription needs a name of 1 to 4,096 bytes, not %d",
 			len(options.Name))
 	}
-	s := sb.named[keyOf(p.conn, options)]
+	key := keyOf(p.conn, options)
+	s := sb.named[key]
+	if c.Bridge == nil && (s == nil || s.address != p.address) { // a bridge takes its subscription along to a new user
+		if refused := sb.checkNoNamesake(p.address, key); refused != nil {
+			return refused
+		}
+	}
 	if s == nil {
 		return nil
 	}
@@ -67,6 +74,10 @@ func (sb *subscriptionTable) checkSubscribe(c *command.LinkOpen, p *plan) *comma
 		}
 		p.subscription = s
 		return nil
+	}
+	if s.declared && !mutant.On(mutant.ReaderReplacesDeclared) {
+		return cmp.Or(sb.access.checkUnsubscribe(p.conn, s),
+			s.refuseOtherReader(command.CondNotAllowed, c.Address, *options, c.FilterText))
 	}
 	if s.attached() > 0 {
 		return refusal(command.CondLocked,
@@ -116,7 +127,7 @@ func (sb *subscriptionTable) checkFind(c *command.LinkOpen, p *plan) *command.Re
 		return refusal(command.CondLocked, "subscription %q is in use: close its consumers first", s.fullName())
 	}
 	p.subscription, p.address = s, s.address
-	return sb.access.checkUnsubscribe(p.conn, s)
+	return cmp.Or(sb.access.checkUnsubscribe(p.conn, s), s.checkClientMayDelete())
 }
 
 // create creates a subscription that receives the messages published from now on.
@@ -151,6 +162,9 @@ func (sb *subscriptionTable) register(s *subscription) {
 	s.releasedBytes = a.publishedBytes
 	if s.options.NoLocal {
 		a.noLocal = append(a.noLocal, s)
+	}
+	if s.options.Durable {
+		sb.namesakes.Add(s.namesakeKey(), s)
 	}
 	if s.unreachable() {
 		return
@@ -213,7 +227,7 @@ func (sb *subscriptionTable) deleteIfUnused(s *subscription) {
 		sb.forget(s)
 		return
 	}
-	s.forgetWaiting()
+	sb.forgetWaiting(s)
 	// Make the job visit every sequence number used so far.
 	for i, next := range a.nextSeq {
 		s.priorities[i] = priorityState{cursor: s.priorities[i].cursor, purgeFrom: seqnum.FirstOf(next), purgeTo: next}
@@ -237,6 +251,7 @@ func (sb *subscriptionTable) forget(s *subscription) {
 	sb.bySlot[s.slot] = nil
 	sb.free = append(sb.free, s.slot)
 	delete(sb.byID, s.id)
+	sb.namesakes.Remove(s.namesakeKey(), s)
 	delete(sb.entry.subscriptionIDs, s.id)
 	sb.totals.filterBytes -= s.filter.cost()
 	sb.addresses.considerDeletion(a)
@@ -279,6 +294,7 @@ func (m *loader) subscription(kind byte, k, v *varint.Reader) error {
 	if ahead := *v; ahead.Len() > 0 && ahead.Byte() == implicitMark {
 		v.Byte()
 		s.implicitSince = v.Uint()
+		s.declared = s.implicitSince == 0
 	}
 	var err error
 	if s.filter, err = newFilter(v.Rest()); err != nil {

@@ -6,6 +6,7 @@ import "github.com/oncemq/oncemq/internal/broker/state/seqnum"
 // explicitly since. The reader may have come before its deployment, which can therefore still add a selector.
 
 // implicitMark takes the place of the selector in an implicit subscription's record. No selector begins with it.
+// In the record of a declared subscription, which is never implicit, it comes with the ordinal 0 before the selector.
 const implicitMark = 0
 
 // nextOrdinal returns 1 plus the number of messages that a has had, of all priorities.

@@ -23,6 +23,8 @@ type topicSubscription struct {
 	// ending is true once the subscription's name has been freed. The subscription is then deleted with its
 	// last link.
 	ending bool
+	// declared is true if only an operator may replace or delete it (subscriptions_owner.go).
+	declared bool
 	// pinUntilClose keeps the pin until the connection ends. Otherwise the first consumer removes it.
 	pinUntilClose bool
 	// deleting is true while a job releases the subscription's messages. remaining counts the messages and skip

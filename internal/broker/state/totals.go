@@ -25,6 +25,7 @@ type totals struct {
 	indexBytes  uint64   // memory cost of the indexes of messages for selectors, and of groups.passed
 	filterBytes uint64   // memory cost of the selectors of links and subscriptions
 	groupsKnown int      // number of message groups with an owner, in all subscriptions
+	dueRetries  uint64   // number of due retries, in all subscriptions
 	copied      uint64   // bytes that copies and forwards have ever written to the store
 	overdraft   uint64   // bytes that subscriptions have copied since forwards began to wait
 	capacity    capacity // as of the end of the last entry
@@ -52,6 +53,7 @@ const (
 	filterCost   = 16 // for each byte of a selector's parsed form
 	expiryCost   = 32
 	groupCost    = 256
+	dueRetryCost = 48  // of its place in retries.line
 	passedCost   = 320 // of a group in groups.passed
 	lifetimeCost = 48
 	payerCost    = 32 // of a message that counts against a quota

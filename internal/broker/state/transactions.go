@@ -113,6 +113,11 @@ func (tr *transactions) checkOperations(c *command.Commit, p *plan) string {
 	for i := range p.ids {
 		if !p.ids[i].known {
 			stores = true
+			s := &c.Sends[i]
+			refused := tr.admission.checkReachable(tr.addresses.targetOf(s), s.Address, s.Routing, s.Message)
+			if refused != nil {
+				return p.rollBack(command.ReasonRefused, i, refused)
+			}
 		} else if p.ids[i].refused {
 			return p.rollBack(command.ReasonDuplicate, i, refusal(command.CondPrecondition, "its duplicate ID was already used"))
 		}
@@ -255,9 +260,7 @@ func (tr *transactions) applyOperations(c *command.Commit, p *plan) {
 		a := tr.addresses.findOrCreate(s.Target, s.Address, s.Routing, sender)
 		send := p.sent(c, i)
 		send.commit, send.part = commit, uint32(i)
-		if tr.admission.storeSend(a, send, p.ids[i].inherited.addTo(nil), &p.conn.identity, sender.payer()) {
-			tr.duplicates.rememberID(a, p.ids[i])
-		}
+		tr.admission.storeChecked(a, send, p.ids[i], &p.conn.identity, sender.payer())
 	}
 }
 

@@ -291,18 +291,16 @@ func (tr *transactions) storePrepared(s *command.TxSend, send sent, from *client
 		tr.storeStranded(a, send, send.user, "", sender.payer())
 		return
 	}
-	id := tr.duplicates.checkID(tr.addresses.byName[s.Address], s.Address, s.Message, accepted)
+	id := tr.duplicates.checkAccepted(tr.addresses.byName[s.Address], s.Address, s.Message, accepted)
 	if id.known {
 		tr.totals.counters.Duplicates++
 		return
 	}
 	a := tr.addresses.findOrCreate(0, s.Address, s.Routing, sender)
-	if r := tr.admission.missedRoute(a, send); r != nil {
+	if r := tr.admission.missedRoute(a, send); r != nil && id.body != conflictBody {
 		tr.storeStranded(tr.addresses.byName[r.From], send, "", "route "+r.Name+" is suspended", sender.payer())
 	}
-	if tr.admission.storeSend(a, send, id.inherited.addTo(nil), from, sender.payer()) {
-		tr.duplicates.rememberID(a, id)
-	}
+	tr.admission.storeChecked(a, send, id, from, sender.payer())
 }
 
 // storeStranded dead-letters a prepared message that a topic might drop, or deliver to the wrong consumers. user is
@@ -310,7 +308,7 @@ func (tr *transactions) storePrepared(s *command.TxSend, send sent, from *client
 func (tr *transactions) storeStranded(topic *address, s sent, user, description string, payer *account) {
 	to := tr.addresses.queueNamed(topic.defaultDeadLetters())
 	in := incoming{payer: payer, sentBy: s.commit, part: s.part}
-	in.read(tr.admission.stamped(to, s.message, user), &tr.cluster.wall)
+	tr.admission.readSent(&in, to, s.message, user)
 	in.pass(forward.DeadLetter)
 	var overlay msgcodec.MapBuilder
 	death := tr.deliveries.death(topic.queue, &delivery{}, reasonChanged, description, 0)

@@ -97,6 +97,8 @@ type Watched struct {
 	// most of that room.
 	HeldBack, Heaviest bool
 	History            HistoryInfo
+	// DuplicateIDs counts the IDs that it remembers, and OldestID is the age of the first of them, in seconds.
+	DuplicateIDs, OldestID uint64
 	// Workable counts the messages that consumers hold or that a new consumer could take. Only Watch sets it, and
 	// only for a queue.
 	Workable uint64
@@ -108,6 +110,10 @@ func (v *View) watch(a *address, now int64) Watched {
 		QueueInfo: v.describe(a, delays), Traffic: a.traffic, Paused: a.pause != nil, Full: a.throttled, Temporary: a.owned(),
 	}
 	w.History = v.historyWith(a.name, v.policies.rulesOf(a))
+	if ids := v.duplicates.byName[a.name]; ids != nil {
+		w.DuplicateIDs = ids.countIDs()
+		w.OldestID = uint64(max(0, now-v.cluster.wall.fromSteady(ids.oldestAt)) / 1000)
+	}
 	w.Refusing = problemFinder{View: v, now: now}.refusesSends(a)
 	if short := v.survey.result; short != nil {
 		w.HeldBack = short.RoomAt(a.name) != command.CapacityOK
@@ -170,6 +176,8 @@ type SubscriptionInfo struct {
 	ExpiresIn *uint64
 	// Declarable is true if SubscriptionCreate can create one like it. Implicit is true if that can still add a selector.
 	Declarable, Implicit bool
+	// Declared is true if only an operator can replace or delete it.
+	Declared bool
 }
 
 // Subscriptions describes the subscriptions of all topics, by topic and ID. now is as for Watch.
@@ -198,6 +206,7 @@ func (v *View) describeSubscription(s *subscription, delays delayIndex, now int6
 		Subscription: s.options, ID: s.id, Topic: s.address.name, Principal: s.key.principal, ContainerID: s.key.container,
 		Depth: s.waiting() + s.inFlight + s.delayed.Len(), InFlight: s.inFlight, Links: s.attached(), Paused: s.paused(),
 		Ended: s.ending, Selector: s.filter.info(), Declarable: s.isDeclarable(), Implicit: s.takesFilter(),
+		Declared: s.declared,
 	}
 	v.raiseAges(&x.Ages, s, delays, now)
 	if left, ok := v.expiresIn(s, now); ok {

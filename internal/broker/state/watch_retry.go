@@ -92,10 +92,10 @@ func (r RetryView) Describe(after RetryPlace, limit int, now int64) (all []Retry
 		di := v.deliveries.of(s, mi)
 		d := v.deliveries.records.At(di)
 		head := msgcodec.SplitHead(v.store.head(nil, mi))
-		isSerial := v.policies.serial(s.address) && len(head.GroupID()) > 0 && v.deliveries.excluded[di].n == 0
+		holdsGroup := v.policies.groupsWait(s.address) && len(head.GroupID()) > 0 && v.deliveries.excluded[di].n == 0
 		info := RetryInfo{
 			RetryPlace: place, SubscriptionName: s.options.Name,
-			Group: string(head.GroupID()), HoldsGroup: isSerial,
+			Group: string(head.GroupID()), HoldsGroup: holdsGroup,
 			Age:      v.cluster.age(v.store.messages.At(mi).arrival.second(), now),
 			Attempts: d.attempt, Failures: d.failures, LastError: v.deliveries.lastError(s, mi),
 			InFlight: d.link != 0,
@@ -114,6 +114,9 @@ type GroupsInfo struct {
 	Failing, Retrying uint64
 	// Serial is true if messages wait in a subscription in which serial groups are locked.
 	Serial bool
+	// Halted is true if messages wait in a subscription in which a sticky group waits for a retry, or that is exclusive
+	// and does so as a whole.
+	Halted bool
 	// Sticky is true if messages wait in a subscription where a consumer is idle while another one owns groups.
 	Sticky bool
 	// AtMemoryLimit is true if a subscription delivers only retries, because too many of its groups wait.
@@ -137,7 +140,12 @@ func (v problemFinder) addGroups(info *GroupsInfo, s *subscription) {
 	failing := s.failing()
 	info.Failing += failing.Len()
 	info.Retrying += s.retrying.Len()
-	if s.groups == nil || s.paused() || s.waiting() == 0 {
+	if s.paused() || s.waiting() == 0 {
+		return
+	}
+	isSerial := v.policies.serial(s.address)
+	info.Halted = info.Halted || v.policies.awaitsRetry(s) || (!isSerial && s.haltedGroups() > 0)
+	if s.groups == nil {
 		return
 	}
 	var idle, busy bool
@@ -145,7 +153,7 @@ func (v problemFinder) addGroups(info *GroupsInfo, s *subscription) {
 		idle = idle || (l.ready() && l.filter == nil)
 		busy = busy || (!l.ready() && l.groupsOwned > 0)
 	}
-	info.Serial = info.Serial || s.groups.locked > 0
+	info.Serial = info.Serial || (isSerial && s.groups.locked > 0)
 	info.Sticky = info.Sticky || (idle && busy && !v.policies.exclusive(s))
 	info.AtMemoryLimit = info.AtMemoryLimit || v.backlog.locksFillMemory(s)
 }

@@ -213,14 +213,16 @@ func (v problemFinder) looping(s *subscription) (seq uint64, consumer *StalledCo
 	return 0, nil
 }
 
-// isLoop reports whether a message has had many attempts that follow neither retry-for nor times that its consumer
-// names. Unless its handler releases it, only failures count as attempts, because a prefetch can add any number.
+// isLoop reports whether a message has had many attempts that follow neither the default schedule, nor retry-for, nor
+// times that its consumer names. Unless its handler releases it, only failures count as attempts, because a prefetch
+// can add any number.
 func (v problemFinder) isLoop(s *subscription, x *loop) bool {
 	attempts := x.attempts
 	if x.excused {
 		attempts = x.failures + 1
 	}
-	isPlanned := x.timed || (v.policies.rulesOf(s.address).retryFor != 0 && x.fails())
+	r := v.policies.rulesOf(s.address)
+	isPlanned := x.timed || ((r.retryFor != 0 || r.hasDefaultSchedule()) && x.fails())
 	return attempts >= loopingAttempts && !isPlanned
 }
 

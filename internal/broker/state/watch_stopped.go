@@ -7,7 +7,7 @@ import (
 )
 
 // This file tells a subscription whose consumers have all stopped from one in which only some messages fail. Work is
-// every message that is due, except the failing ones, those that wait in a serial group for an earlier one, and each
+// every message that is due, except the failing ones, those that wait in their group for an earlier one, and each
 // consumer's oldest delivery, which it may be handling. It reads nothing from disk.
 
 // workSearch looks for the oldest work of a subscription.
@@ -116,9 +116,12 @@ func (x *workSearch) visitWork(seq uint64) bool {
 
 // isHeldUp reports whether the waiting messages of a group must let an earlier one finish first. 0 is no group.
 func (x *workSearch) isHeldUp(id uint32) bool {
-	if id == 0 || x.s.groups == nil || !x.view.policies.serial(x.s.address) {
+	if id == 0 || x.s.groups == nil || !x.view.policies.groupsWait(x.s.address) {
 		return false
 	}
+	if len(x.s.links) == 0 && !x.view.policies.serial(x.s.address) {
+		return false // the failure is not why they wait
+	}
 	g := x.s.groups.byID[id]
-	return x.halted[id] || (g != nil && (g.owner == lockedGroup || x.failing.Has(g.first)))
+	return x.halted[id] || g.isHalted() || (g != nil && x.failing.Has(g.first))
 }

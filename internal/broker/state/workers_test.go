@@ -40,8 +40,10 @@ type crew struct {
 	*peer
 	rng     *rand.Rand
 	workers []*worker
-	// handle returns the ms that a handler takes. It fails the messages whose text starts with "bad".
+	// handle returns the ms that a handler takes.
 	handle func(w *worker, x *task) int64
+	// fails is called when a handler returns. By default, the messages fail whose text starts with "bad".
+	fails func(x *task) bool
 
 	calls    map[string]int // by text
 	finished map[string]int // by group
@@ -54,6 +56,7 @@ func newCrew(t *testing.T, seed uint64) *crew {
 	c := &crew{
 		peer: newBroker(t).connect(1, "p"), rng: rand.New(rand.NewPCG(seed, 0)),
 		calls: map[string]int{}, finished: map[string]int{},
+		fails: func(x *task) bool { return strings.HasPrefix(x.text, "bad") },
 	}
 	c.noTwin = true
 	return c
@@ -140,7 +143,7 @@ func (c *crew) end(w *worker, x *task) {
 	settle := &command.Settle{Conn: c.id, Link: w.link, Disposition: failedAttempt, Refs: []command.DeliveryRef{x.ref}}
 	allow := &command.Allow{Conn: c.id, Link: w.link, Messages: 1, Bytes: 1 << 20}
 	switch {
-	case !strings.HasPrefix(x.text, "bad"):
+	case !c.fails(x):
 		settle.Disposition = acceptance
 		c.finished[x.group]++
 		c.play(settle, allow)
@@ -297,22 +300,15 @@ func TestRetriesGetAMinorShareOfTheTimeAndAllThatIsSpare(t *testing.T) {
 }
 
 func TestSeededWorkersFindMutants(t *testing.T) {
-	if !mutant.Enabled {
-		t.Skip("only with -tags mutants")
-	}
-	defer mutant.Set("")
-	for _, m := range mutant.Workers() {
-		if !mutant.Set(m) {
-			t.Fatalf("there is no mutant %q", m)
-		}
+	eachMutant(t, mutant.Workers(), func(m mutant.Mutant) {
 		var faults []string
 		for seed := uint64(0); faults == nil && seed < 200; seed++ {
-			faults = append(playStuckWorker(t, seed), playFailingBank(t, seed)...)
+			faults = slices.Concat(playOutage(t, seed), playStuckWorker(t, seed), playFailingBank(t, seed))
 		}
 		if faults == nil {
 			t.Errorf("%s was not found", m)
 		} else {
 			t.Logf("%s: %s", m, faults[0])
 		}
-	}
+	})
 }

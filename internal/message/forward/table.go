@@ -86,6 +86,10 @@ const (
 	PathAnnotation  = "x-opt-oncemq-route"
 )
 
+// ReasonDuplicateID is the reason of a dead letter whose duplicate ID was already used with another body. It may still
+// be a repeat, so only a retry that names this reason may return it.
+const ReasonDuplicateID = "duplicate-id"
+
 // PublishWhenDue is a message annotation with any value. With it, a delayed message goes to the subscriptions that a
 // topic has when the delay ends, instead of those that it has at the send.
 const PublishWhenDue = "x-opt-oncemq-publish-when-due"

@@ -24,6 +24,8 @@ const (
 	byStandby                        // the simulator's runs with two sites
 	byBridges                        // the simulation of a bridge between two clusters
 	byWorkers                        // the seeded workers of package state
+	bySends                          // the tests in package state of what becomes of a send
+	byOwners                         // the tests of a subscription's owner in package state
 )
 
 // Mutants of a cluster that forms itself.

@@ -208,11 +208,15 @@ func (g *generator) message() *message {
 	if g.uses("delay") {
 		x.delay = pick(g, 0, 3, 7, 18)
 	}
+	if x.ttl != 0 && x.ttl <= x.delay { // the broker refuses that, so only a policy's TTL ends before a delay
+		x.ttl += x.delay
+	}
 	if slices.Contains(g.properties, "key") {
 		x.key = pick[any](g, nil, "a", "a", msgcodec.Symbol("a"), int32(1), uint64(1))
 	}
 	if g.uses("duplicate") {
 		x.duplicate = pick(g, "d1", "d2", "d3")
+		x.body = pick[byte](g, 1, 1, 1, 2, 3)
 	}
 	if g.uses("group") {
 		x.group = pick(g, "g1", "g2")

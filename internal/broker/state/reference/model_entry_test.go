@@ -1,6 +1,7 @@
 package reference
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -176,6 +177,7 @@ func (m *model) destinations(address string) []string {
 // transaction accepts.
 func (m *model) check(sends []send, consume func(*model)) (fresh []send, why string) {
 	seen := map[[2]string]int{}
+	firstBody := map[[2]string]byte{}
 	for _, s := range sends {
 		if m.addresses[s.to] == nil && m.rule(s.to, "auto-create") == false {
 			return nil, "no auto-create"
@@ -187,12 +189,23 @@ func (m *model) check(sends []send, consume func(*model)) (fresh []send, why str
 		}
 		if len(m.receivers(s)) > 0 {
 			seen[id]++
+			firstBody[id] = cmp.Or(firstBody[id], s.body)
+		}
+		first := firstBody[id]
+		if m.isDuplicate(s) {
+			first = m.firstBody(s)
+		}
+		sameConflict := func(x send) bool {
+			return x.conflict && x.to == s.to && x.duplicate == s.duplicate && x.body == s.body
 		}
 		switch {
 		case !again && !m.isDuplicate(s):
 			fresh = append(fresh, s)
 		case m.text(s.to, "on-duplicate") == "reject":
 			return nil, "duplicate"
+		case first != s.body && !m.remembersConflict(s) && !slices.ContainsFunc(fresh, sameConflict):
+			s.conflict = true
+			fresh = append(fresh, s)
 		default:
 			m.note("duplicate skipped")
 		}
@@ -256,19 +269,14 @@ func (m *model) returns(s send) bool {
 }
 
 func (m *model) remembers(s send) bool {
-	ids := m.forgotten[s.to]
-	if a := m.addresses[s.to]; a != nil {
-		ids = a.duplicates
-	}
-	return slices.ContainsFunc(ids, func(d duplicate) bool { return d.id == s.duplicate })
+	return m.firstBody(s) != 0
 }
 
 // forgetDuplicates drops the IDs that are too many or too old.
 func (m *model) forgetDuplicates() {
 	trim := func(name string, ids []duplicate) []duplicate {
-		for len(ids) > 0 && (len(ids) > m.number(name, "duplicate-ids") ||
-			m.now >= ids[0].at+m.number(name, "duplicate-retention")) {
-			if len(ids) <= m.number(name, "duplicate-ids") {
+		for len(ids) > 0 && (m.hasTooMany(name, ids) || m.now >= ids[0].at+m.number(name, "duplicate-retention")) {
+			if !m.hasTooMany(name, ids) {
 				m.lapsed[[2]string{name, ids[0].id}] = ids[0].at
 			}
 			ids = ids[1:]
@@ -284,10 +292,12 @@ func (m *model) forgetDuplicates() {
 }
 
 // unspecified reports whether the manual leaves an operation's result open: it sends an ID that had outlived its
-// retention when the retention was raised.
+// retention when the retention was raised. The model also leaves out a move that takes routes.
 func (m *model) unspecified(o *op) bool {
 	var sends []send
 	switch {
+	case (o.kind == opMove || o.kind == opCopy) && m.completesSend(o):
+		return true
 	case o.kind == opSend:
 		sends = []send{{message: o.message, to: o.name}}
 	case o.kind == opCommit, o.kind == opPrepare:
@@ -304,13 +314,17 @@ func (m *model) unspecified(o *op) bool {
 // storeAll stores the sends of one command, without their duplicates.
 func (m *model) storeAll(sends []send) {
 	for _, s := range sends {
+		if s.conflict || m.isDuplicate(s) && m.firstBody(s) != s.body && !m.remembersConflict(s) {
+			m.storeConflict(s)
+			continue
+		}
 		if m.isDuplicate(s) {
 			continue
 		}
 		m.keepIfLosing(s)
 		if m.store(s) && s.duplicate != "" && !m.remembers(s) && m.number(s.to, "duplicate-ids") > 0 {
 			a := m.addresses[s.to]
-			a.duplicates = append(a.duplicates, duplicate{s.duplicate, m.now})
+			a.duplicates = append(a.duplicates, duplicate{id: s.duplicate, at: m.now, body: s.body})
 		}
 	}
 	m.forgetDuplicates()

@@ -252,7 +252,9 @@ func (m *model) decide(o *op) string {
 		m.noteOrigins(tx)
 		m.eachAccepted(tx, m.consume)
 		for i := range tx.sends { // each is checked in its turn, when an earlier one may have displaced its ID
-			m.storeAll(tx.sends[i : i+1])
+			s := tx.sends[i]
+			s.conflict = false
+			m.storeAll([]send{s})
 		}
 	}
 	return done

@@ -15,6 +15,7 @@ type message struct {
 	key        any // the application property "key"
 	color      int // the application property "color"
 	duplicate  string
+	body       byte // with a duplicate ID, this is all that tells its body from that of another such message
 	group      string
 	unrouted   bool // it asks to skip routes
 	replay     int  // the number of the replay that made this copy, or 0
@@ -93,8 +94,10 @@ type address struct {
 }
 
 type duplicate struct {
-	id string
-	at int
+	id       string
+	at       int
+	body     byte
+	conflict bool // it stands for the dead letter of another body with that ID
 }
 
 type consumer struct {
@@ -111,6 +114,8 @@ type send struct {
 	*message
 	to      string
 	relayed bool
+	// conflict is true if it will be a dead letter, because its duplicate ID came with another body.
+	conflict bool
 	// beenIn lists the queues and subscriptions of the accepted messages that have its duplicate ID.
 	beenIn []string
 	// accepted counts those messages.
@@ -239,7 +244,7 @@ type settings map[string]any
 
 var defaults = settings{
 	"when-full": "refuse", "max-failures": 10, "redelivery-multiplier": 1, "auto-create": true,
-	"duplicate-ids": 20_000, "duplicate-retention": 24 * 3_600_000, "on-duplicate": "skip",
+	"duplicate-ids": 1 << 30, "duplicate-retention": 24 * 3_600_000, "on-duplicate": "skip",
 }
 
 // rule returns a setting for an address: that of the most specific policy that has it, or the default.

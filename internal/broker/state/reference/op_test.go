@@ -104,7 +104,8 @@ func (o *op) String() string {
 
 func (x *message) String() string {
 	text := fmt.Sprintf("m%d, %d bytes", x.id, x.size) + optional(" ttl", x.ttl) + optional(" delay", x.delay) +
-		optional(" color", x.color) + optional(" duplicate", x.duplicate) + optional(" group", x.group)
+		optional(" color", x.color) + optional(" duplicate", x.duplicate) + optional(" body", x.body) +
+		optional(" group", x.group)
 	if x.priority != defaultPriority {
 		text += fmt.Sprint(" priority=", x.priority)
 	}
@@ -122,7 +123,7 @@ func optional[T comparable](name string, value T) string {
 	return fmt.Sprintf("%s=%v", name, value)
 }
 
-// encode returns a message as a client sends it. Its body ends with its ID.
+// encode returns a message as a client sends it. It ends with its ID.
 func (x *message) encode() []byte {
 	header := msgcodec.Header{Priority: uint8(x.priority), TTL: msgcodec.Opt[uint32]{V: uint32(x.ttl), Set: x.ttl != 0}}
 	b := msgcodec.AppendHeader(nil, &header)
@@ -140,7 +141,15 @@ func (x *message) encode() []byte {
 		properties = append(properties, msgcodec.Pair{Key: "_AMQ_DUPL_ID", Value: x.duplicate})
 	}
 	b = msgcodec.AppendApplicationProperties(b, properties)
-	body := make([]byte, x.size-len(b)-len(msgcodec.AppendData(nil, []byte{})))
-	body[len(body)-2], body[len(body)-1] = byte(x.id>>8), byte(x.id)
-	return msgcodec.AppendData(b, body)
+	appendLast := msgcodec.AppendData
+	if x.duplicate != "" { // a footer is no part of the body
+		b = msgcodec.AppendData(b, []byte{x.body})
+		appendLast = func(dst, content []byte) []byte {
+			footer := msgcodec.Map{{Key: msgcodec.Symbol("id"), Value: content}}
+			return msgcodec.AppendValue(append(dst, msgcodec.CodeDescribed, msgcodec.CodeUlong8, msgcodec.SectionFooter), footer)
+		}
+	}
+	last := make([]byte, x.size-len(b)-len(appendLast(nil, []byte{})))
+	last[len(last)-2], last[len(last)-1] = byte(x.id>>8), byte(x.id)
+	return appendLast(b, last)
 }

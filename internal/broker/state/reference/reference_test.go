@@ -94,6 +94,7 @@ func requiredEvents() []string {
 		"diverted: to the end of its dead-letter queue",
 		"refused: full", "refused: too large", "refused: duplicate", "refused: no auto-create",
 		"refused: a queue or delivery is gone", "refused: a route is suspended",
+		"duplicate ID with another body",
 		"route: moved", "route: copied", "route: a cycle is refused", "route: its end is not deleted",
 		"record: consumed", "record: expired", "record: dropped", "record: replaced", "record: purged",
 		"record: removed", "record: moved", "record: dead-lettered", "record: deleted", "replay: sent",

@@ -25,6 +25,12 @@ func (s *Spans) Add(x Span, limit int) {
 	*s = all
 }
 
+// Has reports whether a span includes seq.
+func (s *Spans) Has(seq uint64) bool {
+	at, _ := slices.BinarySearchFunc(*s, seq, func(x Span, seq uint64) int { return Compare(x.To-1, seq) })
+	return at < len(*s) && Compare((*s)[at].From, seq) <= 0
+}
+
 // DropBefore removes the numbers that are delivered before seq.
 func (s *Spans) DropBefore(seq uint64) {
 	for i, x := range *s {

@@ -23,7 +23,7 @@ import (
 func TestDeterministicSyntax(t *testing.T) {
 	dirs := []string{
 		stateDir, "../keys", "../match", "../seqnum", "../slab", "../timers", "../../command", "../../../message",
-		"../../../message/selector",
+		"../../../message/bodyhash", "../../../message/selector",
 	}
 	fset := token.NewFileSet()
 	imports := compiledImports(t, fset, dirs)

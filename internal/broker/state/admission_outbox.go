@@ -1,0 +1,40 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/message/forward"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
+)
+
+// A relay deletes a row of its outbox once the broker has accepted the message. A topic would accept it without keeping
+// it, so the relay marks its sends, and the topic refuses those until it has a lasting reader (rule C33).
+
+func isFromOutbox(head *msgcodec.Head) bool {
+	return msgcodec.SectionValue(head.DeliveryAnnotations).Lookup(forward.FromOutbox) != nil
+}
+
+// checkOutboxSend refuses a marked message for a topic that has neither a route nor a durable subscription. The
+// condition is that of a missing address, so that a relay tries no further rows for the topic.
+func (am *admission) checkOutboxSend(a *address, head *msgcodec.Head) *command.Refusal {
+	if !a.topic || a.routed || command.IsTemporary(a.name) || !am.cluster.has(command.OutboxAwaitsSubscription) {
+		return nil
+	}
+	if !isFromOutbox(head) || am.policies.rulesOf(a).liveOnly {
+		return nil
+	}
+	for to := range am.addresses.destinations(a) {
+		if slices.ContainsFunc(to.subs, outlastsItsReaders) {
+			return nil
+		}
+	}
+	// This text is stored, so it can change only with a feature level. An outbox keeps its first 255 characters.
+	return refusal(command.CondNotFound, "topic %+.80q has no durable subscription or route: start its reader or run "+
+		"oncemq sub create, or give it the policy live-only=true if only live listeners need it", a.name)
+}
+
+func outlastsItsReaders(s *subscription) bool {
+	return (s.options.Durable || mutant.On(mutant.OutboxEventDropped)) && !s.deleting && !s.ending
+}

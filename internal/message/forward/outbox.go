@@ -1,0 +1,12 @@
+package forward
+
+import "github.com/oncemq/oncemq/internal/message"
+
+// FromOutbox is the delivery annotation with which a relay marks a send. A topic refuses such a message until something
+// would keep it. It concerns only that send, so no step passes it on.
+const FromOutbox = "x-opt-oncemq-outbox"
+
+// OutboxSection returns a delivery-annotations section with FromOutbox.
+func OutboxSection() []byte {
+	return message.AppendDeliveryAnnotations(nil, message.Map{{Key: message.Symbol(FromOutbox), Value: true}})
+}

@@ -1,0 +1,9 @@
+package mutant
+
+// Mutants of the checks on a message that a client sends.
+var (
+	// ExpiresBeforeDue confirms a message that will expire before it is due.
+	ExpiresBeforeDue = define("expires-before-due", "C33", bySends)
+	// FalseSenderIsKept lets any user name another as a message's sender.
+	FalseSenderIsKept = define("false-sender-is-kept", "C33", bySends)
+)
