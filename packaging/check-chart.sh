@@ -37,6 +37,11 @@ has 'imagePullSecrets: [{"name":"registry"}]' --set 'imagePullSecrets[0].name=re
 has '"mq.default.svc"' --set tls.issuerRef.name=internal
 has 'runAsUser: 1000680000' --set-json uid=1000680000
 has '--members=mq-0.a,mq-1.a,mq-2.a,far.b@dr' --set 'members={mq-0.a,mq-1.a,mq-2.a,far.b@dr}'
+has '--drain-time=120s' --set drainSeconds=120
+has '--over, 5s, --grace, 120s]' --set drainSeconds=120
+has 'terminationGracePeriodSeconds: 180' --set drainSeconds=120,terminationGracePeriodSeconds=60
+has ', --yes]' --set definitions=x,definitionsMayDrop=true
+lacks '--yes|drain-time' --set definitions=x
 has '--avoid-leading-nodes=mq-1,mq-2' --set 'avoidLeading={mq-1,mq-2}'
 refuses 'there is no pod mq-3' --set 'avoidLeading={mq-3}'
 
@@ -62,6 +67,7 @@ grep -A1 -F 'ports: [{port: admin}]' <<<"$production" | grep -F '"kubernetes.io/
   { echo "the values of production.md keep Prometheus out" >&2; exit 1; }
 
 refuses uid --set uid=0
+refuses drainSeconds --set settings.drain-time=1m
 refuses mq-2 --set 'members={mq-0.a,mq-1.a,mq-20.a}'
 refuses clusterSecret --set 'members={far.b,mq-0.a@dr,mq-1.a@dr,mq-2.a@dr}'
 refuses networkPolicy.peers --set 'members={mq-0.a,mq-1.a,mq-2.a,far.b@dr},networkPolicy.enabled=true'

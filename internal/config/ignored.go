@@ -85,7 +85,7 @@ func (s *Serve) ignoredForClients() []ignoreRule {
 		},
 		{"openmq-login", s.OpenMQLogin != "" && !s.Serves("openmq"), "protocols lacks openmq"},
 		{"openmq-login", refused, "the node refuses basic logins without sasl-plain"},
-		{"stomp-as-activemq", s.STOMPAsActiveMQ && !s.Serves("stomp"), "protocols lacks stomp"},
+		{"stomp-as-activemq", !s.STOMPAsActiveMQ && !s.Serves("stomp"), "protocols lacks stomp"},
 	}
 }
 

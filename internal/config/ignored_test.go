@@ -46,7 +46,7 @@ func TestSettingsWithoutEffectAreReported(t *testing.T) {
 		{InsecureFlag + "=true", single, "no listener without TLS"},
 		{InsecureFlag + "=true listen-core=0.0.0.0:61616", single, ""},
 		{"protocols=amqp openmq-login=digest", single, "protocols lacks openmq"},
-		{"protocols=amqp stomp-as-activemq=true", single, "protocols lacks stomp"},
+		{"protocols=amqp stomp-as-activemq=false", single, "protocols lacks stomp"},
 		{"openmq-login=basic", single, "without sasl-plain"},
 		{"openmq-login=basic sasl-plain=true", single, ""},
 		{"tx-timeout=0", single, "does not turn it off"},

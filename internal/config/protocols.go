@@ -42,8 +42,8 @@ func (f *ProtocolFlags) protocolSettings() []Setting {
 			"such as 127.0.0.1:61616 (default: none)"},
 		{"openmq-login", "auto", 0, &f.OpenMQLogin, "`METHOD` by which Open MQ clients log in: basic, digest, " +
 			"or auto, which chooses by the client's version"},
-		{"stomp-as-activemq", "false", Switch, &f.STOMPAsActiveMQ, "mention ActiveMQ in STOMP's header server, " +
-			"without which stomp-php drops durable subscriptions and prefetch sizes; it then asks for a prefetch of 1"},
+		{"stomp-as-activemq", "true", Switch, &f.STOMPAsActiveMQ, "mention ActiveMQ in STOMP's header server, " +
+			"without which stomp-php drops durable subscriptions and prefetch sizes; with it, that asks for a prefetch of 1"},
 	}
 }
 

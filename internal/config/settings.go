@@ -193,6 +193,8 @@ func (f *ServeFlags) operationSettings() []Setting {
 			"tx-timeout", "", 0, &f.TxTimeout,
 			"`TIME` from its first operation after which a transaction is rolled back, 100ms or more (default: 15m)",
 		},
+		{"drain-time", "8s", 0, &f.DrainTime, "`TIME` for which a node that gets SIGTERM lets its clients finish the " +
+			"messages that they hold, at most 1h; 0 does not wait"},
 		{"prepared-timeout", "", Reloads, &f.PreparedTimeout, "`TIME` after which the leader rolls back a prepared " +
 			"transaction, as a heuristic outcome, 1s or more; the current leader's value applies (default: never)"},
 		{"members", "", 0, &f.Members, "the same comma-separated `LIST` on every node, from which a cluster forms " +

@@ -23,7 +23,7 @@ var subjects = []struct{ title, names string }{
 	{"OpenID Connect", "oidc-"},
 	{"Memory and disk", "memory max-message-size max-connections disk-reserve retain-log snapshot-rate scrub- " +
 		"log-segment flush-log"},
-	{"Time limits", "idle-timeout tx- prepared-timeout"},
+	{"Time limits", "idle-timeout tx- drain-time prepared-timeout"},
 	{"Logs and metrics", "log-format log-level audit-log metrics-queues stall-time"},
 	{"Unsafe modes", "dev insecure- definitions safety"},
 }

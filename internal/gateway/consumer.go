@@ -52,8 +52,8 @@ type Consumer struct {
 	// no messages: see Session.FindSubscription.
 	visitor, finder bool
 	reads           sourceKind
-	bound           bool // it reads a queue in place of its durable subscription
-	disposable      bool // its queue may be deleted or purged when it has no consumer
+	undeletable     *Refusal // why it cannot delete the durable subscription that it has asked for, or nil
+	disposable      bool     // its queue may be deleted or purged when it has no consumer
 	temporary       Temporary
 	disposal        command.Disposal // as it was proposed
 	browser         *browser         // nil unless it browses
@@ -257,7 +257,11 @@ func (k *Consumer) onOpened(e *command.Effect) {
 		k.c.LogRefusal("a consumer gets only what is sent to that very name: " + k.ifMissing.Description)
 	}
 	k.address = detail.Address
-	k.bound = detail.Bound != nil && detail.Bound.Subscribes
+	if detail.Bound != nil && detail.Bound.Subscribes {
+		k.undeletable = command.RefuseUnsubscribe(k.address)
+	} else if !k.visitor {
+		k.undeletable = detail.Undeletable
+	}
 	k.disposable = !detail.Disposal.IsZero()
 	k.checkDisposal(detail)
 	if k.bridge != nil && k.bridge.granted != nil {
@@ -328,12 +332,7 @@ const (
 )
 
 // CheckUnsubscribe returns a refusal if Close cannot delete the durable subscription that the consumer has asked for.
-func (k *Consumer) CheckUnsubscribe() *Refusal {
-	if !k.bound {
-		return nil
-	}
-	return command.RefuseUnsubscribe(k.address)
-}
+func (k *Consumer) CheckUnsubscribe() *Refusal { return k.undeletable }
 
 // Close ends the consumer at the client's request. It returns true if the client must wait for the port's Unsubscribed,
 // which is called once no failover can bring the subscription back.
@@ -341,7 +340,7 @@ func (k *Consumer) Close(mode CloseMode) (wait bool) {
 	k.closeMode = mode
 	k.end(mode != Suspend)
 	mayBeDurable := k.reads == sourceDurable || k.reads == sourceUnknown
-	if !k.endsSubscription() || !k.inState() || !mayBeDurable {
+	if !k.endsSubscription() || k.undeletable != nil || !k.inState() || !mayBeDurable {
 		return false
 	}
 	k.c.records.add(&command.Settle{

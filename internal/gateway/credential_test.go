@@ -36,11 +36,14 @@ func TestWeakTokenStaysWeakBeforeAndAfterFinalize(t *testing.T) {
 
 func TestWeakTokenCannotDeleteItsUsersSubscription(t *testing.T) {
 	for role, want := range map[string]string{command.RoleMonitor: command.CondUnauthorized, command.RoleClient: "ok"} {
-		a := openWithToken(statetest.New(command.Level), 1, role)
-		a.state.Apply(&command.QueueCreate{Name: "news", Routing: command.Multicast},
-			&command.SubscriptionCreate{Topic: "news", User: "oidc:anna", Name: "all", Shared: true})
+		node := statetest.New(command.Level)
+		strong := openWithToken(node, 1, command.RoleAdmin)
+		all := SubscriptionOptions{SubscriptionName: command.SubscriptionName{Name: "all", Durable: true}, Topic: "news"}
+		strong.conn.Catalog().CreateSubscription(all, func(bool, *Refusal) {})
+		strong.settle()
+		a := openWithToken(node, 2, role)
 		var got string
-		a.conn.Catalog().DeleteSubscription(command.SubscriptionName{Name: "all", Durable: true}, func(r *Refusal) {
+		a.conn.Catalog().DeleteSubscription(all.SubscriptionName, func(r *Refusal) {
 			got = outcomeOf(false, r)
 		})
 		a.settle()

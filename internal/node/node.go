@@ -316,6 +316,8 @@ func (n *Node) Run(ctx context.Context) error {
 
 	if errors.Is(context.Cause(ctx), ErrKilled) {
 		err = errors.Join(err, n.replica.Close())
+	} else if err == nil {
+		n.service.drainToStop(base)
 	}
 	n.stop.set()
 	stopBackground()

@@ -14,7 +14,7 @@ import (
 	"github.com/oncemq/oncemq/internal/config"
 )
 
-// securityEvery is how often a node rechecks its clients' certificates and the bridges' secrets.
+// securityEvery is how often a node rechecks its clients' certificates and passwords, and the bridges' secrets.
 const securityEvery = time.Second
 
 // securityFindings are sentences for the fields of the same names in admin.Status.
@@ -58,14 +58,15 @@ func inNetworks(networks []netip.Prefix, host netip.Addr) bool {
 	return slices.ContainsFunc(networks, func(network netip.Prefix) bool { return network.Contains(host) })
 }
 
-// watchSecurity closes the connections of withdrawn certificates, and keeps the node's securityFindings current, until
-// ctx ends.
+// watchSecurity closes the connections of withdrawn certificates and ended passwords, and keeps the node's
+// securityFindings current, until ctx ends.
 func (n *Node) watchSecurity(ctx context.Context) {
 	p := n.opts.process
 	tick := time.NewTicker(securityEvery)
 	defer tick.Stop()
 	var lists, bridges securityFindings
 	for {
+		n.users.recheckPasswords(ctx)
 		var found securityFindings
 		lists = n.checkCertificates(lists)
 		found.alarms = append(found.alarms, lists.alarms...)

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -10,6 +11,9 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
+
+// stopAllowance is how long systemd must let a node stop after its drain, as the unit's TimeoutStopSec does.
+const stopAllowance = 2 * time.Minute
 
 // service drains, undrains and rebalances the node's clients. It implements admin.Service.
 type service struct {
@@ -76,6 +80,19 @@ func (s *service) Drain(over, grace time.Duration) admin.NodeService {
 		s.node.leaveLeading(ctx)
 	})
 	return s.Service()
+}
+
+// drainToStop lets the clients of a stopping node finish the messages that they hold, for up to the setting drain-time.
+func (s *service) drainToStop(ctx context.Context) {
+	n, limit := s.node, s.node.opts.Config.DrainTime
+	if limit == 0 {
+		return
+	}
+	n.opts.notify(fmt.Sprint("EXTEND_TIMEOUT_USEC=", (limit + stopAllowance).Microseconds()))
+	if err := n.moveClients(ctx, func() error { return n.server.DrainToStop(ctx, limit) }); err != nil {
+		n.opts.Logger.Warn("clients still hold messages after drain-time, so these go to other consumers",
+			"event", "node.service", "node", n.opts.Config.Node, "connections", n.server.Stats().Connections)
+	}
 }
 
 // Undrain implements admin.Service.

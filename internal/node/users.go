@@ -93,7 +93,28 @@ func (u *users) PutUser(
 	case c.Keys.Retains():
 		what += ", and the old one is retained"
 	}
-	return u.request(ctx, what, c.Name, c)
+	e, err := u.request(ctx, what, c.Name, c)
+	if err == nil && rule != command.UserNew && u.logins != nil {
+		u.recheckPasswords(ctx) // the other nodes follow within securityEvery
+	}
+	return e, err
+}
+
+// recheckPasswords closes this node's connections and console sessions whose password has ended.
+func (u *users) recheckPasswords(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, securityEvery)
+	defer cancel()
+	u.logins.RecheckPasswords(func(names []string) (map[string]command.ScramKeys, error) {
+		return admin.Ask(ctx, u.replica.ReadStale, func(v *state.View) map[string]command.ScramKeys {
+			keys := make(map[string]command.ScramKeys, len(names))
+			for _, name := range names {
+				if info, ok := v.User(name); ok {
+					keys[name] = info.Keys
+				}
+			}
+			return keys
+		})
+	})
 }
 
 // keyIterations is the number of PBKDF2 rounds for new keys. Only tests change it.

@@ -17,6 +17,8 @@ const (
 	refuseAfterShed = time.Second
 	// settleTime is how long a client may need after connecting to restore its sessions.
 	settleTime = time.Second
+
+	stoppingReason = "this node is stopping: connect to another node"
 )
 
 // Drain stops accepting connections, and ends the open ones evenly over the given time, so that other nodes do
@@ -33,6 +35,22 @@ func (s *Server) Drain(ctx context.Context, over, grace time.Duration) error {
 		return err
 	}
 	return s.waitUntil(ctx, func() bool { return s.sockets == 0 })
+}
+
+// DrainToStop is Drain for a node that is about to stop. It tells all connections at once, and returns when they are
+// gone, after limit, or when the node is cut off from the majority, because no client can then finish anything.
+func (s *Server) DrainToStop(ctx context.Context, limit time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	s.StopAccepting()
+	s.mu.Lock()
+	n := s.sockets
+	s.stoppedAt = time.Now() // see tellToEnd
+	s.mu.Unlock()
+	if err := s.end(ctx, n, 0, limit, stoppingReason); err != nil {
+		return err
+	}
+	return s.waitUntil(ctx, func() bool { return s.sockets == 0 || s.cutOff })
 }
 
 // StopAccepting refuses new connections as Drain does, but leaves the open ones alone.

@@ -184,3 +184,23 @@ func TestShedWaitsForAClientThatHoldsAMessage(t *testing.T) {
 	_ = c.nc.Close()
 	must(t, <-shed)
 }
+
+func TestDrainToStopEndsAtItsLimitOrWithoutAMajority(t *testing.T) {
+	for _, cutOff := range []bool{false, true} {
+		n := start(t)
+		c := n.connect("worker")
+		session := c.begin()
+		c.send(c.sender(session, "s", "q"), text("held"))
+		c.receiver(session, "r", "q", 1)
+		c.await(engine.Received)
+		n.s.SetCutOff(cutOff)
+		limit, want := 10*time.Millisecond, context.DeadlineExceeded
+		if cutOff {
+			limit, want = time.Hour, nil
+		}
+		if err := n.s.DrainToStop(t.Context(), limit); !errors.Is(err, want) {
+			t.Errorf("cut off %t: got %v, want %v", cutOff, err, want)
+		}
+		_ = c.nc.Close()
+	}
+}

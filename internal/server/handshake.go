@@ -82,7 +82,7 @@ func (c *conn) handshake(ctx context.Context) (h protocol.Handshake, rest []byte
 			c.principal = cmp.Or(c.listener.principal, login.principal)
 			c.loginKind, c.password = login.kind(), login.password
 			c.credential = login.external.Credential
-			c.holdExternal(ctx, login.external)
+			c.holdLogin(ctx, login)
 			return h, buf, c.holdCertificate(ctx, login)
 		case status == protocol.LoggedIn, status == protocol.Failed:
 			if step.Fault != nil {

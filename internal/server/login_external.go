@@ -33,14 +33,19 @@ func (x *attempt) logInExternal(ctx context.Context, a logins.Attempt) (err erro
 	return err
 }
 
-// holdExternal closes the connection of an external user when its source withdraws the login.
-func (c *conn) holdExternal(ctx context.Context, id logins.Identity) {
-	if id.Source == "" {
-		return
+// holdLogin closes the connection when an external user's source withdraws the login, or a local user's password ends.
+func (c *conn) holdLogin(ctx context.Context, login *attempt) {
+	switch {
+	case login.external.Source != "":
+		c.s.cfg.Logins.Hold(ctx, login.external, c.revoke)
+	case login.password != 0 && !login.guest:
+		c.s.cfg.Logins.HoldPassword(ctx, login.principal, login.password, c.revoke)
 	}
-	c.s.cfg.Logins.Hold(ctx, id, func(reason string) {
-		c.s.mu.Lock()
-		defer c.s.mu.Unlock()
-		c.s.tellToEnd(c, reason, false)
-	})
+}
+
+// revoke ends a connection whose credential is no longer valid.
+func (c *conn) revoke(reason string) {
+	c.s.mu.Lock()
+	defer c.s.mu.Unlock()
+	c.s.tellToEnd(c, reason, false)
 }

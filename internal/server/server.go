@@ -268,7 +268,7 @@ func (s *Server) Run(ctx context.Context, log gateway.Log) error {
 	}
 	reason := "this node's listener failed: connect to another node"
 	if ctx.Err() != nil {
-		err, reason = nil, "this node is stopping: connect to another node"
+		err, reason = nil, stoppingReason
 	}
 	s.stop(reason)
 	timer := time.AfterFunc(s.cfg.StopTimeout, func() { s.stop(reason) })

@@ -65,10 +65,6 @@ func (c *conn) holdCertificate(ctx context.Context, login *attempt) error {
 	if login.byCertificate {
 		h.NamesUser = func() bool { return slices.Contains(c.s.cfg.Logins.CertificateNames(st), h.User) }
 	}
-	h.End = func(reason string) {
-		c.s.mu.Lock()
-		defer c.s.mu.Unlock()
-		c.s.tellToEnd(c, reason, false)
-	}
+	h.End = c.revoke
 	return c.s.cfg.Certificates.Hold(ctx, h)
 }

@@ -23,6 +23,8 @@ resources:
 settings: {}
 # The text of a definitions file (--set-file). Every install, upgrade and rollback applies it.
 definitions: ""
+# Let its policies drop stored messages, as a lower max-ttl does. Otherwise the job fails instead.
+definitionsMayDrop: false
 
 # The names of Secrets of your own. The chart generates those that you do not name.
 clusterSecret: "" # with the key "secret": at least 32 characters, which the nodes share
@@ -51,7 +53,10 @@ tolerations: []
 priorityClassName: ""
 podAnnotations: {}
 podLabels: {}
+# How long running handlers may finish when their pod stops, 1 to 3600. null means 8.
+drainSeconds: null
 # How long a deleted pod keeps voting while the others need it for their majority: one week.
+# The chart raises it to at least drainSeconds + 60.
 terminationGracePeriodSeconds: 604800
 
 service:

@@ -89,6 +89,11 @@ func CurrentPassword(k *command.ScramKeys) PasswordID { return passwordID(k.Stor
 // PreviousPassword identifies the one before it.
 func PreviousPassword(k *command.ScramKeys) PasswordID { return passwordID(k.Previous.Stored256) }
 
+// LogsIn reports whether the password is the newest one of k, or one that k retains.
+func (id PasswordID) LogsIn(k *command.ScramKeys) bool {
+	return !k.None() && (id == CurrentPassword(k) || (k.Retains() && id == PreviousPassword(k)))
+}
+
 func passwordID(storedKey [32]byte) PasswordID {
 	sum := sha256.Sum256(storedKey[:])
 	return PasswordID(binary.BigEndian.Uint32(sum[:])) + 1

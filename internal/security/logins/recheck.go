@@ -20,12 +20,14 @@ const maxRechecks = 4
 const hiddenExpiryAlarm = "the directory does not show when accounts expire, so each recheck sends their passwords " +
 	"again: replicate accountExpires to the global catalog or use port 636, and let ldap-bind-dn read it"
 
-// hold is an open connection or console session of an external user.
+// hold is an open connection or console session of an external user, or of a local user with a password.
 type hold struct {
 	Identity
 	end func(reason string)
 	// overdue is set if a round has found the token expired although the provider was up.
 	overdue bool
+	// proved is the password of a local user.
+	proved auth.PasswordID
 }
 
 // Hold watches a connection or session until ctx ends. If its account is disabled, it loses its last role or its token
@@ -33,15 +35,20 @@ type hold struct {
 // because a single sign-on gets new roles with each new token.
 func (s *Service) Hold(ctx context.Context, id Identity, end func(reason string)) (current func() Identity) {
 	h := &hold{Identity: id, end: end}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.holds[h] = struct{}{}
-	context.AfterFunc(ctx, func() { s.release(h) })
+	s.keep(ctx, h)
 	return func() Identity {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return h.Identity
 	}
+}
+
+// keep holds h until ctx ends.
+func (s *Service) keep(ctx context.Context, h *hold) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.holds[h] = struct{}{}
+	context.AfterFunc(ctx, func() { s.release(h) })
 }
 
 // release reports whether h was still held.
@@ -55,7 +62,7 @@ func (s *Service) release(h *hold) bool {
 
 func (s *Service) revoke(h *hold, reason string) {
 	if s.release(h) {
-		s.logger.Info("an external user's login has ended", "event", "audit.revoked", "user", h.Name, "source", h.Source,
+		s.logger.Info("a user's login has ended", "event", "audit.revoked", "user", h.Name, "source", h.Source,
 			"reason", reason)
 		h.end(reason)
 	}

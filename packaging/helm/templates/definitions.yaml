@@ -37,7 +37,7 @@ spec:
         {{- range $file, $_ := $files }}
         - name: {{ $file }}
           {{- include "oncemq.jobContainer" $ | nindent 10 }}
-          args: [def, apply, {{ $file }}, {{ include "oncemq.adminFlag" $ | quote }}]
+          args: [def, apply, {{ $file }}, {{ include "oncemq.adminFlag" $ | quote }}{{ if $.Values.definitionsMayDrop }}, --yes{{ end }}]
         {{- end }}
       volumes:
         - {name: files, configMap: {name: {{ .Release.Name }}-definitions}}

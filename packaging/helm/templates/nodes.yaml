@@ -7,6 +7,10 @@
 {{- if get (.Values.settings | default dict) "tls-require-client-cert" | toString | lower | contains "admin-tls" }}
 {{- fail "settings.tls-require-client-cert cannot name admin-tls, because the kubelet's probes have no certificate" }}
 {{- end }}
+{{- if get (.Values.settings | default dict) "drain-time" }}
+{{- fail "settings.drain-time would not reach the pods' stop hook; set drainSeconds instead" }}
+{{- end }}
+{{- $drain := .Values.drainSeconds | default 0 | int }}
 {{- /* --reuse-values skips failed revisions, so it would bring back the maintenance that such a revision ended. */}}
 {{- $ended := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name | dig "metadata" "annotations" "oncemq/maintenance-ended" "" }}
 {{- if and .Values.maintenance $ended }}
@@ -46,7 +50,7 @@ spec:
       {{- end }}
     spec:
       {{- include "oncemq.pod" . | nindent 6 }}
-      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default 604800 | int }}
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default 604800 | int | max (add $drain 60) }}
       {{- if .Values.spread }}
       affinity:
         podAntiAffinity:
@@ -76,6 +80,9 @@ spec:
             {{- end }}
             - --avoid-leading-nodes={{ join "," . }}
             {{- end }}
+            {{- with $drain }}
+            - --drain-time={{ . }}s
+            {{- end }}
             {{- range $name, $value := .Values.settings }}
             {{- if not (kindIs "invalid" $value) }}
             - {{ printf "--set=%s=%s" $name (include "oncemq.text" $value) | quote }}
@@ -86,7 +93,7 @@ spec:
           readinessProbe: {httpGet: {path: "/readyz?exclude=standby", port: admin, scheme: HTTPS}, periodSeconds: 1, timeoutSeconds: 2}
           livenessProbe: {httpGet: {path: /livez, port: admin, scheme: HTTPS}, timeoutSeconds: 5, failureThreshold: 12, terminationGracePeriodSeconds: 60}
           # A rolling update deletes a pod even if another is down. The hook keeps it voting until that is safe.
-          lifecycle: {preStop: {exec: {command: [oncemq, cluster, prepare-stop, --over, 5s]}}}
+          lifecycle: {preStop: {exec: {command: [oncemq, cluster, prepare-stop, --over, 5s{{ with $drain }}, --grace, {{ . }}s{{ end }}]}}}
           {{- end }}
           env:
             - {name: ONCEMQ_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}

@@ -2,7 +2,9 @@ package logins
 
 import (
 	"fmt"
+	"log/slog"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -133,4 +135,51 @@ func TestPasswordChangesThroughRollingRestartsWithoutAFailedLogin(t *testing.T) 
 	c.wantLogins("shop", secondPassword)
 	t.Logf("Go, Python (AMQP), Node.js (STOMP) and ActiveMQ's client have each sent %d messages through six restarts",
 		sent)
+}
+
+func TestPasswordThatEndsClosesOnlyItsConnections(t *testing.T) {
+	t.Parallel()
+	c := start(t, 3)
+	passwd := func(password, flags string) string {
+		if password != "" {
+			flags += " --password-file -"
+		}
+		return c.run(c.nodes[0], password, "user passwd shop "+flags)
+	}
+	// connect logs in at a node that does not get the commands.
+	connect := func(password string) *atomic.Bool {
+		lost, cfg := new(atomic.Bool), plain("shop", password)
+		cfg.CAFile, cfg.Logger = c.ca.File, slog.New(slog.DiscardHandler)
+		cfg.Failover.Silence, cfg.Failover.ConnectTimeout = testkit.Patience, testkit.Patience
+		cfg.OnEvent = func(e oncemq.Event) {
+			if _, is := e.(oncemq.Disconnected); is {
+				lost.Store(true)
+			}
+		}
+		client, err := oncemq.Dial(c.ctx, "amqps://"+c.nodes[1].tls, &cfg)
+		c.must(err)
+		t.Cleanup(func() { _ = client.Close(c.ctx) }) // it has lost its login
+		return lost
+	}
+	c.want(c.run(c.nodes[0], firstPassword, "user add shop --role client --password-file -"), "created")
+	c.run(c.nodes[0], "", "token add shop laptop")
+	first := connect(firstPassword)
+	c.want(passwd(secondPassword, "--retain-current"), "works until")
+	second := connect(secondPassword)
+	c.want(passwd(secondPassword, "--retain-current"), "works until")
+	if first.Load() {
+		t.Error("a retained password has lost its connection")
+	}
+	c.want(passwd("", "--discard-old"), "only the newest", "stay valid", "laptop")
+	c.await("the end of the old password's connection", first.Load)
+
+	// The end of a third connection shows that the node has looked at the second since its password was set again.
+	c.want(passwd(secondPassword, ""), "new password")
+	c.want(passwd(thirdPassword, "--retain-current"), "works until")
+	third := connect(thirdPassword)
+	c.want(passwd(secondPassword, ""), "are closed", "laptop")
+	c.await("the end of the replaced password's connection", third.Load)
+	if second.Load() {
+		t.Error("a password that never ended has lost its connection")
+	}
 }

@@ -68,7 +68,7 @@
       use: 13 * time.Hour
       fails: [TestSessionsExpireAndAreBounded]
     - in: admin credentials.identify
-      find: u.Keys.Stored256 != c.key || u.Changed != c.changed
+      find: "!c.proved.LogsIn(&u.Keys)"
       use: false
       fails: [TestASessionEndsWithItsCredentials]
     - in: admin credentials.identify

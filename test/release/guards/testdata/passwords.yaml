@@ -120,6 +120,15 @@
       use: nil
       fails: [TestProofOfThePreviousPasswordIsDeniedButIsNoGuess]
 
+- statement: When a password ends, the connections and console sessions
+  tests:
+    - 'test/operations/logins: TestPasswordThatEndsClosesOnlyItsConnections'
+    - 'internal/admin: TestASessionDoesNotReturnWithItsPassword'
+  edits:
+    - in: security/logins Service.RecheckPasswords
+      find: '!h.proved.LogsIn(&keys)'
+      use: false
+
 - statement: Only a proxy in `proxy-networks`
   tests:
     - 'internal/transport/proxied: TestOnlyAListedProxyCanNameAClient'

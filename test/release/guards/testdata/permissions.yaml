@@ -65,6 +65,14 @@
       use: false
       fails: [TestOwnerOfARouteIsTheSenderOfWhatItPassesOn]
 
+- statement: By default, only a user who manages the cluster
+  tests:
+    - 'test/operations/security: TestNoSenderCanPoseAsAnother'
+    - 'internal/broker/state: TestFalseSenderIsReplacedByDefault'
+  edits:
+    - in: broker/state hasFalseSender
+      run: return false
+
 - statement: With the policy setting [`stamp-sender`]
   tests:
     - 'test/operations/security: TestNoSenderCanPoseAsAnother'
@@ -72,8 +80,8 @@
     - 'internal/broker/state: TestEveryWayInStampsTheSender'
     - 'internal/broker/state: TestEachUserOfAnXABranchIsTheSenderOfItsOwnMessages'
   edits:
-    - in: broker/state stamped
-      run: return payload
+    - in: broker/state stamps
+      run: return false
       fails: [TestNoSenderCanPoseAsAnother, TestEveryJMSClientReadsTheRealSender, TestEveryWayInStampsTheSender]
     - in: broker/state senderRuns.userOf
       run: return owner
