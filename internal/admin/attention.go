@@ -15,13 +15,22 @@ const AttentionList = "attention"
 
 // listAttention responds with the problems and refusals that the caller may view, and then this node's alarms.
 func listAttention(a *api, w http.ResponseWriter, r *http.Request) error {
-	found, err := read(a, r, func(v *state.View) []state.Problem { return v.Problems(a.now().UnixMilli()) })
+	type findings struct {
+		problems []state.Problem
+		loss     state.IDLoss
+	}
+	found, err := read(a, r, func(v *state.View) findings {
+		return findings{v.Problems(a.now().UnixMilli()), v.LastIDLoss()}
+	})
 	if err != nil {
 		return err
 	}
 	who := callerOf(r)
-	all := a.describeProblems(r, who.visibleProblems(found, a.Monitor.StallTime()))
+	all := a.describeProblems(r, who.visibleProblems(found.problems, a.Monitor.StallTime()))
 	all = append(all, a.refusedClients(r, "")...)
+	if loss, recent := attention.DescribeIDLoss(found.loss, a.now()); recent && who.canView(loss.Address) {
+		all = append(all, loss)
+	}
 	if who.canView(toCluster) {
 		status := a.Node.Status()
 		for _, alarm := range slices.Concat(status.Alarms, status.PeerAlarms) {

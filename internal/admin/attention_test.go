@@ -40,6 +40,22 @@ func TestAttentionNamesOnlyWhatTheCallerMayView(t *testing.T) {
 	}
 }
 
+func TestAttentionTellsOfALostIDOnlyWhoMayViewItsAddress(t *testing.T) {
+	for queue, visible := range map[string]bool{"team.in": true, "secret": false} {
+		b := newBroker(t, command.Level, command.Grant{Pattern: "team.#", Perms: command.PermView})
+		b.api = Handler(Config{Node: brokerNode{broker: b}, Monitor: stallMonitor{}})
+		b.Now = time.Now().Add(time.Hour).UnixMilli() // the API reads the real clock, and forgets an old loss
+		withID := message.AppendApplicationProperties(nil, message.Map{{Key: "_AMQ_DUPL_ID", Value: "1"}})
+		b.must(&command.QueueCreate{Name: queue}, &command.Publish{Address: queue, Message: withID})
+		b.Report(command.CapacityOK, 1000)
+		b.Tick()
+		_, answer := b.request(http.MethodGet, "/api/v1/attention", nil)
+		if strings.Contains(answer, `"reason":"forgetting"`) != visible {
+			t.Errorf("after a loss in %s, the answer is %s", queue, answer)
+		}
+	}
+}
+
 func TestAttentionHidesAQuotaFromWhoMayNotViewTheCluster(t *testing.T) {
 	b := newBroker(t, command.Level, command.Grant{Pattern: "team.#", Perms: command.PermView})
 	b.api = Handler(Config{Node: brokerNode{broker: b}, Monitor: stallMonitor{}})

@@ -43,7 +43,7 @@ type Bridge struct {
 type NewBridge struct {
 	BridgeSpec
 	// Password is that of User. If it is absent, a bridge keeps its password unless the user changes.
-	// It is stored in clear, so prefer Secret.
+	// It is stored in clear, so it needs the parameter store-in-clear. Secret does not.
 	Password string `json:"password,omitempty"`
 }
 
@@ -68,7 +68,7 @@ func bridgeOperations() []operation {
 			viewer, (*api).readBridge, nil, Bridge{}, ""),
 		op("putBridge", "PUT /api/v1/bridges/{name}",
 			"Create a bridge or change how it connects; with If-None-Match: *, only create it",
-			manager, (*api).putBridge, NewBridge{}, Done{}, "removing"),
+			manager, (*api).putBridge, NewBridge{}, Done{}, "removing store-in-clear"),
 		op("deleteBridge", "DELETE /api/v1/bridges/{name}", "Remove a bridge once its ends agree on the messages in flight",
 			manager, changeBridge(command.BridgeRemove), nil, Done{}, "force"),
 		op("pauseBridge", "PUT /api/v1/bridges/{name}/pause", "Pause a bridge",
@@ -146,7 +146,7 @@ func StoredPasswordWarning(bridge string) string {
 }
 
 // checkBridgePassword returns an error if want has a password that must not be stored.
-func (a *api) checkBridgePassword(want *NewBridge) error {
+func (a *api) checkBridgePassword(r *http.Request, want *NewBridge) error {
 	switch {
 	case want.Password == "":
 		return nil
@@ -157,6 +157,10 @@ func (a *api) checkBridgePassword(want *NewBridge) error {
 	case a.HasBridgeSecrets != nil && a.HasBridgeSecrets():
 		return errors.New("this node has the setting bridge-secrets, so it stores no password: " +
 			"put it in a file there on every node, and name that with --secret")
+	case r.URL.Query().Get("store-in-clear") != "true":
+		return errors.New("the password would lie in clear in the nodes' data and backups: put it in a file in the " +
+			"directory of the setting bridge-secrets on every node, and name that with --secret; " +
+			"or accept the risk with --store-in-clear")
 	}
 	return nil
 }
@@ -165,7 +169,7 @@ func (a *api) putBridge(w http.ResponseWriter, r *http.Request) error {
 	var want NewBridge
 	err := bodyOf(r, &want)
 	put, invalid := want.Parse(r.PathValue("name"))
-	err = cmp.Or(err, invalid, a.checkBridgePassword(&want))
+	err = cmp.Or(err, invalid, a.checkBridgePassword(r, &want))
 	if err != nil {
 		return badRequest(err)
 	}

@@ -60,8 +60,8 @@ type Explanation struct {
 // UserRemoval holds the facts that an operator should know before deleting a user.
 type UserRemoval struct {
 	// Subscriptions lists the user's durable subscriptions that the caller may view. Transactions lists its
-	// prepared transactions and heuristic outcomes. Both survive the deletion, and a new user of the same name
-	// inherits them.
+	// prepared transactions and heuristic outcomes. Both survive the deletion, and keep the name from being
+	// used for a new user, unless that is meant to inherit them.
 	Subscriptions []Subscription `json:"subscriptions"`
 	Transactions  []Transaction  `json:"transactions"`
 	// Routes names the user's routes that the caller may view. They stay too, and are suspended.

@@ -19,7 +19,7 @@ type DuplicateIDs struct {
 	Oldest *time.Time `json:"oldest,omitempty"`
 	Newest *time.Time `json:"newest,omitempty"`
 	// These come from the address's policies. It remembers up to MaxIDs IDs, each for RetentionMS milliseconds.
-	// OnDuplicate is "skip" or "reject".
+	// MaxIDs is 2^53 if only memory limits their number. OnDuplicate is "skip" or "reject".
 	MaxIDs      uint64 `json:"most"`
 	RetentionMS int64  `json:"retention-ms"`
 	OnDuplicate string `json:"on-duplicate"`

@@ -51,7 +51,7 @@ type Message struct {
 	// Due is the delivery time of a delayed message. Backoff reports that it waits for a redelivery delay instead.
 	Due     time.Time `json:"due,omitzero"`
 	Backoff bool      `json:"backoff,omitempty"`
-	// GroupLocked reports that a message of its serial group is out, or waits for a retry.
+	// GroupLocked reports that a message of its group waits for a retry, or that one of its serial group is out.
 	GroupLocked bool `json:"group_locked,omitempty"`
 	// Expires is when the message expires in this queue, if it does.
 	Expires time.Time `json:"expires,omitzero"`
@@ -114,7 +114,7 @@ func (a *api) send(w http.ResponseWriter, r *http.Request) error {
 	if err := failureOf(e, err, adviseCheck); err != nil {
 		return err
 	}
-	return writeJSON(w, putStatus(e.Existed), Done{Name: name, Existed: e.Existed})
+	return writeJSON(w, putStatus(e.Existed), Done{Name: name, Existed: e.Existed, DeadLetter: e.Reason})
 }
 
 // mayOpen protects the messages of a temporary address, which over AMQP only its own connection can read. Here

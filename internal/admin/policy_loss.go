@@ -3,8 +3,10 @@ package admin
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/pattern"
@@ -39,6 +41,15 @@ func AtRisk(q *Queue, before, after []Policy) uint64 {
 		return q.Depth - min(q.Depth, ringLimit("max-messages"))
 	}
 	return 0
+}
+
+// MayDrop reports whether the change of policies may drop messages if the addresses are full enough. It is for a caller
+// that may not view them.
+func MayDrop(before, after []Policy) bool {
+	return slices.ContainsFunc(after, func(p Policy) bool {
+		name := strings.NewReplacer("*", "x", "#", "x").Replace(p.Pattern)
+		return AtRisk(&Queue{Name: name, Depth: math.MaxUint64, Bytes: math.MaxUint64}, before, after) > 0
+	})
 }
 
 // settingsFor merges the policies that match an address. The more specific pattern wins.

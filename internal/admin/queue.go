@@ -40,6 +40,9 @@ type Queue struct {
 	Displaced uint64 `json:"dropped_displaced"`
 	// NoSubscription likewise counts the messages of a topic that met no subscription. It ignores selectors.
 	NoSubscription uint64 `json:"no_subscription"`
+	// DuplicateIDs counts the duplicate IDs that it remembers. They reach back for OldestID seconds.
+	DuplicateIDs uint64 `json:"duplicate_ids"`
+	OldestID     uint64 `json:"oldest_id_s"`
 	// Workable counts the messages that consumers hold or that a new consumer could take. Lists and topics lack it.
 	Workable *uint64 `json:"workable,omitempty"`
 	// A Paused address delivers nothing. A Full address refuses messages, or gives its senders no credit. A
@@ -84,6 +87,8 @@ func showQueue(q *state.Watched) Queue {
 		Expired:        q.Expired,
 		Displaced:      q.Displaced,
 		NoSubscription: q.NoSubscription,
+		DuplicateIDs:   q.DuplicateIDs,
+		OldestID:       q.OldestID,
 		Paused:         q.Paused,
 		Full:           q.Full || q.Refusing,
 		Temporary:      q.Temporary,
@@ -212,6 +217,8 @@ type Subscription struct {
 	Undeclarable bool `json:"undeclarable,omitempty"`
 	// Implicit is true if a reader of TOPIC::NAME has created it, and creating it again can still add a selector.
 	Implicit bool `json:"implicit,omitempty"`
+	// Declared is true if an operator has created it, or created it again. No client can then replace or delete it.
+	Declared bool `json:"declared"`
 }
 
 // showID formats an ID in hexadecimal, because not every JSON parser keeps 64-bit numbers exact.
@@ -235,7 +242,7 @@ func showSubscription(s *state.SubscriptionInfo) (shown Subscription, topic stri
 		ID: showID(s.ID), Topic: s.Topic, Name: s.Name, User: s.Principal, Client: s.ContainerID,
 		Durable: s.Durable, Shared: s.Shared, Depth: s.Depth, InFlight: s.InFlight, Consumers: s.Links,
 		Paused: s.Paused, SelectorText: selectorText(s.Selector), Ages: Ages(s.Ages), ExpiresIn: s.ExpiresIn,
-		Undeclarable: s.Durable && !s.Declarable, Implicit: s.Implicit,
+		Undeclarable: s.Durable && !s.Declarable, Implicit: s.Implicit, Declared: s.Declared,
 	}, s.Topic
 }
 

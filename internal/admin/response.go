@@ -29,6 +29,8 @@ type Done struct {
 	Name string `json:"name"`
 	// Existed reports that the object already existed. For a sent message, it reports a duplicate.
 	Existed bool `json:"existed"`
+	// DeadLetter is the reason for which a sent message has become a dead letter at once, if it has.
+	DeadLetter string `json:"dead_letter,omitempty"`
 	// Removed counts the messages or duplicate IDs that were removed.
 	Removed uint64 `json:"removed"`
 	// MadePermanent reports that the queue is no longer deleted when it lacks consumers.

@@ -19,7 +19,7 @@ type WaitingRetry struct {
 	// ID is its position. In a topic, the ID of its subscription and a colon come first.
 	ID           string `json:"id"`
 	Subscription string `json:"subscription"`
-	// Group is its group ID, or empty. HoldsGroup is true if the group is serial, and so waits too.
+	// Group is its group ID, or empty. HoldsGroup is true if the later messages of that group wait for it.
 	Group      string `json:"group"`
 	HoldsGroup bool   `json:"holds_group"`
 	// Age is the time since it was stored, in seconds.
@@ -51,6 +51,7 @@ type WaitingRetries struct {
 	Next string `json:"next,omitempty"`
 	// The other fields are those of [state.GroupsInfo].
 	Serial        bool `json:"serial_groups_wait"`
+	Halted        bool `json:"waits_for_retry"`
 	Sticky        bool `json:"sticky_groups_wait"`
 	AtMemoryLimit bool `json:"at_memory_limit"`
 }
@@ -121,7 +122,7 @@ func listRetries(a *api, w http.ResponseWriter, r *http.Request) error {
 		show := func(x *state.RetryInfo) WaitingRetry { return showRetry(x, now) }
 		return WaitingRetries{
 			Failing: groups.Failing, Total: groups.Retrying,
-			Serial: groups.Serial, Sticky: groups.Sticky, AtMemoryLimit: groups.AtMemoryLimit,
+			Serial: groups.Serial, Halted: groups.Halted, Sticky: groups.Sticky, AtMemoryLimit: groups.AtMemoryLimit,
 			Retries: showAll(v.Retries(name).Describe(after, limit, now), show),
 		}
 	})

@@ -54,15 +54,11 @@ func (a *api) passwordCredentials(r *http.Request, login Login) (credentials, er
 	if err != nil {
 		return credentials{}, errWrongLogin
 	}
-	type account struct {
-		auth.User
-		changed int64
-	}
-	lookUp := func(v *state.View) account {
+	lookUp := func(v *state.View) auth.User {
 		if u, ok := v.User(name); ok && !u.Keys.None() {
-			return account{auth.User{Name: name, Keys: u.Keys, Exists: true}, u.Changed}
+			return auth.User{Name: name, Keys: u.Keys, Exists: true}
 		}
-		return account{User: auth.Unknown(v.UserSeed(), name)}
+		return auth.Unknown(v.UserSeed(), name)
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), a.RequestTimeout/4)
 	defer cancel()
@@ -72,14 +68,14 @@ func (a *api) passwordCredentials(r *http.Request, login Login) (credentials, er
 			return credentials{}, err
 		}
 	}
-	err = a.passwords.Check(r.Context(), &u.User, auth.Password(login.Password), hostOf(r.RemoteAddr))
+	err = a.passwords.Check(r.Context(), &u, auth.Password(login.Password), hostOf(r.RemoteAddr))
 	if errors.Is(err, auth.ErrDenied) {
 		err = errWrongLogin
 	}
 	if errors.Is(err, errWrongLogin) && noBarrier != nil {
 		err = errors.New("this node does not know that user and password, and cannot ask the cluster for recent changes")
 	}
-	return credentials{user: name, key: u.Keys.Stored256, changed: u.changed}, err
+	return credentials{user: name, proved: u.Proved}, err
 }
 
 // verifyLogin returns the credentials of a login and the caller that they identify.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/security/auth"
 	"github.com/oncemq/oncemq/internal/security/logins"
 )
 
@@ -28,12 +29,10 @@ const (
 // credentials identify a caller: an API token, a verified password, or the names of a client certificate.
 type credentials struct {
 	token string
-	// user has logged in with the password whose stored key is key, and which was set at the time changed. A password
-	// that is set again has the same key, but must not bring its sessions back.
-	user    string
-	key     [32]byte
-	changed int64
-	names   []string
+	// user has logged in with the password proved, unless it is an external one.
+	user   string
+	proved auth.PasswordID
+	names  []string
 	// external has a Source if user is an external one. failure is why that source has refused it, for the log.
 	external logins.Identity
 	failure  error
@@ -46,7 +45,7 @@ func (c credentials) identify(v *state.View, now time.Time) caller {
 	if c.user == "" {
 		return identify(v, c.token, c.names, now)
 	}
-	if u, ok := v.User(c.user); !ok || u.Keys.Stored256 != c.key || u.Changed != c.changed {
+	if u, ok := v.User(c.user); !ok || !c.proved.LogsIn(&u.Keys) {
 		return caller{}
 	}
 	return caller{name: c.user, permit: v.Permit(c.user)}
@@ -57,7 +56,7 @@ type loginSession struct {
 	credentials
 	owner, csrf string
 	expires     time.Time
-	// release ends the rechecks of an external user.
+	// release ends the rechecks of its login.
 	release context.CancelFunc
 	// renewed returns an external login with the roles of its latest token. It is nil for a local user.
 	renewed func() logins.Identity
@@ -74,7 +73,7 @@ func (x *loginSession) current() credentials {
 
 // sessionStore has this node's login sessions, in memory. The zero value is ready, and safe for concurrent use.
 type sessionStore struct {
-	logins *logins.Service // rechecks the sessions of external users
+	logins *logins.Service // closes a session for good when its login ends
 
 	mu sync.Mutex
 	// byHash is keyed by the cookie's hash, so that the duration of a lookup reveals nothing about a cookie.
@@ -104,12 +103,15 @@ func (s *sessionStore) open(owner string, c credentials, now time.Time) (cookie,
 	if s.byHash == nil {
 		s.byHash = map[[sha256.Size]byte]*loginSession{}
 	}
-	x := &loginSession{credentials: c, owner: owner, csrf: csrf, expires: now.Add(sessionLifetime), release: func() {}}
+	x := &loginSession{credentials: c, owner: owner, csrf: csrf, expires: now.Add(sessionLifetime)}
 	s.byHash[sha256.Sum256([]byte(cookie))] = x
+	var held context.Context
+	held, x.release = context.WithDeadline(context.Background(), x.expires)
+	end := func(string) { s.close(x) }
 	if c.external.Source != "" {
-		var held context.Context
-		held, x.release = context.WithDeadline(context.Background(), x.expires)
-		x.renewed = s.logins.Hold(held, c.external, func(string) { s.close(x) })
+		x.renewed = s.logins.Hold(held, c.external, end)
+	} else if c.user != "" {
+		s.logins.HoldPassword(held, c.user, c.proved, end) // setting an ended password again must not revive it
 	}
 	return cookie, csrf
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/security/auth"
+	"github.com/oncemq/oncemq/internal/security/logins"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 
@@ -236,13 +238,19 @@ func TestListsCanBeSearchedAndDotNamesReached(t *testing.T) {
 
 func TestASessionDoesNotReturnWithItsPassword(t *testing.T) {
 	t.Parallel()
-	_, b, _ := newBrowser(t, false)
-	v := &b.Machine.View
-	u, _ := v.User("team")
-	for changed, want := range map[int64]string{u.Changed: "team", u.Changed - 1: ""} {
-		c := credentials{user: u.Name, key: u.Keys.Stored256, changed: changed}
-		if got := c.identify(v, time.Now()).name; got != want {
-			t.Errorf("the caller is %q, want %q", got, want)
+	keys := command.ScramKeys{Iterations: 4096, Stored256: [32]byte{1}}
+	store := sessionStore{logins: logins.New(nil, nil, slog.New(slog.DiscardHandler))}
+	store.open("team", credentials{user: "team", proved: auth.CurrentPassword(&keys)}, time.Now())
+	for _, step := range []struct {
+		password byte
+		sessions int
+	}{{1, 1}, {2, 0}, {1, 0}} {
+		keys.Stored256[0] = step.password
+		store.logins.RecheckPasswords(func([]string) (map[string]command.ScramKeys, error) {
+			return map[string]command.ScramKeys{"team": keys}, nil
+		})
+		if len(store.byHash) != step.sessions {
+			t.Errorf("with password %d, there are %d sessions, want %d", step.password, len(store.byHash), step.sessions)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"strings"
@@ -82,4 +83,26 @@ func (a *api) subscriber(r *http.Request, named string) (user string, err error)
 	}
 	return "", badRequest(errors.New(
 		"a subscription belongs to the user whose consumers read it: name that user, for example with --user"))
+}
+
+// SubscriptionOwner names the user that gets a subscription.
+type SubscriptionOwner struct {
+	User string `json:"user"`
+}
+
+func transferSubscription(a *api, w http.ResponseWriter, r *http.Request) error {
+	var to SubscriptionOwner
+	if err := bodyOf(r, &to); err != nil || to.User == "" {
+		return badRequest(cmp.Or(err, errors.New(`want {"user": "NAME"}`)))
+	}
+	c := &command.SubscriptionTransfer{Topic: r.PathValue("name"), ID: pathID(r), User: to.User}
+	e, err := a.change(r, c)
+	if err != nil {
+		return err
+	}
+	if !e.Existed {
+		a.Logger.Info("a subscription was handed to another user", "event", "audit.transferred", "user", callerOf(r).name,
+			"peer", r.RemoteAddr, "topic", c.Topic, "subscription", showID(c.ID), "to", c.User)
+	}
+	return writeJSON(w, http.StatusOK, Done{Name: c.Topic, Existed: true})
 }

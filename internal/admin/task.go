@@ -18,7 +18,8 @@ type Tasks interface {
 	Apply(ctx context.Context, api Client, want Definitions, until time.Time) (Plan, error)
 }
 
-// Retry selects the dead letters to move back. A field that is absent matches every message.
+// Retry selects the dead letters to move back. A field that is absent matches every message, except that only Reason
+// selects those with the reason duplicate-id.
 type Retry struct {
 	From   *string `json:"from,omitempty"`
 	Reason *string `json:"reason,omitempty"`

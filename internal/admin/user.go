@@ -1,9 +1,11 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin/apivalue"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
@@ -87,7 +90,33 @@ func usersPage(v *state.View, p state.Page, now int64) (users []User, total int)
 }
 
 func (a *api) putUser(w http.ResponseWriter, r *http.Request) error {
+	inherit := false
+	if err := parameter(r.URL.Query(), "inherit", input.Bool, &inherit); err != nil {
+		return badRequest(err)
+	}
+	// Only a user that exists can acquire something by itself, so this needs no step of the log.
+	if name, err := auth.Name(r.PathValue("name")); err == nil && !inherit {
+		inherited, err := read(a, r, func(v *state.View) error { return checkNoInheritance(v, name) })
+		if err = cmp.Or(err, inherited); err != nil {
+			return err
+		}
+	}
 	return a.setPassword(w, r, command.UserNew)
+}
+
+// checkNoInheritance refuses to create a user who would get the messages, routes or transactions of a deleted one.
+func checkNoInheritance(v *state.View, name string) error {
+	if _, exists := v.Access(command.Subject{Name: name}); exists {
+		return nil
+	}
+	subscriptions, routes, transactions := v.Belongings(name)
+	if subscriptions+routes+transactions == 0 {
+		return nil
+	}
+	return withStatus(http.StatusConflict, fmt.Errorf("a new user %s would inherit what is left under that name "+
+		"(subscriptions: %d, routes: %d, two-phase transactions: %d): hand that over or remove it "+
+		"(oncemq sub transfer, route set --owner, tx ls), or accept it with oncemq user add --inherit",
+		name, subscriptions, routes, transactions))
 }
 
 func (a *api) changePassword(w http.ResponseWriter, r *http.Request) error {

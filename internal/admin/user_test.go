@@ -115,7 +115,11 @@ func TestUserRequests(t *testing.T) {
 			r.Header.Set("Content-Type", "application/json")
 			r.Header.Set("If-None-Match", "*")
 			w := httptest.NewRecorder()
-			Handler(Config{Dev: true, Node: &fakeNode{err: tc.users.err}, Users: &tc.users}).ServeHTTP(w, r)
+			node := &fakeNode{}
+			if tc.method == http.MethodGet {
+				node.err = tc.users.err
+			}
+			Handler(Config{Dev: true, Node: node, Users: &tc.users}).ServeHTTP(w, r)
 			if w.Code != tc.code || !strings.Contains(w.Body.String(), tc.detail) {
 				t.Errorf("%d %s; want %d and %q", w.Code, w.Body, tc.code, tc.detail)
 			}

@@ -46,12 +46,12 @@ func (c *call) deleteAddress(kind, name string) error {
 	case c.is("dry-run"):
 		return c.printDryRun(name, "deleted", q.Depth)
 	case q == nil:
-		err = c.confirm("Delete %s %s with everything in it? You may not view how much that is.", kind, name)
+		err = c.confirmLoss(true, "Delete %s %s with everything in it? You may not view how much that is.", kind, name)
 	case kind == admin.KindTopic && (q.Subscriptions > 0 || q.Depth > 0):
-		err = c.confirm("Delete topic %s with %s and %s?",
+		err = c.confirmLoss(q.Depth > 0, "Delete topic %s with %s and %s?",
 			name, counted(q.Subscriptions, "subscription"), counted(q.Depth, "message"))
 	case q.Depth > 0:
-		err = c.confirm("Delete queue %s with %s?", name, counted(q.Depth, "message"))
+		err = c.confirmLoss(true, "Delete queue %s with %s?", name, counted(q.Depth, "message"))
 	}
 	if err != nil {
 		return err
@@ -66,13 +66,13 @@ func (c *call) purgeAddress(kind, name string) error {
 	if err != nil {
 		return err
 	}
-	what, from := "all waiting messages", kind+" "+name
+	what, from, loses := "all waiting messages", kind+" "+name, true
 	if q != nil {
 		waiting := q.Depth - min(q.Depth, q.InFlight)
 		if c.is("dry-run") {
 			return c.printDryRun(name, "purged", waiting)
 		}
-		what = counted(waiting, "message")
+		what, loses = counted(waiting, "message"), waiting > 0 || kind == admin.KindTopic
 		if kind == admin.KindTopic {
 			// A message that one subscription's consumer holds may still wait in another.
 			what = "up to " + counted(q.Depth, "message")
@@ -80,7 +80,7 @@ func (c *call) purgeAddress(kind, name string) error {
 		}
 	}
 	if q == nil || q.Depth > 0 {
-		if err := c.confirm("Remove %s from %s?", what, from); err != nil {
+		if err := c.confirmLoss(loses, "Remove %s from %s?", what, from); err != nil {
 			return err
 		}
 	}

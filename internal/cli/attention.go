@@ -29,7 +29,8 @@ func (c *call) writeAttention(out io.Writer, all []attention.Concern, limit int)
 	}
 	for _, p := range all[:min(len(all), limit)] {
 		c.writeWrapped(out, " ", strings.Split("needs attention: "+p.Text, " ")...)
-		if p.Reason == attention.ReasonRefused && len(p.Cures) > 0 { // there may be no queue to ask about
+		// There may be no queue to ask about, or the cause lies in none.
+		if (p.Reason == attention.ReasonRefused || p.Reason == attention.ReasonForgetting) && len(p.Cures) > 0 {
 			c.writeWrapped(out, " ", strings.Split("to do: "+p.Cures[0].Text, " ")...)
 		}
 	}

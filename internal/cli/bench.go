@@ -180,7 +180,7 @@ func (f *benchFlags) selectCluster(c *call) error {
 	}
 	defer disconnect(client)
 	f.URLs, f.Login = b.urls, &b.login
-	if !consumes(c.Command) || !c.willConfirm() || f.Queue == c.Flag("queue").DefValue {
+	if !consumes(c.Command) || !c.guardsLoss() || f.Queue == c.Flag("queue").DefValue {
 		return nil
 	}
 	what := "every message"
@@ -195,7 +195,7 @@ func (f *benchFlags) selectCluster(c *call) error {
 			what = counted(q.Depth, "message")
 		}
 	}
-	return c.confirm("Consume and discard %s in %s?", what, quoteIfUnsafe(f.Queue))
+	return c.confirmLoss(true, "Consume and discard %s in %s?", what, quoteIfUnsafe(f.Queue))
 }
 
 // selectRawCluster collects the admin addresses among which the benchmark looks for the leader.

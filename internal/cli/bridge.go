@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
 )
@@ -49,7 +51,8 @@ the messages that crossed since its backup, and the bridge cannot send them agai
 END is a name from "oncemq bridge ends". The messages that it holds return to their queue, although
 some may have crossed. Its subscription is deleted, with the messages that wait in it.
 If the bridge comes back, it halts.`, func(c *call) error {
-			if err := c.confirm("Forget what bridge %s has moved, and delete its subscription?", c.args[0]); err != nil {
+			question := fmt.Sprintf("Forget what bridge %s has moved, and delete its subscription", c.args[0])
+			if err := c.confirmUnsubscribe(question, "client="+c.args[0]); err != nil {
 				return err
 			}
 			return c.change(http.MethodDelete, admin.Path("bridge-ends", c.args[0]), "bridge "+c.args[0], "released")
@@ -64,12 +67,12 @@ cluster. A target here may be one durable subscription, TOPIC::NAME.
 The command needs feature level 4.`, func(c *call) error {
 		noPassword := c.text("secret") == "" && c.text("password-file") == ""
 		if c.text("from") == "" || c.text("to") == "" || (c.text("user") != "" && noPassword) {
-			return fmt.Errorf("%w: want --from and --to, and --secret or --password-file with --user", config.ErrUsage)
+			return fmt.Errorf("%w: want --from and --to, and --secret with --user", config.ErrUsage)
 		}
 		if strings.Contains(c.text("from"), "://") && !c.Flags().Changed("skip-routes") {
 			c.warnOfBridgedRoutes(c.text("to"))
 		}
-		return c.putBridge(c.api.OnlyNew(), "", admin.BridgeSpec{Selector: c.text("selector")}, "created")
+		return c.putBridge(c.api.OnlyNew(), url.Values{}, admin.BridgeSpec{Selector: c.text("selector")}, "created")
 	})
 	c.Flags().StringP("selector", "s", "", "move only messages that match this JMS `SELECTOR`")
 	return withBridgeFlags(c)
@@ -92,9 +95,9 @@ The bridge keeps its place, and its subscription passes to a new user.`, func(c 
 		if err := c.get(admin.Path("bridges", c.args[0]), &b); err != nil {
 			return err
 		}
-		query := ""
+		query := url.Values{}
 		if b.State == "removing" {
-			query = "?removing=true"
+			query.Set("removing", "true")
 		}
 		return c.putBridge(c.api, query, b.BridgeSpec, "changed")
 	}))
@@ -106,7 +109,9 @@ func withBridgeFlags(c *cobra.Command) *cobra.Command {
 	c.Flags().String("user", "", "`NAME` of the user on the other broker")
 	c.Flags().String("secret", "", "`NAME` of the file with that user's password, in each node's bridge-secrets")
 	c.Flags().String("password-file", "",
-		"`FILE` with a password to store in clear, in place of --secret; - is standard input")
+		"`FILE` with a password to store, in place of --secret; - is standard input")
+	c.Flags().Bool("store-in-clear", false,
+		"accept that --password-file puts the password into the nodes' data and backups")
 	c.Flags().String("remote-ca", "", "`FILE` with the CA certificates of the other broker (default: the system's)")
 	c.Flags().Bool("allow-cleartext", false, "send the password without TLS if the other broker has no SCRAM")
 	c.Flags().Bool("until-empty", false, "end the bridge once its source has had no message for 5 s")
@@ -120,7 +125,7 @@ func withBridgeFlags(c *cobra.Command) *cobra.Command {
 }
 
 // putBridge stores spec, with the changes that the flags make.
-func (c *call) putBridge(api admin.Client, query string, spec admin.BridgeSpec, done string) (err error) {
+func (c *call) putBridge(api admin.Client, query url.Values, spec admin.BridgeSpec, done string) (err error) {
 	want := admin.NewBridge{BridgeSpec: spec}
 	for flag, field := range map[string]*string{"from": &want.From, "to": &want.To, "user": &want.User} {
 		if c.Flags().Changed(flag) {
@@ -157,8 +162,12 @@ func (c *call) putBridge(api admin.Client, query string, spec admin.BridgeSpec, 
 	if _, err := want.Parse(c.args[0]); err != nil {
 		return fmt.Errorf("%w: %w", config.ErrUsage, err)
 	}
+	if c.is("store-in-clear") {
+		query.Set("store-in-clear", "true")
+	}
 	var answer admin.Done
-	if err := api.Call(c.Context(), http.MethodPut, admin.Path("bridges", c.args[0])+query, want, &answer); err != nil {
+	path := strings.TrimSuffix(admin.Path("bridges", c.args[0])+"?"+query.Encode(), "?")
+	if err := api.Call(c.Context(), http.MethodPut, path, want, &answer); err != nil {
 		return err
 	}
 	if want.Password != "" {
@@ -194,7 +203,8 @@ func removeBridge(c *call) error {
 	if err := c.get(admin.Path("bridges", c.args[0]), &b); err != nil {
 		return err
 	}
-	if err := c.confirm("Remove bridge %s from %s to %s?", b.Name, b.From, b.To); err != nil {
+	question := fmt.Sprintf("Remove bridge %s from %s to %s", b.Name, b.From, b.To)
+	if err := c.confirmUnsubscribe(question, "name="+b.Name, "user="+command.BridgePrincipal); err != nil {
 		return err
 	}
 	err := c.changeBridge(http.MethodDelete, "?force="+c.text("force"), "removing", "removed")
@@ -203,6 +213,24 @@ func removeBridge(c *call) error {
 			"in an OncemQ cluster, \"oncemq bridge release %[1]s\" frees them\n", b.RemoteEnd)
 	}
 	return err
+}
+
+// confirmUnsubscribe asks a question about a step that also deletes a bridge's subscription in this cluster, if where
+// selects one.
+func (c *call) confirmUnsubscribe(question string, where ...string) error {
+	if !c.guardsLoss() {
+		return nil
+	}
+	found, err := list[admin.Subscription](c, "subscriptions", append(where, "depth>0")...)
+	switch {
+	case admin.StatusOf(err) == http.StatusForbidden:
+		return c.confirmLoss(true, "%s? You may not view how many messages its subscription has.", question)
+	case err != nil:
+		return err
+	case len(found) > 0:
+		return c.confirmLoss(true, "%s, with the %s waiting in it?", question, counted(found[0].Depth, "message"))
+	}
+	return c.confirm("%s?", question)
 }
 
 // settleTime is how long a command waits for a bridge to reach both of its ends.

@@ -40,10 +40,14 @@ const (
 // empty. Call it once: it takes over SIGINT and SIGTERM.
 func Main(release string) int {
 	version = release
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+	signalled, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+	ctx, cancel := context.WithCancelCause(context.Background())
 	// The first signal starts a graceful stop. Restoring the default handlers lets a second one kill the
-	// process.
-	context.AfterFunc(ctx, stop)
+	// process. That comes first, or a signal that follows the first sign of the stop could be lost.
+	context.AfterFunc(signalled, func() {
+		stop()
+		cancel(context.Cause(signalled))
+	})
 	return run(ctx, os.Args[1:], os.Stdout, os.Stderr)
 }
 

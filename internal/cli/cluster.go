@@ -36,7 +36,7 @@ All commands except init, join and certify use the admin API of a running node.`
 	}
 	remotes := []*cobra.Command{
 		joinTokenCommand(),
-		destructive(removeCommand()), transferCommand(), finalizeCommand(), setTimeCommand(),
+		destructive(removeCommand()), transferCommand(), setTimeCommand(),
 		{
 			Use: "step-down", Short: "Move leadership to another node", Args: noArgs,
 			RunE: func(c *cobra.Command, _ []string) error { return moveLeader(c, "/api/v1/cluster/step-down", nil) },
@@ -45,6 +45,7 @@ All commands except init, join and certify use the admin API of a running node.`
 	for _, x := range remotes {
 		c.AddCommand(withTarget(withOutput(x), anyNode))
 	}
+	c.AddCommand(finalizeCommand())
 	for _, x := range []*cobra.Command{awaitQuorumCommand(), drainCommand(), undrainCommand(), rebalanceCommand()} {
 		c.AddCommand(withTarget(withOutput(x), thisNode))
 	}

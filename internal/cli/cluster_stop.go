@@ -11,25 +11,23 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 )
 
-// stopDrainTimeout is how long prepare-stop waits for clients and leadership to move, after --over.
-const stopDrainTimeout = 10 * time.Second
-
 func prepareStopCommand() *cobra.Command {
-	var over, outage time.Duration
+	var over, grace, outage time.Duration
 	c := onNode("prepare-stop", `Drain this node, and wait while the others need it for their majority
 It is meant for a stop hook, such as that of the Helm chart. It waits without a limit while
 another node serves clients and would lose its majority without this one. If no other node serves
 clients, as when all are being stopped, it returns after --outage. Nodes that prepare to stop at
 the same time take turns. "cluster undrain" ends the wait, with exit status 1.`,
-		func(c *call) error { return prepareStop(c, over, outage) })
+		func(c *call) error { return prepareStop(c, over, grace, outage) })
 	c.Flags().DurationVar(&over, "over", 10*time.Second, "period over which to close the connections")
+	c.Flags().DurationVar(&grace, "grace", admin.DefaultGrace, "how long a client may take to finish its messages")
 	c.Flags().DurationVar(&outage, "outage", 15*time.Second, "how long to wait while no other node serves clients")
 	return c
 }
 
-func prepareStop(c *call, over, outage time.Duration) error {
+func prepareStop(c *call, over, grace, outage time.Duration) error {
 	// Draining comes first, because that is how the other nodes learn that this one is about to stop.
-	if _, err := awaitDrained(c.Command, over, admin.DefaultGrace, stopDrainTimeout); err != nil {
+	if _, err := awaitDrained(c.Command, over, grace, grace+closingTime); err != nil {
 		notice(c.ErrOrStderr(), "%v", err) // clients that linger are no reason to give up the majority
 	}
 	defer waiting(c.ErrOrStderr(), func() string { return "a majority of the other voters to be up to date" })()

@@ -9,35 +9,56 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/diagnose"
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/config"
 )
 
 func finalizeCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "finalize", Short: "Finish an upgrade by raising the cluster's feature level", Args: noArgs,
-		Long: `Finish an upgrade by raising the cluster's feature level. Every member must already run the new
-version.
+	return withYes(onCluster("finalize", `Finish an upgrade by raising the cluster's feature level
+Every member must already run the new version.
 
 Until you finalize, the nodes behave like the previous version and can be downgraded one by one.
-Afterwards they cannot: the previous version refuses the data directory.
+Afterwards they cannot: the previous version refuses the data directory. If existing queues get new
+defaults, the command says so first, and asks on a terminal.
 
-If the cluster is already at the highest level, the command reports that and changes nothing.`,
-		RunE: func(c *cobra.Command, _ []string) error {
-			var done admin.Finalized
-			if err := callAPI(c, http.MethodPost, "/api/v1/cluster/finalize", nil, &done); err != nil {
-				return err
-			}
-			return show(c, done, func(out io.Writer) error {
-				text := fmt.Sprintf("the cluster was at feature level %d and is at %d now\n", done.Was, done.Level)
-				if done.Was == done.Level {
-					text = fmt.Sprintf("the cluster is at feature level %d, the highest that this version supports\n",
-						done.Level)
-				}
-				_, err := io.WriteString(out, text)
-				return err
-			})
-		},
+If the cluster is already at the highest level, the command reports that and changes nothing.`, finalize))
+}
+
+// newDefaults says what changes for existing queues, topics and programs at the level of command.DefaultBackOff.
+const newDefaults = `Finalizing gives all queues and topics new defaults, also existing ones. Explicit settings stay.
+- A failing message is retried for an hour before it is a dead letter. To keep ten attempts
+  without a pause: oncemq policy update '#' max-failures=10
+- Meanwhile its group or exclusive queue waits, also under retry-for.
+- Duplicate IDs are kept for 24 hours, as far as memory allows. A different body with a used ID
+  becomes a dead letter.
+- An outbox's event waits until its topic has a durable subscription or a route. For a topic
+  with only live listeners, set live-only=true afterwards.
+- A reader is refused if another user has the subscription that it names. No client can replace a
+  subscription that you declare from now on.
+- A message is refused if it would expire before it is due.
+- A JMSXUserID that is not the sender's own is replaced.
+`
+
+func finalize(c *call) error {
+	if level := diagnose.LevelOf(c.Context(), c.api); !command.DefaultBackOff.In(level) {
+		c.PrintErr(newDefaults)
+		if err := c.confirm("Finalize the upgrade?"); err != nil {
+			return err
+		}
 	}
+	var done admin.Finalized
+	if err := c.api.Call(c.Context(), http.MethodPost, admin.Path("cluster", "finalize"), nil, &done); err != nil {
+		return err
+	}
+	return show(c.Command, done, func(out io.Writer) error {
+		text := fmt.Sprintf("the cluster was at feature level %d and is at %d now\n", done.Was, done.Level)
+		if done.Was == done.Level {
+			text = fmt.Sprintf("the cluster is at feature level %d, the highest that this version supports\n", done.Level)
+		}
+		_, err := io.WriteString(out, text)
+		return err
+	})
 }
 
 func setTimeCommand() *cobra.Command {

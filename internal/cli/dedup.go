@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
 func dedupCommand() *cobra.Command {
@@ -25,8 +26,9 @@ func dedupCommand() *cobra.Command {
 	lookup.Flags().String("id", "", "report whether a message with this `ID` would be a duplicate")
 	return noun("dedup", `Show and clear an address's duplicate IDs
 A message with the application property _AMQ_DUPL_ID is stored only once. The address remembers
-the ID, and accepts later messages with that ID without storing them. Policies set how many IDs
-it remembers, for how long, and whether it rejects duplicates instead; see "oncemq policy".`, lookup,
+the ID, and accepts repeats without storing them. A message with that ID and another body becomes
+a dead letter. Policies set how many IDs an address remembers, for how long, and whether it rejects
+such messages instead; see "oncemq policy".`, lookup,
 		destructive(onCluster("clear ADDRESS", "Forget all of an address's duplicate IDs, so that they can be stored again",
 			func(c *call) error {
 				var d admin.DuplicateIDs
@@ -46,11 +48,15 @@ it remembers, for how long, and whether it rejects duplicates instead; see "once
 }
 
 func printDuplicates(out io.Writer, d *admin.DuplicateIDs, id string) error {
-	fmt.Fprintf(out, "%s remembers %d duplicate ids of at most %d, each for %v; on-duplicate: %s\n",
-		d.Address, d.IDs, d.MaxIDs, time.Duration(d.RetentionMS)*time.Millisecond, d.OnDuplicate)
+	limit := fmt.Sprintf("of at most %d", d.MaxIDs)
+	if d.MaxIDs == state.NoIDLimit {
+		limit = "of as many as fit into memory"
+	}
+	fmt.Fprintf(out, "%s remembers %d duplicate ids %s, each for %v; on-duplicate: %s\n",
+		d.Address, d.IDs, limit, time.Duration(d.RetentionMS)*time.Millisecond, d.OnDuplicate)
 	if d.Oldest != nil && d.Newest != nil {
-		fmt.Fprintf(out, "the oldest was stored at %s, the newest at %s\n",
-			d.Oldest.Format(time.RFC3339), d.Newest.Format(time.RFC3339))
+		fmt.Fprintf(out, "the oldest was stored at %s, the newest at %s; so it remembers %v back\n",
+			d.Oldest.Format(time.RFC3339), d.Newest.Format(time.RFC3339), max(0, time.Since(*d.Oldest)).Round(time.Second))
 	}
 	if d.Known != nil {
 		would := "would be stored"

@@ -24,8 +24,8 @@ func defCommand() *cobra.Command {
 			"by one; if the command is interrupted, run it again. A new user has no\npassword until you run \"oncemq "+
 			"user passwd\".",
 		func(c *call) error { return applyDefinitions(c, !c.is("dry-run")) }))
-	apply.Flags().Bool("force", false, "also replace or prune subscriptions, and prune addresses that have messages, "+
-		"consumers or subscriptions")
+	apply.Flags().Bool("force", false, "also replace, transfer or prune subscriptions, and prune addresses that have "+
+		"messages, consumers or subscriptions")
 	for _, c := range []*cobra.Command{diff, apply} {
 		c.Flags().Bool("prune", false, "remove what is not in the file, except for the last administrator and "+
 			"addresses that the broker or the file's policies create; subscriptions only if the file has that key")
@@ -143,14 +143,17 @@ func applyDefinitions(c *call, really bool) error {
 	}))
 }
 
-// allowRemovals refuses to delete a subscription, or an address that is in use, without --force. On a terminal, it
-// lists all that would be removed, and asks.
+// allowRemovals refuses to delete a subscription, or an address that is in use, without --force. It then lists all
+// that would be removed, and asks.
 func allowRemovals(c *call, changes []definitions.Change) error {
 	var list []string
+	loses := false
 	for _, x := range changes {
+		loses = loses || x.DropsMessages
 		switch {
 		case x.InUse != "" && !c.is("force"):
 			return x.NeedsForce("use --force")
+		case x.Transfers():
 		case x.InUse != "" && x.Action == definitions.Update:
 			list = append(list, fmt.Sprintf("  %s %s as it is now, with %s\n", x.Kind, x.Name, x.InUse))
 		case x.InUse != "":
@@ -162,7 +165,8 @@ func allowRemovals(c *call, changes []definitions.Change) error {
 	if len(list) == 0 {
 		return nil
 	}
-	return c.confirm("Not in %s:\n%sRemove %s?", c.args[0], strings.Join(list, ""), counted(len(list), "definition"))
+	return c.confirmLoss(loses, "Not in %s:\n%sRemove %s?",
+		c.args[0], strings.Join(list, ""), counted(len(list), "definition"))
 }
 
 func printChange(out io.Writer, x *definitions.Change) {

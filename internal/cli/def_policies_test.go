@@ -13,7 +13,7 @@ func TestNoStepOfApplyDropsWhatTheFileKeeps(t *testing.T) {
 	apply := func(code int, text string) {
 		t.Helper()
 		o.must(os.WriteFile(file, []byte(text), 0o600))
-		o.run(code, "def apply --prune --force "+file)
+		o.run(code, "def apply --prune --force --yes "+file)
 		o.wantCount("a.q", "2")
 	}
 	o.all("policy set a.# history=7d", "queue create a.q", "msg send a.q one", "msg send a.q two")

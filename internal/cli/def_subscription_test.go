@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -128,4 +129,61 @@ func TestFaultySubscriptionChangesNothing(t *testing.T) {
 	}
 	o.wantSubscriptions()
 	wantText(t, "no permission", o.apply(exitOK, file, ""), "its user shop may not consume from paid")
+}
+
+func TestFileWithAnotherUserHandsTheSubscriptionOver(t *testing.T) {
+	t.Parallel()
+	o := operator{t, startNode(t, filepath.Join(t.TempDir(), "n1")).admin}
+	file := func(users ...string) string {
+		text := "topics: [paid]\nusers: {shop: {}, shipping: {}}\nsubscriptions:\n"
+		for _, user := range users {
+			text += "- {topic: paid, name: mailer, user: " + user + "}\n"
+		}
+		return text
+	}
+	wantOwners := func(want string) {
+		t.Helper()
+		got := ""
+		for _, s := range decoded[struct{ Subscriptions []admin.Subscription }](o, "sub ls").Subscriptions {
+			got += fmt.Sprint(s.User, " ", s.Depth, ";")
+		}
+		if got != want {
+			t.Errorf("the subscriptions are %q, want %q", got, want)
+		}
+	}
+	o.apply(exitOK, file("shop"), "")
+	o.all("msg send paid a")
+	wantText(t, "no force", o.apply(exitFailed, file("shipping"), ""),
+		"from user shop to shipping", "--force", "both users")
+	wantOwners("shop 1;")
+	o.apply(exitOK, file("shipping"), "--prune --force")
+	wantOwners("shipping 1;")
+	o.apply(exitOK, file("shipping", "shop"), "")
+	wantOwners("shipping 1;shop 0;")
+}
+
+func TestFileDeclaresAClientsSubscription(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, filepath.Join(t.TempDir(), "n1"))
+	o := operator{t, n.admin}
+	mailer := &oncemq.Subscription{Name: "mailer", Durable: true, Shared: true, Global: true}
+	session := o.session(n, "")
+	open := func(selector string) (*oncemq.Receiver, error) {
+		return session.NewReceiver(t.Context(), "topic://paid",
+			&oncemq.ReceiverOptions{Subscription: mailer, Selector: selector})
+	}
+	reader, err := open("total > 5")
+	o.must(err)
+	const file = "subscriptions: [{topic: paid, name: mailer, user: ANONYMOUS, selector: total > 5}]"
+	wantText(t, "the first run", o.apply(exitOK, file, ""), "not declared")
+	wantText(t, "the second run", o.apply(exitOK, file, ""), "nothing to change")
+	o.must(reader.Close(t.Context()))
+
+	_, err = open("total > 9")
+	wantText(t, "another selector", fmt.Sprint(err), "total > 5", "total > 9")
+	wantText(t, "unsubscribing by name", fmt.Sprint(session.Unsubscribe(t.Context(), mailer)), "an operator has declared")
+	reader, err = open("total > 5")
+	o.must(err)
+	wantText(t, "unsubscribing a receiver", fmt.Sprint(reader.Unsubscribe(t.Context())), "an operator has declared")
+	o.wantSubscriptions("mailer total > 5")
 }

@@ -14,13 +14,16 @@ import (
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 func dlqCommand() *cobra.Command {
 	retry := destructive(withSelection(onCluster("retry QUEUE",
 		"Move dead letters back to the queue or subscription that they came from"+aboutMoves+`
 The failure count restarts at 0. A topic's dead letter goes back to its own subscription only.
-Dead letters from a deleted queue or subscription are skipped; use "oncemq msg move" for those.`, retry), 0))
+Dead letters from a deleted queue or subscription are skipped; use "oncemq msg move" for those.
+So are those with the reason duplicate-id, unless --reason names it: they may be repeats, whose
+retry does their work twice. They go on like a new send, through routes and to all subscriptions.`, retry), 0))
 	retry.Flags().String("reason", "", "only messages dead-lettered for this `REASON`, as shown by \"dlq explain\"")
 	retry.Flags().String("from", "", "only messages that came from this `ADDRESS`, as shown by \"dlq explain\"")
 	retry.Flags().String("description", "", "only messages whose failure has this `TEXT`, which may be empty; "+
@@ -88,6 +91,7 @@ func retry(c *call) error {
 	sources := map[string]bool{}
 	matched := false
 	returned := false
+	var maybeRepeats uint64
 	err = c.move(c.args[0], func(m *admin.Message) (to destination) {
 		d := diagnose.LastDeath(diagnose.Deaths(m))
 		reasons[d.Reason], sources[d.Queue] = true, true
@@ -96,6 +100,12 @@ func retry(c *call) error {
 			return destination{}
 		}
 		matched = true
+		if d.Reason == forward.ReasonDuplicateID {
+			maybeRepeats++
+			if c.text("reason") == "" {
+				return destination{}
+			}
+		}
 		origin := origins.Of(d)
 		to = destination{origin.Address, origin.Subscription}
 		if to.address == "" && d.Queue != "" && d.Queue != c.args[0] && !warned[d.Queue] {
@@ -106,6 +116,9 @@ func retry(c *call) error {
 		returned = returned || to.address != ""
 		return to
 	})
+	if maybeRepeats > 0 {
+		c.warnOfRepeats(maybeRepeats)
+	}
 	if err == nil && !matched {
 		c.warnOfNoMatch(reasons, sources)
 	}
@@ -113,6 +126,17 @@ func retry(c *call) error {
 		c.suggestDeadLetterQueue(c.args[0])
 	}
 	return err
+}
+
+// warnOfRepeats tells of the dead letters with a used duplicate ID that a retry has met.
+func (c *call) warnOfRepeats(n uint64) {
+	const risk = "if one only repeats the first message with its ID, its retry does the work twice"
+	if c.text("reason") != "" {
+		c.PrintErrf("warning: selected %s with a used duplicate ID: %s\n", counted(n, "dead letter"), risk)
+		return
+	}
+	c.PrintErrf("warning: skipped %s with a used duplicate ID: %s; check them, then add --reason %s\n",
+		counted(n, "dead letter"), risk, forward.ReasonDuplicateID)
 }
 
 // suggestDeadLetterQueue helps a user who has named a queue in place of its dead-letter queue.

@@ -52,7 +52,7 @@ oncemq token rm admin laptop
 	says 'UNKNOWN.*exit 3' oncemq check cluster
 oncemq context rm here
 
-oncemq policy set 'orders.#' max-messages=100000 when-full=hold redelivery-delay=1000
+oncemq policy set 'orders.#' max-messages=100000 when-full=hold
 oncemq policy update 'orders.#' max-messages=200000
 	says 'max-messages.*200000.*when-full.*hold' oncemq policy test orders.eu
 oncemq policy ls
@@ -95,12 +95,12 @@ oncemq trace order-17
 	says 'left orders .rejected.*sold out.*waits in DLQ.orders' oncemq trace order-17
 oncemq dlq retry DLQ.orders --reason rejected
 	says 'waits in orders ' oncemq trace order-17
-oncemq dlq purge DLQ.orders
+oncemq dlq purge DLQ.orders --yes
 oncemq tx ls
 oncemq tx open --sort -age_s
 oncemq tx show sale-1
 oncemq tx commit sale-1
-oncemq tx rollback sale-2
+oncemq tx rollback sale-2 --yes
 oncemq tx forget sale-2
 oncemq leftover ls --sort -bytes
 oncemq leftover rm anna --idle 1h
@@ -118,7 +118,7 @@ oncemq topic retry prices
 oncemq topic pause prices
 oncemq topic resume prices
 oncemq topic why prices
-oncemq topic purge prices
+oncemq topic purge prices --yes
 	oncemq queue create outbox; oncemq queue create archive
 oncemq route add audit --from outbox --to archive --copy --selector "total > 1000"
 oncemq route set audit --selector "total > 500"
@@ -140,10 +140,12 @@ oncemq bridge rm to-eu --force
 oncemq bridge ends
 oncemq bridge release from-us@3f9a1c07b2e4 --dry-run
 oncemq sub create prices audit --user shop --selector "region = 'EU'"
+oncemq sub transfer prices audit app.example.org
+	oncemq sub transfer prices audit shop
 oncemq sub ls
 oncemq sub info prices till
 oncemq sub pause prices till
-oncemq sub purge prices till
+oncemq sub purge prices till --yes
 oncemq sub resume prices till
 oncemq sub rm prices till
 oncemq consumer ls --sort -unsettled_s
@@ -176,18 +178,19 @@ oncemq migrate activemq activemq.xml --queue '>' --topic 'prices.>' > migrated.y
 oncemq migrate openmq config.properties > migrated.yaml
 	says 'queue mq.sys.dmq' oncemq def diff migrated.yaml
 oncemq queue purge orders --dry-run
-	says 'purged: 4 messages' oncemq queue purge orders
+	says 'purged: 4 messages' oncemq queue purge orders --yes
 	says 'is a queue, not a topic.*exit 1' oncemq topic rm orders.old
-oncemq queue rm orders.old
+oncemq queue rm orders.old --yes
 oncemq topic rm prices --yes
 oncemq policy rm 'orders.#'
+	oncemq tx forget sale-1 # or the file below could not create the user again
 oncemq user rm shop
 oncemq role rm orders
 	oncemq queue create stray; head -c 500000 /dev/zero | oncemq msg send stray; oncemq queue update orders exclusive=true redelivery-multiplier=1.5
 oncemq def diff definitions.yaml --prune
 	says 'stray isn.t in the file.*nothing was changed' oncemq def apply definitions.yaml --prune
 oncemq def apply definitions.yaml
-oncemq def apply definitions.yaml --prune --force
+oncemq def apply definitions.yaml --prune --force --yes
 	oncemq def export | diff - definitions.yaml
 	oncemq def diff definitions.yaml --prune --exit-code
 

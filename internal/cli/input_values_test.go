@@ -168,7 +168,7 @@ func TestSecondPruneChangesNothing(t *testing.T) {
 		d.must(t, "msg send "+queue+" x"+node)
 	}
 	d.must(t, "check probe"+node)
-	apply := "def apply --prune --force" + node + " " + d.write(t, "d.yaml", `
+	apply := "def apply --prune --force --yes" + node + " " + d.write(t, "d.yaml", `
 queues: [orders, "010"]
 topics: [prices]
 policies: {"#": {}, orders: {dead-letter-address: failed, max-ttl: 1h, redelivery-multiplier: 1.50, exclusive: no}}

@@ -72,12 +72,12 @@ func positionsNameTheirMessages(o operator, n testNode) {
 		o.run(exitWrong, "msg rm at.q "+flags)
 	}
 	wantText(o.T, "a dry run", o.run(exitOK, "msg rm at.q --position 1,2 --dry-run"), "2 messages would be removed")
-	o.all("msg rm at.q --position 3", "msg copy at.q at.to --position 4,1,4", "msg move at.q at.to --position 2")
+	o.all("msg rm at.q --position 3 --yes", "msg copy at.q at.to --position 4,1,4", "msg move at.q at.to --position 2")
 	o.wantBodies("at.q", "urgent a d")
 	o.wantBodies("at.to", "d a b")
-	wantText(o.T, "a gone message", o.run(exitFailed, "msg rm at.q --position 3,4"), "at 1 of 2 positions")
+	wantText(o.T, "a gone message", o.run(exitFailed, "msg rm at.q --position 3,4 --yes"), "at 1 of 2 positions")
 	urgent := decoded[admin.Previews](o, "msg browse at.q").Messages[0].Position
-	o.all("msg rm at.q --position " + urgent)
+	o.all("msg rm at.q --yes --position " + urgent)
 	o.wantBodies("at.q", "a")
 }
 
@@ -85,7 +85,7 @@ func positionsOfAnotherIncarnationAreRefused(o operator, n testNode) {
 	o.all("queue create again", "msg send again old")
 	var page admin.Previews
 	o.must(admin.Call(o.Context(), n.admin, http.MethodGet, admin.Path("queues", "again", "previews"), nil, &page))
-	line := "msg rm again --position 1 --incarnation " + page.Incarnation
+	line := "msg rm again --yes --position 1 --incarnation " + page.Incarnation
 	o.all(line, "queue rm again", "queue create again", "msg send again new")
 	wantText(o.T, line, o.run(exitFailed, line), "recreated")
 	o.wantBodies("again", "new")
@@ -202,12 +202,16 @@ func TestUserRemovalWarnsOfItsRoutes(t *testing.T) {
 	wantText(t, "the warning", o.run(exitOK, "user rm --dry-run shop"), "owns routes", ": own. ")
 }
 
-func TestAddingAUserWarnsOfWhatItInherits(t *testing.T) {
+func TestNewUserInheritsOnlyOnRequest(t *testing.T) {
 	t.Parallel()
 	o := operator{t, startNode(t, filepath.Join(t.TempDir(), "n1")).admin}
-	o.all("user add shop --no-password --role client", "topic create t", "sub create t till --user shop", "user rm shop")
-	if said := o.run(exitOK, "user add other --no-password"); strings.Contains(said, "inherits") {
-		t.Errorf("a new name: %s", said)
-	}
-	wantText(t, "the old name", o.run(exitOK, "user add shop --no-password"), "1 subscription ", "inherits")
+	o.all("user add shop --no-password --role admin", "topic create t", "queue create q", "sub create t till --user shop",
+		"route add tap --from t --to q --copy --owner shop", "msg send t a", "user rm shop", "user add other --no-password")
+	const add = "user add shop --no-password"
+	wantText(t, "the old name", o.run(exitFailed, add), "subscriptions: 1, routes: 1", "sub transfer", "--inherit")
+	wantText(t, "a file", o.apply(exitFailed, "users: {shop: {}}", ""), "would inherit")
+	o.all(add+" --inherit", "user rm shop")
+	wantText(t, "the hand-over", o.run(exitOK, "sub transfer t till other"), "1 message belongs to user other")
+	wantText(t, "the route alone", o.run(exitFailed, add), "subscriptions: 0, routes: 1")
+	o.all("route rm tap", add)
 }

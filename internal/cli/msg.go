@@ -247,6 +247,10 @@ func sendCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if done.DeadLetter != "" {
+				return c.printResult(object{"id": m.ID, "duplicate": false, "dead_letter": done.DeadLetter},
+					"%s is a dead letter, because its duplicate ID was used with another body", quoteIfUnsafe(fmt.Sprint(m.ID)))
+			}
 			return c.printResult(object{"id": m.ID, "duplicate": done.Existed}, "%s %s", quoteIfUnsafe(fmt.Sprint(m.ID)),
 				map[bool]string{false: "was accepted", true: "is a duplicate, and wasn't stored again"}[done.Existed])
 		})

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // errFull reports that a move's destination is at its limit.
@@ -100,7 +101,7 @@ func (c *call) move(queue string, to func(*admin.Message) destination) error {
 
 // confirmRemoval asks before "msg rm". Counting the messages that match takes a scan of its own.
 func (c *call) confirmRemoval(queue string) error {
-	if !c.willConfirm() {
+	if !c.guardsLoss() {
 		return nil
 	}
 	q, err := c.address(admin.KindQueue, queue)
@@ -119,13 +120,14 @@ func (c *call) confirmRemoval(queue string) error {
 	if err != nil || matching.Load() == 0 {
 		return err
 	}
-	return c.confirm("Remove %s from queue %s?", counted(matching.Load(), "message"), queue)
+	return c.confirmLoss(true, "Remove %s from queue %s?", counted(matching.Load(), "message"), queue)
 }
 
 func (x *mover) flush(incarnation uint64) error {
 	defer clear(x.batch)
 	for _, d := range slices.SortedFunc(maps.Keys(x.batch), destination.compare) {
-		if x.Name() == "retry" && !x.retried[d] {
+		// Dead letters with a used duplicate ID do take the routes.
+		if x.Name() == "retry" && !x.retried[d] && x.text("reason") != forward.ReasonDuplicateID {
 			x.retried[d] = true
 			x.warnIfUnread(d.address)
 		}

@@ -81,14 +81,15 @@ func (c *call) movePositions(queue string, to destination) error {
 		return err
 	}
 	named, incarnation := uint64(len(positions)), c.number("incarnation")
-	if incarnation == 0 || c.is("dry-run") || c.willConfirm() {
+	if incarnation == 0 || c.is("dry-run") || c.willConfirm() || (to.address == "" && c.guardsLoss()) {
 		if positions, incarnation, err = c.waitingAt(queue, incarnation, positions); err != nil {
 			return err
 		}
 	}
 	if to.address == "" && len(positions) > 0 {
 		c.warnIfKept(q)
-		if err := c.confirm("Remove %s from queue %s?", counted(len(positions), "message"), queue); err != nil {
+		err := c.confirmLoss(true, "Remove %s from queue %s?", counted(len(positions), "message"), queue)
+		if err != nil {
 			return err
 		}
 	}

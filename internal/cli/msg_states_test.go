@@ -32,7 +32,7 @@ func TestMsgCommandsFollowTheQueueRules(t *testing.T) {
 		o.Helper()
 		file := filepath.Join(o.TempDir(), "export")
 		o.run(exitOK, "msg export "+queue+" "+file)
-		o.run(exitOK, "queue purge "+queue+"")
+		o.run(exitOK, "queue purge --yes "+queue+"")
 		execute(o.T, exitOK, append([]string{"msg", "import", queue, file, "--url", n.url}, flags...)...)
 	}
 	t.Run("import restores messages with duplicate IDs", func(t *testing.T) {
@@ -73,7 +73,7 @@ func TestMsgCommandsFollowTheQueueRules(t *testing.T) {
 		o.run(exitOK, "queue create "+name)
 		o.run(exitOK, "msg send "+name+" later --delay 1h")
 		wantText(t, "recv", o.run(exitFailed, "msg recv "+name), "no message is waiting")
-		o.run(exitOK, "msg rm "+name+" --limit 1")
+		o.run(exitOK, "msg rm "+name+" --limit 1 --yes")
 		o.wantCount(name, "0")
 	})
 }

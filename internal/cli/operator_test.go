@@ -106,10 +106,11 @@ func dlqPurgeSparesLiveMessages(o operator, n testNode) {
 	refused()
 
 	rejectOne(o, n, "live")
-	o.all("msg move DLQ.live live.parked", "dlq purge live.parked", "msg send DLQ.live b", "dlq purge DLQ.live")
+	o.all("msg move DLQ.live live.parked", "dlq purge live.parked --yes",
+		"msg send DLQ.live b", "dlq purge DLQ.live --yes")
 	o.wantCount("live.parked", "0")
 	o.wantCount("DLQ.live", "0")
-	o.all("msg send live.parked c", "policy set live dead-letter-address=live.parked", "dlq purge live.parked")
+	o.all("msg send live.parked c", "policy set live dead-letter-address=live.parked", "dlq purge live.parked --yes")
 	o.wantCount("live.parked", "0")
 }
 
@@ -248,8 +249,9 @@ func TestUserWithoutViewPermission(t *testing.T) {
 	o.all("user add shop --no-password", "user add bank --no-password", "grant set shop #=delete,consume",
 		"queue create orders", "topic create prices")
 	asShop := " --admin-token-file " + writeTemp(t, "token", o.run(exitOK, "token add shop test"))
-	wantText(t, "topic rm", o.run(exitFailed, "topic rm orders"+asShop), "is a queue, not a topic")
-	wantText(t, "queue rm", o.run(exitOK, "queue rm orders"+asShop), "was deleted")
+	wantText(t, "topic rm", o.run(exitFailed, "topic rm orders --yes"+asShop), "is a queue, not a topic")
+	wantText(t, "queue rm", o.run(exitFailed, "queue rm orders"+asShop), "may not view how much", "--yes")
+	wantText(t, "queue rm", o.run(exitOK, "queue rm orders --yes"+asShop), "was deleted")
 	wantText(t, "its own subscription", o.run(exitOK, "sub create prices s"+asShop), "created for user shop")
 	wantText(t, "another user's", o.run(exitFailed, "sub create prices s --user bank"+asShop), "lacks the manage")
 }

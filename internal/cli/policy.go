@@ -14,7 +14,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
-	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/config"
 )
 
@@ -40,7 +39,7 @@ merged, and the more specific pattern wins. Settings:
 			return c.remove("policy", "policies", "pattern")
 		})),
 		onCluster("test ADDRESS", "Show the policy settings for an address, whether or not it exists\n"+
-			"With retry-for, it also shows the settings that this supplies, and the schedule of the attempts.", testPolicy))
+			"It also shows the schedule of a failing message's attempts, and the settings that retry-for supplies.", testPolicy))
 }
 
 // addUnits gives units to a policy's times and sizes in a row, if the output is a terminal. Scripts read plain numbers.
@@ -72,11 +71,10 @@ func testPolicy(c *call) error {
 	if err != nil {
 		return err
 	}
-	isRetryFor := func(o admin.Origin) bool { return o.Setting == command.RetryFor.Info().Name }
-	if !slices.ContainsFunc(origins, isRetryFor) || c.text("output") == "name" {
+	if c.text("output") == "name" {
 		return c.table("settings", origins, originColumns)
 	}
-	schedule, err := diagnose.ScheduleOf(origins)
+	schedule, err := diagnose.ScheduleAt(diagnose.LevelOf(c.Context(), c.api), origins)
 	if err != nil {
 		return err
 	}
@@ -147,7 +145,7 @@ func (c *call) confirmPolicy(pattern string, s admin.Settings) error {
 // confirmPolicies asks for confirmation if replacing the cluster's policies with the result of change may drop
 // stored messages.
 func (c *call) confirmPolicies(change func([]admin.Policy) []admin.Policy) error {
-	if !c.willConfirm() {
+	if !c.guardsLoss() {
 		return nil
 	}
 	before, err := list[admin.Policy](c, "policies")
@@ -156,7 +154,11 @@ func (c *call) confirmPolicies(change func([]admin.Policy) []admin.Policy) error
 	if err = cmp.Or(err, err2, err3); err != nil && admin.StatusOf(err) != http.StatusForbidden {
 		return err
 	}
-	risk := admin.RiskOf(append(queues, histories...), before, change(slices.Clone(before)))
+	after := change(slices.Clone(before))
+	if err != nil && admin.MayDrop(before, after) {
+		return c.confirmLoss(true, "The change may drop stored messages, and you may not view how many. Continue?")
+	}
+	risk := admin.RiskOf(append(queues, histories...), before, after)
 	messages, names := risk.Messages, risk.Addresses
 	if len(names) == 0 {
 		return nil
@@ -164,7 +166,7 @@ func (c *call) confirmPolicies(change func([]admin.Policy) []admin.Policy) error
 	if len(names) > 3 {
 		names = append(names[:3], fmt.Sprintf("and %d more", len(names)-3))
 	}
-	return c.confirm("The change also applies to stored messages, and may drop up to %s from %s. Continue?",
+	return c.confirmLoss(true, "The change also applies to stored messages, and may drop up to %s from %s. Continue?",
 		counted(messages, "message"), strings.Join(names, ", "))
 }
 

@@ -43,20 +43,23 @@ func promptTwice(ctx context.Context, tty, name string) (auth.Password, error) {
 // errDeclined ends a command that the user did not confirm.
 var errDeclined = errors.New("not confirmed; nothing was changed")
 
-// withYes adds --yes to a command, which skips call.confirm.
+// withYes adds --yes to a command, which skips call.confirm and call.confirmLoss.
 func withYes(c *cobra.Command) *cobra.Command {
-	c.Flags().BoolP("yes", "y", false, "do not ask for confirmation on a terminal")
+	c.Flags().BoolP("yes", "y", false, "do not ask; without a terminal, needed if messages would be lost")
 	return c
 }
 
-// willConfirm reports whether confirm would ask. Call it first if counting what would be lost takes requests,
-// so that scripts neither wait for those nor need the permissions for them.
+// willConfirm reports whether confirm would ask.
 func (c *call) willConfirm() bool { return c.questionOutput() != nil }
+
+// guardsLoss reports whether confirmLoss would ask or fail. Call it first if counting what would be lost takes
+// requests, so that a script with --yes neither waits for those nor needs the permissions for them.
+func (c *call) guardsLoss() bool { return !c.is("yes") && !c.is("dry-run") }
 
 // questionOutput returns the terminal on which to ask, or nil if the command is not interactive or must not
 // ask.
 func (c *call) questionOutput() io.Writer {
-	if c.is("yes") || c.is("dry-run") || !terminal.Interactive(c.InOrStdin()) {
+	if !c.guardsLoss() || !terminal.Interactive(c.InOrStdin()) {
 		return nil
 	}
 	for _, out := range []io.Writer{c.ErrOrStderr(), c.OutOrStdout()} {
@@ -67,8 +70,8 @@ func (c *call) questionOutput() io.Writer {
 	return nil // a program that captures the output has only inherited the terminal
 }
 
-// confirm asks a question such as "Delete queue orders with 3 messages?", and returns errDeclined unless the answer is
-// yes. It returns nil without asking in a script, and with --yes or --dry-run.
+// confirm asks a question such as "Remove route audit?", and returns errDeclined unless the answer is yes.
+// It returns nil without asking in a script, and with --yes or --dry-run.
 func (c *call) confirm(format string, args ...any) error {
 	out := c.questionOutput()
 	if out == nil {
@@ -79,6 +82,16 @@ func (c *call) confirm(format string, args ...any) error {
 		return errDeclined
 	}
 	return err
+}
+
+// confirmLoss is confirm for a step that destroys messages if loses is true. It then fails in a script that lacks
+// --yes. The question should give their number.
+func (c *call) confirmLoss(loses bool, format string, args ...any) error {
+	if loses && c.guardsLoss() && !c.willConfirm() {
+		return fmt.Errorf("%s Nothing was changed, because there is no terminal to ask on: confirm with --yes",
+			fmt.Sprintf(format, args...))
+	}
+	return c.confirm(format, args...)
 }
 
 // counted returns "1 message" or "2 messages" for the noun "message".

@@ -15,10 +15,11 @@ import (
 
 const (
 	queueColumns = "name depth in_flight consumers age_s paused | " +
-		"delayed bytes unsettled_s full stored delivered redelivered consumed oldest_s dropped_expired dropped_displaced"
+		"delayed bytes unsettled_s full stored delivered redelivered consumed oldest_s dropped_expired dropped_displaced " +
+		"duplicate_ids oldest_id_s"
 	topicColumns = "name subscriptions depth consumers age_s paused | " +
 		"in_flight bytes unsettled_s stored delivered consumed full oldest_s dropped_expired dropped_displaced " +
-		"no_subscription"
+		"no_subscription duplicate_ids oldest_id_s"
 	historyColumns = "name records bytes oldest complete_since | retention_ms max_bytes"
 )
 

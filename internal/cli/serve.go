@@ -26,6 +26,9 @@ func serveCommand() *cobra.Command {
 YAML file given with -c, and an environment variable such as ONCEMQ_LOG_LEVEL. Relative paths in
 the file are relative to its directory.
 
+Before it stops, a node lets running handlers finish for up to --drain-time. A second signal ends
+it at once.
+
 "oncemq serve --dev" runs a single node. To run three nodes on one Linux machine:
 
   (umask 077; openssl rand -hex 32 > cluster.secret)

@@ -10,12 +10,12 @@ import (
 )
 
 const subColumns = "topic name depth in_flight consumers age_s durable paused | shared user client id " +
-	"selector_text oldest_s expires_in_s"
+	"selector_text oldest_s expires_in_s declared"
 
 func subCommand() *cobra.Command {
-	return noun("sub", "Create, list, pause, purge and delete topic subscriptions",
+	return noun("sub", "Create, list, pause, purge, transfer and delete topic subscriptions",
 		lister("subscriptions", "List the subscriptions", subColumns),
-		createSubCommand(),
+		createSubCommand(), transferSubCommand(),
 		subVerb("info TOPIC NAME", "Show a subscription",
 			func(c *call, x admin.Subscription) error { return c.details(x, subColumns) }),
 		destructive(subVerb("rm TOPIC NAME", "Delete a subscription that has no consumers, with its messages", deleteSub)),
@@ -52,7 +52,7 @@ func subVerb(use, about string, run func(*call, admin.Subscription) error) *cobr
 }
 
 func deleteSub(c *call, x admin.Subscription) error {
-	if err := c.confirm("Delete subscription %q of topic %s with %s?",
+	if err := c.confirmLoss(x.Depth > 0, "Delete subscription %q of topic %s with %s?",
 		x.Name, x.Topic, counted(x.Depth, "message")); err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func deleteSub(c *call, x admin.Subscription) error {
 
 func purgeSub(c *call, x admin.Subscription) error {
 	if waiting := x.Depth - min(x.Depth, x.InFlight); waiting > 0 {
-		if err := c.confirm("Remove %s from subscription %q of topic %s?",
+		if err := c.confirmLoss(true, "Remove %s from subscription %q of topic %s?",
 			counted(waiting, "message"), x.Name, x.Topic); err != nil {
 			return err
 		}
@@ -81,10 +81,11 @@ A subscription belongs to one user, and its name is unique across that user's to
 --client-id, all of the user's clients share it: in JMS, use createSharedDurableConsumer on a
 connection without a client ID; in Go, set Durable, Shared and Global.
 
-A JMS consumer that asks for the same name with another selector replaces the subscription and drops
-its messages. One that attaches to TOPIC::NAME reads it as it is.
+The subscription is then declared, also if it existed: no client can replace or delete it, and a
+consumer that asks for it with another selector is refused. One that attaches to TOPIC::NAME reads
+it as it is.
 
-The command never replaces a subscription. It needs feature level 3.`, func(c *call) error {
+The command never replaces a subscription. It needs feature level 3, and level 11 to declare it.`, func(c *call) error {
 		var done admin.CreatedSubscription
 		s.Name = c.args[1]
 		if _, err := c.peek(admin.KindTopic, c.args[0]); err != nil {
@@ -101,4 +102,17 @@ The command never replaces a subscription. It needs feature level 3.`, func(c *c
 	c.Flags().BoolVar(&s.Shared, "shared", false, "with --client-id, let several consumers read it at once")
 	c.Flags().StringVarP(&s.Selector, "selector", "s", "", "keep only messages that match this JMS `SELECTOR`")
 	return c
+}
+
+func transferSubCommand() *cobra.Command {
+	return subVerb("transfer TOPIC NAME USER", `Hand a durable subscription, with its messages, to another user
+Use it when a program gets a new login. The subscription must have no consumers. The command needs
+the manage permission on $cluster, and feature level 11.`, func(c *call, x admin.Subscription) error {
+		to := admin.SubscriptionOwner{User: c.args[2]}
+		if err := c.do(http.MethodPut, admin.Path("queues", x.Topic, "subscriptions", x.ID, "owner"), to, nil); err != nil {
+			return err
+		}
+		return c.printResult(object{"topic": x.Topic, "name": x.Name, "user": to.User},
+			"subscription %q with %s belongs to user %s now", x.Name, counted(x.Depth, "message"), to.User)
+	})
 }

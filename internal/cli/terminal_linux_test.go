@@ -52,12 +52,12 @@ func (o operator) onTerminal(line, prompt, keys string) (status int, screen stri
 	return <-done, string(shown)
 }
 
-func TestDestructiveCommandsAskOnATerminal(t *testing.T) {
+func TestDestructiveCommandsAskOnATerminalAndFailInAScript(t *testing.T) {
 	t.Parallel()
 	o := operator{t, startNode(t, filepath.Join(t.TempDir(), "n1")).admin}
 	fill := func() {
-		o.all("queue create q", "queue purge q", "msg send q a -p n=1", "msg send q b -p n=2",
-			"topic create t", "sub create t s", "topic purge t", "msg send t a")
+		o.all("queue create q", "queue purge q --yes", "msg send q a -p n=1", "msg send q b -p n=2",
+			"topic create t", "sub create t s", "topic purge t --yes", "msg send t a")
 	}
 	stored := o.depths
 	o.all("policy set work dead-letter-address=q")
@@ -71,11 +71,14 @@ func TestDestructiveCommandsAskOnATerminal(t *testing.T) {
 		{"sub rm t s", `Delete subscription "s" of topic t with 1 message?`},
 		{"sub purge t s", `Remove 1 message from subscription "s" of topic t?`},
 		{"queue update q max-messages=1 when-full=ring", "may drop up to 1 message from q"},
+		{"policy set q last-value-key=none max-messages=1 when-full=ring", "may drop up to 2 messages from q"},
+		{"def apply --prune --force " + writeTemp(t, "d.yaml", "topics: [t]"), "queue q, with 2 messages"},
 	} {
 		for _, answer := range []string{"y\n", "--yes"} {
 			fill()
 			before := stored()
 			if answer != "--yes" {
+				wantText(t, tc.line, o.run(exitFailed, tc.line), tc.question, "--yes")
 				status, screen := o.onTerminal(tc.line, "[y/N] ", "\n")
 				wantText(t, tc.line, screen, tc.question, "nothing was changed")
 				if status != exitFailed || stored() != before {
@@ -92,7 +95,9 @@ func TestDestructiveCommandsAskOnATerminal(t *testing.T) {
 			o.all("policy set q max-failures=5")
 		}
 	}
-	o.all("queue create empty")
+	o.all("queue create empty", "queue purge empty", "queue rm empty", "queue create empty",
+		"topic create quiet", "sub create quiet a", "sub create quiet b", "sub rm quiet a", "topic rm quiet")
+	fill()
 	for _, line := range []string{"queue rm q --dry-run", "queue purge empty", "queue rm empty"} {
 		if status, screen := o.onTerminal(line, "", ""); status != exitOK {
 			t.Errorf("%s drops nothing, but ended with status %d: %q", line, status, screen)
@@ -127,7 +132,7 @@ func TestUserRemovalListsWhatStaysAndAsks(t *testing.T) {
 	o.all("user add root --no-password --role admin", "token add root t", "user add spare --no-password --role admin",
 		"user add shop --no-password --role client", "topic create t", "sub create t till --user shop", "msg send t a")
 	for user, warnings := range map[string][]string{
-		"shop": {"t::till (depth 1)", "A new user named shop inherits"}, "root": {"the last administrator"},
+		"shop": {"t::till (depth 1)", "A new user named shop is refused"}, "root": {"the last administrator"},
 	} {
 		status, screen := o.onTerminal("user rm "+user, "[y/N] ", "n\n")
 		wantText(t, user, screen, warnings...)

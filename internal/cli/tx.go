@@ -80,7 +80,7 @@ func decideCommand(action, about, done string) *cobra.Command {
 			sends += n
 		}
 		if action == "rollback" && !x.Heuristic && sends > 0 {
-			if err := c.confirm("Roll back %s of %s, and discard the %s that it sent?",
+			if err := c.confirmLoss(true, "Roll back %s of %s, and discard the %s that it sent?",
 				x.XID, x.User, counted(sends, "message")); err != nil {
 				return err
 			}

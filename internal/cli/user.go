@@ -22,6 +22,8 @@ func userCommand() *cobra.Command {
 		"set no password; the user authenticates with a TLS certificate for NAME, or an API token")
 	add.Flags().StringSliceVar(&roles, "role", nil, "the user's `ROLES`, such as client, monitor or admin")
 	passwd := passwdCommand()
+	add.Flags().Bool("inherit", false, "take over the subscriptions, routes and two-phase transactions of a deleted "+
+		"user with this name")
 	for _, x := range []*cobra.Command{add, passwd} {
 		x.Args = oneName
 		x.Flags().String("password-file", "",
@@ -44,9 +46,9 @@ salted hashes, unless you give --openmq-digest.`, add, passwd, testLoginCommand(
 			})
 		})),
 		destructive(onCluster("rm USER", `Delete a user with its grants and tokens, and close its connections
-Its durable subscriptions, prepared transactions, routes and client certificates stay, and a new user
-of the same name inherits them. The command says so. On a terminal it asks first if the user owns
-something in the cluster, or is the last administrator.`, removeUser)))
+Its durable subscriptions, prepared transactions, routes and client certificates stay. The command
+says so. On a terminal it asks first if the user owns something in the cluster, or is the last
+administrator. While the name owns something, a new user can get it only with "user add --inherit".`, removeUser)))
 }
 
 func removeUser(c *call) error {
@@ -54,8 +56,7 @@ func removeUser(c *call) error {
 	switch status := admin.StatusOf(err); {
 	case err == nil || status == http.StatusNotFound: // the deletion reports that there is no such user
 	case status == http.StatusForbidden: // deleting needs no permission to view
-		r.Warnings = []string{fmt.Sprintf("You may not view what user %s owns. A new user of that name inherits it.",
-			c.args[0])}
+		r.Warnings = []string{fmt.Sprintf("You may not view what user %s owns, which stays.", c.args[0])}
 	default:
 		return err
 	}
@@ -84,13 +85,16 @@ func addUser(c *call, roles []string) error {
 	for _, role := range roles { // check the roles before creating the user
 		err = cmp.Or(err, c.get(admin.Path("roles", role), nil))
 	}
+	path := admin.Path("users", c.args[0])
+	if c.is("inherit") {
+		path += "?inherit=true"
+	}
 	if err == nil {
-		err = c.api.OnlyNew().Call(c.Context(), http.MethodPut, admin.Path("users", c.args[0]), body, nil)
+		err = c.api.OnlyNew().Call(c.Context(), http.MethodPut, path, body, nil)
 	}
 	if err != nil {
 		return err
 	}
-	warnOfInheritance(c)
 	result := object{"name": c.args[0], "roles": roles}
 	if len(roles) == 0 {
 		return c.printResult(result,
@@ -101,16 +105,6 @@ func addUser(c *call, roles []string) error {
 		return fmt.Errorf("user %s was created, but setting its roles failed: %w", c.args[0], err)
 	}
 	return c.printResult(result, "user %s was created with roles: %s", c.args[0], strings.Join(roles, ", "))
-}
-
-// warnOfInheritance says what a new user gets from a deleted one with its name, if the caller may view that.
-func warnOfInheritance(c *call) {
-	owned, _ := diagnose.ReadBelongings(c.Context(), c.api, "user="+c.args[0])
-	if r := owned.LeftBy(c.args[0]); r.OwnsAnything() {
-		c.PrintErrf("warning: this name already owns %s, %s and %s, which the new user inherits; "+
-			"see oncemq route ls, oncemq sub ls and oncemq tx ls\n", counted(len(r.Routes), "route"),
-			counted(len(r.Subscriptions), "subscription"), counted(len(r.Transactions), "two-phase transaction"))
-	}
 }
 
 func passwordBody(c *call) (object, error) {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -13,8 +15,9 @@ import (
 
 func passwdCommand() *cobra.Command {
 	c := withYes(onCluster("passwd USER", `Change a user's password
-A plain change ends all earlier passwords. To change one without an outage, give --retain-current,
-move the programs to the new password, and then run this command with --discard-old.`, changePassword))
+A plain change ends all earlier passwords, and closes the connections and console sessions that have
+logged in with them. To change one without an outage, give --retain-current, move the programs to
+the new password, and then run this command with --discard-old. API tokens stay valid.`, changePassword))
 	c.Flags().Bool("retain-current", false, "let the current password log in too, until --discard-old")
 	c.Flags().Bool("discard-old", false, "set no password, but end the one that --retain-current has kept")
 	return c
@@ -28,16 +31,36 @@ func changePassword(c *call) error {
 	if err != nil {
 		return err
 	}
-	retained := ""
+	earlier := "connections with an earlier one are closed"
 	if c.is("retain-current") {
 		body["retain_current"] = true
-		retained = ", and the old password works until --discard-old"
+		earlier = "the old password works until --discard-old"
 	}
 	if err := c.do(http.MethodPut, admin.Path("users", c.args[0], "password"), body, nil); err != nil {
 		return err
 	}
-	return c.printResult(object{"name": c.args[0]}, "user %s has a new password; existing connections stay open%s",
-		c.args[0], retained)
+	return c.printPasswordChange("user %s has a new password; %s", c.args[0], earlier)
+}
+
+// printPasswordChange adds the user's API tokens to the result, because whoever knew a password may have made one.
+func (c *call) printPasswordChange(format string, args ...any) error {
+	user, text := c.args[0], fmt.Sprintf(format, args...)
+	found, err := list[admin.User](c, "users", "name="+user)
+	if err != nil { // the change is made, and needs no permission to view
+		c.PrintErrln("warning: any API tokens of the user stay valid, and cannot be listed:", err)
+	}
+	tokens := []string{}
+	for _, u := range found {
+		for _, t := range u.Tokens {
+			if t.Expires.IsZero() || t.Expires.After(time.Now()) {
+				tokens = append(tokens, t.Name)
+			}
+		}
+	}
+	if len(tokens) > 0 {
+		text += "\nits API tokens stay valid until oncemq token rm: " + strings.Join(tokens, ", ")
+	}
+	return c.printResult(object{"name": user, "tokens": tokens}, "%s", text)
 }
 
 func discardOldPassword(c *call) error {
@@ -56,10 +79,10 @@ func discardOldPassword(c *call) error {
 	if err := c.do(http.MethodDelete, admin.Path("users", user, "old-password"), nil, nil); err != nil {
 		return err
 	}
-	return c.printResult(object{"name": user}, "only the newest password of user %s works now", user)
+	return c.printPasswordChange("only the newest password of user %s works now", user)
 }
 
-// oldPasswordWarning says which of a user's connections could not reconnect without the old password, or returns "".
+// oldPasswordWarning says which of a user's connections would close with the old password, or returns "".
 func oldPasswordWarning(c *call, user string) string {
 	all, err := list[admin.Connection](c, "connections", "user="+user)
 	if err != nil {
@@ -77,6 +100,6 @@ func oldPasswordWarning(c *call, user string) string {
 	if len(old) == 0 {
 		return ""
 	}
-	return "these connections have logged in with an old password, and their next login may fail: " +
+	return "these connections have logged in with an old password, and will be closed: " +
 		firstOf(old, len(old))
 }

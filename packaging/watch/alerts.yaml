@@ -254,6 +254,13 @@ groups:
             {{ range printf "topk(5, %s > 0 and on (queue) (%s) unless on (queue) %s <= on (queue) max by (queue) (%s offset 30m))"
             $all $dead $all $all | query }}{{ .Labels.queue }} has grown. {{ end }}
           runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqdeadletters
+      - alert: OncemqDuplicateIDsForgotten
+        expr: delta((max without (instance, pod) (oncemq_duplicate_ids_forgotten_total))[30m:1m]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Duplicate IDs were forgotten for lack of memory, so repeats can be stored twice. See oncemq status."
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqduplicateidsforgotten
       - alert: OncemqTransactionInDoubt
         expr: max without (instance, pod) (oncemq_tx_oldest_prepared_age_seconds) > 300
         for: 1m

@@ -37,6 +37,7 @@ tests:
       - {series: 'oncemq_stall_age_seconds{queue="f", reason="looping"}', values: _x60 0+60x30}
       - {series: 'oncemq_messages_dead_lettered_total{instance="a"}', values: 3x40 stale}
       - {series: 'oncemq_messages_dead_lettered_total{instance="b"}', values: _x41 3x30 4x20}
+      - {series: 'oncemq_duplicate_ids_forgotten_total', values: 5x59 6+1x30}
       - {series: 'oncemq_tx_oldest_prepared_age_seconds', values: 0x59 0+60x30}
       - {series: 'oncemq_cert_expiry_timestamp_seconds', values: 1213200x90}
       - {series: 'oncemq_login_source_up{source="ldap"}', values: 1x59 0x30}
@@ -78,6 +79,7 @@ tests:
           - {labels: '{alertname="OncemqMessagesDropped"}', value: 1}
           - {labels: '{alertname="OncemqSubscriptionExpiring"}', value: 1}
           - {labels: '{alertname="OncemqDeadLetters"}', value: 1}
+          - {labels: '{alertname="OncemqDuplicateIDsForgotten"}', value: 1}
           - {labels: '{alertname="OncemqTransactionInDoubt"}', value: 1}
           - {labels: '{alertname="OncemqBridgeStopped"}', value: 1}
           - {labels: '{alertname="OncemqRouteSuspended"}', value: 1}

@@ -18,8 +18,8 @@ const ReasonAlarm = "alarm"
 
 // Concern is one entry of the list.
 type Concern struct {
-	// Reason is full, held-back, quota, dropping, losing, expiring, hung, looping, unread, behind, nearly-full, refused or
-	// alarm.
+	// Reason is full, held-back, quota, dropping, losing, expiring, hung, looping, unread, behind, nearly-full, refused,
+	// forgetting or alarm.
 	Reason string `json:"reason"`
 	// Address is empty for an alarm, and for some refusals. Subscription is the name of the stalled subscription, or of
 	// the one that keeps most of a topic's messages.

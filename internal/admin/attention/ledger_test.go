@@ -25,7 +25,7 @@ type declared struct {
 	ring             bool
 	lastValue        bool
 	takesDeadLetters bool
-	serial           bool
+	serial, retryFor bool
 	// expiresIntoWork is true if the expiry-address is a queue that has consumers.
 	expiresIntoWork bool
 	paused          bool
@@ -46,6 +46,7 @@ type ledger struct {
 	subscription string
 	selectsEU    bool
 	ownPause     bool
+	workers      int
 	open         []*entry
 	byPosition   map[uint64]*entry
 	// These have the times at which messages have left. A request that is finished too late is in finished and lost.
@@ -154,18 +155,18 @@ func (l *ledger) judgeStop(at moment) verdict {
 	v := verdict{forbids: true}
 	failing, busy := map[string]bool{}, map[string]bool{}
 	for _, e := range l.open {
-		if l.serial && e.group != "" {
+		if (l.serial || (l.retryFor && l.workers > 0)) && e.group != "" {
 			failing[e.group] = failing[e.group] || e.failed
-			busy[e.group] = busy[e.group] || e.holder != nil
+			busy[e.group] = busy[e.group] || (l.serial && e.holder != nil)
 		}
 	}
 	for _, e := range l.open {
-		if e.failed || failing[e.group] || !l.isOverdue(e, at) {
+		if e.failed || (l.serial && failing[e.group]) || !l.isOverdue(e, at) {
 			continue
 		}
 		v.forbids = false
 		isInHand := e.holder != nil && e.holder.inbox[0].entry == e
-		isHeldUp := e.holder == nil && busy[e.group]
+		isHeldUp := e.holder == nil && (busy[e.group] || failing[e.group])
 		v.demands = v.demands || (!isInHand && !isHeldUp && at.now-at.restarted >= l.patience())
 	}
 	return v

@@ -80,11 +80,12 @@ func causesOf(p *state.Problem) (causes []string) {
 	}
 	add(h.Consumers == 0, "no consumer is attached")
 	add(h.Consumers > 0 && b.Idle+b.Selective == 0, "its consumers have no credit: they are busy, stopped, or too few")
-	add(b.Selective > 0 && b.Idle == 0 && !b.Groups.Serial,
+	add(b.Selective > 0 && b.Idle == 0 && !b.Groups.Serial && !b.Groups.Halted,
 		"the consumers with credit have selectors that match no waiting message")
 	add(b.Refused > 0, "%d were settled as undeliverable-here, and only a new consumer gets them", b.Refused)
 	add(b.Exclusive && h.Consumers > 0, "it is exclusive, so only one consumer gets messages")
 	add(b.Groups.Serial, "a serial group's later messages wait while one is out, or waits for its retry")
+	add(b.Groups.Halted, "to keep their order, later messages of a group or an exclusive queue wait for a retry")
 	add(b.Groups.AtMemoryLimit, "so many groups wait that no further one is started: give the nodes more memory")
 	add(b.Groups.Sticky, "consumers are idle, because each group stays with its first consumer; to share the groups%s: %s",
 		AfterUpgrade(p.Level, command.SerialGroups), update(p, "groups=serial"))
@@ -144,6 +145,7 @@ func backlogCures(p *state.Problem) []Cure {
 		cures = append(cures, Cure{Text: "remove the cause of the last errors"})
 	}
 	switch {
+	case b.Groups.Halted && b.Idle+b.Selective > 0: // the consumers are not what is missing
 	case b.Held > 0 && (b.Exclusive || (h.Waiting > 0 && b.Idle > 0)):
 		cures = append(cures, Cure{Text: "make the busy handlers faster, because more consumers would get nothing"})
 	case b.Held > 0 && h.Waiting == 0:

@@ -170,7 +170,7 @@ func (w *workload) declarePolicy() {
 	if w.serial = w.oneIn(2); w.serial {
 		set(command.Groups, command.GroupsSerial)
 	}
-	if w.oneIn(3) {
+	if w.retryFor = w.oneIn(3); w.retryFor {
 		set(command.RetryFor, 24*60*minute)
 	} else {
 		set(command.RedeliveryDelay, pick(w, 0, minute, 20*minute))
@@ -212,6 +212,9 @@ func (w *workload) drawSender() {
 		burst: traffic[0], every: traffic[1], groups: pick(w, 0, 1, 4),
 		ttl: pick(w, 0, 0, minute, 3*minute, 30*minute), delay: pick(w, 0, 0, 0, 0, 10*minute), asksForReplies: w.oneIn(4),
 	}
+	if w.sender.ttl != 0 && w.sender.ttl <= w.sender.delay { // the broker would refuse that
+		w.sender.ttl += w.sender.delay
+	}
 }
 
 func (w *workload) startWorker(l *ledger) {
@@ -231,6 +234,7 @@ func (w *workload) startWorker(l *ledger) {
 	w.consume(open, x.prefetch)
 	x.link = w.links
 	w.workers = append(w.workers, x)
+	x.ledger.workers++
 	w.collect()
 }
 
@@ -302,6 +306,7 @@ func (w *workload) intervene() {
 
 func (w *workload) stopWorker(x *worker) {
 	w.workers = slices.DeleteFunc(w.workers, func(other *worker) bool { return other == x })
+	x.ledger.workers--
 	for _, r := range x.inbox {
 		r.entry.holder = nil
 	}

@@ -28,16 +28,20 @@ type Change struct {
 	Name string `json:"name"`
 	Was  any    `json:"was,omitempty"`
 	To   any    `json:"to,omitempty"`
-	// InUse describes what would be lost by removing an address or by deleting a subscription, or is empty.
+	// InUse describes what would be lost by removing an address, or by deleting or transferring a subscription. It may
+	// be empty.
 	InUse string `json:"in_use,omitempty"`
+	// DropsMessages is true if that includes messages.
+	DropsMessages bool `json:"-"`
 	// Replaces is the old name of a renamed route. The next change removes it, unless the cluster has done so with this.
 	Replaces string `json:"-"`
 	// WithSource marks a route that the creation of its source has put already, unless the node is too old for that.
 	WithSource bool `json:"-"`
 
-	routes  map[string]admin.RouteSpec // those that start at a new address
-	deletes string                     // the path of the subscription that it removes or replaces, or empty
-	loss    string                     // why Check refuses it, or empty
+	routes    map[string]admin.RouteSpec // those that start at a new address
+	deletes   string                     // the path of the subscription that it removes or replaces, or empty
+	transfers string                     // the path of the subscription's owner if it changes that, or empty
+	loss      string                     // why Check refuses it, or empty
 }
 
 // Diff returns the changes that make have, which Export returned, agree with want, in an order in which they can be
@@ -105,7 +109,7 @@ func Diff(have, want *File, prune bool) (changes []Change, kept []Kept, err erro
 			kept = append(kept, Kept{q.Kind, name, reason})
 			continue
 		}
-		c := Change{Action: Remove, Kind: q.Kind, Name: name}
+		c := Change{Action: Remove, Kind: q.Kind, Name: name, DropsMessages: q.Depth > 0}
 		if q.Depth > 0 || q.Consumers+q.Subscriptions > 0 {
 			c.InUse = fmt.Sprintf("%d messages, %d consumers, %d subscriptions", q.Depth, q.Consumers, q.Subscriptions)
 		}
@@ -138,6 +142,9 @@ func (c *Change) NeedsForce(force string) error {
 	switch {
 	case c.InUse == "":
 		return nil
+	case c.transfers != "":
+		return fmt.Errorf("%s %s has another user in the file, and has %s; nothing was changed: %s to hand it over, "+
+			"or list it for both users", c.Kind, c.Name, c.InUse, force)
 	case c.Action == Update:
 		return fmt.Errorf("%s %s differs from the file, and has %s; nothing was changed: correct the file, or %s to "+
 			"replace it with an empty one", c.Kind, c.Name, c.InUse, force)
@@ -230,3 +237,6 @@ func unless(status int, err error) error {
 	}
 	return err
 }
+
+// Transfers reports whether the change hands a subscription to another user, which removes nothing.
+func (c *Change) Transfers() bool { return c.transfers != "" }

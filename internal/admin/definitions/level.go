@@ -61,6 +61,9 @@ func (c *Change) level() (level uint32, err error) {
 		put = access
 	case Subscription:
 		put = &command.SubscriptionCreate{}
+		if c.Transfers() {
+			put = &command.SubscriptionTransfer{}
+		}
 	case admin.RouteSpec:
 		put, err = to.Parse(c.Name)
 	case admin.BridgeSpec:

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -158,19 +159,67 @@ func (f *File) adoptSubscriptions(have *File) error {
 	return nil
 }
 
-// diffSubscriptions returns the subscriptions to create or to replace.
+// predecessors finds the subscriptions whose user want has changed. It maps the key of each that the cluster lacks to
+// the cluster's only one with that topic, client ID and name which want does not list.
+func predecessors(have, want *File) map[subscriptionKey]subscriptionKey {
+	type namesake struct{ topic, client, name string }
+	unlisted := maps.Clone(have.durable)
+	for _, s := range want.Subscriptions {
+		delete(unlisted, s.key())
+	}
+	candidates := map[namesake][]subscriptionKey{}
+	for key, s := range unlisted {
+		n := namesake{s.Topic, s.Client, s.Name}
+		candidates[n] = append(candidates[n], key)
+	}
+	found := map[subscriptionKey]subscriptionKey{}
+	for _, s := range want.Subscriptions {
+		n := namesake{s.Topic, s.Client, s.Name}
+		if _, exists := have.durable[s.key()]; !exists && len(candidates[n]) == 1 {
+			found[s.key()] = candidates[n][0]
+			delete(candidates, n)
+		}
+	}
+	return found
+}
+
+// transfer returns the change that hands old to another user. It counts as in use, and so needs force: the file may
+// just as well mean a second subscription, and its user must then not get the messages of the first.
+func transfer(old *admin.Subscription, user string) Change {
+	was, to := subscriptionOf(old), subscriptionOf(old)
+	to.User = user
+	c := Change{Action: Update, Kind: kindSubscription, Name: was.fullName(), Was: was, To: to}
+	c.transfers = admin.Path("queues", old.Topic, "subscriptions", old.ID, "owner")
+	c.InUse = fmt.Sprintf("%d messages, which pass from user %s to %s", old.Depth, old.User, user)
+	if old.Consumers > 0 {
+		c.loss = fmt.Sprintf("subscription %s would pass to user %s, and has consumers: stop them first, or list it "+
+			"for both users", c.Name, user)
+	}
+	return c
+}
+
+// diffSubscriptions returns the subscriptions to create, declare, transfer or replace.
 func diffSubscriptions(have, want *File) (changes []Change, err error) {
+	former := predecessors(have, want)
 	for i, s := range want.Subscriptions {
 		if err := checkSubscriptionEnds(have, want, s); err != nil {
 			return nil, want.atSubscription(i, err)
 		}
 		old, exists := have.durable[s.key()]
+		if key, ok := former[s.key()]; ok {
+			old, exists = have.durable[key], true
+			changes = append(changes, transfer(&old, s.User))
+			old.User = s.User
+		}
 		was := subscriptionOf(&old)
 		c := Change{Action: Add, Kind: kindSubscription, Name: s.fullName(), To: s}
 		switch {
 		case !exists:
 		case was.equals(s) && !old.Undeclarable:
-			continue
+			if old.Declared || !command.DeclaredSubscriptions.In(have.level) {
+				continue
+			}
+			c.Action, c.Was = Update, "not declared"
 		case old.Implicit && was.Topic == s.Topic && was.Shared == s.Shared: // it takes the selector in place
 			c.Action, c.Was = Update, was
 		default:
@@ -204,6 +253,9 @@ func pruneSubscriptions(have, want *File, removedTopics map[string]bool) (change
 	for _, s := range want.Subscriptions {
 		wanted[s.key()] = true
 	}
+	for _, key := range predecessors(have, want) {
+		wanted[key] = true
+	}
 	var unwanted []Subscription
 	for key, s := range have.durable {
 		if !wanted[key] && !removedTopics[s.Topic] {
@@ -228,6 +280,7 @@ func pruneSubscriptions(have, want *File, removedTopics map[string]bool) (change
 func (c *Change) noteDeletion(old *admin.Subscription) {
 	c.deletes = admin.Path("queues", old.Topic, "subscriptions", old.ID)
 	c.InUse = fmt.Sprintf("%d messages, %d consumers", old.Depth, old.Consumers)
+	c.DropsMessages = old.Depth > 0
 	if old.Consumers > 0 {
 		c.loss = fmt.Sprintf("subscription %s would be deleted, and has consumers: stop them first", c.Name)
 	}
@@ -241,6 +294,9 @@ func (c *Change) applySubscription(ctx context.Context, api admin.Client) error 
 	s, isWanted := c.To.(Subscription)
 	if !isWanted {
 		return remove()
+	}
+	if c.transfers != "" {
+		return api.Call(ctx, http.MethodPut, c.transfers, admin.SubscriptionOwner{User: s.User}, nil)
 	}
 	path := admin.Path("queues", s.Topic, "subscriptions")
 	err := api.Call(ctx, http.MethodPost, path, s.NewSubscription, nil)

@@ -88,7 +88,8 @@ func ownershipWarnings(user string, r *admin.UserRemoval) []string {
 			user, firstFew(r.Routes)))
 	}
 	if len(warnings) > 0 {
-		warnings = append(warnings, fmt.Sprintf("A new user named %s inherits them.", user))
+		warnings = append(warnings, fmt.Sprintf("A new user named %s is refused while they exist, unless it is "+
+			"added with --inherit.", user))
 	}
 	return warnings
 }

@@ -4,20 +4,22 @@ import (
 	"context"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // Origins finds the queue or subscription that a dead letter came from.
 type Origins struct {
-	queues       map[string]bool
-	byID, byName map[string]Origin
+	queues, topics map[string]bool
+	byID, byName   map[string]Origin
 }
 
-// Origin is a queue, or a topic and the ID of one of its subscriptions. The zero value means none.
+// Origin is a queue, or a topic and the ID of one of its subscriptions. The zero value means none. A message
+// that a topic has never published, because of its duplicate ID, has no subscription.
 type Origin struct{ Address, Subscription string }
 
 // ReadOrigins lists the possible origins of the messages in a dead-letter queue.
 func ReadOrigins(ctx context.Context, from admin.Source, deadLetterQueue string) (*Origins, error) {
-	queues, err := list[admin.Queue](ctx, from, "queues", "kind="+admin.KindQueue)
+	queues, err := list[admin.Queue](ctx, from, "queues")
 	if err != nil {
 		return nil, err
 	}
@@ -25,9 +27,12 @@ func ReadOrigins(ctx context.Context, from admin.Source, deadLetterQueue string)
 	if err != nil {
 		return nil, err
 	}
-	o := &Origins{queues: map[string]bool{}, byID: map[string]Origin{}, byName: map[string]Origin{}}
+	o := &Origins{
+		queues: map[string]bool{}, topics: map[string]bool{}, byID: map[string]Origin{}, byName: map[string]Origin{},
+	}
 	for _, q := range queues {
-		o.queues[q.Name] = q.Name != deadLetterQueue
+		o.topics[q.Name] = q.Kind == admin.KindTopic
+		o.queues[q.Name] = !o.topics[q.Name] && q.Name != deadLetterQueue
 	}
 	for _, s := range subscriptions {
 		origin, name := Origin{s.Topic, s.ID}, s.Topic+"::"+s.Name
@@ -45,7 +50,7 @@ func (o *Origins) Of(d admin.Death) Origin {
 	switch {
 	case d.Subscription != "":
 		return o.byID[d.Subscription]
-	case o.queues[d.Queue]:
+	case o.queues[d.Queue], o.topics[d.Queue] && d.Reason == forward.ReasonDuplicateID:
 		return Origin{Address: d.Queue}
 	}
 	return o.byName[d.Queue]

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/attention"
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
@@ -51,7 +52,7 @@ func queueAdvice(ctx context.Context, from admin.Source) (advice []string, _ err
 		return nil, err
 	}
 	var unlimited, hasty []string
-	targets := map[any]bool{}
+	targets, level := map[any]bool{}, LevelOf(ctx, from)
 	for _, q := range queues {
 		origins, _, err := admin.List[admin.Origin](ctx, from, admin.Path("addresses", q.Name, "policy"), "settings", nil)
 		if err != nil {
@@ -65,7 +66,7 @@ func queueAdvice(ctx context.Context, from admin.Source) (advice []string, _ err
 		if !slices.ContainsFunc(origins, isLimit) {
 			unlimited = append(unlimited, q.Name)
 		}
-		if s, err := ScheduleOf(origins); err == nil && len(s.Delays) == 0 && s.Attempts != 1 {
+		if s, err := ScheduleAt(level, origins); err == nil && len(s.Delays) == 0 && s.Attempts != 1 {
 			hasty = append(hasty, q.Name)
 		}
 	}
@@ -74,8 +75,9 @@ func queueAdvice(ctx context.Context, from admin.Source) (advice []string, _ err
 		advice = append(advice, "a backlog in "+someOf(unlimited)+" can fill the cluster: set max-bytes in a policy")
 	}
 	if hasty = slices.DeleteFunc(hasty, isDead); len(hasty) > 0 {
+		cure := "remove max-failures from its policies (oncemq policy test names them), for an hour of retries"
 		advice = append(advice, "a failing message in "+someOf(hasty)+" is retried without a pause: "+
-			"set retry-for in a policy, and groups=serial if order matters")
+			cure+attention.AfterUpgrade(level, command.DefaultBackOff))
 	}
 	if total > len(queues) {
 		advice = append(advice, fmt.Sprintf("only the policies of the %d busiest queues were read", len(queues)))

@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -23,13 +24,13 @@ func retriesOf(ctx context.Context, from admin.Source, name string) (admin.Waiti
 	return page, err
 }
 
-// afterUpgrade is [attention.AfterUpgrade] for the cluster's level, which stays unknown if the caller may not view it.
-func afterUpgrade(ctx context.Context, from admin.Source, needed command.Feature) string {
+// LevelOf returns the cluster's feature level, or 0 if the caller may not view it.
+func LevelOf(ctx context.Context, from admin.Source) uint32 {
 	cluster, _ := get[admin.Cluster](ctx, from, admin.Path("cluster"))
-	return attention.AfterUpgrade(cluster.Level, needed)
+	return cluster.Level
 }
 
-// haltedGroupSteps returns the steps that free the first serial group with a failing message, if there is one.
+// haltedGroupSteps returns the steps that free the first group that waits for a failing message, if there is one.
 func haltedGroupSteps(ctx context.Context, from admin.Source, q *admin.Queue, retries []admin.WaitingRetry) []string {
 	at := slices.IndexFunc(retries, func(r admin.WaitingRetry) bool { return r.HoldsGroup })
 	if at < 0 {
@@ -39,7 +40,7 @@ func haltedGroupSteps(ctx context.Context, from admin.Source, q *admin.Queue, re
 	giveUp := attention.Command(q.Kind+" retry --dead-letter --id "+r.ID, q.Name)
 	var when string
 	if r.State != admin.RetryDelayed && r.State != "" {
-		when = afterUpgrade(ctx, from, command.GiveUpAnyWaiting)
+		when = attention.AfterUpgrade(LevelOf(ctx, from), command.GiveUpAnyWaiting)
 	}
 	steps := []string{
 		fmt.Sprintf("group %.200q waits for message %s; to give up on that message%s: %s", r.Group, r.ID, when, giveUp),
@@ -58,18 +59,19 @@ func haltedGroupSteps(ctx context.Context, from admin.Source, q *admin.Queue, re
 		"step 4: "+attention.Command("queue resume", q.Name))
 }
 
-// ScheduleOf returns the retry schedule that follows from the settings of an address.
-func ScheduleOf(origins []admin.Origin) (state.RetrySchedule, error) {
+// ScheduleAt returns the retry schedule that follows from the settings of an address. level is a result of LevelOf,
+// and counts as the highest if it is unknown.
+func ScheduleAt(level uint32, origins []admin.Origin) (state.RetrySchedule, error) {
 	settings := admin.Settings{}
 	for _, o := range origins {
-		for _, s := range command.RetrySettings {
+		for _, s := range append([]command.Setting{command.RetryFor}, command.RetrySettings...) {
 			if o.Setting == s.Info().Name {
 				settings[o.Setting] = o.Value
 			}
 		}
 	}
 	values, err := admin.ParseSettings(settings)
-	return state.ScheduleOf(values), err
+	return state.ScheduleOf(cmp.Or(level, command.Level), values), err
 }
 
 // DescribeSchedule returns a sentence about the attempts that a failing message gets.
@@ -86,10 +88,13 @@ func DescribeSchedule(s state.RetrySchedule) string {
 	}
 	pauses := "without a pause"
 	if last := len(delays) - 1; last >= 0 {
-		if s.Attempts != uint64(len(s.Delays))+1 {
+		if s.Attempts != s.AtOnce+uint64(len(s.Delays))+1 {
 			delays[last] += " each"
 		}
 		pauses = "with pauses of about " + strings.Join(delays, ", ")
+	}
+	if s.AtOnce > 0 {
+		pauses = fmt.Sprintf("the first %d at once, and the others %s", s.AtOnce+1, pauses)
 	}
 	switch s.Attempts {
 	case 0:
@@ -104,7 +109,7 @@ func DescribeSchedule(s state.RetrySchedule) string {
 // maxAdvised limits the sources of dead letters whose policies retryAdvice reads.
 const maxAdvised = 5
 
-// retryAdvice names retry-for for the sources of dead letters whose policies use up all attempts within a minute.
+// retryAdvice names retry-for for the sources of dead letters that use up all attempts within a minute.
 func retryAdvice(ctx context.Context, from admin.Source, groups []admin.DeadLetterGroup) (advice []string) {
 	seen := map[string]bool{}
 	for _, g := range groups {
@@ -117,11 +122,22 @@ func retryAdvice(ctx context.Context, from admin.Source, groups []admin.DeadLett
 		if err != nil {
 			continue // the caller may lack the permission
 		}
-		if s, err := ScheduleOf(origins); err == nil && s.Attempts != 0 && s.Total < 60_000 {
-			advice = append(advice, fmt.Sprintf("%q uses up a message's attempts within seconds; to outlast an outage "+
-				"and keep each group in order%s: %s", address, afterUpgrade(ctx, from, command.SerialGroups),
-				attention.Command("policy update", address, "groups=serial", "retry-for=1h")))
+		level := LevelOf(ctx, from)
+		if s, err := ScheduleAt(level, origins); err == nil && s.Attempts != 0 && s.Total < 60_000 {
+			advice = append(advice, fmt.Sprintf("%q uses up a message's attempts within seconds; to outlast an outage%s: %s",
+				address, attention.AfterUpgrade(level, command.RetryTimes), longerRetries(address, origins)))
 		}
 	}
 	return advice
+}
+
+// longerRetries returns the command that retries an address's messages for an hour. A max-failures in the address's own
+// policy would override retry-for, so that is raised instead.
+func longerRetries(address string, origins []admin.Origin) string {
+	settings := []string{"retry-for=1h"}
+	isOwnLimit := func(o admin.Origin) bool { return o.Setting == command.MaxFailures.Info().Name && o.Pattern == address }
+	if slices.ContainsFunc(origins, isOwnLimit) {
+		settings = append(settings, "max-failures=66")
+	}
+	return attention.Command("policy update", append([]string{address}, settings...)...)
 }

@@ -47,6 +47,9 @@ func (Service) Why(ctx context.Context, from admin.Source, kind, name string) (e
 	if err != nil {
 		return e, err
 	}
+	if schedule, err := ScheduleAt(LevelOf(ctx, from), e.Settings); err == nil && e.Failing > 0 {
+		e.Reasons = append(e.Reasons, DescribeSchedule(schedule))
+	}
 	// The status needs a permission that the caller may lack.
 	if st, err := get[admin.Status](ctx, from, admin.Path("status")); err == nil {
 		e.Reasons = append(e.Reasons, st.Alarms...)

@@ -97,7 +97,8 @@ func (x *State) collect(s series) {
 		float64(c.Displaced))
 	s.put("messages_presettled_lost_total", "Pre-settled messages that a failed node may not have delivered.",
 		float64(c.LostPresettled))
-	s.put("duplicate_ids_forgotten_total", "Duplicate IDs evicted early because memory was low.",
+	s.put("duplicate_ids_forgotten_total",
+		"Duplicate IDs evicted for lack of memory, within an explicit duplicate-ids or an address's newest 20,000.",
 		float64(c.ForgottenIDs))
 	s.by("tx_total", "Transactions by outcome.", "result", map[string]uint64{"committed": c.Committed, "rolled_back": c.RolledBack})
 	prepared, oldest := 0, 0.0

@@ -11,6 +11,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
+	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // Service implements [admin.Tasks]. It has no state.
@@ -69,6 +70,9 @@ func (Service) Retry(
 
 func selects(want admin.Retry, d admin.Death) bool {
 	is := func(wanted *string, value string) bool { return wanted == nil || *wanted == value }
+	if d.Reason == forward.ReasonDuplicateID && want.Reason == nil {
+		return false
+	}
 	return is(want.From, d.Queue) && is(want.Reason, d.Reason) &&
 		(want.Description == nil || diagnose.HasCause(d.Description, *want.Description))
 }

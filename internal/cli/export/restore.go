@@ -37,12 +37,13 @@ func markImported(message []byte, opts ImportOptions) ([]byte, error) {
 	return s.Join(), nil
 }
 
-// unmarkImported removes markImported's annotations.
+// unmarkImported removes markImported's annotations, and that of an outbox. Each concerns only one send.
 func unmarkImported(s *msgcodec.Sections) {
 	if notes := forward.EntriesOf(s.DeliveryAnnotations); len(notes) > 0 {
 		notes.Remove(command.RestoreAnnotation)
 		notes.Remove(command.SkipRoutesAnnotation)
 		notes.Remove(command.NoReturnAnnotation)
+		notes.Remove(forward.FromOutbox)
 		s.DeliveryAnnotations = notes.Section(msgcodec.SectionDeliveryAnnotations)
 	}
 }

@@ -264,3 +264,22 @@ func TestExpectedExitIsNotReported(t *testing.T) {
 		t.Errorf("the announced end was reported: %v", e.Err)
 	}
 }
+
+func TestOnlyANodeThatHasWrittenNothingMayDieOfSIGTERM(t *testing.T) {
+	for _, output := range []string{"", "running"} {
+		c, _ := start(t, 1)
+		n, script := c.Nodes()[0], filepath.Join(t.TempDir(), "node")
+		testkit.Must(t, n.Signal(syscall.SIGKILL))
+		n.Wait()
+		testkit.Must(t, os.WriteFile(script, []byte("printf '"+output+"'; exec sleep 600"), 0o600))
+		n.line = []string{"sh", script}
+		testkit.Must(t, n.Start())
+		testkit.Await(t, "the node has written its output", func() bool {
+			log, err := os.ReadFile(n.LogPath)
+			return err == nil && strings.HasSuffix(string(log), output)
+		})
+		if err := c.Close(); (err == nil) != (output == "") {
+			t.Errorf("after the output %q: %v", output, err)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"os"
@@ -37,6 +38,7 @@ type Node struct {
 type process struct {
 	cmd          *exec.Cmd
 	log          *os.File
+	logStart     int64         // the size of the log when it started
 	done         chan struct{} // closed when the process has exited
 	err          error         // the result of cmd.Wait, valid once done is closed
 	exitExpected bool          // guarded by Node.mu
@@ -57,6 +59,7 @@ func (n *Node) Start() error {
 	if err != nil {
 		return err
 	}
+	logStart, _ := log.Seek(0, io.SeekEnd) // after an error, 0 only makes endedBeforeMain stricter
 	cmd := exec.Command(n.line[0], n.line[1:]...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Env = environment()
@@ -65,7 +68,7 @@ func (n *Node) Start() error {
 		_ = log.Close()
 		return fmt.Errorf("starting node %d: %w", n.ID, err)
 	}
-	p := &process{cmd: cmd, log: log, done: make(chan struct{})}
+	p := &process{cmd: cmd, log: log, logStart: logStart, done: make(chan struct{})}
 	n.proc = p
 	go n.wait(p)
 	return nil
@@ -191,10 +194,18 @@ func (n *Node) stop(grace time.Duration) error {
 		<-p.done
 		return fmt.Errorf("node %d didn't stop within %v of SIGTERM and was killed; its log is %s", n.ID, grace, n.LogPath)
 	}
-	if p.err != nil {
+	if p.err != nil && !p.endedBeforeMain() {
 		return fmt.Errorf("node %d stopped with %w; its log is %s", n.ID, p.err, n.LogPath)
 	}
 	return nil
+}
+
+// endedBeforeMain reports whether SIGTERM has killed p before it wrote anything. No program can catch a signal that
+// early, and such a node has nothing to close.
+func (p *process) endedBeforeMain() bool {
+	status, _ := p.cmd.ProcessState.Sys().(syscall.WaitStatus)
+	log, err := os.Stat(p.log.Name())
+	return status.Signal() == syscall.SIGTERM && err == nil && log.Size() == p.logStart
 }
 
 // WaitReady polls /readyz until it succeeds, the process exits, or ctx ends.
@@ -251,7 +262,8 @@ func (n *Node) call(ctx context.Context, method, path string, answer any) error 
 }
 
 // environment returns this process's environment without the settings that are meant for the user's own node.
-// It keeps the log level, and selects the text log format.
+// It keeps the log level, and selects the text log format. It turns the drain at SIGTERM off, because these nodes stop
+// together, or on purpose in the middle of their clients' work. The flag --drain-time overrides that.
 func environment() []string {
 	env := append(os.Environ(), "ONCEMQ_CONFIG=")
 	for _, s := range config.Settings() {
@@ -259,5 +271,5 @@ func environment() []string {
 			env = slices.DeleteFunc(env, func(v string) bool { return strings.HasPrefix(v, config.EnvName(s.Name)+"=") })
 		}
 	}
-	return append(env, "ONCEMQ_LOG_FORMAT=text")
+	return append(env, "ONCEMQ_LOG_FORMAT=text", "ONCEMQ_DRAIN_TIME=0")
 }

@@ -61,7 +61,8 @@ func TestClassicSettingsKeepTheirMeaning(t *testing.T) {
 			xml: within(policyEntries, `<policyEntry topic=">"><deadLetterStrategy><discarding/></deadLetterStrategy>`+
 				`</policyEntry>`) + `<destinations><topic name="VirtualTopic.x"/></destinations>`,
 			want: `'policies':{'#':{'expiry-address':'DLQ.expired','max-failures':7},'ActiveMQ.DLQ':` +
-				`{'dead-letter-address':'ActiveMQ.DLQ','expiry-address':'ActiveMQ.DLQ'},'DLQ.#':{'expiry-address':'DLQ.expired'}}`,
+				`{'dead-letter-address':'ActiveMQ.DLQ','expiry-address':'ActiveMQ.DLQ'},'DLQ':{'max-failures':7},` +
+				`'DLQ.#':{'expiry-address':'DLQ.expired'}}`,
 		},
 		"other consumer queues": {xml: within(virtual, `<virtualTopic prefix="For.*."/>`), note: "only through a route"},
 		"a queue and a topic with one name": {

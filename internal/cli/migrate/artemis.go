@@ -56,7 +56,7 @@ func Artemis(ctx context.Context, source Source, files []string) (*Result, error
 	}
 	old.reportUnusedSettings()
 	old.reportDefaults(config.file)
-	reportAcceptors(r, config, names.syntax.hornetQ)
+	reportAcceptors(r, config)
 	return r.finish(names, result, err)
 }
 

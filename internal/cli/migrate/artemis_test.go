@@ -96,7 +96,7 @@ func TestInheritedSettingsDropNoMessageThatArtemisKept(t *testing.T) {
 		},
 		"a declared dead-letter queue follows #": {
 			settings("#", tags("max-delivery-attempts", "3")) + queues("DLQ.a"),
-			`{'queues':['DLQ.a'],'policies':{'#':{'max-failures':3},'DLQ.a':{'max-failures':3}}}`, "",
+			`{'queues':['DLQ.a'],'policies':{'#':{'max-failures':3},'DLQ':{'max-failures':3},'DLQ.a':{'max-failures':3}}}`, "",
 		},
 		"a page limit needs its policy": {settings("a", tags("page-limit-messages", "5")), `{}`, "does not page"},
 		"a tie gets the longer TTL": {

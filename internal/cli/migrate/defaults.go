@@ -17,6 +17,8 @@ var (
 		{"duplicate IDs", "those in the old id-cache-size do not move, so a repeat across the move is stored again"},
 		{"duplicate IDs", "a duplicate in a transaction is skipped; with on-duplicate=reject it fails the commit as before"},
 		{"duplicate IDs", "a message that its consumer sends back is no duplicate"},
+		{"duplicate IDs", "a message with a used ID and another body was skipped; now it is a dead letter"},
+		{"duplicate IDs", "where id-cache-size is not set, an address now remembers them for 24 h, as far as memory allows"},
 		{"STOMP NACK", "it discarded the message; now the message comes again, until max-failures makes it a dead letter"},
 	}
 	// protocolBehaviours concern the protocols that Artemis has added to those of HornetQ.
@@ -30,8 +32,8 @@ var (
 		{"the limit on redeliveries", "ActiveMQ left it to its client; max-failures matches that client's default, but " +
 			"also applies to AMQP and STOMP consumers; raise it where maximumRedeliveries is higher"},
 		{"STOMP NACK", "it made a dead letter at once; now the message comes again until max-failures"},
-		{"STOMP headers", "activemq.exclusive, activemq.priority and activemq.retroactive have no effect; " +
-			"set the policy exclusive, or use a durable subscription"},
+		{"STOMP headers", "activemq.priority and activemq.retroactive have no effect, so use a durable subscription; " +
+			"activemq.exclusive needs the policy exclusive"},
 		{"the limit on redeliveries", "a bridged message starts again with no failed deliveries"},
 		{"priorities", "without prioritizedMessages they were ignored; now a higher one is always delivered first"},
 		{"AMQP messages", "without transport.transformer=jms, other protocols got their encoded bytes; " +
@@ -39,7 +41,8 @@ var (
 		ignoredDuplicateIDs,
 	}
 	ignoredDuplicateIDs = behaviour{
-		"duplicate IDs", "the old broker ignored the property _AMQ_DUPL_ID; now a message that repeats one is skipped",
+		"duplicate IDs", "the old broker ignored the property _AMQ_DUPL_ID; now a message that repeats one is skipped, " +
+			"or is a dead letter if its body differs",
 	}
 )
 

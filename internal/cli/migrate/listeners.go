@@ -103,8 +103,7 @@ func readListener(r *report, e, url *element) (scheme, place string) {
 }
 
 // reportAcceptors names the listener that replaces each acceptor of Artemis or HornetQ.
-func reportAcceptors(r *report, config *element, hornetQ bool) {
-	var stomp *element
+func reportAcceptors(r *report, config *element) {
 	for _, e := range config.all("acceptors", "acceptor") {
 		scheme, place := readListener(r, e, e)
 		var served, missing []string
@@ -131,23 +130,15 @@ func reportAcceptors(r *report, config *element, hornetQ bool) {
 			tls := strings.EqualFold(r.optional(cmp.Or(e.take("sslEnabled"), e.take("ssl-enabled"))), "true")
 			advice := listenerAdvice(tls || e.peek("ssl-context") != nil, !slices.Equal(served, []string{"AMQP"}))
 			reportListener(r, e, strings.Join(served, ", "), place, advice)
-			if !hornetQ && (len(served) == 0 || slices.Contains(served, "STOMP")) { // the default is every protocol
-				stomp = cmp.Or(stomp, e)
-			}
 		}
 	}
-	reportSTOMP(r, stomp)
 }
 
 // reportConnectors names the listener that replaces each connector of Classic.
 func reportConnectors(r *report, broker *element) {
-	var stomp *element
 	for _, e := range broker.all("transportConnectors", "transportConnector") {
 		scheme, place := readListener(r, e, e.take("uri"))
 		protocol, _, _ := strings.Cut(scheme, "+")
-		if slices.Contains([]string{"stomp", "auto", "ws", "wss"}, protocol) {
-			stomp = cmp.Or(stomp, e)
-		}
 		switch protocol {
 		case "tcp", "nio", "ssl", "auto", "amqp", "stomp", "":
 			reportListener(r, e, scheme, place, listenerAdvice(strings.HasSuffix(scheme, "ssl"), false))
@@ -156,15 +147,6 @@ func reportConnectors(r *report, broker *element) {
 		default:
 			r.leaveOut(Unsupported, e, "of Classic's protocols, OncemQ speaks OpenWire over TCP, AMQP and STOMP")
 		}
-	}
-	reportSTOMP(r, stomp)
-}
-
-// reportSTOMP writes its note at a listener that serves STOMP, unless that is nil.
-func reportSTOMP(r *report, listener *element) {
-	if listener != nil {
-		r.note(Manual, listener, `for STOMP, set "stomp-as-activemq" in the node's settings, or else the library `+
-			"stomp-php drops durable subscriptions and prefetch sizes without an error")
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -71,6 +72,23 @@ func valid(t *testing.T, r *Result) string {
 	if _, err := definitions.Parse(text); err != nil {
 		t.Fatalf("%s: %v", text, err)
 	}
+	// Every result has a limit for all addresses. It is left out where it is that of the old brokers' default.
+	shown := *r.Definitions
+	shown.Policies = maps.Clone(shown.Policies)
+	for _, pattern := range []string{"#", "DLQ.#"} {
+		settings := maps.Clone(shown.Policies[pattern])
+		switch limit, ok := settings["max-failures"]; {
+		case !ok:
+			t.Errorf("%s leaves %s to OncemQ's default retries", text, pattern)
+		case fmt.Sprint(limit) != "10":
+		case len(settings) == 1:
+			delete(shown.Policies, pattern)
+		default:
+			delete(settings, "max-failures")
+			shown.Policies[pattern] = settings
+		}
+	}
+	text, _ = json.Marshal(&shown)
 	return strings.ReplaceAll(string(text), `"`, "'")
 }
 

@@ -54,13 +54,16 @@ func writePolicies(r *report, probes []*probe) map[string]admin.Settings {
 }
 
 // difference returns the settings of wanted that inherited does not give. A default that the files state is kept if it
-// is not simply "off".
+// is not simply "off". max-failures is always written, because without it a failing message is retried for an hour.
 func difference(wanted, inherited policy) policy {
 	own := policy{}
 	for _, info := range command.Settings {
 		s, v := info.Setting, wanted.get(info.Setting)
 		_, isSet := inherited[s]
-		stated := !isSet && ((v.from != nil && v.number > 0) || s == command.WhenFull)
+		stated := !isSet && ((v.from != nil && v.number > 0) || s == command.WhenFull || s == command.MaxFailures)
+		if _, chosen := wanted[s]; chosen && !isSet && s == command.DuplicateIDs {
+			stated = true // OncemQ's own default has no limit
+		}
 		if wanted.matters(s) && (stated || !v.equals(inherited.get(s))) {
 			own[s] = v
 		}

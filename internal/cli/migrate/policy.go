@@ -24,7 +24,7 @@ func (v value) equals(other value) bool { return v.number == other.number && v.t
 // policy has the settings of one address. Those that it lacks have OncemQ's default.
 type policy map[command.Setting]value
 
-// defaults has OncemQ's defaults that are not zero. Read only.
+// defaults has the defaults that are not zero. Those of max-failures and duplicate-ids are the old brokers'. Read only.
 var defaults = policy{
 	command.MaxFailures: {number: 10}, command.RedeliveryMultiplier: {number: 100}, command.AutoCreate: {number: 1},
 	command.DuplicateIDs: {number: 20_000},

@@ -113,6 +113,9 @@ func (x incident) follow(why, culprit, verb string) {
 	if line == "" {
 		x.Fatalf("%s does not advise %s:\n%s", why, verb, text)
 	}
+	if strings.HasSuffix(verb, " purge") || strings.HasSuffix(verb, " rm") {
+		line += " --yes" // the advice is for a terminal, where the command asks
+	}
 	script := `oncemq() { "$0" "$1" "$2" --admin "$node" "${@:3}"; }; node=$1; ` + line
 	out, err := exec.CommandContext(x.ctx, "bash", "-c", script, cluster.Binary(x), x.c.Nodes[0].Admin).CombinedOutput()
 	if err != nil {

@@ -64,7 +64,7 @@ func findDeadLetterTarget(x incident) {
 
 func findProductionAdvice(x incident) {
 	run(x.T, x.c, "queue create unlimited retry-for=1h max-bytes=0")
-	run(x.T, x.c, "queue create hasty max-bytes=1MiB")
+	run(x.T, x.c, "queue create hasty max-bytes=1MiB max-failures=10")
 	cluster.CLI(x, x.c.Nodes[0].Admin, "figs-and-dates", "user", "passwd", "shop", "--retain-current", "--password-file=-")
 	out, _ := x.output("check production --skip " + strings.Join(diagnose.ProductionParts(), ","))
 	for _, want := range []string{"OK production", "backlog in unlimited can", "message in hasty is", "logs in as shop:"} {

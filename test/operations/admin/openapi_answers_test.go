@@ -220,6 +220,7 @@ func (x *examiner) changeMessages() {
 	)
 	x.call(`POST queues/t/subscriptions {"name":"s","user":"q","shared":true}`)
 	sub := " queues/t/subscriptions/" + x.field("id", x.call("GET subscriptions?where=name=s"))
+	x.call("PUT" + sub + `/owner {"user":"q"}`)
 	x.call("GET users/q/removal", "PUT"+sub+"/pause", "DELETE"+sub+"/pause", "POST"+sub+"/purge", "DELETE"+sub)
 }
 

@@ -54,7 +54,7 @@ func TestQuotasHoldAndSurviveARestart(t *testing.T) {
 			u.Queues, *u.StoredBytes, before.Queues, *before.StoredBytes)
 	}
 	wantText(t, q.Send(ctx, large), bytes)
-	run(t, c, "queue purge q")
+	run(t, c, "queue purge q --yes")
 	c.Check(q.Send(ctx, large))
 }
 

@@ -100,3 +100,27 @@ func TestCommandsNameTheSettingsThatOutlastAnOutage(t *testing.T) {
 	x.says("add a unit", "queue create typo retry-for=60")
 	x.says("no queue", "queue info typo")
 }
+
+func TestCommandsExplainTheDefaultRetries(t *testing.T) {
+	t.Parallel()
+	const schedule = "75 attempts in 1h0m3s, the first 10 at once, and the others with pauses of about 1s, 2s,"
+	x := startIncident(t)
+	x.says(schedule, "policy test orders")
+	x.sendOrders("orders", 1)
+	r, err := x.s.NewReceiver(x.ctx, "orders", nil)
+	x.must(err)
+	later := oncemq.Modification{Failed: true, Annotations: map[string]any{"x-opt-delivery-delay": int64(86_400_000)}}
+	x.must(x.nextOrder(r, 0).Modify(x.ctx, later))
+	x.c.Await("the group's second order is back", func() bool {
+		return strings.Contains(x.says(".*", "queue why orders"), "later messages of a group")
+	})
+	x.says(`group "customer-0" waits for message 1.*`+schedule, "queue why orders")
+
+	const hasty = "is retried without a pause"
+	if said := x.says(".*", "check production"); strings.Contains(said, hasty) {
+		t.Errorf("check production advises against the default:\n%s", said)
+	}
+	x.says("was set|updated", "policy set orders max-failures=10")
+	x.says("orders "+hasty, "check production")
+	x.says("10 attempts in 0s, without a pause", "policy test orders")
+}

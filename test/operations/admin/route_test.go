@@ -23,7 +23,7 @@ func TestRouteIsExportedAndExplainsAFullTarget(t *testing.T) {
 	run(t, c, "route rm tap")
 	wantText(t, run(t, c, "def apply "+file), "add route tap")
 	wantText(t, run(t, c, "def apply "+file), "nothing to change")
-	wantText(t, try(t, c.Nodes[0], "queue rm audit"), `route tap uses "audit"`)
+	wantText(t, try(t, c.Nodes[0], "queue rm audit --yes"), `route tap uses "audit"`)
 
 	_, s := openSession(t, c, 0, "alice", "a")
 	orders := newSender(t, s, "orders")

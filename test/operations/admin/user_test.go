@@ -39,7 +39,7 @@ func TestEveryWayToRemoveAUserSaysWhatStays(t *testing.T) {
 
 	var removal admin.UserRemoval
 	c.Check(api.Call(limited(t), http.MethodGet, admin.Path("users", "shop", "removal"), nil, &removal))
-	for _, text := range []string{"t::till", ": tap.", "inherits them", "certificate for shop"} {
+	for _, text := range []string{"t::till", ": tap.", "--inherit", "certificate for shop"} {
 		wantText(t, removal.Warnings, text)
 	}
 	certificate := removal.Warnings[len(removal.Warnings)-1:]
@@ -52,5 +52,5 @@ func TestEveryWayToRemoveAUserSaysWhatStays(t *testing.T) {
 	for _, line := range []string{"user rm shop --dry-run", "def diff --prune " + file, "def apply --prune " + file} {
 		wantText(t, try(t, node, line), strings.Join(removal.Warnings, "\nwarning: "))
 	}
-	wantText(t, try(t, node, "user add shop --no-password"), "owns 1 route, 1 subscription ")
+	wantText(t, try(t, node, "user add shop --no-password"), "subscriptions: 1, routes: 1")
 }

@@ -64,6 +64,7 @@ var artemisReasons = []reason{
 	{"does not check a routed message's duplicate ID again", func(d difference, n migrate.Note) bool {
 		return d.more() && d.letter.DuplicateID != "" && d.target() != quoted(n) && d.passes(quoted(n))
 	}},
+	{"a used ID and another body was skipped", keptForItsBody},
 	{"dead letters were dropped", keptAsDeadLetter},
 	{"STOMP NACK", func(d difference, _ migrate.Note) bool { return d.more() && d.failedBy("fail", "stomp") }},
 }
@@ -80,6 +81,7 @@ var classicReasons = []reason{
 		passedOn := d.sender.Verb == "work" && d.letter.DuplicateID != "" && d.sender.queue != d.target()
 		return d.fewer() && (repeats || passedOn) && d.sentToOncemQ()
 	}},
+	{"is a dead letter if its body differs", keptForItsBody},
 	{"dead letters are not dropped", keptAsDeadLetter},
 	{"STOMP NACK", func(d difference, _ migrate.Note) bool {
 		return d.aspect == deliveries && d.failedBy("fail", "stomp")
@@ -103,6 +105,12 @@ var classicReasons = []reason{
 
 func keptAsDeadLetter(d difference, _ migrate.Note) bool {
 	return d.more() && strings.HasPrefix(d.at.queue, "DLQ.") && d.failure().tries > 0
+}
+
+// keptForItsBody explains the dead letter of a repeated duplicate ID. A letter's body has its own label.
+func keptForItsBody(d difference, _ migrate.Note) bool {
+	_, repeats := d.firstUse(d.letter)
+	return d.more() && repeats && d.sentToOncemQ() && strings.Contains(d.at.queue, "DLQ")
 }
 
 // quoted returns the first name that the text of a note quotes.

@@ -178,7 +178,11 @@ func (d drill) play(x incident) time.Duration {
 		p.byHand()
 	}
 	if strings.HasPrefix(x.cure, "oncemq ") {
-		d.run(strings.NewReplacer(words...).Replace(x.cure))
+		line := strings.NewReplacer(words...).Replace(x.cure)
+		if strings.Contains(x.cure, " purge ") || strings.Contains(x.cure, " rm ") {
+			line += " --yes" // the runbook is for a terminal, where the command asks
+		}
+		d.run(line)
 	}
 	if p.resumed != nil {
 		p.resumed()

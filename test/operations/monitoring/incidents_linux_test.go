@@ -112,7 +112,7 @@ func fillTopic(topic, subscribed string) func(drill) planted {
 			words: []string{"SUBSCRIPTION", name},
 			resumed: func() {
 				d.send("topic://"+topic, 1)
-				d.run("oncemq topic purge " + topic) // or that message would be the next incident
+				d.run("oncemq topic purge --yes " + topic) // or that message would be the next incident
 			},
 		}
 	}
@@ -149,6 +149,7 @@ func (d drill) keepFailing(queue string) (repair func()) {
 }
 
 func poison(d drill) planted {
+	d.run("oncemq policy set bills max-failures=10")
 	return planted{
 		object: "DLQ.bills", culprit: "DLQ.bills", words: []string{"QUEUE", "DLQ.bills"},
 		byHand: d.keepFailing("bills"), resumed: d.takes("bills"),
@@ -157,7 +158,7 @@ func poison(d drill) planted {
 
 func poisonElsewhere(d drill) planted {
 	const target = "ActiveMQ.DLQ"
-	d.run("oncemq policy set fines dead-letter-address=" + target)
+	d.run("oncemq policy set fines max-failures=10 dead-letter-address=" + target)
 	return planted{
 		object: target, culprit: target, words: []string{"QUEUE", target},
 		byHand: d.keepFailing("fines"), resumed: d.takes("fines"),

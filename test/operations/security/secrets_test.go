@@ -36,7 +36,8 @@ func (n *node) addBridge(flags ...string) string {
 func TestBridgeMovesFromAStoredPasswordToASecret(t *testing.T) {
 	t.Parallel()
 	n := start(t, nil)
-	want(t, n.addBridge("--password-file", file(t, n.password)), "lies in clear")
+	want(t, n.addBridge("--store-in-clear", "--password-file", file(t, n.password)), "lies in clear")
+	want(t, failure(n.try("bridge set b --password-file", file(t, n.password))), "--store-in-clear")
 	n.awaitOutput("bridge why b", "is running")
 	n.awaitWarnings(1)
 	want(t, n.read("log"), "bridge.password")

@@ -17,11 +17,11 @@ func TestNoSenderCanPoseAsAnother(t *testing.T) {
 	ctx := t.Context()
 	n.cli("def apply", file(t, "queues: [open, pay.api, pay.bridge]\npolicies: {pay.#: {stamp-sender: true}}\n"))
 	n.cli("user add eve --role client --password-file", file(t, n.password))
-	n.cli("grant set eve pay.#=manage")
+	n.cli("grant set eve pay.#=manage plain=manage")
 	n.cli("bridge add b --from open --to pay.bridge")
 
 	c := must(n.logIn("eve", n.password))
-	for _, queue := range []string{"pay.stomp", "open"} {
+	for _, queue := range []string{"pay.stomp", "open", "plain"} {
 		c.Put("SEND", nil, "destination", "/queue/"+queue, "JMSXUserID", "boss", "receipt", "1")
 		must(c.Next())
 	}
@@ -39,10 +39,13 @@ func TestNoSenderCanPoseAsAnother(t *testing.T) {
 
 	for queue, sender := range map[string]string{
 		"pay.stomp": "eve", "pay.amqp": "eve", "pay.api": "eve", "pay.bridge": command.BridgePrincipal,
+		"plain": "eve",
 	} {
 		if got := n.next(queue).Get("JMSXUserID"); got != sender {
 			t.Errorf("%s: the sender is %q, want %q", queue, got, sender)
 		}
 	}
 	want(t, fmt.Sprint(api.Call(ctx, "DELETE", admin.Path("policies", "pay.#"), nil, nil)), "stamp-sender")
+	trusting := admin.Settings{"stamp-sender": false}
+	want(t, fmt.Sprint(api.Call(ctx, "PUT", admin.Path("policies", "plain"), trusting, nil)), "stamp-sender")
 }

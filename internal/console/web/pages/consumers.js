@@ -68,12 +68,28 @@ function askChange(s, verb) {
 }
 
 /** @param {API.Subscription} s */
+function askTransfer(s) {
+  ask({
+    title: `Transfer subscription ${s.name}`, label: "Transfer",
+    fields: [{ name: "user", label: "New user", required: true }],
+    about: `The new user gets its ${count(s.depth, "message")}, and ${s.user} can no longer read it. ` +
+      "Stop its consumers first.",
+    command: (v) => command("sub transfer", [s.topic, s.name, v.user || "USER"], { id: s.id }),
+    run: async ({ user }) => {
+      await change("PUT", ["queues", s.topic, "subscriptions", s.id, "owner"], { body: { user } });
+      return `The subscription belongs to ${user} now.`;
+    },
+  });
+}
+
+/** @param {API.Subscription} s */
 function subscriptionActions(s) {
   /** @type {(verb: Parameters<typeof askChange>[1], permission: string, kind?: "danger") => HTMLElement} */
   const action = (verb, permission, kind) =>
     button(verb, () => askChange(s, verb), { small: true, kind, lacks: lacks(permission, me.any_permissions) });
-  return [action(s.paused ? "Resume" : "Pause", "manage"), action("Purge", "manage", "danger"),
-    action("Delete", "delete", "danger")];
+  return [action(s.paused ? "Resume" : "Pause", "manage"),
+    s.durable && button("Transfer", () => askTransfer(s), { small: true, lacks: lacks("manage") }),
+    action("Purge", "manage", "danger"), action("Delete", "delete", "danger")];
 }
 
 /** @type {import("../ui/table.js").Column<API.Subscription>[]} */
@@ -81,8 +97,8 @@ const subscriptionColumns = [
   {
     title: "Name", sort: "name",
     cell: (s) => [name(s.name || "unnamed", href(["queues", s.topic, "subscriptions", s.id])),
-      s.durable && badge("durable"), s.shared && badge("shared"), s.paused && badge("paused", "warning"),
-      s.name && reasonsOf(s.topic, s.name).map(reasonBadge)],
+      s.durable && badge("durable"), s.declared && badge("declared"), s.shared && badge("shared"),
+      s.paused && badge("paused", "warning"), s.name && reasonsOf(s.topic, s.name).map(reasonBadge)],
   },
   { title: "User", sort: "user", minor: true, cell: (s) => name(s.user) },
   { title: "Selector", wraps: true, minor: true, cell: selectorOf },

@@ -23,6 +23,11 @@ const counted = 10_000;
 /** This description stands for all those that did not get a group of their own, so it selects no message. */
 const others = "(others)";
 
+/** Only a retry that names this reason takes such dead letters. */
+const usedId = "duplicate-id";
+const doubling = "Their duplicate IDs were already used. If one only repeats the first message with its ID, " +
+  "its retry does the work twice.";
+
 /**
  * @param {string} queue
  * @param {number} messages how many there are to retry
@@ -30,12 +35,14 @@ const others = "(others)";
  * @param {API.DeadLetterGroup} [group] undefined for all
  */
 async function askRetry(queue, messages, targets, group) {
-  const warnings = await Promise.all([...new Set(targets)].filter(Boolean).map(unreadWarning));
+  const warnings = group?.reason === usedId ? [doubling]
+    : await Promise.all([...new Set(targets)].filter(Boolean).map(unreadWarning));
   const description = group?.description;
   ask({
     title: `Retry ${count(messages, "dead letter")}`, label: "Retry", loss: warnings.filter(Boolean).join("\n"),
     about: `Each moves back to ${group?.from ?? "where it came from"}, and its failure count restarts at 0. ` +
-      `This includes any${group ? " with the same cause" : ""} that are not counted yet.`,
+      `This includes any${group ? " with the same cause" : ""} that are not counted yet.` +
+      (group ? "" : ` Those with the reason ${usedId} stay, because they may be repeats.`),
     command: () => command("dlq retry", [queue], {
       reason: group?.reason, from: group?.from, description: description === undefined ? [] : [description],
     }),
@@ -65,6 +72,7 @@ async function causes(queue) {
     get(["queues", queue]), get(["queues", queue, "dead-letters"], { "max-messages": counted }), permissionsOn(queue)]);
   const missing = lacks("consume", granted);
   const seen = groups.reduce((sum, g) => sum + g.messages, 0);
+  const retriable = groups.reduce((rest, g) => rest - (g.reason === usedId ? g.messages : 0), q.depth);
   const content = groups.length === 0 ? empty("No dead letters", "This queue is empty.", "ok") : table("Causes", [
     { title: "From", cell: (g) => (g.from ? name(g.from, href(["queues", g.from])) : muted("sent here directly")) },
     { title: "Reason", cell: (g) => g.reason && badge(g.reason, "warning") },
@@ -87,8 +95,8 @@ async function causes(queue) {
       actions: [
         h("a", { class: "button", href: href(["queues", queue, "messages"]) }, "Browse"),
         button("Purge", () => askPurge(q), { kind: "danger", lacks: lacks("manage", granted) }),
-        button("Retry all", () => askRetry(queue, q.depth, groups.map((g) => g.from)),
-          { kind: "primary", lacks: q.depth ? missing : "There is nothing to retry." }),
+        button("Retry all", () => askRetry(queue, retriable, groups.map((g) => g.from)),
+          { kind: "primary", lacks: retriable > 0 ? missing : "There is nothing to retry." }),
       ],
     }),
     seen >= counted && seen < q.depth && notice("info", `The causes are those of the first ${number(seen)} messages.`),

@@ -60,6 +60,9 @@ function figures(q) {
       note: q.kind === "topic" ? count(q.subscriptions, "subscription") : "attached now",
     },
     reach(q),
+    ...(q.duplicate_ids
+      ? [{ label: "Duplicate IDs", value: number(q.duplicate_ids), note: `reach back ${duration(q.oldest_id_s)}` }]
+      : []),
   ]);
 }
 

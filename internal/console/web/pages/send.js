@@ -40,6 +40,9 @@ async function send(v) {
   };
   /** @type {API.Done} */
   const done = await change("POST", ["queues", v.to, "messages"], { body: { text } });
+  if (done.dead_letter) {
+    return notice("warning", "The duplicate ID was used with another body, so the message is a dead letter.");
+  }
   if (done.existed) return notice("warning", "The duplicate ID is known, so the message was not stored again.");
   return notice("ok", "Sent as ", mono(id), ". ", h("a", { href: href(["queues", v.to]) }, `Open ${v.to}`));
 }

@@ -64,8 +64,8 @@ export function askPassword(u) {
     title: `Set the password of ${u.name}`, label: "Set password",
     fields: [{ ...passwordField, required: true },
       { name: "retain", type: "checkbox", label: "Keep the current password working, until I end it" }],
-    about: "Otherwise the old password stops working, and programs that still have it cannot reconnect. " +
-      "The user's console sessions end.",
+    about: "Otherwise the old password stops working, and its connections and console sessions are closed. " +
+      "The user's API tokens stay valid.",
     command: (v) => command("user passwd", [u.name], { "retain-current": Boolean(v.retain) }),
     run: async ({ password, retain }) => {
       await change("PUT", ["users", u.name, "password"], { body: { password, retain_current: Boolean(retain) } });
@@ -78,7 +78,7 @@ export function askPassword(u) {
 export function askDiscardOld(u) {
   ask({
     title: `End the old password of ${u.name}`, label: "End it",
-    loss: "Programs that still have it cannot reconnect. The page Connections marks them with “old password”.",
+    loss: "Programs that still have it are disconnected. The page Connections marks them with “old password”.",
     command: () => command("user passwd", [u.name], { "discard-old": true }),
     run: () => change("DELETE", ["users", u.name, "old-password"]).then(() => "Only the new password works now."),
   });

@@ -71,8 +71,11 @@ function queueTests(page) {
     assert.deepEqual([await depth("images"), await depth("aside")], [299, 2]);
   });
 
-  it("pauses, purges and deletes one subscription", longOnly, async () => {
+  it("transfers, pauses, purges and deletes one subscription", longOnly, async () => {
     await open(page, "queues/prices/subscriptions");
+    await press(page, "Transfer", "tills");
+    await confirm(page, { values: { user: "admin" }, command: "sub transfer prices tills admin",
+      reports: "belongs to admin" });
     for (const [verb, word] of [["Pause", "pause"], ["Resume", "resume"], ["Purge", "purge"], ["Delete", "rm"]]) {
       await press(page, verb, "tills");
       await confirm(page, { command: `sub ${word} prices tills`, reports: `${verb}d`.toLowerCase() });

@@ -68,7 +68,7 @@ function detailTests(page) {
 function safetyTests(page) {
   it("says what a user owns before it is deleted", async () => {
     for (const [user, ...texts] of [
-      ["shop", "prices::tills (depth 42)", "sale-20417 (prepared)", "inherits them"], ["admin", "last administrator"],
+      ["shop", "prices::tills (depth 42)", "sale-20417 (prepared)", "--inherit"], ["admin", "last administrator"],
     ]) {
       await open(page, `users/user/${user}`);
       await press(page, "Delete");
