@@ -3,6 +3,7 @@ package stomp
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
@@ -29,6 +30,12 @@ func CheckSections(body []byte) error {
 		}
 	}
 	return err
+}
+
+// MarkFromOutbox returns sections that have passed CheckSections with the mark of an outbox's relay, in a new slice.
+func MarkFromOutbox(body []byte) []byte {
+	head := message.SplitHead(body)
+	return slices.Concat(head.Header, forward.OutboxSection(), body[len(head.Header):])
 }
 
 // Sections returns a stored message as its consumer sees it, without its delivery annotations. The result may alias

@@ -141,6 +141,10 @@ func (c *Conn) Next() (Event, bool) {
 	ev := c.events[c.next]
 	c.events[c.next] = Event{}
 	c.next++
+	if ev.Kind == Credit {
+		ev.Link.laterFlows--
+		ev.Link.earlierCredit = ev.credit
+	}
 	if c.next == len(c.events) {
 		c.next, c.events = 0, c.events[:0]
 		if cap(c.events) > maxIdleEvents {

@@ -86,6 +86,7 @@ type Event struct {
 	Echo       bool
 	Available  uint32
 	Properties message.Map
+	credit     uint32 // the link's credit after that Flow; see Link.CreditAtEvent
 
 	// Open, Begin and Attach are the peer's performatives. The caller owns them.
 	Open   *amqp.Open

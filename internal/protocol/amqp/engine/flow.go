@@ -131,6 +131,10 @@ func (s *Session) peerFlow(p *amqp.Flow) {
 // receiverFlow handles a Flow from the receiver. Our credit is its link-credit minus the deliveries that it has
 // not seen yet (2.6.7).
 func (l *Link) receiverFlow(p *amqp.Flow) {
+	if l.laterFlows == 0 {
+		l.earlierCredit = l.credit
+	}
+	l.laterFlows++
 	if p.LinkCredit.Set {
 		inFlight := l.deliveryCount - p.DeliveryCount.Or(l.initialCount)
 		if int32(inFlight) < 0 { // its delivery-count is ahead of ours; treat it as equal
@@ -146,6 +150,7 @@ func (l *Link) receiverFlow(p *amqp.Flow) {
 	ev := l.session.conn.emit(Credit)
 	ev.Session = l.session
 	ev.Link = l
+	ev.credit = l.credit
 	ev.Drain = p.Drain
 	ev.Echo = p.Echo
 	ev.Properties = message.CloneMap(p.Properties)

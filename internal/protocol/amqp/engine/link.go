@@ -43,6 +43,8 @@ type Link struct {
 	sending         *Delivery   // the delivery that has started but is not fully sent
 	drainDone       bool        // Drained was called, but queued deliveries must go first
 	drainProperties message.Map // as given to Drained
+	// laterFlows counts the Credit events that Conn.Next has not returned yet. earlierCredit is the credit before them.
+	laterFlows, earlierCredit uint32
 
 	// These fields are for receivers. tolerated is how many more deliveries we accept from the peer. It can
 	// exceed credit, because the peer may have used credit before it learned that we withdrew it.
@@ -93,6 +95,15 @@ func (l *Link) Credit() uint32 {
 		return l.credit - min(l.credit, uint32(l.waiting))
 	}
 	return l.credit
+}
+
+// CreditAtEvent is like Credit, but leaves out credit from Flows that follow the current event. Input applies all its
+// frames before the caller sees the first event, so Credit cannot tell what a receiver had granted at that point.
+func (l *Link) CreditAtEvent() uint32 {
+	if l.laterFlows == 0 {
+		return l.Credit()
+	}
+	return min(l.Credit(), l.earlierCredit-min(l.earlierCredit, uint32(l.waiting)))
 }
 
 // Unsettled returns the number of the link's unsettled deliveries.

@@ -202,6 +202,10 @@ func resumedStates(detail *command.LinkOpened) []amqp.Unsettled {
 	return list
 }
 
+// Credit leaves out Flows that follow the frame being handled. The gateway must see that a client had no credit when
+// it returned a message, even if new credit arrives in the same read: see gateway.Consumer.WithdrawUnwanted.
+func (k *receiver) Credit() uint32 { return k.eng.CreditAtEvent() }
+
 func (k *receiver) Window() uint32 { return min(k.usableCredit(), k.eng.Session().Window()) }
 func (k *receiver) Drained()       { k.eng.Drained(k.drainProperties()...) }
 func (k *receiver) Unsubscribed()  { _ = k.eng.Detach(true, nil) }

@@ -11,29 +11,53 @@ import (
 // A message that arrives after a drain must not overtake one that the consumer returns before it gives credit again.
 // Qpid JMS does this in every rollback().
 func TestReturnedMessageKeepsItsPlaceAfterADrain(t *testing.T) {
-	for name, giveBack := range map[string]func(*control, *engine.Delivery){
-		"release": func(_ *control, d *engine.Delivery) { d.Dispose(&amqp.Released{}, true) },
-		"rollback": func(k *control, d *engine.Delivery) {
-			id := k.declare()
+	for name, giveBack := range map[string]func(*control, []byte, *engine.Delivery){
+		"release": func(_ *control, _ []byte, d *engine.Delivery) { d.Dispose(&amqp.Released{}, true) },
+		"failure": func(_ *control, _ []byte, d *engine.Delivery) { d.Dispose(&amqp.Modified{DeliveryFailed: true}, true) },
+		"rollback": func(k *control, id []byte, d *engine.Delivery) {
 			d.Dispose(inTx(id, &amqp.Accepted{}), true)
-			k.rollback(id)
+			k.send(controlMessage(nil, &amqp.Discharge{TxnID: id, Fail: true}))
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			r := newRig(t)
-			r.fill("q", "1")
-			p := r.open("app")
-			s := p.begin()
-			k, l := p.coordinator(s), p.receiver(s, "q", 10)
-			first := p.want("1")[0]
-			setCredit(t, l, 9, true)
-			r.pump()
-			p.sendText(p.sender(s, "q"), "2")
-			giveBack(k, first.d)
-			r.pump()
-			setCredit(t, l, 10, false)
-			p.want("1 2")
-		})
+		for when, sameRead := range map[string]bool{"later": false, "in the same read": true} {
+			t.Run(name+" with credit "+when, func(t *testing.T) {
+				r := newRig(t)
+				r.fill("q", "1")
+				p := r.open("app")
+				s := p.begin()
+				k, l := p.coordinator(s), p.receiver(s, "q", 10)
+				id, first := k.declare(), p.want("1")[0]
+				setCredit(t, l, 9, true)
+				r.pump()
+				p.sendText(p.sender(s, "q"), "2")
+				giveBack(k, id, first.d)
+				p.cl.Flush() // or the Flow would pass the frames that are queued
+				if !sameRead {
+					r.pump()
+				}
+				setCredit(t, l, 10, false)
+				p.want("1 2")
+			})
+		}
+	}
+}
+
+// A worker that has prefetched starts again with one message at a time, and asks for it right after each return.
+func TestFailedMessageKeepsItsPlaceAfterThePrefetchShrinks(t *testing.T) {
+	r := newRig(t)
+	r.fill("q", "1", "2", "3")
+	p := r.open("app")
+	l := p.receiver(p.begin(), "q", 10)
+	prefetched := p.want("1 2 3")
+	setCredit(t, l, 7, true)
+	r.pump()
+	for _, m := range prefetched {
+		m.d.Dispose(&amqp.Released{}, true)
+	}
+	for range 3 {
+		p.cl.Flush()
+		setCredit(t, l, 1, false)
+		p.want("1")[0].d.Dispose(&amqp.Modified{DeliveryFailed: true}, true)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 )
 
 func TestLossOfAReceiverThatWorksAheadCountsOnceTheCauseIsKnown(t *testing.T) {
-	const maxFailures = 10 // the default
+	const maxFailures = 10
 	reset := func(p *pair) { p.lose(command.EndReset) }
 	silence := func(p *pair) {
 		p.deaf = true
@@ -32,6 +32,9 @@ func TestLossOfAReceiverThatWorksAheadCountsOnceTheCauseIsKnown(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
+			r.operate(&command.PolicyPut{Request: 1, Pattern: "q", Values: []command.PolicyValue{
+				{Setting: command.MaxFailures, Number: maxFailures},
+			}})
 			r.fill("q", "1", "2")
 			for range maxFailures + c.excused {
 				r.wantDepth("q", "2/0")

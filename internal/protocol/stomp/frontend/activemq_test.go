@@ -82,7 +82,6 @@ func TestDurableSubscriptionOfStompPHPLastsUntilItIsDeactivated(t *testing.T) {
 func TestHintsOfActiveMQAreAcceptedAndLogged(t *testing.T) {
 	for _, hint := range []struct{ name, value, destination string }{
 		{"activemq.priority", "5", toQueue},
-		{"activemq.exclusive", "true", toQueue},
 		{"activemq.retroactive", "true", toTopic},
 	} {
 		u := connect(t, gatewaytest.NewBroker(t, adapter))
@@ -90,6 +89,20 @@ func TestHintsOfActiveMQAreAcceptedAndLogged(t *testing.T) {
 		u.ok("SEND", hint.destination, "=figs")
 		u.expect("figs")
 		u.wantLogged(hint.name)
+	}
+}
+
+func TestConsumerThatAsksToBeAloneIsRefusedUntilAPolicyMakesItSo(t *testing.T) {
+	for _, header := range []string{"activemq.exclusive:true", "x-single-active-consumer:true"} {
+		b := gatewaytest.NewBroker(t, adapter)
+		connect(t, b).ok("SEND", toQueue, "=figs")
+		connect(t, b).refused("exclusive=true", "SUBSCRIBE", toQueue, header)
+		connect(t, b).refused("exclusive=true", "SUBSCRIBE", "destination:/topic/t", "x-queue-name:s", header)
+		connect(t, b).ok("SUBSCRIBE", "destination:/topic/t", header) // it has its subscription to itself
+		b.Operate(&command.PolicyPut{Pattern: "q", Values: []command.PolicyValue{{Setting: command.Exclusive, Number: 1}}})
+		u := connect(t, b)
+		u.ok("SUBSCRIBE", toQueue, header)
+		u.expect("figs")
 	}
 }
 

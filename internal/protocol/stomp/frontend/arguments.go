@@ -74,8 +74,6 @@ func adviceOn(header string) string {
 		return "set the policies dead-letter-address and expiry-address"
 	case "x-delivery-limit":
 		return "set the policy max-failures"
-	case "x-single-active-consumer":
-		return "set the policy exclusive"
 	case "exclusive":
 		return "use /temp-queue/NAME"
 	case "x-stream-offset", "x-stream-filter":

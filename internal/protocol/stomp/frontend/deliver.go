@@ -30,9 +30,12 @@ type subscription struct {
 	prefetch        int
 	// implied is set if a reply-to header has opened it.
 	implied, browses bool
+	shared           bool // it names a shared subscription
 	opening          *request
+	// exclusiveBy is the header with which it has asked to be the only active consumer, or empty.
+	exclusiveBy string
 	// These are set if it has asked for the features of ActiveMQ with these names.
-	exclusive, retroactive, prioritized bool
+	retroactive, prioritized bool
 
 	// asked is set while a subscription that pulls waits for a message.
 	asked     bool
@@ -45,12 +48,8 @@ type subscription struct {
 // would stop programs that work well without them.
 func (k *subscription) logIgnoredHints(link *command.LinkOpened) {
 	var ignored []string
-	topic := link.Routing == command.Multicast
-	if k.retroactive && topic {
+	if k.retroactive && link.Routing == command.Multicast {
 		ignored = append(ignored, "activemq.retroactive (use a durable subscription)")
-	}
-	if k.exclusive && !topic && !link.Exclusive {
-		ignored = append(ignored, "activemq.exclusive (set the policy exclusive)")
 	}
 	if k.prioritized {
 		ignored = append(ignored, "activemq.priority (consumers take turns)")
@@ -58,7 +57,16 @@ func (k *subscription) logIgnoredHints(link *command.LinkOpened) {
 	k.t.c.logIgnored("SUBSCRIBE", ignored)
 }
 
+// Opened refuses a subscription that would share its messages although it has asked not to, because it relies on their
+// order.
 func (k *subscription) Opened(link *command.LinkOpened) {
+	mayShare := k.shared || link.Routing != command.Multicast
+	if k.exclusiveBy != "" && mayShare && !link.Exclusive && !k.browses {
+		k.gw.Close(gateway.Leave)
+		k.Refused(refusal(command.CondNotAllowed, "the header %s has no effect by itself: give %q a policy with "+
+			"exclusive=true", k.exclusiveBy, link.Address))
+		return
+	}
 	if !k.browses {
 		k.logIgnoredHints(link)
 	}

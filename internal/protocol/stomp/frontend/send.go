@@ -123,7 +123,11 @@ func (s *sender) encode(m *gateway.Message, f *stomp.Frame, to destination) *gat
 		if err := stomp.CheckSections(f.Body); err != nil {
 			return invalid(err)
 		}
-		s.keep(m, f, append(s.stored[:0], f.Body...))
+		if f.Is("oncemq-outbox") {
+			s.keep(m, f, stomp.MarkFromOutbox(f.Body))
+		} else {
+			s.keep(m, f, append(s.stored[:0], f.Body...))
+		}
 		return nil
 	}
 	if err := f.ToMessage(view, c.gw.ClusterTime().UnixMilli()); err != nil {

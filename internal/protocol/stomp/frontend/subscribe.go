@@ -121,7 +121,12 @@ func (t *subscriptions) consumerOptions(
 		return o, no
 	}
 	t.c.logIgnoredArguments(f)
-	k.exclusive = f.Is("activemq.exclusive")
+	k.shared = o.Subscription.Shared
+	for _, header := range [...]string{"activemq.exclusive", "x-single-active-consumer"} {
+		if f.Is(header) {
+			k.exclusiveBy = header
+		}
+	}
 	k.retroactive = f.Is("activemq.retroactive") && !o.Subscription.Durable
 	k.prioritized = cmp.Or(f.Get("activemq.priority"), "0") != "0"
 	switch {

@@ -84,6 +84,7 @@ func TestTransactionCannotCommitWithoutItsAck(t *testing.T) {
 
 func TestMessageThatAlwaysCausesAnErrorBecomesADeadLetter(t *testing.T) {
 	b := gatewaytest.NewBroker(t, adapter)
+	b.Operate(&command.PolicyPut{Pattern: "in", Values: []command.PolicyValue{{Setting: command.MaxFailures, Number: 10}}})
 	connect(t, b).fill("in", "1")
 	for range 10 {
 		u := connect(t, b)
