@@ -19,8 +19,8 @@ import (
 //   - An error from [Reject] rolls back and dead-letters the message.
 //   - An error that is not the message's fault (see [IsRetryLater]) rolls back. The message is tried again after a
 //     pause, for as long as it takes, and no failure is counted. [RetryAfter] chooses the pause.
-//   - Any other error, or a panic, rolls back and counts a failure. At the queue's redelivery limit (10 failures by
-//     default) the message is dead-lettered with the last error.
+//   - Any other error, or a panic, rolls back and counts a failure. When the queue's retries end, by default after an
+//     hour, the message is dead-lettered with the last error.
 //
 // A handler can also choose the outcome itself, with the methods of tx or d that settle d. They only record the choice,
 // which takes effect with the commit. If the handler then returns an error, any choice other than Accept still applies,

@@ -13,6 +13,9 @@ import (
 
 // Delivery is a message delivered to a Receiver. Settle it once, with one of its methods or in a transaction. In a
 // [Handler], these calls only choose the outcome.
+//
+// If a message of a sticky group or an exclusive queue goes back, by any call or by a rollback, its Receiver releases
+// the buffered messages of such groups and queues, so that none overtakes it.
 type Delivery struct {
 	// Message is the received message. The caller owns it.
 	Message *Message

@@ -28,8 +28,8 @@ var (
 func RetryLater(err error) error { return mark(err, ErrRetryLater) }
 
 // RetryAfter returns an error that makes the message wait in the broker for d, at most 366 days. No failure is counted,
-// and the worker goes on. Later messages overtake it, except those of its serial group. To give a reason, wrap the
-// error with %w. It matches ErrRetryLater, and acts like [RetryLater] if d is not positive.
+// and the worker goes on. Later messages overtake it, except those of its group. To give a reason, wrap the error
+// with %w. It matches ErrRetryLater, and acts like [RetryLater] if d is not positive.
 //
 // Below feature level 9, a worker of [Consume] holds the message for that time, and Fail releases it at once.
 func RetryAfter(d time.Duration) error { return RetryLater(delayError(min(d, amqp.MaxRetryDelay))) }

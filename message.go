@@ -22,7 +22,8 @@ type Message struct {
 	// ID and CorrelationID are each a string, uint64, UUID, []byte or nil. ID is not used for duplicate detection.
 	ID, CorrelationID any
 	// DuplicateID enables duplicate detection. If any session has already stored a message with this ID at the same
-	// address, the broker skips the message and the send succeeds. By default an address remembers 20,000 IDs for 24 h.
+	// address, the broker skips the message and the send succeeds. If its body differs, it becomes a dead letter. By
+	// default an address remembers an ID for 24 h, as far as memory allows.
 	// It is sent as the application property _AMQ_DUPL_ID.
 	//
 	// A received message, or a copy made by assignment, is not skipped if it is sent back to an address that it has

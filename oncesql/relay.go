@@ -44,13 +44,14 @@ type relay struct {
 // may run at once and take turns; with SQLite, one is enough.
 //
 // If a relay sends a message but cannot delete its row, it sends the message again, and the broker discards the repeat
-// by its DuplicateID. The address must therefore remember IDs (by default 20,000 for 24 h) until a relay runs again.
+// by its DuplicateID. The address must therefore remember IDs (by default for up to 24 h) until a relay runs again.
 //
 // If the database has a synchronous standby or a semi-synchronous replica, a relay sends a row only once that has it.
 //
 // A message that the broker refuses or holds back stays in the table, and blocks later messages with the same To and
 // GroupID; see Status. Blocked rows do not slow down those for other addresses. A message for a temporary address that
-// is gone is logged and deleted.
+// is gone is logged and deleted. A topic refuses the messages until it has a route or a durable subscription, unless
+// it is temporary or has the policy live-only.
 //
 // A relay waits up to 30 s for an answer of PostgreSQL, MySQL or MariaDB, or 180 s at a pooler that stays busy, and
 // replaces silent and read-only connections. If it is frozen or cut off for 30 s, the server frees its lock, and it

@@ -24,7 +24,8 @@ func addressOf(encoded []byte) (string, error) {
 	return p.To, nil
 }
 
-// message returns the row's message, with the time that it has spent in the table taken off its TTL and its delay.
+// message returns the row's message, with the time that it has spent in the table taken off its TTL and its delay. Its
+// mark makes a topic refuse it for as long as nothing would keep it.
 func (x *row) message() (*oncemq.Message, error) {
 	s, err := message.ParseSections(x.encoded, message.Limits{})
 	if err != nil {
@@ -34,11 +35,12 @@ func (x *row) message() (*oncemq.Message, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.DeliveryAnnotations = forward.OutboxSection()
 	annotations := forward.EntriesOf(s.MessageAnnotations)
 	delay := annotations.Get(forward.DeliveryDelay).Integer()
 	ttl := int64(header.TTL.V)
 	if x.ageMillis <= 0 || (ttl == 0 && delay <= 0) {
-		return oncemq.ParseMessage(x.encoded)
+		return oncemq.ParseMessage(s.Join())
 	}
 	if delay > 0 {
 		annotations.Put(message.Symbol(forward.DeliveryDelay), max(delay-x.ageMillis, 0))

@@ -1,7 +1,7 @@
 // Command charge charges each order's card once, at a bank that loses answers. docs/messaging/idempotency.md explains
 // it. It runs the bank, sends the orders and works them off.
 //
-//	oncemq queue create charges groups=serial retry-for=1h
+//	oncemq queue create charges
 //	go run ./examples/charge
 package main
 

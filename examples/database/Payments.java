@@ -60,7 +60,7 @@ public final class Payments {
                 throw e;
             }
             System.err.println(e.getMessage());
-            settle(m, JmsMessageSupport.MODIFIED_FAILED); // the tenth failure makes it a dead letter
+            settle(m, JmsMessageSupport.MODIFIED_FAILED); // an hour of failures makes it a dead letter
             db.rollback();
         }
     }

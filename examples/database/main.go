@@ -6,7 +6,7 @@
 //	go run ./examples/database amqp://127.0.0.1:5672
 //
 // A message in the queue "payments" has the properties id, account and amount. One that cannot be booked goes to the
-// queue "DLQ.payments". While the database is unusable, the payments wait in their queue.
+// queue "DLQ.payments" after an hour. While the database is unusable, the payments wait in their queue.
 package main
 
 import (
@@ -58,7 +58,7 @@ func run(ctx context.Context, urls string) error {
 			}
 			continue
 		}
-		// Fail counts a failure only if the message can be the cause. The tenth makes it a dead letter.
+		// Fail counts a failure only if the message can be the cause. An hour of those makes it a dead letter.
 		log.Print(errors.Join(err, d.Fail(ctx, err)))
 		if oncemq.IsRetryLater(err) {
 			time.Sleep(200 * time.Millisecond)

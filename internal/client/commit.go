@@ -26,6 +26,11 @@ func (tx *Tx) Commit() {
 		return
 	}
 	tx.state = txCommitting
+	for _, d := range tx.enlisted {
+		if goesBack(d.outcome) {
+			d.rewind()
+		}
+	}
 	tx.session.pump()
 }
 
@@ -64,7 +69,9 @@ func (tx *Tx) Abandon() (TxOutcome, error) {
 	if tx.state == txRollingBack {
 		tx.finishEarly()
 	}
-	if tx.outcome != TxUnknown {
+	if tx.outcome == TxUnknown {
+		tx.rewind()
+	} else {
 		tx.MarkReported()
 	}
 	return tx.outcome, tx.reason
@@ -114,6 +121,9 @@ func (tx *Tx) decide(outcome TxOutcome, reason error) {
 		}
 	}
 	tx.dropSends()
+	if outcome == TxRolledBack || outcome == TxUnknown {
+		tx.rewind()
+	}
 	var failure amqp.Failure
 	if outcome == TxRolledBack && len(tx.enlisted) > 0 {
 		failure = tx.failure()

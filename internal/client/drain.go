@@ -53,7 +53,10 @@ func (r *Receiver) startDrain() {
 	if len(d.queued) == 0 || d.granted > 0 || r.closing || r.resumesPending > 0 || r.link == nil || !r.link.Attached() {
 		return
 	}
-	credit := min(r.prefetch-(len(r.buffer)-r.head), r.windowLeft())
+	if r.rewind.active {
+		return
+	}
+	credit := min(r.currentPrefetch()-(len(r.buffer)-r.head), r.windowLeft())
 	if credit <= 0 {
 		r.finishDrains(ErrHeld)
 		return
@@ -74,8 +77,8 @@ func (r *Receiver) onDrained() {
 	}
 	// A usable message ends all requests when it arrives, so the requests that are left have seen none. If the
 	// credit is used up all the same, the receiver is browsing, and has skipped messages that it saw before a
-	// failover. More may follow those, so ask again.
-	exhausted := d.received >= d.granted
+	// failover. More may follow those, so ask again. Do that too if a rewind has released them.
+	exhausted := d.received >= d.granted || r.rewind.active
 	d.granted = 0
 	active := d.active
 	d.active = nil

@@ -52,8 +52,8 @@ type Receiver struct {
 	attachSent    bool // on this connection or an earlier one
 	err           error
 	closing       bool
-	shedding      bool // Shed has lowered the prefetch; release new deliveries until the broker confirms that
-	mustShed      bool // Shed was called, and withdrawCredit has not told the broker yet
+	shedding      bool // the credit is withdrawn; release new deliveries until the broker confirms that
+	mustShed      bool // withdrawCredit has yet to tell the broker of a Shed or a rewind
 	settleTimeout time.Duration
 	knowsTimeout  bool
 
@@ -67,6 +67,7 @@ type Receiver struct {
 	head          int
 	requester     *Requester // set if the receiver gets a Requester's replies
 	drain         drain
+	rewind        rewind
 
 	creditStopped bool // the receiver is closing, and has withdrawn its credit on this connection
 	// the detach waits until the broker confirms that no more deliveries are in flight
@@ -211,10 +212,11 @@ func (r *Receiver) canResume() bool {
 // delivery only while a caller is waiting for one, so that no message waits here while other consumers are
 // free.
 func (r *Receiver) wantedCredit() int {
-	if r.lookupOnly || (r.prefetch == 1 && !r.callerWaiting) {
+	prefetch := r.currentPrefetch()
+	if r.lookupOnly || (prefetch == 1 && !r.callerWaiting) {
 		return 0
 	}
-	return max(0, min(r.prefetch-(len(r.buffer)-r.head), r.windowLeft()))
+	return max(0, min(prefetch-(len(r.buffer)-r.head), r.windowLeft()))
 }
 
 func (r *Receiver) windowLeft() int { return r.window - r.heldCount + r.enlistedCount }
@@ -225,7 +227,7 @@ func (r *Receiver) topUp() {
 	if r.link == nil || r.closing || r.shedding || r.resumesPending > 0 || r.drain.granted > 0 || !r.link.Attached() {
 		return
 	}
-	if have, want := int(r.link.Credit()), r.wantedCredit(); have < want && (want-have)*2 >= r.prefetch {
+	if have, want := int(r.link.Credit()), r.wantedCredit(); have < want && (want-have)*2 >= r.currentPrefetch() {
 		_ = r.link.SetCredit(uint32(want), false)
 	}
 }
@@ -261,6 +263,7 @@ func (r *Receiver) onAttach(ev *engine.Event) {
 			state, ok := reply[string(d.tag)]
 			switch {
 			case !ok:
+				d.rewind()
 				d.markLost()
 			case amqp.IsOutcome(state):
 				d.onApplied(state)
@@ -328,7 +331,7 @@ func (r *Receiver) onTransfer(ed *engine.Delivery) {
 		return
 	}
 	r.drain.received++
-	if ed.Resume || r.closing || r.shedding || r.err != nil {
+	if ed.Resume || r.closing || r.shedding || r.rewind.active || r.err != nil {
 		ed.Dispose(&amqp.Released{}, true)
 		return
 	}
@@ -404,6 +407,7 @@ func (r *Receiver) pump() {
 			return
 		}
 	}
+	r.pumpRewind()
 	r.startDrain()
 	r.topUp()
 }
@@ -429,6 +433,7 @@ func (r *Receiver) onDisconnect() {
 	r.toResend = r.toResend[:0]
 	r.drainingToDetach = false
 	r.creditStopped, r.shedding = false, false
+	r.mustShed = r.mustShed || r.rewind.active // the credit for resuming may bring new deliveries
 	r.drain.requeue()
 	if r.requester != nil {
 		r.requester.onDisconnect()

@@ -30,6 +30,7 @@ func (tx *Tx) Rollback() {
 // The Op still ends only when the broker has confirmed the rollback or the connection is lost.
 func (tx *Tx) startRollback(reason error) {
 	tx.state, tx.reason = txRollingBack, reason
+	tx.rewind()
 	tx.dropSends()
 	if tx.declare == nil && !tx.declared {
 		// The transaction was never declared (started) on the current node, and an earlier node dropped its

@@ -37,6 +37,7 @@ type Delivery struct {
 	flags      amqp.TagFlags
 	state      deliveryState
 	held       bool // it is in the receiver's list of held deliveries
+	returning  bool // it counts in its receiver's rewind while it is held
 	seq        uint64
 	settling   *Settlement
 	enlisted   bool               // it counts in its receiver's enlistedCount while it is held
@@ -78,6 +79,9 @@ func (d *Delivery) Settle(state amqp.DeliveryState) *Settlement {
 	}
 	d.state, d.settling = deliverySettling, x
 	d.receiver.session.settling++
+	if goesBack(state) {
+		d.rewind()
+	}
 	x.send()
 	return x
 }
@@ -130,8 +134,10 @@ func (d *Delivery) onDisposition(ed *engine.Delivery) {
 		if !ed.Settled {
 			ed.Dispose(nil, true)
 		}
+		d.rewind()
 		d.markLost()
 	case ed.Settled && d.state != deliveryEnlisted:
+		d.rewind()
 		d.markLost()
 	}
 }
@@ -154,8 +160,7 @@ func (d *Delivery) onApplied(state amqp.DeliveryState) {
 		d.markLost()
 		return
 	}
-	d.unlink()
-	d.state = deliveryDone
+	d.markDone()
 	x.finish(nil)
 }
 
@@ -211,9 +216,12 @@ func (d *Delivery) markLost() {
 	}
 }
 
-// markDone forgets d after its transaction was committed or prepared, or when the outcome is in doubt. In each
-// case the broker, not the client, decides what happens to the message.
+// markDone forgets d after it was settled, after its transaction was committed or prepared, or when the outcome is in
+// doubt. In each case the broker, not the client, decides what happens to the message.
 func (d *Delivery) markDone() {
+	if !d.returning {
+		d.receiver.rewind.probing = false
+	}
 	d.unlink()
 	d.state = deliveryDone
 }
@@ -254,6 +262,9 @@ func (d *Delivery) unlink() {
 	r.heldCount--
 	if d.enlisted {
 		r.enlistedCount--
+	}
+	if d.returning {
+		r.rewind.returning--
 	}
 }
 

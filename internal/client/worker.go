@@ -229,15 +229,20 @@ func (r *Receiver) Shed() {
 	}
 }
 
-// withdrawCredit takes back the credit of the prefetch that Shed has lowered. In a failover it waits until the held
-// deliveries are resumed, because their transfers need that credit.
+// withdrawCredit takes back the link's credit for Shed or a rewind. In a failover it waits until the held deliveries
+// are resumed, because their transfers need that credit. A rewind also waits for the end of a drain.
 func (r *Receiver) withdrawCredit() {
 	if !r.mustShed || r.closing || r.link == nil || !r.link.Attached() || r.resuming != nil {
 		return
 	}
+	if r.rewind.active && r.drain.granted > 0 {
+		return
+	}
 	r.mustShed = false
-	r.shedding = true // the broker answers this drain only after all deliveries in flight
-	_ = r.link.SetCredit(0, true)
+	if !r.shedding {
+		r.shedding = true // the broker answers this drain only after all deliveries in flight
+		_ = r.link.SetCredit(0, true)
+	}
 }
 
 // SetPrefetch raises the prefetch to n again after Shed. It never lowers it.

@@ -17,6 +17,8 @@ export interface Send {
   address: string;
   sections: Buffer;
   isReply?: boolean;
+  /** Makes a topic refuse the message for as long as nothing would keep it. */
+  isFromOutbox?: boolean;
 }
 
 /** It does not reconnect. The node closes it after any refusal. */
@@ -102,9 +104,10 @@ export class Connection {
     return this.request((receipt) => {
       const member = `transaction:${id}\n`;
       let text = `BEGIN\n${member}\n\0`;
-      for (const { address, sections, isReply } of sends) {
+      for (const { address, sections, isReply, isFromOutbox } of sends) {
         text += `SEND\n${member}destination:${address.replace(/[\\\r\n:]/g, (special) => ESCAPES[special])}\n`;
         if (isReply || acks.length > 0) text += "oncemq-drop-if-gone:true\n"; // or the request would come for ever
+        if (isFromOutbox) text += "oncemq-outbox:true\n";
         this.#socket.send(`${text}oncemq-wait:${Math.ceil(waitMs)}\ncontent-length:${sections.length}\n\n`);
         this.#socket.send(sections);
         text = "\0";

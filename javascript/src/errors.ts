@@ -89,7 +89,7 @@ const LONGEST_DELAY_MS = 366 * 24 * 3600 * 1000;
 
 /**
  * A handler throws it to make its message wait in the broker. No failure is counted, and the worker goes on. Later
- * messages overtake it, except those of its serial group. Below feature level 9, the worker holds it for that time.
+ * messages overtake it, except those of its group. Below feature level 9, the worker holds it for that time.
  */
 export class RetryAfter extends RetryLater {
   override name = "RetryAfter";

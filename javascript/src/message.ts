@@ -56,7 +56,7 @@ export class Message<Body = unknown> {
   readonly deliveryCount: number = 0;
   /** Whether a consumer may have seen the message before. */
   readonly redelivered: boolean = false;
-  /** The sender's JMSXUserID. It is only a claim, unless the address has the policy setting stamp-sender. */
+  /** The sender's JMSXUserID. By default, the broker replaces a false name; see the policy setting stamp-sender. */
   declare readonly userId?: string;
   /** Set if the broker took the message out of another queue, and no operator has moved it since. */
   declare readonly deadLetter?: DeadLetter;

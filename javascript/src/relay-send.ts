@@ -70,13 +70,14 @@ export class Courier {
   async #send(turn: Turn, rows: Row[]): Promise<Result> {
     const { broker } = this;
     const timeout = COMMIT_MS + transferTime(rows.reduce((sum, { sections }) => sum + sections.length, 0));
+    const sends = rows.map(({ address, sections }) => ({ address, sections, isFromOutbox: true }));
     const connecting = broker.deadline({ timeout: COMMIT_MS });
     return connecting.during(() => broker.borrow(connecting, async (session) => {
       const connection = await session.connect(connecting);
       await turn.keepFor(timeout + COMMIT_MS); // including the next wait for a connection
       const id = connection.nextId();
       return broker.deadline({ timeout }).during((deadline) =>
-        session.outcome(connection, id, connection.commit(id, rows, [], HOLD_MS), deadline));
+        session.outcome(connection, id, connection.commit(id, sends, [], HOLD_MS), deadline));
     }));
   }
 

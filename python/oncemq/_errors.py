@@ -86,7 +86,7 @@ class RetryAfter(RetryLater):
 
     delay is in seconds or a timedelta, and is cut to 366 days. If it is not positive, this acts like RetryLater. Any
     other type raises TypeError, and NaN raises ValueError. Later messages overtake the message, except those of its
-    serial group. Below feature level 9, the worker holds the message for that time.
+    group. Below feature level 9, the worker holds the message for that time.
     """
 
     def __init__(self, delay: float | timedelta, description: str = "") -> None:

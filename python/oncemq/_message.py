@@ -102,7 +102,7 @@ class Message(Holder, Generic[_Body]):
     redelivered: bool = field(default=False, init=False)
     """Whether a consumer may have seen the message before."""
     user_id: str | None = field(default=None, init=False)
-    """The sender's JMSXUserID. It is only a claim, unless the address has the policy setting stamp-sender."""
+    """The sender's JMSXUserID. By default, the broker replaces a false name; see the policy setting stamp-sender."""
     _via: str | None = field(default=None, repr=False, compare=False)
     """The broker's list of the addresses that it has been in. As a field, it survives dataclasses.replace."""
     _source: str = field(default="", repr=False, compare=False)

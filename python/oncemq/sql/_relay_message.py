@@ -1,13 +1,25 @@
-"""Taking the time that a message has spent in an outbox off its TTL and its delay."""
+"""What a relay changes in a message that it sends."""
 
 from typing import Any
 
 from .. import types
-from .._sections import _ANNOTATIONS, _BY_NAME, _DELAY, _HEADER, _PROPERTIES, _SECTION
+from .._sections import _ANNOTATIONS, _BY_NAME, _DELAY, _DELIVERY_ANNOTATIONS, _HEADER, _PROPERTIES, _SECTION
 from .._values import Reader, Writer
 
 _TTL = 2  # its place in the header
 _EXPIRY = 8  # the place of absolute-expiry-time in the properties
+_MARK = _SECTION % (_DELIVERY_ANNOTATIONS, Writer().value({types.symbol("x-opt-oncemq-outbox"): True}))
+
+
+def marked(sections: bytes) -> bytes:
+    """Return a message that has an address with the mark that makes a topic refuse it while nothing would keep it."""
+    reader = Reader(sections)
+    descriptor = reader.section()
+    if _BY_NAME.get(descriptor, descriptor) != _HEADER:
+        return _MARK + sections
+    reader.value()
+    rest = reader.rest()
+    return sections[: len(sections) - len(rest)] + _MARK + rest
 
 
 def aged(sections: bytes, millis: int) -> bytes:

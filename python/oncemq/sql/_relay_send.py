@@ -7,7 +7,7 @@ from .._core import ClientCore
 from .._errors import ENVIRONMENTAL, FORCED, HELD_BACK, RolledBack, is_temporary_gone
 from .._pool import log
 from .._sections import target_of
-from ._relay_message import aged
+from ._relay_message import aged, marked
 from ._relay_rows import BATCH_ROWS, Fate, Row, label
 from ._relay_turn import Turn, transfer_time
 
@@ -75,7 +75,7 @@ class Courier:
         return rows
 
     async def _send(self, turn: Turn, rows: list[Row]) -> None:
-        sends = [Send(row.address, aged(row.sections, row.age_millis), hurried=True) for row in rows]
+        sends = [Send(row.address, marked(aged(row.sections, row.age_millis)), hurried=True) for row in rows]
         patience = _PATIENCE + transfer_time(sum(len(row.sections) for row in rows))
         await turn.keep_for(patience)
         tx = self._client.begin()

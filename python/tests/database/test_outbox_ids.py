@@ -89,13 +89,13 @@ def test_replay_of_unfinished_work_gives_other_ids(site, client, cluster, way):
     cluster.run("policy", "set", site.queue, "history=1h")
     client.send(site.queue, "1")
     if way == "copy":
-        cluster.run("queue", "purge", site.queue)
+        cluster.run("queue", "purge", "--yes", site.queue)
         cluster.run("msg", "replay", "--reason", "purged", site.queue)
     with client.transaction() as tx:
         work_in_an_empty_inbox(site, tx.receive(site.queue, timeout=600), records=False)
         tx.rollback()
     client.send("elsewhere", "")  # its commit follows the rollback on the same connection
-    cluster.run(*(("queue", "purge") if way == "purged" else ("msg", "recv")), site.queue)
+    cluster.run(*(("queue", "purge", "--yes") if way == "purged" else ("msg", "recv")), site.queue)
     reason = "consumed" if way == "consumed" else "purged"
     cluster.run("msg", "replay", "--same-work", "--name", "again", "--reason", reason, site.queue)
     with client.transaction() as tx:

@@ -34,6 +34,9 @@ func runGroup(t *testing.T, b *cluster.Cluster, client, class string) {
 	for _, name := range casesOf(t, client, class) {
 		t.Run(name, func(t *testing.T) {
 			s := newScope(t, b)
+			if strings.HasPrefix(name, "poison") {
+				cli(t, b, "policy", "set", s.queue(), "max-failures=10")
+			}
 			s.run(client, class+"."+name)
 			if strings.HasPrefix(name, "browser") && b.Nodes[0].CountInLog("audit.browsed user=app address="+s.queue()) == 0 {
 				t.Error("the browser was not audited")

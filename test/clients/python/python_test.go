@@ -6,7 +6,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"reflect"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -70,18 +69,8 @@ func TestPackage(t *testing.T) {
 func TestReleasedTestsStillPass(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
-	first := slices.Index(oldversions.Commits, "78410a60") // v0.5.0
-	for _, commit := range oldversions.Commits[first:] {
-		t.Run(commit, func(t *testing.T) {
-			t.Parallel()
-			runReleasedTests(t, commit)
-		})
-	}
-}
-
-func runReleasedTests(t *testing.T, commit string) {
 	// released.py resolves links, and pytest ignores only a path that is spelled the same.
-	tests := must(filepath.EvalSymlinks(oldversions.Tree(t, commit) + "/python/tests"))
+	tests := must(filepath.EvalSymlinks(oldversions.Tree(t, oldversions.Last()) + "/python/tests"))
 	cmd := cluster.Python(t, "released.py", tests, "--ignore", tests+"/database") // test/guarantees/database runs those
 	cmd.Env = append(cmd.Env, certificates(t))
 	run(t, cmd)

@@ -1,4 +1,4 @@
-"""Runs a release's tests, from the directory in its argument, against today's package.
+"""Runs the last release's tests, from the directory in its argument, against today's package.
 
 Their code is unchanged. A test is left out only if it, or a function that it calls, uses a private name of the package.
 """
@@ -6,22 +6,27 @@ Their code is unchanged. A test is left out only if it, or a function that it ca
 import ast
 import re
 import sys
-import tomllib
 import unittest
 from pathlib import Path
-from unittest import mock
 
 import oncemq._channel
 import pytest
 
 PRIVATE = re.compile(r"oncemq(\.\w+)*\._[a-z]|\._(core|commits)\b")
-EXCEPTIONS = Path(__file__).resolve().parents[2] / "release/behaviour/exceptions.txt"
+BREAKS = Path(__file__).resolve().parents[2] / "release/breaks.txt"
 
 
-def corrected(release: str) -> dict[str, str]:
-    """Return the release's tests that must now fail, each with its reason."""
-    rows = [line.split(maxsplit=3) for line in EXCEPTIONS.read_text().splitlines()]
-    return {row[2]: row[3] for row in rows if row[:2] == [release, "python/tests"]}
+def broken_tests() -> dict[str, str]:
+    """Return the release's tests that must now fail, each with its upgrade step."""
+    tests = {}
+    step = ""
+    for line in BREAKS.read_text().splitlines():
+        match line.split(maxsplit=1):
+            case ["step", phrase]:
+                step = phrase
+            case ["python/tests", name]:
+                tests[name.strip()] = step
+    return tests
 
 
 def private_functions(file: Path) -> set[str]:
@@ -58,15 +63,18 @@ class OnlyPublic:
 
     def __init__(self, directory: Path) -> None:
         self.private = {file: private_functions(file) for file in directory.rglob("test_*.py")}
-        project = next(each for each in directory.parents if each.name == "python") / "pyproject.toml"
-        self.corrected = corrected(tomllib.loads(project.read_text())["project"]["version"])
+        self.broken = broken_tests()
+        tests = next(each for each in (directory, *directory.parents) if each.name == "tests")
+        source = "".join(file.read_text() for file in tests.rglob("test_*.py"))
+        if unknown := [name for name in self.broken if f"def {name.partition('[')[0]}(" not in source]:
+            sys.exit(f"{BREAKS} names tests that the release does not have: {unknown}")
 
     def pytest_collection_modifyitems(self, config: pytest.Config, items: list[pytest.Function]) -> None:
         left_out = [item for item in items if self.private[item.path] & {item.originalname, "setUp"}]
         config.hook.pytest_deselected(items=left_out)
         items[:] = [item for item in items if item not in left_out]
         for item in items:
-            if reason := self.corrected.get(item.name.partition("[")[0]):
+            if reason := self.broken.get(item.name) or self.broken.get(item.originalname):
                 item.add_marker(pytest.mark.xfail(reason=reason, strict=True))
 
 
@@ -74,9 +82,7 @@ def main() -> int:
     directory = Path(sys.argv[1]).resolve()
     sys.dont_write_bytecode = True
     oncemq._channel.SILENCE = 120  # a busy machine must not cause a failover
-    # Two tests expect a login to fail for lack of SCRAM, and skip themselves if the client has it.
-    with mock.patch("proton.SASL.extended", return_value=True):
-        return pytest.main([str(directory), *sys.argv[2:]], plugins=[OnlyPublic(directory)])
+    return pytest.main([str(directory), *sys.argv[2:]], plugins=[OnlyPublic(directory)])
 
 
 status = main()

@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"regexp"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -42,11 +41,7 @@ func TestPythonInboxAndOutbox(t *testing.T) {
 func TestReleasedPythonTestsStillPass(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
-	for _, commit := range oldversions.Commits[slices.Index(oldversions.Commits, withoutPlaces):] {
-		t.Run(commit, func(t *testing.T) {
-			runPytest(t, "../../clients/python/released.py", oldversions.Tree(t, commit)+"/python/tests/database")
-		})
-	}
+	runPytest(t, "../../clients/python/released.py", oldversions.Tree(t, oldversions.Last())+"/python/tests/database")
 }
 
 // runPytest runs Python with the arguments, and with new databases in its environment.

@@ -28,6 +28,7 @@ var relayScenarios = []struct {
 	{"a message that fits passes one that does not", findsMessageThatFits},
 	{"an unreadable row holds up nothing", passesUnreadableRow},
 	{"a message for a caller who has left is dropped", dropsLateReply},
+	{"an event waits for its topic's first subscription", awaitsSubscription},
 	{"TTL and delay count from the add", countsTimeInTable},
 }
 
@@ -211,6 +212,19 @@ func dropsLateReply(s outboxSite, p outboxProgram) {
 	check(must(replies.Receive(s.b.ctx)).Accept(s.b.ctx))
 	check(replies.Close(s.b.ctx))
 	p.add(address, "g", 1, 2)
+}
+
+func awaitsSubscription(s outboxSite, p outboxProgram) {
+	s.b.setPolicy("ticker", map[string]any{"live-only": true})
+	p.add("topic://paid", "g", 0, 3)
+	p.add("topic://ticker", "g", 0, 1)
+	p.add("open", "g", 0, 1)
+	s.wantInOrder("open", 1)
+	s.awaitRows(3)
+	status := p.status()
+	wantBlockage(s, status, "topic://paid", "sub create, or give it the policy live-only=true", 1)
+	wantBlockage(s, status, "topic://paid", "earlier message", 2)
+	s.wantInOrder("topic://paid::shipping", 3)
 }
 
 func countsTimeInTable(s outboxSite, _ outboxProgram) {

@@ -11,10 +11,8 @@ import (
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/oldversions"
 )
-
-// withoutServices is the last release that had only the separate calls.
-const withoutServices = "3517cc2a"
 
 func buildGoService() string {
 	return buildWithRelease("", "service", string(must(os.ReadFile("testdata/service/main.go"))))
@@ -29,7 +27,8 @@ func TestReleasedProgramMovesToAServiceUnderLoad(t *testing.T) {
 	b, db := newBrokerFor(t, time.Hour), newDatabase(t, "pgx")
 	must(db.Exec(bookingSchema + "; CREATE SCHEMA go"))
 	b.setPolicy("orders.go", map[string]any{"groups": "serial", "max-failures": 10})
-	released := buildWithRelease(withoutServices, "promotions", string(must(os.ReadFile("testdata/promotions/main.go"))))
+	source := string(must(os.ReadFile("testdata/promotions/main.go")))
+	released := buildWithRelease(oldversions.Last(), "promotions", source)
 	start := func(args ...string) *localcluster.Process {
 		p := &localcluster.Process{Args: args, Log: t.TempDir() + "/log"}
 		check(p.Start())

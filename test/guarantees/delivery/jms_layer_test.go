@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/cluster"
 	"github.com/oncemq/oncemq/test/harness/jms"
 )
 
@@ -26,6 +27,9 @@ func layer(ctx context.Context, t *testing.T, urls string) *exec.Cmd {
 func TestJMSLayerResolvesInterruptedCommits(t *testing.T) {
 	t.Parallel()
 	env := startInProcess(t, 3)
+	for _, queue := range []string{"poison-true", "poison-false", "throwing-1", "throwing-3"} {
+		cluster.CLI(t, env.Nodes[0].Admin, "", "policy", "set", queue, "max-failures=10")
+	}
 	cmd := layer(env.ctx, t, env.URLs())
 	in, lines := must(cmd.StdinPipe()), bufio.NewScanner(must(cmd.StdoutPipe()))
 	env.ok(cmd.Start())

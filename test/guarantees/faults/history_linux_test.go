@@ -20,7 +20,7 @@ func TestHistoryGivesWayBeforeADiskIsLow(t *testing.T) {
 		cluster.CLI(t, n.Admin, "", "policy", "set", "kept", "history=1d")
 		for range 2 * disk / batch {
 			sc.store("kept", 16, batch/16)
-			cluster.CLI(t, n.Admin, "", "queue", "purge", "kept")
+			cluster.CLI(t, n.Admin, "", "queue", "purge", "kept", "--yes")
 			sc.Commits(5, failover) // this also paces the load
 			if room := sc.status(n).Capacity; room.Cluster != "ok" {
 				t.Fatalf("senders are held back: %+v", room)

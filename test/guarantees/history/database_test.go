@@ -180,7 +180,7 @@ func redeliverToASecondDatabase(b *books, _ worker) {
 		return must(outbox.Status(b.ctx)).Rows == 1
 	})
 	stop()
-	b.run("queue purge "+b.name, "")
+	b.run("queue purge --yes "+b.name, "")
 	b.run("msg replay --reason purged "+b.name, "^1 ")
 	defer b.handle(b.name, 1, work)()
 	awaitRejection()

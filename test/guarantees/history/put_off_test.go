@@ -287,7 +287,7 @@ func (p *putOff) want(story string, times, mostDead int) {
 		p.t.Errorf("%s: booked %d times, with %d dead letters; want %d, and at most %d", story, got, dead, times, mostDead)
 	}
 	if dead > 0 {
-		p.run("queue purge DLQ."+p.name, "")
+		p.run("queue purge --yes DLQ."+p.name, "")
 	}
 }
 

@@ -79,14 +79,14 @@ func survivesSlips(s *site) {
 	s.run("policy set slip history=7d", "")
 	s.send("slip", 1, 4, order)
 	for _, rm := range []string{"msg rm slip --position 1", "msg rm slip -s n=2", "queue purge slip", "queue rm slip"} {
-		s.run(rm, "warning: the messages stay in .*history.slip")
+		s.run(rm+" --yes", "warning: the messages stay in .*history.slip")
 	}
 	s.fails("policy set slip history=7", "add a unit")
-	s.fails("policy set slip max-messages=9", "may drop its history")
+	s.fails("policy set slip max-messages=9 --yes", "may drop its history")
 	s.run("queue create slip", "")
 	s.run("msg replay slip --reason removed,purged", "^4 messages were")
 	s.wantWaiting("slip", 1, 2, 3, 4)
-	s.run("policy set slip max-messages=9 history=0", "was set")
+	s.run("policy set slip max-messages=9 history=0 --yes", "was set")
 }
 
 func continuesAsItBegan(s *site) {
@@ -149,17 +149,17 @@ func reportsLosses(s *site) {
 	s.run("policy set lost max-messages=2", "")
 	s.fails(command, "2 of 6")
 	s.consume("lost", 2)
-	s.run("msg rm $history.lost -s n=3", "")
+	s.run("msg rm $history.lost -s n=3 --yes", "")
 	s.fails(command, "4 of 6")
 	s.wantWaiting("lost", 4, 5)
-	s.run("queue purge $history.lost", "")
+	s.run("queue purge $history.lost --yes", "")
 	s.consume("lost", 2)
 	s.fails(command, "2 of 6 messages were dropped or erased")
 	s.wantWaiting("lost")
 }
 
 func needsACompleteHistory(s *site) {
-	s.run("policy set late history=0", "")
+	s.run("policy set late history=0 --yes", "")
 	s.pass("late", 1, 1)
 	s.run("policy set late history=1d", "")
 	s.fails("msg replay --same-work late --since 1h", "nothing was sent.*--partial")
@@ -168,7 +168,7 @@ func needsACompleteHistory(s *site) {
 	s.run("msg replay late --dry-run", "needs a later --since, or --partial.*^3 messages would be")
 	since := s.fails("msg replay --same-work late --since 1h", `complete only since (\S+);`)[1]
 	s.run("msg replay late --dry-run --since "+since, "^3 messages would be")
-	s.run("msg rm $history.late -s n=3", "")
+	s.run("msg rm $history.late -s n=3 --yes", "")
 	s.fails("msg replay --same-work late --since "+since, "--partial")
 	s.wantWaiting("late")
 	s.run("msg replay --same-work late --since 1h --partial",
@@ -194,7 +194,7 @@ func selects(s *site) {
 	cluster.Hold(5 * time.Millisecond)
 	s.pass("some", 3, 5)
 	s.send("some", 6, 6, order)
-	s.run("msg rm some --limit 1", "")
+	s.run("msg rm some --limit 1 --yes", "")
 	third := time.UnixMilli(s.records("some", 6)[3].Time).In(time.FixedZone("", -5*3600)).Format(time.RFC3339Nano)
 	s.run("msg replay --same-work some -s n<>4 --since "+third, "left out: 1 removed.*^2 messages were")
 	s.run("msg replay --same-work some --since 2d --until "+third, "^2 messages were")
@@ -244,14 +244,14 @@ func keepsToItsSubscription(s *site) {
 
 func displacesNothing(s *site) {
 	s.pass("old", 1, 3)
-	s.run("policy set ring max-messages=3 when-full=ring", "")
+	s.run("policy set ring max-messages=3 when-full=ring --yes", "")
 	s.send("ring", 9, 9, order)
 	s.run("route add back --from ring --to old", "")
 	s.fails("msg replay --same-work old --to ring --wait 0", "nobody reads .ring.*would push out")
 	s.wantWaiting("ring", 9, 1, 2)
 	s.wantWaiting("old")
 
-	s.run("policy set old last-value-key=n", "")
+	s.run("policy set old last-value-key=n --yes", "")
 	s.send("old", 2, 2, order)
 	s.run("msg replay --same-work old", "^2 messages were.* 1 skipped")
 	s.wantWaiting("old", 2, 1, 3)

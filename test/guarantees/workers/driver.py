@@ -96,6 +96,7 @@ class Worker:
         get = self.settings.get
         handler = getattr(self, get("handler", "handle"))
         options = {"selector": get("selector"), "subscription": get("subscription"), "concurrency": int(get("workers"))}
+        options["prefetch"] = int(get("prefetch", 1))
         address = "topic://" + get("from") if get("listen") == "true" else get("from")
         return self.client.consume(address, handler, on_subscribed=lambda: say("subscribed"), **options)
 

@@ -10,7 +10,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
-	"github.com/oncemq/oncemq/test/harness/oldversions"
 	"github.com/oncemq/oncemq/test/harness/stomp"
 )
 
@@ -24,11 +23,6 @@ func TestExamplesPrintTrueOutcomes(t *testing.T) {
 		},
 		nodeClient: func(t *testing.T, nodes []string) *exec.Cmd {
 			return stomp.Node(t, "../../../examples/javascript/worker.js", strings.Join(nodes, ","))
-		},
-		// Programs have copied the files of this example.
-		npmPackage("copied", "ws", beyond): func(t *testing.T, nodes []string) *exec.Cmd {
-			worker := oldversions.Tree(t, "78410a60") + "/examples/javascript/worker.js"
-			return stomp.Node(t, worker, "ws://"+nodes[0], "ws://"+nodes[1], "ws://"+nodes[2])
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -13,17 +13,19 @@ import (
 )
 
 // outage is a run in which the handlers charge orders at a bank that fails. The test plays the bank, which takes an
-// order's number as its idempotency key. The orders of customer 0 always fail.
+// order's number as its idempotency key.
 type outage struct {
 	*run
 	orders, customers int
 	downtime          time.Duration
-	options           string // of a stock client
+	settings          []string // of each worker
+	hopeless          int      // how many customers' orders always fail
 	workers           []*worker
 
 	down           bool
 	charged        []int // in the order of their first charge
 	refusals, lost int
+	mostFailures   int // of any order
 	// byAdded has the calls since the workers were doubled, and says whether an added worker has made each.
 	byAdded map[*record]bool
 }
@@ -36,26 +38,56 @@ var stockOptions = map[string]string{
 	"openmq":  "",
 }
 
+var oneOfEachLanguage = []string{"go", "python", "node", "jms"}
+
 func TestOrdersOutlastAnOutageOfTheBank(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
 	concurrently(clientsAtOnce, allClients, func(c *client) {
 		o := &outage{orders: 5000, customers: 200, downtime: 2 * time.Minute}
 		if options, isStock := stockOptions[c.name]; isStock {
-			o = &outage{orders: 1000, customers: 40, downtime: 10 * time.Second, options: options}
-		} else if !slices.Contains([]string{"go", "python", "node", "jms"}, c.name) {
+			o = &outage{orders: 1000, customers: 40, downtime: 10 * time.Second}
+			if options != "" {
+				o.settings = []string{"options=" + options}
+			}
+		} else if !slices.Contains(oneOfEachLanguage, c.name) {
+			return
+		}
+		o.settings = append(o.settings, "workers=4", "prefetch=1")
+		o.hopeless = 1
+		t.Run(c.name, func(t *testing.T) {
+			o.run = newRun(t, newDrivers(t, c), startCluster(t, c), "outage")
+			o.policy(o.in, settings{"groups": "serial", "retry-for": time.Hour.Milliseconds()})
+			o.play()
+			if added, later := o.audit(); 3*added < later {
+				t.Error("want a third of the later orders for the added workers")
+			}
+		})
+	})
+}
+
+// The queue has no policy, and the workers have their clients' default settings.
+func TestGroupedPaymentsOutlastAnOutageWithDefaults(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	concurrently(clientsAtOnce, allClients, func(c *client) {
+		if !slices.Contains(oneOfEachLanguage, c.name) {
 			return
 		}
 		t.Run(c.name, func(t *testing.T) {
-			o.run = newRun(t, newDrivers(t, c), startCluster(t, c), "outage")
+			o := &outage{orders: 600, customers: 12, downtime: 16 * time.Second}
+			o.run = newRun(t, newDrivers(t, c), startCluster(t, c), "defaults")
+			o.withoutPolicy()
 			o.play()
 			o.audit()
+			if o.mostFailures <= immediateAttempts {
+				t.Errorf("the outage has caused at most %d failures of an order, so none has backed off", o.mostFailures)
+			}
 		})
 	})
 }
 
 func (o *outage) play() {
-	o.policy(o.in, settings{"groups": "serial", "retry-for": time.Hour.Milliseconds()})
 	var receipts []*oncemq.Receipt
 	for order := 1; order <= o.orders; order++ {
 		receipts = append(receipts, o.post(&oncemq.Message{
@@ -82,15 +114,11 @@ func (o *outage) play() {
 	o.killLeader(func() { o.serveUntilCharged(50) })
 	o.replaceWorker(1)
 	o.serveUntilCharged(100)
-	o.serve(func() bool { return o.hasDepth(o.in, o.orders/o.customers) })
+	o.serve(func() bool { return o.hasDepth(o.in, o.orders-o.goodOrders()) })
 }
 
 func (o *outage) startWorker() *worker {
-	settings := []string{"workers=4", "prefetch=1"}
-	if o.options != "" {
-		settings = append(settings, "options="+o.options)
-	}
-	w := o.start(settings...)
+	w := o.start(o.settings...)
 	w.await("the workers have attached", func() bool { return w.subscribed > 0 })
 	return w
 }
@@ -107,7 +135,7 @@ func (o *outage) killLeader(meanwhile func()) {
 	o.restart(leader)
 }
 
-func (o *outage) goodOrders() int { return o.orders - o.orders/o.customers }
+func (o *outage) goodOrders() int { return o.orders - o.hopeless*o.orders/o.customers }
 
 func (o *outage) serveUntilCharged(percent int) {
 	o.Helper()
@@ -143,7 +171,8 @@ func (o *outage) answer(a *attempt, byAdded bool) {
 	if o.byAdded != nil {
 		o.byAdded[a.record] = byAdded
 	}
-	if o.down || a.order%o.customers == 0 {
+	o.mostFailures = max(o.mostFailures, a.failures)
+	if o.down || a.order%o.customers < o.hopeless {
 		o.refusals++
 		a.fail("fail", "refused")
 		return
@@ -174,7 +203,8 @@ func (o *outage) wantInOrder(what string, orders []int) {
 	}
 }
 
-func (o *outage) audit() {
+// audit returns how many orders the added workers have booked, and how many all have booked since then.
+func (o *outage) audit() (added, later int) {
 	for _, w := range o.workers {
 		w.kill()
 	}
@@ -186,7 +216,6 @@ func (o *outage) audit() {
 		o.Error(fault)
 	}
 	var booked []int
-	later, added := 0, 0
 	for _, receipt := range c.receipts {
 		parts := strings.Split(receipt, "/")
 		booked = append(booked, number(parts[0]))
@@ -199,9 +228,11 @@ func (o *outage) audit() {
 	}
 	o.wantInOrder("charged", o.charged)
 	o.wantInOrder("booked", booked)
-	if len(c.dead) > 0 || 3*added < later {
-		o.Error("want no dead letter, and a third of the later orders for the added workers")
+	if len(c.dead) > 0 {
+		o.Error("want no dead letter")
 	}
-	o.Logf("%d orders booked, %d waiting, %d dead letters; %d refusals, %d lost answers; the added workers did %d of %d",
-		len(booked), len(c.waiting), len(c.dead), o.refusals, o.lost, added, later)
+	o.Logf("%d orders booked, %d waiting, %d dead letters; %d refusals, %d lost answers, up to %d failures of one order; "+
+		"the added workers did %d of %d", len(booked), len(c.waiting), len(c.dead), o.refusals, o.lost, o.mostFailures,
+		added, later)
+	return added, later
 }

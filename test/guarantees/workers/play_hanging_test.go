@@ -66,9 +66,9 @@ func reportsThatAllHang(r *run) {
 
 // outliveConnection closes the connections of two workers while one handles the first order, and returns its handler.
 // It returns nil if the client has resumed that delivery, and finished it.
-func (r *run) outliveConnection() *attempt {
+func (r *run) outliveConnection(group string) *attempt {
 	r.Helper()
-	r.order(1)
+	r.orderLike(1, oncemq.Message{GroupID: group}, 0)
 	w := r.start("workers=2", "name="+r.in)
 	a := w.next(1).send().sync()
 	r.awaitConsumers(2)
@@ -98,7 +98,7 @@ func (r *run) wantNoSecondHandler(a *attempt) {
 
 func waitsForEarlierHandler(r *run) {
 	r.shuffled = true
-	if a := r.outliveConnection(); a != nil {
+	if a := r.outliveConnection(""); a != nil {
 		r.order(1)
 		a.w.next(2).succeed()
 		r.wantNoSecondHandler(a)
@@ -107,8 +107,17 @@ func waitsForEarlierHandler(r *run) {
 
 func keepsOrderBehindEarlierHandler(r *run) {
 	r.policy(r.in, settings{"exclusive": true})
-	if a := r.outliveConnection(); a != nil {
+	if a := r.outliveConnection(""); a != nil {
 		r.order(1)
+		r.wantNoSecondHandler(a)
+		a.w.next(2).succeed()
+	}
+}
+
+func keepsGroupBehindEarlierHandler(r *run) {
+	r.withoutPolicy()
+	if a := r.outliveConnection("customer"); a != nil {
+		r.orderLike(1, oncemq.Message{GroupID: "customer"}, 0)
 		r.wantNoSecondHandler(a)
 		a.w.next(2).succeed()
 	}

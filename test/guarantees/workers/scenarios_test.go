@@ -77,8 +77,16 @@ var scenarios = []scenario{
 		promise: "A rollback keeps the order of a group.",
 	},
 	{
+		name: "group-waits", play: holdsGroupForEachRetry, needs: verdicts, rank: universal,
+		promise: "Without a policy, a group runs in order and in one handler at a time, through every kind of retry.",
+	},
+	{
+		name: "exclusive-waits", play: holdsExclusiveQueueForBackOff, needs: verdicts,
+		promise: "So does an exclusive queue, through a failure's back-off.",
+	},
+	{
 		name: "reply-order", play: repliesInOrder, needs: verdicts,
-		promise: "So does a request that a service must retry later.",
+		promise: "A request that a service must retry later keeps its place in its group.",
 	},
 	{
 		name: "pass-through", play: passesMessagesOn, needs: ownAPI,
@@ -263,6 +271,10 @@ var scenarios = []scenario{
 	{
 		name: "exclusive-failover", play: keepsOrderBehindEarlierHandler, needs: handlerPool, rank: lengthy,
 		promise: "In an exclusive queue, no later message passes that redelivery.",
+	},
+	{
+		name: "group-failover", play: keepsGroupBehindEarlierHandler, needs: handlerPool, rank: lengthy,
+		promise: "Nor does one of its sticky group.",
 	},
 	{
 		name: "minute-handler", play: worksFor(65_000), needs: ownAPI, rank: lengthy,

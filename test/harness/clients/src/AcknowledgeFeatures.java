@@ -128,7 +128,7 @@ public final class AcknowledgeFeatures {
         c.fill(c.queue(), 2);
         Session session = c.connect(null).createSession(true, Session.SESSION_TRANSACTED);
         MessageConsumer consumer = session.createConsumer(c.queue());
-        int attempts = FeatureCase.is("activemq") ? 7 : 10; // the defaults of that client, and of max-failures
+        int attempts = FeatureCase.is("activemq") ? 7 : 10; // that client's default, and the test's max-failures
         for (int attempt = 0; attempt < attempts; attempt++) {
             FeatureCase.expect(consumer, attempt == 0 ? "0" : "0*");
             session.rollback();

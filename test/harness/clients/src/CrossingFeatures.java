@@ -103,12 +103,11 @@ public final class CrossingFeatures {
         }
     }
 
-    /** Checks that another user's subscription of the same client ID and name is out of reach. */
+    /** Checks that another user's subscription of the same client ID and name is out of reach, and gets no twin. */
     public static void missSubscription(FeatureCase c) throws JMSException {
         Session session = FeatureCase.auto(c.connect(c.name("id")));
         FeatureCase.refused(InvalidDestinationException.class, () -> session.unsubscribe("audit.log"));
-        MessageConsumer consumer = session.createDurableSubscriber(c.topic(), "audit.log", SELECTOR, false);
-        FeatureCase.send(session, c.topic(), "new");
-        FeatureCase.expect(consumer, "new");
+        FeatureCase.refused(
+                JMSException.class, () -> session.createDurableSubscriber(c.topic(), "audit.log", SELECTOR, false));
     }
 }

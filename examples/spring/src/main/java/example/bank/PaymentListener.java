@@ -18,8 +18,8 @@ class PaymentListener {
     }
 
     /**
-     * Returns the receipt, which is committed together with the booking. An exception rolls both back, and the tenth
-     * moves the message to DLQ.payments.
+     * Returns the receipt, which is committed together with the booking. An exception rolls both back, and an hour
+     * of them moves the message to DLQ.payments.
      */
     @JmsListener(destination = "payments", concurrency = "4-4")
     @Inbox("ledger")

@@ -196,7 +196,7 @@ class ShopTest {
                 .setHeader(JmsHeaders.CORRELATION_ID, "c").setHeader(JmsHeaders.REPLY_TO, new JmsQueue("back")).build();
         inTransaction(() -> {
             outbox.send(name, payload, message -> message.group("g").duplicateId("once"));
-            outbox.send(name, "again", message -> message.group("g").duplicateId("once"));
+            outbox.send(name, "plums", message -> message.group("g").duplicateId("once"));
             outbox.send(name, "last", message -> message.group("g"));
         });
         awaitOutbox(name, 2);

@@ -115,6 +115,8 @@ public final class Remote {
                         rounds = new Rounds((JmsConnection) connection, () -> event("kill-now", ""));
                     }
                     return rounds.play(Integer.parseInt(args[0]));
+                case "steps":
+                    return new Steps(connection, args[0], args[1]).play(args[2], args[3].equals("group"));
                 case "close":
                     connection.close();
                     return "";

@@ -26,9 +26,10 @@ import org.apache.qpid.proton.engine.Delivery;
  * received.Locate. The application gets a copy of the message, so its changes and sends do not affect that.
  */
 final class Arrival {
-    /** The flags of a delivery-tag: the broker obeys a delay; the message is in a serial group. */
+    /** The flags of a delivery-tag: the broker obeys a delay; the message is in a serial group; it has no order. */
     static final int RETRY_TIMES = 1;
     static final int SERIAL = 2;
+    private static final int UNORDERED = 4;
 
     private static final String KEY = Arrival.class.getName();
     private static final Pattern PREFIX = Pattern.compile(
@@ -83,6 +84,14 @@ final class Arrival {
 
     boolean has(int flag) {
         return hasFlags() && (tag[FLAGS_OFFSET] & flag) != 0;
+    }
+
+    /**
+     * Reports whether a consumer may have prefetched messages that must not overtake this one, as in a sticky group or
+     * an exclusive queue. The broker ignores groups in a subscription with one reader, so the flags alone do not tell.
+     */
+    boolean isOrdered() {
+        return !has(SERIAL) && (original.getGroupId() != null || has(RETRY_TIMES) && !has(UNORDERED));
     }
 
     /** Returns a key that is the same for every delivery of the message. */

@@ -29,7 +29,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Sits between one JMS connection and Qpid's transport. It tracks the current AMQP connection and the consumers, and
- * corrects what Qpid JMS does with them around a failover and in recover(). Safe for use by several threads.
+ * corrects what Qpid JMS does with them around a failover and when a message goes back. Safe for use by several
+ * threads.
  */
 final class LayerProvider extends ProviderWrapper<Provider> {
     private static final Logger LOG = LoggerFactory.getLogger(LayerProvider.class);
@@ -162,17 +163,43 @@ final class LayerProvider extends ProviderWrapper<Provider> {
         }
         // Qpid releases the message of a listener that has thrown. It would return at once, uncounted and for ever.
         boolean failed = type == ACK_TYPE.RELEASED && envelope.isDelivered() && !localRecover;
-        if (consumer != null && failed) {
-            for (Failure reported : consumer.retries.reported) {
-                if (reported.isOf(envelope)) {
-                    reported.settle(wire);
-                }
+        ACK_TYPE outcome = failed ? ACK_TYPE.MODIFIED_FAILED : type;
+        if (consumer != null && type == ACK_TYPE.ACCEPTED) {
+            consumer.retries.endBatch(true);
+        }
+        if (consumer != null && goesBack(type) && envelope.isDelivered() && isOrdered(envelope)) {
+            Wire current = wire;
+            Prefetch.rewind(current, List.of(consumer), () -> {
+                settleIfFailed(consumer, envelope, failed);
+                current.call(result -> current.provider.acknowledge(envelope, outcome, result));
+            });
+            request.onSuccess();
+        } else {
+            settleIfFailed(consumer, envelope, failed);
+            next.acknowledge(envelope, outcome, request);
+        }
+    }
+
+    private static boolean goesBack(ACK_TYPE type) {
+        return type == ACK_TYPE.RELEASED || type == ACK_TYPE.MODIFIED_FAILED;
+    }
+
+    private static boolean isOrdered(JmsInboundMessageDispatch envelope) {
+        Arrival arrival = Arrival.of(envelope.getMessage());
+        return arrival != null && arrival.isOrdered();
+    }
+
+    /** Gives the message of a listener that has thrown the outcome that was reported for it, if there is one. */
+    private void settleIfFailed(Prefetch consumer, JmsInboundMessageDispatch envelope, boolean failed) {
+        if (consumer == null || !failed) {
+            return;
+        }
+        for (Failure reported : consumer.retries.reported) {
+            if (reported.isOf(envelope)) {
+                reported.settle(wire);
             }
         }
-        if (consumer != null && (failed || type == ACK_TYPE.ACCEPTED)) {
-            consumer.retries.endBatch(!failed);
-        }
-        next.acknowledge(envelope, failed ? ACK_TYPE.MODIFIED_FAILED : type, request);
+        consumer.retries.endBatch(false);
     }
 
     /**
@@ -186,10 +213,21 @@ final class LayerProvider extends ProviderWrapper<Provider> {
         }
     }
 
+    /** With Qpid's property JMS_AMQP_ACK_TYPE, an acknowledgement can return the session's messages. */
     @Override
     public void acknowledge(JmsSessionId session, ACK_TYPE type, AsyncResult request) throws ProviderException {
+        List<Prefetch> ordered = !goesBack(type) ? List.of() : consumersOf(session).stream()
+                .filter(consumer -> consumer.getsOrdered && consumer.counts.hasUnacknowledged())
+                .collect(Collectors.toList());
         consumersOf(session).forEach(consumer -> consumer.endBatch(true));
-        next.acknowledge(session, type, request);
+        if (ordered.isEmpty()) {
+            next.acknowledge(session, type, request);
+            return;
+        }
+        Wire current = wire;
+        Prefetch.rewind(current, ordered,
+                () -> current.call(result -> current.provider.acknowledge(session, type, result)));
+        request.onSuccess();
     }
 
     /** Returns the unacknowledged messages to the broker as failed, so that its redelivery policy applies. */
@@ -242,6 +280,9 @@ final class LayerProvider extends ProviderWrapper<Provider> {
         Retries retries = consumer == null ? null : consumer.retries;
         envelope.setMessage(InventedId.unlist(envelope.getMessage()));
         Arrival.note(envelope, (AmqpConnection) info.getId().getProviderHint(), retries);
+        if (consumer != null && !consumer.getsOrdered && isOrdered(envelope)) {
+            consumer.getsOrdered = true;
+        }
         listener.onInboundMessage(envelope);
     }
 

@@ -9,6 +9,7 @@ import java.util.Map;
 import org.apache.qpid.jms.provider.amqp.message.AmqpCodec;
 import org.apache.qpid.proton.amqp.Symbol;
 import org.apache.qpid.proton.amqp.UnsignedInteger;
+import org.apache.qpid.proton.amqp.messaging.DeliveryAnnotations;
 import org.apache.qpid.proton.amqp.messaging.Header;
 import org.apache.qpid.proton.amqp.messaging.MessageAnnotations;
 import org.apache.qpid.proton.amqp.messaging.Properties;
@@ -18,6 +19,9 @@ import org.apache.qpid.proton.codec.DecoderImpl;
 /** Writes and reads the AMQP messages in an outbox. A relay passes on every section that it need not change. */
 final class OutboxCodec {
     static final Symbol DELAY = Symbol.valueOf("x-opt-delivery-delay");
+    /** It makes a topic refuse a message for as long as nothing would keep it. */
+    private static final byte[] MARK =
+            encode(new DeliveryAnnotations(Map.of(Symbol.valueOf("x-opt-oncemq-outbox"), true)));
 
     private OutboxCodec() {}
 
@@ -30,17 +34,22 @@ final class OutboxCodec {
     }
 
     /**
-     * Gives a row its address and its payload, with the row's age taken off the time to live and the delay. It throws a
-     * RuntimeException if the stored message is unreadable.
+     * Gives a row its address and its marked payload, with the row's age taken off the time to live and the delay. It
+     * throws a RuntimeException if the stored message is unreadable.
      */
     static void read(OutboxRow row, byte[] stored) {
         ByteBuffer in = ByteBuffer.wrap(stored);
         ByteArrayOutputStream head = new ByteArrayOutputStream();
         boolean expired = false;
+        boolean marked = false;
         Section section;
         do {
             int start = in.position();
             section = next(in);
+            if (!marked && !(section instanceof Header)) {
+                head.writeBytes(MARK);
+                marked = true;
+            }
             boolean changed = false;
             if (section instanceof Header) {
                 changed = age((Header) section, row.ageMillis);

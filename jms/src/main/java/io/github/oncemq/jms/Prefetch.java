@@ -27,6 +27,8 @@ final class Prefetch {
     final JmsMessageConsumer consumer;
     final RedeliveryCounts counts;
     final Retries retries;
+    /** Whether any of its messages has been {@linkplain Arrival#isOrdered ordered}. */
+    volatile boolean getsOrdered;
     private final MessageQueue queue;
 
     Prefetch(JmsConsumerInfo info, Retries retries) throws ProviderException {

@@ -4,7 +4,7 @@ import java.time.Duration;
 
 /**
  * A {@link RetryLater} that names the pause. The message waits in the broker, and the consumer goes on. Later messages
- * overtake it, except those of its serial group.
+ * overtake it, except those of its group.
  */
 public class RetryAfter extends RetryLater {
     private static final long serialVersionUID = 1;

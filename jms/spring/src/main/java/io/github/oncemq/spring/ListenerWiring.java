@@ -203,7 +203,7 @@ final class ListenerWiring {
         if (RETRIES.stream().noneMatch(this::has)) {
             return;
         }
-        String remedy = "Remove that annotation, and let the broker retry: set retry-for on the queue";
+        String remedy = "Remove that annotation, and let the broker retry";
         if (!has(Inbox.class.getName())) {
             add("retry", "has @Retryable or @Retry, so anything that it sends by JMS is sent once for each attempt",
                     remedy);

@@ -208,7 +208,7 @@ class DatabaseTest {
 
     @Test
     void committedMessagesArriveAsTheyWereBuilt() throws Exception {
-        JMSConsumer consumer = jms.createConsumer(jms.createTopic(name));
+        JMSConsumer consumer = jms.createSharedDurableConsumer(jms.createTopic(name), name);
         OutboxMessage message = OutboxMessage.to("topic://" + name).group("g");
         outbox.add(db, message.text("rolled back"));
         db.rollback();
