@@ -34,7 +34,7 @@ endef
 GO      ?= go
 SITE    ?= .cache/site
 PEERS   ?= $(CURDIR)/.cache/peers
-AGAINST ?= 3517cc2a
+AGAINST ?= b4ad783e
 NIGHTLY ?= $(ONCEMQ_NIGHTLY)
 # An optional folder with other projects' test suites and samples. The checks that use it are skipped without it.
 SHARED  ?= ../shared
@@ -166,15 +166,15 @@ test-packaging: dist-host setup-debian-utilities
 
 # What a release records for later ones. docs/internals/releasing.md says when.
 
-LOGS = testdata/logs/$(or $(VERSION),$(error set VERSION, as in VERSION=v0.10.0))
+LOGS = testdata/logs/$(or $(VERSION),$(error set VERSION, as in VERSION=v0.11.0))
 
 record-replay-logs:
 	@test ! -e internal/broker/state/$(LOGS).log.gz || { echo "$(VERSION) is recorded already"; exit 2; }
-	ONCEMQ_LONG=1 $(GO) test ./internal/broker/state -skip TestReleasedLogs -count=1 -timeout 0 \
+	ONCEMQ_LONG=1 $(GO) test ./internal/broker/state -skip TestReleasedLogs -count=1 -timeout 0 -workers.seeds 3 \
 		-record $(LOGS).log.gz -scenarios $(LOGS)-scenarios.log.gz
 
 record-fixtures: links
-	@test -n "$(VERSION)" -a -n "$(COMMIT)" || { echo "make record-fixtures VERSION=v0.10.0 COMMIT=abc1234"; exit 2; }
+	@test -n "$(VERSION)" -a -n "$(COMMIT)" || { echo "make record-fixtures VERSION=v0.11.0 COMMIT=abc1234"; exit 2; }
 	cd test && $(GO) test ./release/fixtures -run TestGenerate -count=1 -version $(VERSION) -commit $(COMMIT)
 
 # Benchmarks.

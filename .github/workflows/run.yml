@@ -51,7 +51,7 @@ jobs:
         run: find /unused -mindepth 2 -delete && df -h /tmp
       - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
         with:
-          fetch-depth: 0 # the compatibility checks build every release
+          fetch-depth: 0 # the tests build earlier releases
           persist-credentials: false
       # The checkout belongs to the runner's user, so git would refuse to read it as root.
       - run: git config --system --add safe.directory '*'

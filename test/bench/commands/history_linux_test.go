@@ -196,7 +196,7 @@ func BenchmarkHistoryHeap(b *testing.B) {
 		}
 		count := r.fill(10_000_000, 16)
 		waiting := liveMiB()
-		r.cli("queue", "purge", keptQueue)
+		r.cli("queue", "purge", "--yes", keptQueue)
 		for r.usage().Jobs > 0 {
 			cluster.Hold(5 * time.Second)
 		}

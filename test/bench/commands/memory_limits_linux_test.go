@@ -240,7 +240,7 @@ func (r *limitsRig) expire() {
 	n := r.publish("")
 	r.awaitDepth(n, r.wildcards...)
 	r.restartNodes()
-	r.cli("policy set *.*.# max-ttl=1")
+	r.cli("policy set *.*.# max-ttl=1 --yes")
 	r.awaitDepth(2*n*len(r.wildcards), "expired")
 }
 

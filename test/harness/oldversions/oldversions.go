@@ -19,8 +19,7 @@ import (
 	"github.com/oncemq/oncemq/test/harness/checkout"
 )
 
-// Commits lists the releases whose public surface every later commit must keep, oldest first.
-// To add a release, add its commit here.
+// Commits lists the releases, oldest first. To add a release, add its commit here.
 var Commits = []string{
 	"22f7a1b",  // v0.2.0
 	"5258348",  // v0.3.0
@@ -30,7 +29,11 @@ var Commits = []string{
 	"5c1c05fa", // v0.7.0
 	"06310606", // v0.8.0
 	"3517cc2a", // v0.9.0
+	"b4ad783e", // v0.10.0
 }
+
+// Last returns the commit of the last release, whose programs must keep working.
+func Last() string { return Commits[len(Commits)-1] }
 
 // Export returns a directory with the files of commit. Callers share it and must not change it.
 func Export(commit string) (string, error) {

@@ -49,6 +49,10 @@ cpu) # needs perf and root; see CPU=-help
 	# CPU has flags as one would type them, with any quotes.
 	sh -c ".cache/bin/cpu ${CPU:-} ${binaries[*]}"
 	;;
+duplicate-ids) # compares with the last release, or with the binary in ONCEMQ_BEFORE
+	use_binary
+	bench DuplicateIDs ./bench/commands
+	;;
 failover) # FAILOVER can have the flags -only, -rounds and -jms; without it, the manual's table is rewritten
 	use_binary
 	needs jms/spring/target/ready long-clients .cache/proton/ready .cache/stomp/ready

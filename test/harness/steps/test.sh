@@ -124,7 +124,9 @@ mutants-scripted)
 		-run 'TestScenariosFind|TestFormingFindsMutants|TestStandbyFindsMutants|TestBridgeSimulationFinds'
 	go_test -tags mutants ./internal/cluster/replica -timeout 1h \
 		-run 'TestMembersFindMutants|TestSmallDiskTestFindsMissingHeadroom'
-	go_test -tags mutants ./internal/broker/state -run TestSeededWorkersFindMutants -timeout 1h -v
+	go_test -tags mutants ./internal/broker/state -run 'TestSeededWorkersFindMutants|TestSendTestsFindMutants' \
+		-timeout 1h -v
+	go_test -tags mutants ./internal/broker/state -run TestOwnerTestsFindMutants
 	go_test -tags mutants ./internal/storage/repair -run TestRepairTestsFindMutants -timeout 1h
 	go_test -tags mutants ./internal/storage/kv -run TestValueFileTestsFindMutants -timeout 1h
 	go_test -tags mutants ./internal/storage/datadir -run TestCrashImagesFind -timeout 0 -v
@@ -231,11 +233,7 @@ guarantees)
 
 # Releases.
 
-compat) # compares the public surface with that of every release
-	needs compat
-	long reported_test -timeout=30m ./release/compat
-	;;
-compat-last)
+compat-last) # compares the public surface with that of the last release
 	needs compat
 	ONCEMQ_SETUP=1 reported_test -timeout=30m ./release/compat
 	;;

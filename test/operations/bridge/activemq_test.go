@@ -30,8 +30,7 @@ func TestGuideMovesFromActiveMQWithoutStopping(t *testing.T) {
 	dir := t.TempDir()
 	check(os.Mkdir(dir+"/conf", 0o700))
 	check(os.WriteFile(dir+"/conf/activemq.xml", fmt.Appendf(nil, classicXML, canary), 0o600))
-	check(os.WriteFile(dir+"/activemq.password", []byte(canary), 0o600))
-	old, here := clients.StartClassic(t, dir+"/conf/activemq.xml"), startSite(t, 3)
+	old, here := clients.StartClassic(t, dir+"/conf/activemq.xml"), startSiteWithSecret(t, "activemq.password", canary)
 	line := cluster.NewProxy(t, old.AMQP)
 	line.SetBoth(slowLine)
 	java, sent := clients.Start(t, clients.ClassicJars, "ClassicCargo"), 0

@@ -54,7 +54,7 @@ func newBroker(tb testing.TB) (b *broker, port string) {
 
 // login returns the flags with which a bridge logs in.
 func (b *broker) login() []string {
-	return []string{"--user", b.user, "--password-file", file(b.tb, b.password)}
+	return []string{"--user", b.user, "--store-in-clear", "--password-file", file(b.tb, b.password)}
 }
 
 func portOf(addr string) string { return addr[strings.LastIndex(addr, ":")+1:] }

@@ -197,7 +197,7 @@ func remoteTopicIsRead(t *testing.T, here, there *site) {
 		if ends := there.cli("bridge ends ^news@"); !strings.Contains(ends, "source") {
 			t.Error(ends)
 		}
-		here.cli("bridge rm news")
+		here.cli("bridge rm news --yes")
 		if left := there.cli("bridge ends ^news@ -o name") + there.cli("sub ls ^news$ -o name"); left != "" {
 			t.Errorf("the removed bridge has left %q", left)
 		}
@@ -264,11 +264,11 @@ func TestBridgeLogsInAndHidesItsPassword(t *testing.T) {
 	here.fill("out", 0, 3, 8)
 	here.cli("def apply", definitions)
 	here.await("b", "connecting", "no password")
-	here.cli("bridge set b --password-file", file(t, "wrong-"+canary))
+	here.cli("bridge set b --store-in-clear --password-file", file(t, "wrong-"+canary))
 	here.await("b", "connecting", "failed to verify certificate")
 	here.cli("bridge set b --remote-ca", ca.File)
 	here.await("b", "connecting", "refused the user")
-	here.cli("bridge set b --password-file", file(t, canary))
+	here.cli("bridge set b --store-in-clear --password-file", file(t, canary))
 	here.await("b", "blocked", "lacks the send permission")
 	if diff := here.cli("def diff", definitions); !strings.Contains(diff, "nothing to change") {
 		t.Errorf("a file without the CA would drop it: %s", diff)
@@ -278,7 +278,7 @@ func TestBridgeLogsInAndHidesItsPassword(t *testing.T) {
 	there.takeInOrder("in", 0, 3)
 
 	here.cli("bridge add denied --to out --user link --from amqps://"+secure+"/in --remote-ca "+ca.File,
-		"--password-file", file(t, canary))
+		"--store-in-clear", "--password-file", file(t, canary))
 	here.await("denied", "blocked", "lacks the consume permission")
 	here.cli("bridge rm denied --yes") // nothing has crossed, so it need not wait for the source
 	here.refuses("bridge add typo --from out --to amqps:/"+secure+"/in", "two slashes")

@@ -18,7 +18,7 @@ func TestRecordsNameTheBridgeAndSurviveARestore(t *testing.T) {
 	here.fill("out", 0, 5, 2000) // these bodies stay in the log's files
 	there.awaitDepth("in", 5)
 	here.awaitDepth("$history.out", 5)
-	here.cli("msg rm $history.out --position 2")
+	here.cli("msg rm $history.out --position 2 --yes")
 	before := here.cli("msg export $history.out")
 	if n := strings.Count(before, `"bridge b"`); n != 4 {
 		t.Fatalf("%d records name the bridge: %.1500s", n, before)

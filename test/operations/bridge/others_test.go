@@ -2,7 +2,6 @@ package bridge
 
 import (
 	"fmt"
-	"os"
 	"reflect"
 	"slices"
 	"strconv"
@@ -177,11 +176,11 @@ func TestBridgeReadsAndWritesArtemisTopicsWithASelector(t *testing.T) {
 func TestGuideMovesFromArtemisWithoutStopping(t *testing.T) {
 	t.Parallel()
 	const backlog, live = 5000, 10_000
-	old, here := startArtemis(t, "orders,invoices"), startSite(t, 3)
+	old := startArtemis(t, "orders,invoices")
+	here := startSiteWithSecret(t, "artemis.password", old.password)
 	line := cluster.NewProxy(t, old.addr)
 	line.SetBoth(slowLine)
 	steps := here.readGuide("artemis.md", old.dir+"/a", "artemis.example.org:61616", line.Addr)
-	check(os.WriteFile(old.dir+"/a/artemis.password", []byte(old.password), 0o600))
 	// The backlog comes from Artemis's own JMS client, so Artemis converts it.
 	old.run(old.dir+"/a/bin/artemis", "producer", "--url", "tcp://"+old.addr, "--user", old.user, "--password",
 		old.password, "--destination", "queue://orders", "--message-count", strconv.Itoa(backlog), "--commit-interval", "500")

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +14,7 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -44,6 +47,16 @@ func startSite(tb testing.TB, nodes int, queues ...string) *site {
 	for _, q := range queues {
 		s.cli("queue create " + q)
 	}
+	return s
+}
+
+// startSiteWithSecret starts three nodes whose bridge-secrets has one file.
+func startSiteWithSecret(tb testing.TB, name, password string) *site {
+	secrets := tb.TempDir()
+	check(os.WriteFile(filepath.Join(secrets, name), []byte(password), 0o600))
+	cfg := localcluster.Config{Dir: tb.TempDir(), Nodes: 3, Flags: []string{"--bridge-secrets", secrets}}
+	s := (&site{Cluster: cluster.StartWith(tb, cfg)}).usedBy(tb)
+	s.connect()
 	return s
 }
 

@@ -41,7 +41,8 @@ func TestMessageThatOneSmallNodeHasAllowedCrossesToAnother(t *testing.T) {
 	there.cli("user add link --password-file", file(t, canary))
 	there.cli("grant set link q=send")
 	addBridge := func() {
-		here.cli("bridge add q --from q --user link --to "+there.url("q")+" --password-file", file(t, canary))
+		here.cli("bridge add q --from q --user link --to "+there.url("q")+" --store-in-clear --password-file",
+			file(t, canary))
 	}
 	addBridge()
 	here.await("q", "running", "at most 8388608")

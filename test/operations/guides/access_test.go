@@ -222,7 +222,7 @@ func TestIndirectAccessNeedsPermissions(t *testing.T) {
 		says 'lacks the send permission' oncemq msg move own.a kept
 		says 'lacks the send permission' oncemq policy set own.a dead-letter-address=kept
 		says 'lacks the consume permission' oncemq policy set kept expiry-address=own.a
-		says 'lacks the manage permission' oncemq policy set 'own.#' max-ttl=1
+		says 'lacks the manage permission' oncemq policy set 'own.#' max-ttl=1 --yes
 		says 'lacks the manage permission' oncemq msg browse $TEMP`)
 }
 

@@ -247,8 +247,8 @@ func BenchmarkTLS(b *testing.B) {
 	oncemq check cluster $plain --wait 2m; oncemq cluster transfer 1 $plain; oncemq cluster transfer 1
 	for work in transfer send; do for pair in 1 2 3 4 5; do
 		oncemq bench $work --json --duration 3s --urls amqps://127.0.0.1 --ca ca.pem \
-			--user shop --password-file shop.password; oncemq queue rm bench
-		oncemq bench $work --json --duration 3s --urls amqp://127.0.1.1; oncemq queue rm bench $plain
+			--user shop --password-file shop.password; oncemq queue rm bench --yes
+		oncemq bench $work --json --duration 3s --urls amqp://127.0.1.1; oncemq queue rm bench --yes $plain
 	done; done`)
 	rates := regexp.MustCompile(`"per_s":([\d.]+)`).FindAllStringSubmatch(out, -1)
 	for i, work := range []string{"transfer", "send"} {

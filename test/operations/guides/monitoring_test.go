@@ -254,7 +254,7 @@ func TestOneSubscriptionIsPausedAndPurged(t *testing.T) {
 	a, b, out := subscribe("a"), subscribe("b"), must(s.Sender(ctx, "topic://t"))
 	sh(t, `oncemq sub pause t a; says ' a [^b]*yes.* b .*no' oncemq sub ls --sort name`)
 	check(out.Send(ctx, oncemq.NewText("1")))
-	sh(t, `says '"removed":1' oncemq sub purge t a -o json`)
+	sh(t, `says '"removed":1' oncemq sub purge t a --yes -o json`)
 	check(out.Send(ctx, oncemq.NewText("2")))
 	if _, err := a.ReceiveNoWait(ctx); !errors.Is(err, oncemq.ErrNoMessage) {
 		t.Errorf("paused: %v", err)

@@ -74,7 +74,7 @@ oncemq bridge add feed --from prices.eu --to bridged
 oncemq bridge pause feed
 kill ${pid[1]}; wait ${pid[1]}
 mkfifo filled; "$TEST_BINARY" fill-ledger > filled & read < filled
-if [ $BUG = job ]; then oncemq queue purge junk & fi
+if [ $BUG = job ]; then oncemq queue purge junk --yes & fi
 eventually grep -q 'applying an entry panicked.*planted.*broker/state' mq2.log mq3.log
 kill -9 $(jobs -p) || true; wait
 `

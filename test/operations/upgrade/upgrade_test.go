@@ -105,11 +105,26 @@ func (u *upgrade) rollAndFinalize() {
 	if f, err := u.finalize(u.Nodes[0]); u.from < u.to && (err == nil || !strings.Contains(err.Error(), "node 3")) {
 		u.t.Fatalf("finalize with node 3 on the former version: %+v, %v", f, err)
 	}
+	u.announcesNewDefaults()
 	u.roll(u.next, u.Nodes[2])
 	if f, err := u.finalize(u.Nodes[1]); err != nil || f.Was != u.from || f.Level != u.to {
 		u.t.Fatalf("finalize: %+v, %v; want from %d to %d", f, err, u.from, u.to)
 	}
 	u.traffic.more()
+}
+
+// announcesNewDefaults checks what the command line says while the cluster cannot be finalized yet.
+func (u *upgrade) announcesNewDefaults() {
+	if command.DefaultBackOff.In(u.from) {
+		return
+	}
+	at := u.Nodes[0].Admin
+	if _, said, _ := cluster.Run(u.t, "", "cluster", "finalize", "--admin", at); !strings.Contains(said, "new defaults") {
+		u.t.Errorf("finalize does not announce the new defaults: %s", said)
+	}
+	if said := cluster.CLI(u.t, at, "", "policy", "test", "any"); !strings.Contains(said, "10 attempts") {
+		u.t.Errorf("before finalize, policy test says: %s", said)
+	}
 }
 
 // roll restarts the nodes with binary, one after the other, and checks that transactions commit after each.

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/breaks"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 	"github.com/oncemq/oncemq/test/harness/oldversions"
 )
@@ -34,8 +35,8 @@ func staysSkipped(test string) bool {
 
 func TestLastReleasePassesItsTestsWithTodaysProduct(t *testing.T) {
 	testkit.LongOnly(t)
-	tree := cloneRelease(t, oldversions.Commits[len(oldversions.Commits)-1])
-	exceptions := readExceptions(t, versionOf(tree))
+	tree := cloneRelease(t, oldversions.Last())
+	exceptions := readExceptions(t)
 	replaceProduct(t, tree)
 	dropRewordedLines(t, tree)
 	setUp(t, tree)
@@ -45,12 +46,15 @@ func TestLastReleasePassesItsTestsWithTodaysProduct(t *testing.T) {
 		}
 		t.Run(filepath.Base(filepath.Join("oncemq", name)), func(t *testing.T) {
 			t.Parallel()
-			dir, skip := filepath.Join(tree, name), "-skip="+exactly(exceptions[name])
+			broken := breaks.In(t, name)
+			dir, skip := filepath.Join(tree, name), "-skip="+exactly(slices.Concat(exceptions[name], broken))
 			skipped := goTest(t, dir, "ONCEMQ_LONG=", skip)
 			skipped = slices.DeleteFunc(skipped, staysSkipped)
 			if len(skipped) > 0 {
 				goTest(t, dir, "ONCEMQ_LONG=1", skip, "-run="+exactly(skipped))
 			}
+			stillBroken := slices.DeleteFunc(broken, func(test string) bool { return passes(t, dir, test) })
+			breaks.Require(t, name, stillBroken, "repair it")
 		})
 	}
 }
@@ -64,14 +68,24 @@ func exactly(tests []string) string {
 	return strings.Join(patterns, "|")
 }
 
-// goTest runs the package in dir with form in its environment, and returns the tests that have skipped themselves. If
-// the package fails, it fails t with the output of all that has not passed.
-func goTest(t *testing.T, dir, form string, flags ...string) (skipped []string) {
+func testCommand(t *testing.T, dir, form string, flags ...string) *exec.Cmd {
 	// With -trimpath, the build cache is hit wherever the tree is.
-	args := []string{"test", "-json", "-trimpath", "-vet=off", "-count=1", "-parallel=3", "-timeout=30m"}
+	args := []string{"test", "-trimpath", "-vet=off", "-count=1", "-parallel=3"}
 	cmd := exec.CommandContext(t.Context(), "go", append(args, flags...)...)
 	cmd.Dir = dir
 	cmd.Env = append(cmd.Environ(), form, "ONCEMQ="+cluster.Binary(t), "ONCEMQ_NIGHTLY=", "ONCEMQ_COMPAT=")
+	return cmd
+}
+
+// passes reports whether a test passes or does not exist. A broken one often waits in vain, so its time is short.
+func passes(t *testing.T, dir, test string) bool {
+	return testCommand(t, dir, "ONCEMQ_LONG=1", "-timeout=1m", "-run="+exactly([]string{test})).Run() == nil
+}
+
+// goTest runs the package in dir with form in its environment, and returns the tests that have skipped themselves. If
+// the package fails, it fails t with the output of all that has not passed.
+func goTest(t *testing.T, dir, form string, flags ...string) (skipped []string) {
+	cmd := testCommand(t, dir, form, append(flags, "-json", "-timeout=30m")...)
 	cmd.Stderr = t.Output()
 	events, err := cmd.Output()
 	output, passed := map[string][]string{}, 0

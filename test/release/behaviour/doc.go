@@ -8,6 +8,7 @@
 //	make long PARTS=behaviour
 //	cd test && ONCEMQ_LONG=1 go test -timeout 0 -v ./release/behaviour -run 'TestLastRelease/^(amqp|guides)$'
 //
-// exceptions.txt lists each test that is left out, with its reason. The released harness is compiled with today's
-// internal packages, so keep the names that it uses until the next release.
+// exceptions.txt lists each test that is left out, with its reason. The tests that test/release/breaks.txt names
+// must fail. The released harness is compiled with today's internal packages, so keep the names that it uses until the
+// next release.
 package behaviour

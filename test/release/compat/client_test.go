@@ -12,36 +12,37 @@ import (
 )
 
 func TestReleasedClientWorksWithTodaysBroker(t *testing.T) {
-	eachRelease(t, func(t *testing.T, release version) { runClient(t, release, today) })
+	t.Parallel()
+	runClient(t, release, today)
 }
 
 func TestTodaysClientWorksWithReleasedBroker(t *testing.T) {
-	eachRelease(t, func(t *testing.T, release version) { runClient(t, today, release) })
+	t.Parallel()
+	runClient(t, today, release)
 }
 
 func TestReleasedClientSkipsWrongPortsInItsList(t *testing.T) {
-	eachRelease(t, func(t *testing.T, release version) {
-		program := buildClient(t, release)
-		free, err := localcluster.FreeAddrs(4)
-		check(t, err)
-		amqps, https, ws, wss := free[0], free[1], free[2], free[3]
-		cert, key := certstest.New(t).Issue("server", "127.0.0.1")
-		c := cluster.StartWith(t, localcluster.Config{Binary: today.binary(t), Dir: t.TempDir(), Nodes: 1, Flags: []string{
-			"--listen-tls", amqps, "--admin-tls", https, "--listen-ws", ws, "--listen-wss", wss,
-			"--tls-cert", cert, "--tls-key", key,
-		}})
-		n := c.Cluster.Nodes()[0]
-		password := filepath.Join(t.TempDir(), "password")
-		check(t, os.WriteFile(password, []byte("of-the-shop"), 0o600))
-		run(t, ".", today.binary(t), "user", "add", "shop", "--password-file", password, "--admin", n.Admin)
-		for scheme, list := range map[string][]string{
-			"amqp":  {n.Admin, n.Peer, amqps, https, ws, wss, n.AMQP},
-			"amqps": {https, wss, n.Admin, n.Peer, n.AMQP, ws, amqps},
-			"ws":    {n.Admin, n.Peer, n.AMQP, amqps, wss, ws},
-		} {
-			t.Run(scheme, func(t *testing.T) { run(t, ".", program, "login", scheme+"://"+strings.Join(list, ",")) })
-		}
-	})
+	t.Parallel()
+	program := buildClient(t, release)
+	free, err := localcluster.FreeAddrs(4)
+	check(t, err)
+	amqps, https, ws, wss := free[0], free[1], free[2], free[3]
+	cert, key := certstest.New(t).Issue("server", "127.0.0.1")
+	c := cluster.StartWith(t, localcluster.Config{Binary: today.binary(t), Dir: t.TempDir(), Nodes: 1, Flags: []string{
+		"--listen-tls", amqps, "--admin-tls", https, "--listen-ws", ws, "--listen-wss", wss,
+		"--tls-cert", cert, "--tls-key", key,
+	}})
+	n := c.Cluster.Nodes()[0]
+	password := filepath.Join(t.TempDir(), "password")
+	check(t, os.WriteFile(password, []byte("of-the-shop"), 0o600))
+	run(t, ".", today.binary(t), "user", "add", "shop", "--password-file", password, "--admin", n.Admin)
+	for scheme, list := range map[string][]string{
+		"amqp":  {n.Admin, n.Peer, amqps, https, ws, wss, n.AMQP},
+		"amqps": {https, wss, n.Admin, n.Peer, n.AMQP, ws, amqps},
+		"ws":    {n.Admin, n.Peer, n.AMQP, amqps, wss, ws},
+	} {
+		t.Run(scheme, func(t *testing.T) { run(t, ".", program, "login", scheme+"://"+strings.Join(list, ",")) })
+	}
 }
 
 // runClient builds testdata/client with one version's Go client, and runs it against the other's broker.

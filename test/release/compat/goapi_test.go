@@ -4,24 +4,27 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/oncemq/oncemq/test/harness/breaks"
 )
 
 // TestGoPackagesAreKept runs apidiff on every package that users can import.
 func TestGoPackagesAreKept(t *testing.T) {
-	eachRelease(t, func(t *testing.T, release version) {
-		apidiff := installed(t, ".cache/bin/apidiff")
-		for _, module := range publicModules(t, release) {
-			before, now := filepath.Join(release.tree(t), module), filepath.Join(today.tree(t), module)
-			for _, pkg := range publicPackages(t, before) {
-				export := filepath.Join(t.TempDir(), "api")
-				run(t, before, apidiff, "-w", export, pkg)
-				if report := run(t, now, apidiff, "-incompatible", export, pkg); len(report) > 0 {
-					t.Errorf("%s has incompatible changes since %s:\n%s", pkg, release, report)
-				}
-				t.Log("compared", pkg)
+	t.Parallel()
+	apidiff := installed(t, ".cache/bin/apidiff")
+	var changes []string
+	for _, module := range publicModules(t, release) {
+		before, now := filepath.Join(release.tree(t), module), filepath.Join(today.tree(t), module)
+		for _, pkg := range publicPackages(t, before) {
+			export := filepath.Join(t.TempDir(), "api")
+			run(t, before, apidiff, "-w", export, pkg)
+			for line := range strings.Lines(string(run(t, now, apidiff, "-incompatible", export, pkg))) {
+				changes = append(changes, pkg+" "+strings.TrimSpace(strings.TrimPrefix(line, "- ")))
 			}
+			t.Log("compared", pkg)
 		}
-	})
+	}
+	breaks.Require(t, "go", changes, "restore it")
 }
 
 // publicModules returns the directories of a version's Go modules, except the test module.

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/oncemq/oncemq/test/harness/breaks"
 )
 
 // quickStart limits the JIT compiler, which saves CPU time in a short Java run.
@@ -15,31 +17,28 @@ const quickStart = "-XX:TieredStopAtLevel=1"
 
 // TestJavaJarsAreKept runs japicmp on each jar, for binary and source compatibility.
 func TestJavaJarsAreKept(t *testing.T) {
-	eachRelease(t, func(t *testing.T, release version) {
-		for module, jar := range map[string]string{
-			"jakarta": "oncemq-jms.jar", "javax": "oncemq-jms-javax.jar", "junit": "oncemq-junit.jar",
-		} {
-			if _, err := os.Stat(sourcesOf(t, release, module)); module == "junit" && err != nil {
-				continue // the release is older than this jar
-			}
-			t.Run(module, func(t *testing.T) {
-				japicmp := installed(t, ".cache/java/japicmp.jar")
-				target := filepath.Join("jms", module, "target")
-				now := installed(t, filepath.Join(target, jar))
-				dependencies, err := filepath.Glob(filepath.Join(installed(t, target), "dependency", "*.jar"))
-				check(t, err)
-				classpath := strings.Join(dependencies, string(filepath.ListSeparator))
-				// The report lists the incompatible members, and run shows it if japicmp fails.
-				run(t, ".", "java", quickStart, "-jar", japicmp, "--only-incompatible",
-					"--error-on-binary-incompatibility", "--error-on-source-incompatibility",
-					"--old", buildJar(t, release, module, classpath), "--old-classpath", classpath,
-					"--new", now, "--new-classpath", classpath)
-			})
-		}
-	})
+	t.Parallel()
+	for module, jar := range map[string]string{
+		"jakarta": "oncemq-jms.jar", "javax": "oncemq-jms-javax.jar", "junit": "oncemq-junit.jar",
+	} {
+		t.Run(module, func(t *testing.T) {
+			japicmp := installed(t, ".cache/java/japicmp.jar")
+			target := filepath.Join("jms", module, "target")
+			now := installed(t, filepath.Join(target, jar))
+			dependencies, err := filepath.Glob(filepath.Join(installed(t, target), "dependency", "*.jar"))
+			check(t, err)
+			classpath := strings.Join(dependencies, string(filepath.ListSeparator))
+			// The report lists the incompatible members, and run shows it if japicmp fails.
+			run(t, ".", "java", quickStart, "-jar", japicmp, "--only-incompatible",
+				"--exclude", strings.Join(breaks.In(t, "java"), ";"),
+				"--error-on-binary-incompatibility", "--error-on-source-incompatibility",
+				"--old", buildJar(t, module, classpath), "--old-classpath", classpath,
+				"--new", now, "--new-classpath", classpath)
+		})
+	}
 }
 
-func sourcesOf(t *testing.T, release version, module string) string {
+func sourcesOf(t *testing.T, module string) string {
 	if module == "junit" {
 		return filepath.Join(release.tree(t), "jms", module, "src", "main", "java")
 	}
@@ -48,10 +47,10 @@ func sourcesOf(t *testing.T, release version, module string) string {
 
 // buildJar compiles one of a release's Maven modules. It does what
 // jms/pom.xml does, at a fraction of Maven's start-up cost.
-func buildJar(t *testing.T, release version, module, classpath string) string {
+func buildJar(t *testing.T, module, classpath string) string {
 	sources, classes := t.TempDir(), t.TempDir()
 	args := []string{"-J" + quickStart, "-proc:none", "-encoding", "UTF-8", "-cp", classpath, "-d", classes}
-	check(t, os.CopyFS(sources, os.DirFS(sourcesOf(t, release, module))))
+	check(t, os.CopyFS(sources, os.DirFS(sourcesOf(t, module))))
 	check(t, filepath.WalkDir(sources, func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || filepath.Ext(path) != ".java" {
 			return err

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/test/harness/breaks"
 	"github.com/oncemq/oncemq/test/harness/checkout"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 	"github.com/oncemq/oncemq/test/harness/oldversions"
@@ -23,6 +23,9 @@ import (
 type version string
 
 const today version = "today"
+
+// release is the last release. Read only.
+var release = version(oldversions.Last())
 
 // tree returns the version's source directory.
 func (v version) tree(t *testing.T) string {
@@ -44,23 +47,6 @@ func (v version) binary(t *testing.T) string {
 	return cluster.Binary(t)
 }
 
-// releases returns the commits to compare with. The fast form takes only the last, which was itself compared with all
-// earlier ones.
-func releases() []string {
-	return testkit.ByForm(oldversions.Commits[len(oldversions.Commits)-1:], oldversions.Commits)
-}
-
-// eachRelease runs test once for each release, in parallel with other tests.
-func eachRelease(t *testing.T, test func(t *testing.T, release version)) {
-	t.Parallel()
-	for _, commit := range releases() {
-		t.Run(commit, func(t *testing.T) {
-			t.Parallel()
-			test(t, version(commit))
-		})
-	}
-}
-
 // surface is a set of statements that are true of a version, such as "oncemq serve: flag --dev".
 type surface map[string]bool
 
@@ -68,34 +54,23 @@ func (s surface) add(format string, args ...any) { s[fmt.Sprintf(format, args...
 
 // missingFrom returns the statements of s that newer lacks, sorted.
 func (s surface) missingFrom(newer surface) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(s)), func(statement string) bool {
-		return newer[statement] || newer[extended.Replace(statement)]
-	})
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s)), func(statement string) bool { return newer[statement] })
 }
 
-// extended maps a default that lists everything available to today's longer list, which keeps all that it had.
-var extended = strings.NewReplacer("amqp,openmq,core,stomp", allProtocols, "amqp,openmq,core", allProtocols)
-
-const allProtocols = "amqp,openmq,core,stomp,openwire"
-
-// requireKept fails the test for each statement that was true of the release and no longer is.
-func requireKept(t *testing.T, release version, before, now surface) {
+// requireKept fails the test for each statement that was true of the release and no longer is, unless the accepted
+// breaks have it under place.
+func requireKept(t *testing.T, place string, before, now surface) {
 	t.Helper()
 	if len(before) == 0 {
 		t.Fatalf("found nothing to compare in release %s", release)
 	}
-	for _, statement := range before.missingFrom(now) {
-		t.Errorf("removed or changed since %s: %s", release, statement)
-	}
+	breaks.Require(t, place, before.missingFrom(now), "restore it")
 	t.Logf("%d statements in %s, %d today", len(before), release, len(now))
 }
 
-// requireOnlyAdditions reads a surface from the working tree and from every release, and compares them.
-func requireOnlyAdditions(t *testing.T, read func(*testing.T, version) surface) {
-	now := read(t, today)
-	for _, commit := range releases() {
-		requireKept(t, version(commit), read(t, version(commit)), now)
-	}
+// requireOnlyAdditions reads a surface from the release and from the working tree, and compares them.
+func requireOnlyAdditions(t *testing.T, place string, read func(*testing.T, version) surface) {
+	requireKept(t, place, read(t, release), read(t, today))
 }
 
 // installed returns the path of a file that "make setup" creates. Without the file the test is

@@ -21,18 +21,17 @@ const fallbackEvent = "node.other"
 // codes and AMQP error conditions need a fault, and some JSON keys are omitted when empty. It reads
 // the string literals of the files that go into the binary, wherever those files are.
 func TestNamesInTheSourceAreKept(t *testing.T) {
-	eachRelease(t, func(t *testing.T, release version) {
-		before, now := readNames(t, release), readNames(t, today)
-		for literal := range now.literals {
-			// A code still counts after it has moved from the logging call into a constant.
-			if before.events["event code "+literal] {
-				now.events.add("event code %s", literal)
-			}
+	t.Parallel()
+	before, now := readNames(t, release), readNames(t, today)
+	for literal := range now.literals {
+		// A code still counts after it has moved from the logging call into a constant.
+		if before.events["event code "+literal] {
+			now.events.add("event code %s", literal)
 		}
-		t.Run("event codes", func(t *testing.T) { requireKept(t, release, before.events, now.events) })
-		t.Run("AMQP extensions", func(t *testing.T) { requireKept(t, release, before.extensions, now.extensions) })
-		t.Run("JSON keys", func(t *testing.T) { requireKept(t, release, before.keys, now.keys) })
-	})
+	}
+	t.Run("event codes", func(t *testing.T) { requireKept(t, "events", before.events, now.events) })
+	t.Run("AMQP extensions", func(t *testing.T) { requireKept(t, "extensions", before.extensions, now.extensions) })
+	t.Run("JSON keys", func(t *testing.T) { requireKept(t, "keys", before.keys, now.keys) })
 }
 
 type names struct {

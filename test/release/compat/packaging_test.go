@@ -24,21 +24,17 @@ func TestPackagingKeepsItsFileNames(t *testing.T) {
 	dist := os.Getenv("ONCEMQ_DIST")
 	number := strings.TrimPrefix(strings.Fields(string(run(t, dist, "./oncemq", "version")))[1], "v")
 	names := strings.NewReplacer("VERSION", number, "ARCH", runtime.GOARCH)
-	for release, patterns := range map[string]string{
-		"v0.3.0": "oncemq oncemq.cdx.json oncemq_*.deb SHA256SUMS share/man/man1/oncemq.1.gz share/oncemq/alerts.yaml",
-		"v0.4.0": "oncemq_VERSION_linux_ARCH oncemq_VERSION_linux_ARCH.cdx.json oncemq_VERSION_linux_ARCH.image.tar " +
-			"oncemq_*_ARCH.deb oncemq-jms-VERSION.jar oncemq-jms-javax-VERSION.jar oncemq-*-py3-none-any.whl",
-		"v0.5.0": "oncemq-jms-parent-VERSION.pom oncemq-jms-VERSION.pom oncemq-jms-javax-VERSION.pom " +
-			"oncemq-jms-VERSION-sources.jar oncemq-jms-javax-VERSION-sources.jar",
-		"v0.6.0": "oncemq-npm-VERSION.tgz",
-		"v0.7.0": "oncemq-junit-VERSION.jar oncemq-junit-VERSION-sources.jar oncemq-junit-VERSION.pom",
-		"v0.8.0": "oncemq-spring-boot-starter-VERSION.jar oncemq-spring-boot-starter-VERSION-sources.jar " +
-			"oncemq-spring-boot-starter-VERSION.pom",
-	} {
-		for pattern := range strings.FieldsSeq(names.Replace(patterns)) {
-			if found := glob(t, dist, pattern); len(found) != 1 {
-				t.Errorf("dist/%s was one file in %s, and now matches %v", pattern, release, found)
-			}
+	const released = `oncemq oncemq.cdx.json oncemq_*.deb SHA256SUMS share/man/man1/oncemq.1.gz share/oncemq/alerts.yaml
+		oncemq_VERSION_linux_ARCH oncemq_VERSION_linux_ARCH.cdx.json oncemq_VERSION_linux_ARCH.image.tar oncemq_*_ARCH.deb
+		oncemq-*-py3-none-any.whl oncemq-npm-VERSION.tgz oncemq-jms-parent-VERSION.pom
+		oncemq-jms-VERSION.jar oncemq-jms-VERSION-sources.jar oncemq-jms-VERSION.pom
+		oncemq-jms-javax-VERSION.jar oncemq-jms-javax-VERSION-sources.jar oncemq-jms-javax-VERSION.pom
+		oncemq-junit-VERSION.jar oncemq-junit-VERSION-sources.jar oncemq-junit-VERSION.pom
+		oncemq-spring-boot-starter-VERSION.jar oncemq-spring-boot-starter-VERSION-sources.jar
+		oncemq-spring-boot-starter-VERSION.pom`
+	for pattern := range strings.FieldsSeq(names.Replace(released)) {
+		if found := glob(t, dist, pattern); len(found) != 1 {
+			t.Errorf("dist/%s was one file in the last release, and now matches %v", pattern, found)
 		}
 	}
 }
@@ -80,5 +76,5 @@ func TestPackagingKeepsTheChartsValues(t *testing.T) {
 		}
 	}
 	test(t, today)
-	eachRelease(t, test)
+	test(t, release)
 }

@@ -17,11 +17,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
 	"github.com/oncemq/oncemq/test/harness/cluster"
-	"github.com/oncemq/oncemq/test/harness/oldversions"
 )
 
 // argumentValues replace the arguments in a command's usage. They name what populatedNode creates.
@@ -35,11 +33,12 @@ var argumentValues = map[string]string{
 // moreArguments are added to the commands that need them to get as far as a request, or to end.
 var moreArguments = map[string]string{
 	"top": "--once", "check queue": "--max-depth 99", "msg copy": "--limit 1", "msg move": "--limit 1",
-	"msg rm": "--limit 1", "msg send": "text", "user add": "--password-file password",
+	"msg rm": "--limit 1 --yes", "msg send": "text", "user add": "--password-file password",
 	"user passwd": "--password-file password", "msg export": "-", "backup create": "-",
 	"check cert": "--days 0", "check disk": "--min-free 0", "trace": "order-17",
 	"bridge add": "--from idle --to prices", "bridge set": "--to prices",
 	"route add": "--from idle --to prices", "route set": "--to prices",
+	"dlq purge": "--yes", "queue purge": "--yes", "queue rm": "--yes", "tx rollback": "--yes",
 }
 
 // notReads are the commands that have --admin, but need more than the admin API or do not ask a node.
@@ -49,14 +48,14 @@ var notReads = regexp.MustCompile(
 // needCluster are the commands that fail with a single node.
 var needCluster = regexp.MustCompile(`^(check (standby|production)|cluster promote)`)
 
-// firstLevels has the commands that the first releases lack, with the feature level of the release that added each.
-var firstLevels = map[string]uint32{"bridge": 4, "route": 5, "leftover": 6, "msg replays": 6, "queue histories": 6}
+// newCommands has the first words of the commands that ask for something which the last release lacks.
+var newCommands = []string{}
 
 // TestTodaysReadCommandsWorkWithReleasedNodes finds the read commands by trying all commands on today's node: they
 // are those that send no request that changes something. During an upgrade, each must work with a released node too.
 func TestTodaysReadCommandsWorkWithReleasedNodes(t *testing.T) {
 	t.Parallel()
-	client := buildClient(t, version(oldversions.Commits[0]))
+	client := buildClient(t, release)
 	now := populatedNode(t, today, client)
 	reads := slices.DeleteFunc(allCommands(t), func(command []string) bool {
 		out, asked, err := now.try(command)
@@ -69,15 +68,13 @@ func TestTodaysReadCommandsWorkWithReleasedNodes(t *testing.T) {
 	if len(reads) < 40 {
 		t.Fatalf("too few: %v", reads)
 	}
-	for _, commit := range releases() {
-		old := populatedNode(t, version(commit), client)
-		for _, command := range reads {
-			if old.lacks(strings.Join(command, " ")) {
-				continue
-			}
-			if out, _, err := old.try(command); err != nil {
-				t.Errorf("oncemq %s with a node of %s: %v: %s", command, commit, err, out)
-			}
+	old := populatedNode(t, release, client)
+	for _, command := range reads {
+		if old.lacks(strings.Join(command, " ")) {
+			continue
+		}
+		if out, _, err := old.try(command); err != nil {
+			t.Errorf("oncemq %s with a node of %s: %v: %s", command, release, err, out)
 		}
 	}
 }
@@ -122,18 +119,14 @@ type readOnlyNode struct {
 	dir        string
 	proxy      string
 	connection string // the ID of the client's connection
-	level      uint32
+	version    version
 	asked      atomic.Int32
 }
 
 // lacks reports whether a command line is for a feature that is newer than the node.
 func (n *readOnlyNode) lacks(line string) bool {
-	for command, level := range firstLevels {
-		if strings.HasPrefix(line, command) && n.level < level {
-			return true
-		}
-	}
-	return false
+	isNew := func(command string) bool { return strings.HasPrefix(line, command) }
+	return n.version == release && slices.ContainsFunc(newCommands, isNew)
 }
 
 // populatedNode starts a node with one of everything that the commands can show.
@@ -142,10 +135,7 @@ func populatedNode(t *testing.T, v version, client string) *readOnlyNode {
 	c := cluster.StartWith(t, localcluster.Config{Binary: v.binary(t), Dir: t.TempDir(), Nodes: 1, Flags: []string{
 		"--admin-tls", "127.0.0.1:0", "--tls-cert", cert, "--tls-key", key,
 	}})
-	n, address := &readOnlyNode{t: t, dir: t.TempDir()}, c.Nodes[0].Admin
-	var status admin.Cluster
-	check(t, admin.Call(t.Context(), address, http.MethodGet, admin.Path("cluster"), nil, &status))
-	n.level = status.Level
+	n, address := &readOnlyNode{t: t, dir: t.TempDir(), version: v}, c.Nodes[0].Admin
 	own := func(line string) []byte {
 		return run(t, n.dir, v.binary(t), append(strings.Fields(line), "--admin", address)...)
 	}

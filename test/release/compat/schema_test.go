@@ -12,7 +12,7 @@ type object = map[string]any
 
 func TestSettingsAreKept(t *testing.T) {
 	t.Parallel()
-	requireOnlyAdditions(t, func(t *testing.T, v version) surface {
+	requireOnlyAdditions(t, "settings", func(t *testing.T, v version) surface {
 		return schemaSurface(t, "settings", run(t, t.TempDir(), v.binary(t), "config", "schema"))
 	})
 }

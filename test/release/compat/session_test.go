@@ -14,25 +14,18 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-
-	"github.com/oncemq/oncemq/test/harness/oldversions"
 )
 
 // TestRunningNodeIsKept runs testdata/session.sh with each version. The script states the exit
-// codes, and the releases prove it right by running it too.
+// codes, and the release proves it right by running it too.
 func TestRunningNodeIsKept(t *testing.T) {
 	t.Parallel()
-	client := buildClient(t, version(oldversions.Commits[0]))
-	now := runSession(t, today, client)
-	for _, commit := range releases() {
-		release := version(commit)
-		before := runSession(t, release, client)
-		for name, read := range map[string]func(*testing.T, string) surface{
-			"JSON output": outputSurface, "metrics": metricSurface, "admin API": adminSurface,
-			"result lines": resultSurface,
-		} {
-			t.Run(commit+"/"+name, func(t *testing.T) { requireKept(t, release, read(t, before), read(t, now)) })
-		}
+	client := buildClient(t, release)
+	now, before := runSession(t, today, client), runSession(t, release, client)
+	for place, read := range map[string]func(*testing.T, string) surface{
+		"output": outputSurface, "metrics": metricSurface, "api": adminSurface, "results": resultSurface,
+	} {
+		t.Run(place, func(t *testing.T) { requireKept(t, place, read(t, before), read(t, now)) })
 	}
 }
 
@@ -153,10 +146,6 @@ func metricSurface(t *testing.T, records string) surface {
 func adminSurface(t *testing.T, records string) surface {
 	s := schemaSurface(t, "admin API", readFile(t, filepath.Join(records, "openapi.json")))
 	for statement := range s {
-		// v0.6.0 described a replay's lines as those of browsing, which no node has ever sent for it.
-		if strings.Contains(statement, "/replays post ") && strings.Contains(statement, "x-line-schema oneOf") {
-			delete(s, statement)
-		}
 		// A schema that comes to allow further keys refuses nothing that it has accepted.
 		if strings.HasSuffix(statement, " additionalProperties = false") {
 			delete(s, statement)

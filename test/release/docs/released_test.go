@@ -6,9 +6,11 @@ import (
 	"os/exec"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/oncemq/oncemq/test/harness/breaks"
 	"github.com/oncemq/oncemq/test/harness/manual"
 	"github.com/oncemq/oncemq/test/harness/oldversions"
 )
@@ -25,41 +27,51 @@ func git(t *testing.T, args ...string) string {
 	return string(out)
 }
 
-// requirePages checks that each page that text names is still a file. TestLinksLeadToFilesAndHeadings follows the
-// links of those that have moved.
-func requirePages(t *testing.T, commit, text string) {
-	t.Helper()
-	pages := regexp.MustCompile(`docs/[\w/-]+\.md`).FindAllString(text, -1)
+// ownAnchor matches an anchor that a page has kept for an earlier release.
+var ownAnchor = regexp.MustCompile(`<a id="[^"]*"></a>`)
+
+// TestLinksLeadToFilesAndHeadings follows the links of the pages that have moved.
+func TestLinksIntoTheLastReleasesManualLeadSomewhere(t *testing.T) {
+	t.Parallel()
+	commit, named := oldversions.Last(), pagesThatProgramsName(t)
+	var gone []string
+	for name := range strings.FieldsSeq(git(t, "ls-tree", "-r", "--name-only", commit, "docs")) {
+		if path.Ext(name) != ".md" {
+			continue
+		}
+		text := git(t, "show", commit+":"+name)
+		if manual.Parse(name, text).Moved() && !slices.Contains(named, name) {
+			continue
+		}
+		if _, err := os.Stat(path.Join(root, name)); err != nil {
+			gone = append(gone, name)
+			continue
+		}
+		anchors := anchorsAt(name)
+		_, belowTitle, _ := strings.Cut(ownAnchor.ReplaceAllString(text, ""), "\n")
+		for anchor := range manual.Parse(name, belowTitle).Anchors() {
+			if !anchors[anchor] {
+				gone = append(gone, name+"#"+anchor)
+			}
+		}
+	}
+	breaks.Require(t, "docs", gone,
+		`keep a page as the line "Moved to [TITLE](PAGE).", and a heading as <a id="ANCHOR"></a> where its subject is now`)
+}
+
+// pagesThatProgramsName returns the pages that the last release's programs and alerts send their users to.
+func pagesThatProgramsName(t *testing.T) (pages []string) {
+	page := regexp.MustCompile(`docs/[\w/-]+\.md`)
+	found := git(t, "grep", "-hIF", "docs/", oldversions.Last(), "--", ":!test", ":!*_test.go", ":!*.md", ":!Makefile",
+		":!*/testdata/*")
+	for line := range strings.Lines(found) {
+		code, _, _ := strings.Cut(line, "// ")
+		pages = append(pages, page.FindAllString(code, -1)...)
+	}
 	if len(pages) == 0 {
-		t.Errorf("found no page in release %s", commit)
+		t.Error("found no page in the last release's programs")
 	}
-	for _, page := range pages {
-		if _, err := os.Stat(path.Join(root, page)); err != nil {
-			t.Errorf("release %s has links to %s: keep that file, with the line \"Moved to [TITLE](PAGE).\"", commit, page)
-		}
-	}
-}
-
-// The first release's manual had another layout. Only the pages that its programs name remain of it.
-func TestPagesOfReleasesLeadSomewhere(t *testing.T) {
-	t.Parallel()
-	for _, commit := range oldversions.Commits[1:] {
-		requirePages(t, commit, git(t, "ls-tree", "-r", "--name-only", commit, "docs"))
-	}
-}
-
-func TestPagesThatReleasedProgramsAndAlertsNameLeadSomewhere(t *testing.T) {
-	t.Parallel()
-	for _, commit := range oldversions.Commits {
-		var shipped strings.Builder
-		found := git(t, "grep", "-hIF", "docs/", commit, "--", ":!test", ":!*_test.go", ":!*.md", ":!Makefile",
-			":!*/testdata/*")
-		for line := range strings.Lines(found) {
-			code, _, _ := strings.Cut(line, "// ")
-			shipped.WriteString(code)
-		}
-		requirePages(t, commit, shipped.String())
-	}
+	return pages
 }
 
 // anchorsAt returns the anchors of a page, or if it has moved, those of the pages that it links to.
@@ -73,21 +85,4 @@ func anchorsAt(name string) map[string]bool {
 		}
 	}
 	return anchors
-}
-
-func TestHeadingsOfTheLastReleaseKeepTheirAnchors(t *testing.T) {
-	t.Parallel()
-	commit := oldversions.Commits[len(oldversions.Commits)-1]
-	for name := range strings.FieldsSeq(git(t, "ls-tree", "-r", "--name-only", commit, "docs")) {
-		if path.Ext(name) != ".md" {
-			continue
-		}
-		anchors := anchorsAt(name)
-		_, belowTitle, _ := strings.Cut(git(t, "show", commit+":"+name), "\n")
-		for anchor := range manual.Parse(name, belowTitle).Anchors() {
-			if !anchors[anchor] {
-				t.Errorf("release %s has %s#%s: put <a id=%[3]q></a> where its subject is now", commit, name, anchor)
-			}
-		}
-	}
 }

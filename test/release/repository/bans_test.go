@@ -13,7 +13,7 @@ import (
 // Each group of packages includes those before it. The names are folders below internal.
 const (
 	replicated = `broker/state broker/state/keys broker/state/match broker/state/seqnum broker/state/slab
-		broker/state/timers broker/command message message/selector`
+		broker/state/timers broker/command message message/bodyhash message/selector`
 	timeless = replicated + " broker/state/compact cluster/forming varint"
 	pure     = timeless + ` protocol/amqp protocol/amqp/engine protocol/core protocol/openmq protocol/openwire
 		protocol/stomp protocol/wire`

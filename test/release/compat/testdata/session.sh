@@ -3,7 +3,7 @@
 # script can observe under out/, and session_test.go compares the records.
 #
 # oncemq and client are on the PATH. Node N listens on $NET.N, a loopback address of this run alone.
-# $VERSION is a released commit, or "today".
+# $VERSION is the commit of the last release, or "today".
 set -euo pipefail
 trap 'jobs -p | xargs -r kill -9 2>/dev/null || true' EXIT
 mkdir out
@@ -11,7 +11,7 @@ step=1000 connection=none leader=none
 
 # record STATUS ARGS... runs oncemq, which must exit with STATUS, and keeps its arguments and output.
 # A different status is reported and the session goes on, so that one run shows all differences.
-# For a command or flag that an older release lacks, write "newer=1 record ..." or "newer=1 json ...".
+# For a command or flag that the last release lacks, write "newer=1 record ..." or "newer=1 json ...".
 record() {
   local want=$1 got=0 words
   shift
@@ -90,7 +90,7 @@ json queue update orders max-failures=3
 newer=1 json queue retry orders
 json topic create prices
 newer=1 json topic retry prices
-json topic update prices default-ttl=3600000
+json topic update prices default-ttl=3600000 --yes
 record 1 queue info no-such-queue
 json msg send orders pears --id order-17 -p region=EU --ttl 1h
 json msg send orders figs --duplicate-id order-18 -p region=US
@@ -104,7 +104,7 @@ json msg move orders.old orders --selector "region = 'US'"
 json msg rm orders.old --selector "region = 'EU'" --dry-run
 newer=1 json msg copy orders orders.old --position 1 --dry-run
 json msg recv orders.old
-newer=1 record 1 msg replay orders.old --since 1h
+record 1 msg replay orders.old --since 1h
 newer=1 json msg replays orders.old
 json queue dedup show orders --id order-18
 json queue dedup clear orders --dry-run
@@ -126,7 +126,8 @@ json queue ls
 json queue info orders
 for verb in pause why resume; do json queue $verb orders; done
 json topic ls
-for verb in info pause why resume purge; do json topic $verb prices; done
+for verb in info pause why resume; do json topic $verb prices; done
+json topic purge prices --yes
 json sub ls
 newer=1 json sub create prices audit --user shop
 newer=1 json bridge add copy --from prices --to orders --selector never
@@ -136,14 +137,15 @@ newer=1 json bridge ends
 newer=1 json route add copy --from prices --to orders --copy --selector never
 newer=1 json route ls
 for verb in set info rm; do newer=1 json route $verb copy; done
-for verb in info pause purge resume; do json sub $verb prices till; done
+for verb in info pause resume; do json sub $verb prices till; done
+json sub purge prices till --yes
 for noun in consumer session link conn; do json $noun ls; done
 newer=1 json link ls --local
 connection=$(oncemq conn ls --where client=till-1 -o name)
 json conn info "$connection"
 json top --once
 json tx commit sale-1
-json tx rollback sale-2
+json tx rollback sale-2 --yes
 json tx forget sale-2
 newer=1 json leftover ls
 newer=1 json leftover rm shop
@@ -206,14 +208,15 @@ json cluster remove mq2 mq3
 
 # Removal.
 json dlq retry DLQ.orders --reason rejected
-json dlq purge DLQ.orders
-json sub rm prices till
+json dlq purge DLQ.orders --yes
+json sub rm prices till --yes
 json queue purge orders --dry-run
-json queue purge orders
-json queue rm orders.old
-json topic rm prices
+json queue purge orders --yes
+json queue rm orders.old --yes
+json topic rm prices --yes
 json policy rm 'orders.#'
 json user rm shop --dry-run
+oncemq tx forget sale-1 >/dev/null # or the file below could not create the user again
 json user rm shop
 json role rm orders
 record 2 def diff definitions.yaml --exit-code -o json

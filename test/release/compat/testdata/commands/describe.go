@@ -1,6 +1,6 @@
 // The test adds this file to the commands' package with "go build -overlay". The program then prints
 // its command tree instead of running a command. Unlike --help, this shows hidden flags and argument counts.
-package main
+package cli
 
 import (
 	"fmt"
