@@ -16,23 +16,23 @@ func isFromOutbox(head *msgcodec.Head) bool {
 	return msgcodec.SectionValue(head.DeliveryAnnotations).Lookup(forward.FromOutbox) != nil
 }
 
-// checkOutboxSend refuses a marked message for a topic that has neither a route nor a durable subscription. The
+// checkOutboxSend refuses a marked message for a topic that leads to neither a queue nor a durable subscription. The
 // condition is that of a missing address, so that a relay tries no further rows for the topic.
 func (am *admission) checkOutboxSend(a *address, head *msgcodec.Head) *command.Refusal {
-	if !a.topic || a.routed || command.IsTemporary(a.name) || !am.cluster.has(command.OutboxAwaitsSubscription) {
+	if !a.topic || command.IsTemporary(a.name) || !am.cluster.has(command.OutboxAwaitsSubscription) {
 		return nil
 	}
 	if !isFromOutbox(head) || am.policies.rulesOf(a).liveOnly {
 		return nil
 	}
 	for to := range am.addresses.destinations(a) {
-		if slices.ContainsFunc(to.subs, outlastsItsReaders) {
+		if !to.topic || slices.ContainsFunc(to.subs, outlastsItsReaders) {
 			return nil
 		}
 	}
 	// This text is stored, so it can change only with a feature level. An outbox keeps its first 255 characters.
-	return refusal(command.CondNotFound, "topic %+.80q has no durable subscription or route: start its reader or run "+
-		"oncemq sub create, or give it the policy live-only=true if only live listeners need it", a.name)
+	return refusal(command.CondNotFound, "topic %+.80q has no durable subscription, and no route to one or a queue: "+
+		"start its reader, run oncemq sub create, or set the policy live-only=true if only live listeners need it", a.name)
 }
 
 func outlastsItsReaders(s *subscription) bool {

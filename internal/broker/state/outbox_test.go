@@ -44,6 +44,12 @@ func testOutboxEventAwaitsALastingReader(t testing.TB) {
 			}, 0)
 		},
 		func(p *peer) { p.queues("q"); p.route(moving("t.x", "q")) },
+		func(p *peer) {
+			p.listenTo(4, "next", command.Subscription{})
+			p.route(moving("t.x", "next"))
+			p.wantEvent("t.x", command.CondNotFound)
+			p.subscribed(3, "next", "s", nil)
+		},
 		func(p *peer) { p.policy("t.#", number(command.LiveOnly, 1)) },
 	}
 	for _, cure := range cures {
