@@ -91,8 +91,8 @@ const maxMessage = 64 << 20
 // or after tx has recorded a delivery, that ID follows from the handled message and the content of m. Elsewhere, and
 // for a redelivered message or the replayed copy of one, it is random.
 //
-// The TTL and DeliveryDelay count from this call. A message that expires in the table expires on its arrival at
-// the broker.
+// The TTL and the delay count from this call, and Add refuses a TTL that is not the longer one. A message that expires
+// in the table expires on its arrival at the broker.
 //
 // Messages with the same To and GroupID arrive in commit order. To ensure that, Add locks the pair until tx ends, like
 // a row, so it can block or deadlock. Messages without a GroupID take no lock and have no guaranteed order. On
@@ -103,6 +103,9 @@ const maxMessage = 64 << 20
 //
 // Add returns ErrTxEnded if tx is no longer open. Begin tx with [InTx] to check that at its end too.
 func (o *Outbox) Add(ctx context.Context, tx *sql.Tx, m *oncemq.Message) (err error) {
+	if m.TTL > 0 && m.TTL <= max(m.DeliveryDelay, time.Until(m.DeliveryTime)) {
+		return errors.New("oncesql: the message would expire before it is due: make its TTL longer than its delay")
+	}
 	if o.Tracing != nil {
 		var end func(error)
 		m, end = o.Tracing.StartSend(ctx, m.To, m)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/testkit"
@@ -29,6 +30,22 @@ func TestReceivedMessageIsSentBackThroughAnOutbox(t *testing.T) {
 	if err != nil || again.Message.DuplicateID == "order-1" {
 		t.Fatalf("got %+v, %v; want the order with a new ID", again, err)
 	}
+}
+
+func TestMessageThatExpiresBeforeItIsDueIsNotAdded(t *testing.T) {
+	outbox := &oncesql.Outbox{DB: db, Table: "never_due"}
+	check(outbox.CreateTable(t.Context()))
+	tx := must(db.Begin())
+	defer func() { check(tx.Rollback()) }()
+	for _, m := range []*oncemq.Message{
+		{To: "q", TTL: time.Minute, DeliveryDelay: time.Hour},
+		{To: "q", TTL: time.Minute, DeliveryTime: time.Now().Add(time.Hour)},
+	} {
+		if outbox.Add(t.Context(), tx, m) == nil {
+			t.Errorf("%+v was added", m)
+		}
+	}
+	check(outbox.Add(t.Context(), tx, &oncemq.Message{To: "q", TTL: time.Hour, DeliveryDelay: time.Minute}))
 }
 
 func TestRelayEndsWhenItsClientIsClosed(t *testing.T) {

@@ -96,7 +96,7 @@ export class Outbox {
    *
    * It returns the duplicate ID, which is random unless the program has set one. A received message does not pass its
    * own on. Messages with the same address and groupId arrive in commit order: this call locks that pair until the
-   * transaction ends. The ttl and the delay count from this call.
+   * transaction ends. The ttl and the delay count from this call, so a ttl must be the longer one.
    */
   async add(db: Database | QueryFunction, address: string, message: unknown, fields?: MessageFields): Promise<string> {
     return this.addFor(db, address, asMessage(message, fields), fields?.duplicateId);
@@ -111,6 +111,9 @@ export class Outbox {
   async #insert(
     db: Database | QueryFunction, address: string, given: Message, passedId?: string, ids?: WorkIds,
   ): Promise<string> {
+    if (given.ttl && given.delay && given.ttl <= given.delay) {
+      throw new RangeError("the message would expire before it is due: make its ttl longer than its delay");
+    }
     const chosenId = passedId ?? ownId(given);
     const duplicateId = chosenId ?? ids?.derive(address, given) ?? randomUUID();
     const parts = new Parts(({ message, trail }) => {

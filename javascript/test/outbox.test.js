@@ -82,6 +82,13 @@ test("a driver that prepares every statement can add only in a transaction", asy
   assert.deepEqual((await relayed()).map(({ body }) => body), ["inside"]);
 });
 
+test("a message that would expire before it is due is not added", async (t) => {
+  const { name, outbox, pool, transact } = await setUp(t);
+  await assert.rejects(transact((db) => outbox.add(db, name, "x", { ttl: 1000, delay: 2000 })), /before it is due/);
+  await transact((db) => outbox.add(db, name, "x", { ttl: 2000, delay: 1000 }));
+  assert.equal((await outbox.status(pool)).rows, 1);
+});
+
 test("a query function that drops its rows can add", async (t) => {
   const { name, outbox, pool, transact } = await setUp(t);
   await transact((db) => outbox.add((text, values) => db.query(text, values).then(() => []), name, "x"));

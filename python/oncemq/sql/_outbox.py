@@ -60,6 +60,8 @@ class OutboxCore:
     ) -> None:
         check_target(address)
         given = as_message(message)
+        if given.ttl and given.delay and given.ttl <= given.delay:
+            raise ValueError("the message would expire before it is due: make its ttl longer than its delay")
         message, row = for_outbox(address, given, duplicate_id, default_id)
         own_id = bool(row) or message.duplicate_id in (duplicate_id, given.duplicate_id)
         message = with_lineage(message, own_id)
@@ -117,7 +119,7 @@ class Outbox(OutboxCore):
         for a redelivered message, it is random.
 
         Messages with the same address and group_id arrive in commit order; for that, add locks the pair until the
-        transaction ends. The ttl and the delay count from this call.
+        transaction ends. The ttl and the delay count from this call, so a ttl must be the longer one.
 
         Raises NoTransaction in autocommit mode. After TypeError or ValueError, the transaction is still usable.
         """

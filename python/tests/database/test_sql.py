@@ -92,6 +92,7 @@ def test_mistakes_are_named(site):
         (TypeError, "async", lambda: site.inbox.handle(site.db, ONE, lazy)),
         (TypeError, "a function that returns", lambda: site.inbox.handler(site.db, site.insert)),
         (TypeError, "Engine", lambda: site.outbox.add(site.engine, "q", "x")),
+        (ValueError, "before it is due", lambda: site.outbox.add(site.db, "q", Message("x", ttl=1, delay=2))),
         (ValueError, "lower-case", lambda: Outbox(table="a b")),
     ]:
         with pytest.raises(kind, match=text):

@@ -191,6 +191,9 @@ public final class OutboxMessage {
     }
 
     byte[] encode(String id) {
+        long delay = (Long) annotations.getOrDefault(OutboxCodec.DELAY, 0L);
+        require(header.getTtl() == null || header.getTtl().longValue() > delay,
+                "the message would expire before it is due: make its time to live longer than its delay");
         Properties allFields = addressedFields();
         allFields.setMessageId("ID:" + UUID.randomUUID());
         allFields.setCreationTime(new Date());

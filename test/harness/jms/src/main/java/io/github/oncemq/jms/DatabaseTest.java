@@ -157,6 +157,8 @@ class DatabaseTest {
         OutboxMessage order = OutboxMessage.to(name);
         says("createTable", assertThrows(SQLException.class, () -> new Outbox("missing").add(db, order)));
         db.rollback();
+        OutboxMessage late = OutboxMessage.to(name).timeToLive(Duration.ofHours(1)).deliveryDelay(Duration.ofDays(1));
+        says("before it is due", assertThrows(IllegalArgumentException.class, () -> outbox.add(db, late)));
         db.setAutoCommit(true);
         says("auto-commit", assertThrows(IllegalStateException.class, () -> inbox.record(db, message)));
         says("auto-commit", assertThrows(IllegalStateException.class, () -> outbox.add(db, order)));
