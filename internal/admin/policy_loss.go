@@ -52,6 +52,17 @@ func MayDrop(before, after []Policy) bool {
 	})
 }
 
+// MayDisplace reports whether an address with the given settings and depth may drop messages when that many more arrive.
+func MayDisplace(origins []Origin, depth uint64, arriving int) bool {
+	s := Settings{}
+	for _, o := range origins {
+		s[o.Setting] = o.Value
+	}
+	limit := s.number("max-messages")
+	overflows := s.number("max-bytes") != 0 || (limit != 0 && depth+uint64(arriving) > limit)
+	return s.text("last-value-key") != "" || (s.text("when-full") == "ring" && overflows)
+}
+
 // settingsFor merges the policies that match an address. The more specific pattern wins.
 func settingsFor(address string, policies []Policy) Settings {
 	matching := slices.DeleteFunc(slices.Clone(policies), func(p Policy) bool {

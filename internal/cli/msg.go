@@ -30,7 +30,8 @@ import (
 const aboutMoves = `
 Each message moves atomically, even if a node fails. Messages held by consumers are not moved,
 and delayed ones stay delayed. A moved message loses its own TTL and bypasses duplicate detection.
-The destination's TTL policy, last-value key and limits apply; a full destination is an error.`
+The destination's TTL policy, last-value key and limits apply; a full destination is an error.
+One that may drop messages to make room needs --yes.`
 
 func msgCommand() *cobra.Command {
 	to := func(c *call) error {

@@ -17,6 +17,9 @@ import (
 // errFull reports that a move's destination is at its limit.
 var errFull = errors.New("is too full for the next message: consume some, or raise its limit")
 
+// errDisplaces reports that a move could destroy messages.
+var errDisplaces = errors.New("may drop messages to make room, as a ring or by its last-value key: confirm with --yes")
+
 // destination is where a message is moved to: a queue or topic::name, or a topic and the ID of one subscription.
 type destination struct{ address, subscription string }
 
@@ -131,16 +134,11 @@ func (x *mover) flush(incarnation uint64) error {
 			x.retried[d] = true
 			x.warnIfUnread(d.address)
 		}
-		done, err := x.moveOnce(x.queue, admin.Move{
-			Incarnation: incarnation, Positions: x.batch[d], To: d.address, Subscription: d.subscription,
-			Keep: x.Name() == "copy",
-		})
-		x.total.Messages += done.Messages
-		x.total.Displaced += done.Displaced
+		err := x.moveBatch(incarnation, d)
 		switch status := admin.StatusOf(err); {
 		case x.Name() != "retry" && err != nil:
 			return err
-		case errors.Is(err, errFull):
+		case errors.Is(err, errFull), errors.Is(err, errDisplaces):
 			x.closed[d] = err
 		case d.subscription != "" && (status == http.StatusNotImplemented || status == http.StatusBadRequest):
 			x.closed[d] = nil
@@ -151,6 +149,39 @@ func (x *mover) flush(incarnation uint64) error {
 		}
 	}
 	return nil
+}
+
+func (x *mover) moveBatch(incarnation uint64, d destination) error {
+	if err := x.checkDisplacing(d); err != nil {
+		return err
+	}
+	done, err := x.moveOnce(x.queue, admin.Move{
+		Incarnation: incarnation, Positions: x.batch[d], To: d.address, Subscription: d.subscription,
+		Keep: x.Name() == "copy",
+	})
+	x.total.Messages += done.Messages
+	x.total.Displaced += done.Displaced
+	return err
+}
+
+// checkDisplacing refuses a batch that may make its destination drop messages. The node reports a missing destination.
+// For a user who may not view it, the move is like any send.
+func (x *mover) checkDisplacing(d destination) error {
+	if d.address == "" || !x.guardsLoss() {
+		return nil
+	}
+	name, _, _ := cutSubscription(d.address)
+	q, err := x.call.queue(name)
+	if status := admin.StatusOf(err); status == http.StatusForbidden || status == http.StatusNotFound {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	settings, err := x.policyOf(name)
+	if err == nil && admin.MayDisplace(settings, q.Depth, len(x.batch[d])) {
+		return fmt.Errorf("%s %s %w", q.Kind, quoteIfUnsafe(name), errDisplaces)
+	}
+	return err
 }
 
 func (x *mover) report(seen uint64, err error) error {

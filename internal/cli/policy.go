@@ -65,9 +65,15 @@ func settingsHelp() string {
 	return strings.TrimSuffix(b.String(), "\n")
 }
 
-func testPolicy(c *call) error {
-	path := admin.Path("addresses", c.args[0], "policy")
+// policyOf returns the settings that apply to an address.
+func (c *call) policyOf(address string) ([]admin.Origin, error) {
+	path := admin.Path("addresses", address, "policy")
 	origins, _, err := admin.List[admin.Origin](c.Context(), c.api, path, "settings", nil)
+	return origins, err
+}
+
+func testPolicy(c *call) error {
+	origins, err := c.policyOf(c.args[0])
 	if err != nil {
 		return err
 	}

@@ -138,5 +138,15 @@ func TestRetryReturnsADeadLetterToItsOwnSubscription(t *testing.T) {
 	for _, line := range []string{"queue create ring", "queue create q", "msg send q a", "msg send q b"} {
 		run(t, c, line)
 	}
-	wantText(t, run(t, c, "msg move q ring"), "1 messages were moved, 1 displaced")
+	for _, line := range []string{"msg move q ring", "msg copy q ring"} {
+		wantText(t, try(t, c.Nodes[0], line), "queue ring may drop messages")
+	}
+	wantText(t, run(t, c, "msg copy q ring --limit 1"), "1 messages were copied")
+	wantText(t, run(t, c, "msg move q ring --yes"), "1 messages were moved, 1 displaced")
+
+	// An old dead letter would replace the newer message with its key.
+	run(t, c, "policy set t last-value-key=k --yes")
+	c.Check(next(failing, "second").Reject(ctx, "not yet"))
+	wantText(t, try(t, c.Nodes[0], "dlq retry DLQ.t"), "topic t may drop messages")
+	wantText(t, run(t, c, "dlq retry DLQ.t --yes"), "1 messages were moved back")
 }
