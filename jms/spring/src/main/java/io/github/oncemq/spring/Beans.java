@@ -1,5 +1,7 @@
 package io.github.oncemq.spring;
 
+import jakarta.jms.ConnectionFactory;
+import java.lang.reflect.Method;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
@@ -8,7 +10,12 @@ import org.springframework.aop.support.AopUtils;
 import org.springframework.beans.BeanWrapper;
 import org.springframework.beans.PropertyAccessorFactory;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.boot.jms.ConnectionFactoryUnwrapper;
 import org.springframework.jms.config.MethodJmsListenerEndpoint;
+import org.springframework.jms.connection.DelegatingConnectionFactory;
+import org.springframework.jms.connection.SingleConnectionFactory;
+import org.springframework.transaction.annotation.AnnotationTransactionAttributeSource;
+import org.springframework.transaction.interceptor.TransactionAttribute;
 import org.springframework.transaction.support.TransactionSynchronizationUtils;
 import org.springframework.util.ClassUtils;
 
@@ -56,6 +63,22 @@ record Beans(ConfigurableListableBeanFactory factory) {
 
     String nameOfMethod(MethodJmsListenerEndpoint endpoint) {
         return nameOf(endpoint.getBean()) + "." + endpoint.getMethod().getName();
+    }
+
+    /** Returns what a method's or its class's @Transactional says, or null if there is none. */
+    static TransactionAttribute transactionOf(Method method, Class<?> type) {
+        return new AnnotationTransactionAttributeSource(false).getTransactionAttribute(method, type);
+    }
+
+    /** Returns the factory behind any caches and pools. */
+    static ConnectionFactory rootOf(ConnectionFactory factory) {
+        ConnectionFactory target = ConnectionFactoryUnwrapper.unwrap(factory);
+        if (factory instanceof SingleConnectionFactory single) {
+            target = single.getTargetConnectionFactory();
+        } else if (factory instanceof DelegatingConnectionFactory delegating) {
+            target = delegating.getTargetConnectionFactory();
+        }
+        return target == null || target == factory ? factory : rootOf(target);
     }
 
     /** Calls a public getter of an optional library. It returns null for a null bean, or one without that getter. */

@@ -24,16 +24,14 @@ final class Broker {
     private final OncemqConnectionDetails details;
     private final String clientName;
     private final List<String> trusted;
-    private final boolean isStrict;
     private final List<OncemqConnectionFactoryCustomizer> customizers;
 
     /** The client's name may be null. If the trusted packages are null, Qpid's own default applies. */
-    Broker(OncemqConnectionDetails details, String clientName, List<String> trusted, boolean isStrict,
+    Broker(OncemqConnectionDetails details, String clientName, List<String> trusted,
             List<OncemqConnectionFactoryCustomizer> customizers) {
         this.details = details;
         this.clientName = clientName;
         this.trusted = trusted;
-        this.isStrict = isStrict;
         this.customizers = customizers;
     }
 
@@ -54,8 +52,7 @@ final class Broker {
         OncemqConnectionFactory factory = new OncemqConnectionFactory(details.getUser(), details.getPassword());
         factory.setClientName(clientName);
         ((JmsDefaultPrefetchPolicy) factory.getPrefetchPolicy()).setAll(PREFETCH);
-        // Qpid and Spring would drop a header such as tenant-id. An older application may rely on not seeing it.
-        factory.setValidatePropertyNames(!isStrict);
+        factory.setValidatePropertyNames(false); // Qpid and Spring would drop a header such as tenant-id
         if (trusted != null) {
             var policy = (JmsDefaultDeserializationPolicy) factory.getDeserializationPolicy();
             policy.setAllowList(String.join(",", trusted));

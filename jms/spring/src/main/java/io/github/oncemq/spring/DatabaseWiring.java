@@ -13,6 +13,8 @@ import org.springframework.transaction.PlatformTransactionManager;
 
 /** The rules of {@link WiringCheck} for the database of the inboxes and the outbox. */
 final class DatabaseWiring {
+    static final String SOCKET_TIMEOUT = "socket-timeout";
+
     private static final Pattern KNOWN_DRIVER = Pattern.compile("jdbc:(postgresql|mysql|mariadb):");
     private static final Pattern TIME_LIMIT = Pattern.compile("(?i)socketTimeout=0*[1-9]");
     /** The getters in which pools and drivers show their settings. */
@@ -39,7 +41,7 @@ final class DatabaseWiring {
                     "Call Outbox.startRelay for each other database that takes writes, and then accept this finding"));
         }
         if (hasInbox && targets.stream().anyMatch(DatabaseWiring::lacksTimeLimit)) {
-            findings.add(new Finding("socket-timeout", name, "has no socketTimeout, so an @Inbox listener can wait "
+            findings.add(new Finding(SOCKET_TIMEOUT, name, "has no socketTimeout, so an @Inbox listener can wait "
                     + "for ever after a failover of the database",
                     "Add socketTimeout=30 (30000 for MySQL and MariaDB) to its URL, or set "
                     + "spring.datasource.hikari.data-source-properties.socketTimeout"));
@@ -58,7 +60,7 @@ final class DatabaseWiring {
     }
 
     private boolean isOutboxInjected() {
-        return Stream.of(beans.factory().getDependentBeans("oncemqOutbox"))
+        return Stream.of(beans.factory().getDependentBeans(OncemqDatabaseAutoConfiguration.OUTBOX))
                 .anyMatch(user -> !user.equals(OncemqDatabaseAutoConfiguration.INBOXES));
     }
 

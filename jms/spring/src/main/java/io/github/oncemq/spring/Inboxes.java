@@ -23,7 +23,6 @@ import org.springframework.jms.listener.AbstractMessageListenerContainer;
 import org.springframework.jms.listener.AbstractPollingMessageListenerContainer;
 import org.springframework.transaction.PlatformTransactionManager;
 import org.springframework.transaction.TransactionDefinition;
-import org.springframework.transaction.annotation.AnnotationTransactionAttributeSource;
 import org.springframework.transaction.interceptor.DefaultTransactionAttribute;
 import org.springframework.transaction.interceptor.TransactionAttribute;
 import org.springframework.util.StringUtils;
@@ -94,8 +93,7 @@ final class Inboxes extends PeriodicTask {
     }
 
     private static TransactionAttribute attributeOf(Method method, Class<?> type) {
-        TransactionAttribute attribute =
-                new AnnotationTransactionAttributeSource(false).getTransactionAttribute(method, type);
+        TransactionAttribute attribute = Beans.transactionOf(method, type);
         if (attribute == null) {
             return new DefaultTransactionAttribute();
         }

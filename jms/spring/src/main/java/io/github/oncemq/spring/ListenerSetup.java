@@ -144,12 +144,17 @@ final class ListenerSetup implements JmsListenerConfigurer, Ordered, Application
             List<MessageListenerContainer> created = new ArrayList<>();
             JmsListenerContainerFactory<?> adjusting = each -> {
                 MessageListenerContainer container = adjust(factory.createListenerContainer(each), each);
-                check.beforeInitialization(container, factory, each, startImmediately);
+                check.beforeInitialization(container, factory, each);
                 created.add(container);
                 return container;
             };
-            registry.registerListenerContainer(endpoint, adjusting, startImmediately);
-            created.forEach(check::afterInitialization);
+            registry.registerListenerContainer(endpoint, adjusting, false); // the check comes before the start
+            for (MessageListenerContainer container : created) {
+                check.afterInitialization(container);
+                if (startImmediately && (check.hasStarted() || container.isAutoStartup())) {
+                    container.start();
+                }
+            }
         }
 
         @Override

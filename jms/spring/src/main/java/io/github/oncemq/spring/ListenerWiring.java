@@ -6,29 +6,35 @@ import jakarta.jms.Session;
 import jakarta.jms.Topic;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.apache.qpid.jms.JmsConnectionFactory;
 import org.springframework.aop.support.AopUtils;
-import org.springframework.boot.jms.ConnectionFactoryUnwrapper;
+import org.springframework.beans.factory.annotation.BeanFactoryAnnotationUtils;
 import org.springframework.core.annotation.MergedAnnotations;
 import org.springframework.jms.config.MethodJmsListenerEndpoint;
-import org.springframework.jms.connection.DelegatingConnectionFactory;
 import org.springframework.jms.connection.JmsTransactionManager;
-import org.springframework.jms.connection.SingleConnectionFactory;
 import org.springframework.jms.core.JmsTemplate;
 import org.springframework.jms.listener.AbstractMessageListenerContainer;
 import org.springframework.jms.listener.DefaultMessageListenerContainer;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.transaction.PlatformTransactionManager;
+import org.springframework.transaction.TransactionDefinition;
+import org.springframework.transaction.TransactionManager;
+import org.springframework.transaction.interceptor.TransactionAttribute;
 import org.springframework.transaction.jta.JtaTransactionManager;
+import org.springframework.util.ReflectionUtils;
+import org.springframework.util.StringUtils;
 
 /** The rules of {@link WiringCheck} for one listener's container and method. */
 final class ListenerWiring {
     private static final List<String> RETRIES = List.of("org.springframework.resilience.annotation.Retryable",
             "org.springframework.retry.annotation.Retryable", "io.github.resilience4j.retry.annotation.Retry");
     private static final Set<String> POOLS = Set.of("JmsPoolConnectionFactory", "PooledConnectionFactory");
+    private static final Set<Integer> WRITING = Set.of(TransactionDefinition.PROPAGATION_REQUIRED,
+            TransactionDefinition.PROPAGATION_REQUIRES_NEW, TransactionDefinition.PROPAGATION_NESTED);
 
     private final Beans beans;
     private final String name;
@@ -46,6 +52,20 @@ final class ListenerWiring {
         this.container = container;
         this.owner = owner;
         this.endpoint = endpoint;
+    }
+
+    /**
+     * Gives the container transacted sessions, unless the user has accepted it as it is. It must not have been
+     * initialized. Another client than Qpid's may have XA, or no transactions at all, so that only gets the finding.
+     */
+    void makeTransacted(Predicate<Finding> isAccepted) {
+        if (isQpid() && !container.isSessionTransacted() && acknowledgement().filter(isAccepted).isEmpty()) {
+            container.setSessionTransacted(true);
+        }
+    }
+
+    private boolean isQpid() {
+        return Beans.rootOf(container.getConnectionFactory()) instanceof JmsConnectionFactory;
     }
 
     /**
@@ -73,10 +93,13 @@ final class ListenerWiring {
 
     List<Finding> findings() {
         checkTransaction();
-        checkFactory();
+        if (!hasInbox()) { // whose sends go through the outbox, on any factory
+            checkFactory();
+        }
         checkSubscription();
         if (endpoint != null && AopUtils.isAopProxy(endpoint.getBean())) { // otherwise the annotations do nothing
             checkAnnotations();
+            checkTransactional();
         }
         return findings;
     }
@@ -88,8 +111,7 @@ final class ListenerWiring {
     private void checkTransaction() {
         boolean hasJta = !beans.of(JtaTransactionManager.class).isEmpty()
                 && beans.of(JmsTransactionManager.class).isEmpty();
-        boolean isQpid = rootOf(container.getConnectionFactory()) instanceof JmsConnectionFactory;
-        if (hasManager && hasJta && !isQpid) { // Qpid's sessions have no XA, but another client's may
+        if (hasManager && hasJta && !isQpid()) { // Qpid's sessions have no XA, but another client's may
             return;
         }
         boolean keepsSession = container instanceof DefaultMessageListenerContainer polling
@@ -103,20 +125,27 @@ final class ListenerWiring {
         boolean mayBeJms = given.isEmpty() ? !hasJta : given.stream().anyMatch(JmsTransactionManager.class::isInstance);
         boolean isManaged = hasManager && mayBeJms && !keepsSession;
         if (!container.isSessionTransacted() && !isManaged) {
-            checkAcknowledgement();
+            acknowledgement().ifPresent(findings::add);
+        }
+        if (hasManager && !mayBeJms && given.stream().anyMatch(ListenerWiring::isOfDatabase)) {
+            requireInbox();
         }
     }
 
-    private void checkAcknowledgement() {
+    /** Returns what is wrong with the container's mode if its sessions are not transacted. */
+    private Optional<Finding> acknowledgement() {
         String remedy = "Call setSessionTransacted(true) on its container or container factory; for Boot's factory set "
                 + "spring.jms.listener.session.transacted=true, and for a Camel route transacted=true";
         int mode = container.getSessionAcknowledgeMode();
         if (mode == Session.AUTO_ACKNOWLEDGE || mode == Session.DUPS_OK_ACKNOWLEDGE) {
-            add("acknowledgement", "has no transacted session, so a message is lost if its handler fails", remedy);
-        } else if (mode != Session.SESSION_TRANSACTED && (endpoint == null || !has(Inbox.class.getName()))) {
-            add("client-acknowledge", "has no transacted session, so anything that it sends is sent again when its "
-                    + "message is retried", remedy);
+            return Optional.of(new Finding("acknowledgement", name,
+                    "has no transacted session, so a message is lost if its handler fails", remedy));
         }
+        if (mode == Session.SESSION_TRANSACTED) {
+            return Optional.empty();
+        }
+        return Optional.of(new Finding("client-acknowledge", name, "has no transacted session, so anything that it "
+                + "sends is sent again when its message is retried", remedy));
     }
 
     private void checkFactory() {
@@ -139,16 +168,6 @@ final class ListenerWiring {
         }
     }
 
-    private static ConnectionFactory rootOf(ConnectionFactory factory) {
-        ConnectionFactory target = ConnectionFactoryUnwrapper.unwrap(factory);
-        if (factory instanceof SingleConnectionFactory single) {
-            target = single.getTargetConnectionFactory();
-        } else if (factory instanceof DelegatingConnectionFactory delegating) {
-            target = delegating.getTargetConnectionFactory();
-        }
-        return target == null || target == factory ? factory : rootOf(target);
-    }
-
     private void checkSubscription() {
         Destination destination = container.getDestination();
         String address = destination == null ? container.getDestinationName() : destination.toString();
@@ -166,6 +185,10 @@ final class ListenerWiring {
     }
 
     private void checkBareTopic(String address) {
+        if (hasInbox()) {
+            add("subscription", "has @Inbox, but no durable subscription of " + address + ", so it misses the "
+                    + "messages that are sent while it or its node restarts", "Append ::NAME to the destination");
+        }
         if (container instanceof DefaultMessageListenerContainer polling
                 && polling.getCacheLevel() < DefaultMessageListenerContainer.CACHE_CONSUMER) {
             add("cache-level", "subscribes to " + address + " again for each message, so it misses those in between",
@@ -204,13 +227,45 @@ final class ListenerWiring {
             return;
         }
         String remedy = "Remove that annotation, and let the broker retry";
-        if (!has(Inbox.class.getName())) {
+        if (!hasInbox()) {
             add("retry", "has @Retryable or @Retry, so anything that it sends by JMS is sent once for each attempt",
                     remedy);
         } else { // @Transactional does not help, because a checked exception leaves the transaction open
             add("retry", "has @Retryable or @Retry inside the transaction of @Inbox, so the rows and messages of its "
                     + "failed attempts can be committed too", remedy);
         }
+    }
+
+    private void checkTransactional() {
+        TransactionAttribute attribute =
+                Beans.transactionOf(endpoint.getMostSpecificMethod(), AopUtils.getTargetClass(endpoint.getBean()));
+        if (attribute == null || attribute.isReadOnly() || !WRITING.contains(attribute.getPropagationBehavior())) {
+            return;
+        }
+        TransactionManager manager = StringUtils.hasText(attribute.getQualifier())
+                ? BeanFactoryAnnotationUtils.qualifiedBeanOfType(
+                        beans.factory(), TransactionManager.class, attribute.getQualifier())
+                : beans.factory().getBeanProvider(TransactionManager.class).getIfUnique();
+        if (isOfDatabase(manager)) {
+            requireInbox();
+        }
+    }
+
+    private static boolean isOfDatabase(TransactionManager manager) {
+        return Beans.property(manager, "dataSource") != null;
+    }
+
+    /** A listener with a field for the plain inbox records its messages itself. */
+    private void requireInbox() {
+        if (endpoint != null && !hasInbox() && ReflectionUtils.findField(
+                AopUtils.getTargetClass(endpoint.getBean()), null, io.github.oncemq.jms.Inbox.class) == null) {
+            add("inbox", "commits in the database before its message is acknowledged, so a crash or a failover "
+                    + "repeats its work", "Add @Inbox(\"NAME\") to the method, unless a repeat does no harm");
+        }
+    }
+
+    private boolean hasInbox() {
+        return endpoint != null && has(Inbox.class.getName());
     }
 
     private boolean has(String annotation) {

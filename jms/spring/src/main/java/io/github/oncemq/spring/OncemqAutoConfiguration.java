@@ -67,8 +67,7 @@ public final class OncemqAutoConfiguration {
         String name = environment.getProperty("spring.application.name");
         List<String> trusted =
                 Binder.get(environment).bind("oncemq.packages.trusted", Bindable.listOf(String.class)).orElse(null);
-        boolean isStrict = WiringCheck.isStrict(environment);
-        return new Broker(details, name, trusted, isStrict, customizers.orderedStream().toList());
+        return new Broker(details, name, trusted, customizers.orderedStream().toList());
     }
 
     @Bean

@@ -34,6 +34,7 @@ import org.springframework.transaction.ConfigurableTransactionManager;
 @ConditionalOnSingleCandidate(DataSource.class)
 public final class OncemqDatabaseAutoConfiguration {
     static final String INBOXES = "oncemqInboxes";
+    static final String OUTBOX = "oncemqOutbox";
 
     /** The relay uses the application's own OncemqConnectionFactory, if that is a bean. */
     @Bean
@@ -70,7 +71,7 @@ public final class OncemqDatabaseAutoConfiguration {
         };
     }
 
-    @Bean
+    @Bean(OUTBOX)
     OutboxTemplate oncemqOutbox(OutboxTransactions transactions, Environment environment,
             ObjectProvider<MessageConverter> converter, ObjectProvider<DestinationResolver> resolver,
             ObjectProvider<ObservationRegistry> observations) {

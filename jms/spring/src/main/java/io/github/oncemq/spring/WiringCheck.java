@@ -6,6 +6,7 @@ import java.util.IdentityHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.TreeSet;
 import java.util.function.Supplier;
 import java.util.stream.StreamSupport;
 import org.slf4j.Logger;
@@ -20,7 +21,6 @@ import org.springframework.boot.context.properties.source.IterableConfigurationP
 import org.springframework.context.ApplicationListener;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.SmartLifecycle;
-import org.springframework.core.env.Environment;
 import org.springframework.jms.config.JmsListenerEndpoint;
 import org.springframework.jms.config.MethodJmsListenerEndpoint;
 import org.springframework.jms.listener.AbstractMessageListenerContainer;
@@ -28,9 +28,9 @@ import org.springframework.jms.listener.MessageListenerContainer;
 import org.springframework.util.ClassUtils;
 
 /**
- * Reports the set-ups that can lose or duplicate work, before the listeners start. Each {@link Finding} that
- * oncemq.accept does not name is a warning. With oncemq.strict, they stop the start with an IllegalStateException.
- * A listener that is created later only gets the warning. The check connects to nothing.
+ * Finds the set-ups that can lose or duplicate work, before the listeners start. It makes a container's sessions
+ * transacted. Any other {@link Finding} that oncemq.accept does not name stops the start, or the creation of a later
+ * listener, with an IllegalStateException. The check connects to nothing.
  */
 final class WiringCheck implements BeanPostProcessor, SmartLifecycle, ApplicationListener<ApplicationStartedEvent> {
     private static final Logger LOG = LoggerFactory.getLogger(WiringCheck.class);
@@ -38,7 +38,6 @@ final class WiringCheck implements BeanPostProcessor, SmartLifecycle, Applicatio
 
     private final ConfigurableApplicationContext context;
     private final Beans beans;
-    private final boolean isStrict;
     private final Set<String> accepted;
     private final Map<Object, ListenerWiring> unchecked = Collections.synchronizedMap(new IdentityHashMap<>());
     private volatile boolean hasStarted;
@@ -47,12 +46,11 @@ final class WiringCheck implements BeanPostProcessor, SmartLifecycle, Applicatio
         this.context = context;
         beans = new Beans(context.getBeanFactory());
         Binder binder = Binder.get(context.getEnvironment());
-        isStrict = isStrict(context.getEnvironment());
         accepted = binder.bind("oncemq.accept", Bindable.setOf(String.class)).orElse(Set.of());
     }
 
-    static boolean isStrict(Environment environment) {
-        return Binder.get(environment).bind("oncemq.strict", Boolean.class).orElse(false);
+    boolean accepts(Finding finding) {
+        return accepted.contains(finding.kind()) || accepted.contains(finding.name());
     }
 
     @Override
@@ -72,18 +70,20 @@ final class WiringCheck implements BeanPostProcessor, SmartLifecycle, Applicatio
     }
 
     /** Notes an endpoint's new container. The caller must then call {@link #afterInitialization}. */
-    void beforeInitialization(
-            MessageListenerContainer created, Object factory, JmsListenerEndpoint endpoint, boolean startsAtOnce) {
+    void beforeInitialization(MessageListenerContainer created, Object factory, JmsListenerEndpoint endpoint) {
         if (created instanceof AbstractMessageListenerContainer container) {
             MethodJmsListenerEndpoint method = endpoint instanceof MethodJmsListenerEndpoint found ? found : null;
             String name = method == null ? endpoint.getId() : beans.nameOfMethod(method);
             var wiring = new ListenerWiring(beans, name, container, factory, method);
-            watch(container, wiring, startsAtOnce || container.isActive());
+            watch(container, wiring, container.isActive());
         }
     }
 
-    private void watch(Object container, ListenerWiring wiring, boolean mayRun) {
+    private void watch(AbstractMessageListenerContainer container, ListenerWiring wiring, boolean mayRun) {
         unchecked.put(container, wiring);
+        if (!container.isActive()) {
+            wiring.makeTransacted(this::accepts);
+        }
         if (!mayRun) {
             wiring.askForManager();
         }
@@ -99,8 +99,17 @@ final class WiringCheck implements BeanPostProcessor, SmartLifecycle, Applicatio
         wiring.noteManager();
         if (hasStarted) {
             unchecked.remove(key);
-            report(find(wiring::findings), false);
+            try {
+                report(find(wiring::findings));
+            } catch (IllegalStateException refusal) {
+                ((AbstractMessageListenerContainer) key).shutdown();
+                throw refusal;
+            }
         }
+    }
+
+    boolean hasStarted() {
+        return hasStarted;
     }
 
     @Override
@@ -116,8 +125,9 @@ final class WiringCheck implements BeanPostProcessor, SmartLifecycle, Applicatio
         unchecked.clear();
         if (context.containsLocalBean(OncemqDatabaseAutoConfiguration.INBOXES)) {
             findings.addAll(find(() -> new DatabaseWiring(beans, context.getBean(Inboxes.class)).findings()));
+            findings.addAll(find(() -> EventWiring.findings(beans)));
         }
-        report(findings, isStrict);
+        report(findings);
     }
 
     /** Boot ignores an unknown property, and without the right one an ObjectMessage may load any class. */
@@ -136,7 +146,7 @@ final class WiringCheck implements BeanPostProcessor, SmartLifecycle, Applicatio
     @Override
     public void onApplicationEvent(ApplicationStartedEvent event) {
         if (event.getApplicationContext() == context && ClassUtils.isPresent(CAMEL, context.getClassLoader())) {
-            report(find(this::findingsOfRoutes), isStrict);
+            report(find(this::findingsOfRoutes));
         }
     }
 
@@ -166,17 +176,18 @@ final class WiringCheck implements BeanPostProcessor, SmartLifecycle, Applicatio
         }
     }
 
-    private void report(List<Finding> findings, boolean refuses) {
-        List<String> lines = findings.stream()
-                .filter(finding -> !accepted.contains(finding.kind()) && !accepted.contains(finding.name()))
-                .map(Finding::toString)
-                .distinct()
-                .sorted()
-                .toList();
-        if (refuses && !lines.isEmpty()) {
-            throw new IllegalStateException("oncemq.strict stops the start:\n" + String.join("\n", lines));
+    private void report(List<Finding> findings) {
+        Set<String> refusals = new TreeSet<>();
+        for (Finding finding : findings.stream().filter(each -> !accepts(each)).toList()) {
+            if (finding.kind().equals(DatabaseWiring.SOCKET_TIMEOUT)) { // it loses nothing
+                LOG.warn("{}", finding);
+            } else {
+                refusals.add(finding.toString());
+            }
         }
-        lines.forEach(LOG::warn);
+        if (!refusals.isEmpty()) {
+            throw new IllegalStateException("this set-up can lose or duplicate work:\n" + String.join("\n", refusals));
+        }
     }
 
     @Override

@@ -25,8 +25,8 @@ class CamelTest {
     @RegisterExtension
     static final OncemqCluster CLUSTER = new OncemqCluster(1);
 
-    private final ApplicationContextRunner application = Applications.withJms(CLUSTER.uri())
-            .withPropertyValues("oncemq.strict=true").withUserConfiguration(Routes.class);
+    private final ApplicationContextRunner application =
+            Applications.withJms(CLUSTER.uri()).withUserConfiguration(Routes.class);
 
     /** One route has Camel's defaults, and one is transacted. */
     static class Routes {

@@ -137,7 +137,7 @@ class DatabaseSetupTest {
 
     @Test
     void headersListEverythingButAnInventedId() {
-        application.withPropertyValues("oncemq.strict=true").run(context -> {
+        application.run(context -> {
             JmsTemplate jms = context.getBean(JmsTemplate.class);
             send(context, queue, MessageBuilder.withPayload("a").setHeader("tenant-id", "7").build());
             Message first = jms.receive(queue);

@@ -108,7 +108,8 @@ class FailureTest {
 
     @Test
     void exceptionChoosesTheResultWithClientAcknowledgement() {
-        listen("spring.jms.listener.session.transacted=false", "spring.jms.listener.session.acknowledge-mode=client");
+        listen("spring.jms.listener.session.transacted=false", "spring.jms.listener.session.acknowledge-mode=client",
+                "oncemq.accept=client-acknowledge");
     }
 
     @ParameterizedTest
@@ -116,10 +117,10 @@ class FailureTest {
     void exceptionChoosesTheResultWithOwnFactories(boolean hasManager) {
         var containers = new DefaultJmsListenerContainerFactory();
         containers.setConnectionFactory(factory);
-        containers.setSessionTransacted(true);
         containers.setTransactionManager(hasManager ? new JmsTransactionManager(factory) : null);
         containers.setReceiveTimeout(200L);
         Applications.withJms(url).withPropertyValues("queue=" + queue).withBean(Bank.class, () -> bank)
+                .withBean(ConnectionFactory.class, () -> factory)
                 .withBean("jmsListenerContainerFactory", DefaultJmsListenerContainerFactory.class, () -> containers)
                 .run(context -> assertEachHadItsEffect());
     }

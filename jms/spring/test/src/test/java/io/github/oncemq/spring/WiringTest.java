@@ -1,10 +1,10 @@
 package io.github.oncemq.spring;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.github.oncemq.jms.OncemqConnectionFactory;
 import jakarta.jms.ConnectionFactory;
-import jakarta.jms.Session;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
@@ -18,14 +18,17 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.messaginghub.pooled.jms.JmsPoolConnectionFactory;
+import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.beans.factory.support.DefaultListableBeanFactory;
 import org.springframework.beans.factory.support.RootBeanDefinition;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.boot.test.system.CapturedOutput;
 import org.springframework.boot.test.system.OutputCaptureExtension;
+import org.springframework.context.ApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Primary;
 import org.springframework.jdbc.datasource.DataSourceTransactionManager;
@@ -33,6 +36,7 @@ import org.springframework.jdbc.datasource.DriverManagerDataSource;
 import org.springframework.jdbc.datasource.lookup.IsolationLevelDataSourceRouter;
 import org.springframework.jms.annotation.JmsListener;
 import org.springframework.jms.config.DefaultJmsListenerContainerFactory;
+import org.springframework.jms.config.JmsListenerEndpointRegistry;
 import org.springframework.jms.connection.CachingConnectionFactory;
 import org.springframework.jms.connection.JmsTransactionManager;
 import org.springframework.jms.core.JmsMessagingTemplate;
@@ -43,6 +47,10 @@ import org.springframework.retry.annotation.Retryable;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.scheduling.annotation.EnableAsync;
 import org.springframework.transaction.PlatformTransactionManager;
+import org.springframework.transaction.annotation.Propagation;
+import org.springframework.transaction.annotation.Transactional;
+import org.springframework.transaction.event.TransactionPhase;
+import org.springframework.transaction.event.TransactionalEventListener;
 
 /** Tests the check at the start. Its listeners never run, so it needs neither a node nor a database. */
 class WiringTest {
@@ -54,10 +62,16 @@ class WiringTest {
         void on(String text) {}
     }
 
+    /** Each of its threads would get every message. */
+    static class Ticker {
+        @JmsListener(destination = "topic://prices", concurrency = "2")
+        void on(String text) {}
+    }
+
     /** It returns before its work is done. */
     @EnableAsync
     static class Hasty {
-        @JmsListener(destination = "orders")
+        @JmsListener(destination = "topic://orders")
         @Inbox("hasty")
         @Async
         public void on(String text) {}
@@ -120,16 +134,16 @@ class WiringTest {
     }
 
     private static ApplicationContextRunner transacted() {
-        return strict(factory -> factory.setSessionTransacted(true));
+        return wired(factory -> factory.setSessionTransacted(true));
     }
 
-    private static ApplicationContextRunner strict(Consumer<DefaultJmsListenerContainerFactory> wiring) {
+    private static ApplicationContextRunner wired(Consumer<DefaultJmsListenerContainerFactory> wiring) {
         var factory = new DefaultJmsListenerContainerFactory();
         var broker = new OncemqConnectionFactory("amqp://127.0.0.1:1");
         factory.setConnectionFactory(broker);
         factory.setAutoStartup(false);
         wiring.accept(factory);
-        return Applications.withJms(broker.getRemoteURI()).withPropertyValues("oncemq.strict=true")
+        return Applications.withJms(broker.getRemoteURI())
                 .withBean(ConnectionFactory.class, () -> broker).withBean("plain", Plain.class)
                 .withBean("jmsListenerContainerFactory", DefaultJmsListenerContainerFactory.class, () -> factory);
     }
@@ -138,24 +152,43 @@ class WiringTest {
         application.run(context -> assertThat(context).getFailure().rootCause().hasMessageContainingAll(names));
     }
 
-    @Test
-    @ExtendWith(OutputCaptureExtension.class)
-    void findingWarnsUnlessItIsAccepted(CapturedOutput log) {
-        for (String setting : List.of("oncemq.strict=false", "oncemq.accept=acknowledgement:plain.on")) {
-            strict(factory -> { }).withPropertyValues(setting).run(context -> assertThat(context).hasNotFailed());
-        }
-        assertThat(log).containsOnlyOnce("plain.on has no transacted session");
+    /** Returns a client that is not Qpid's. It never connects. */
+    private static ConnectionFactory otherClient() {
+        return Proxies.of(ConnectionFactory.class, null, call -> null);
+    }
+
+    private static boolean isTransacted(ApplicationContext context, String listener) {
+        var container = context.getBean(JmsListenerEndpointRegistry.class).getListenerContainer(listener);
+        return ((DefaultMessageListenerContainer) container).isSessionTransacted();
+    }
+
+    @ParameterizedTest
+    @CsvSource({"1, acknowledgement", "2, client-acknowledge", "3, acknowledgement"})
+    void sessionBecomesTransactedUnlessItIsAcceptedOrOfAnotherClient(int mode, String kind) {
+        Consumer<DefaultJmsListenerContainerFactory> untransacted = factory -> factory.setSessionAcknowledgeMode(mode);
+        wired(untransacted).run(context -> assertThat(isTransacted(context, "plain")).isTrue());
+        wired(untransacted).withPropertyValues("oncemq.accept=" + kind + ":plain.on")
+                .run(context -> assertThat(isTransacted(context, "plain")).isFalse());
+        assertFinds(wired(untransacted.andThen(factory -> factory.setConnectionFactory(otherClient()))),
+                kind + ":plain.on");
     }
 
     @Test
-    void strictStartNamesEveryFaultOfAContainer() {
-        assertFinds(strict(factory -> {
+    void listenerThatIsCreatedLaterIsRefusedToo() {
+        transacted().withBean("late", Ticker.class, Ticker::new, bean -> bean.setLazyInit(true))
+                .run(context -> assertThatThrownBy(() -> context.getBean("late"))
+                        .hasStackTraceContaining("topic-threads:"));
+    }
+
+    @Test
+    void startNamesEveryFaultOfAContainer() {
+        assertFinds(wired(factory -> {
             factory.setConnectionFactory(
                     new CachingConnectionFactory(new OncemqConnectionFactory("amqp://127.0.0.1:1")));
             factory.setPubSubDomain(true);
             factory.setConcurrency("2");
-        }), "acknowledgement:plain.on", "connection-factory:plain.on", "topic-threads:plain.on");
-        assertFinds(strict(factory -> factory.setSubscriptionDurable(true)), "client-id:plain.on");
+        }), "connection-factory:plain.on", "topic-threads:plain.on");
+        assertFinds(wired(factory -> factory.setSubscriptionDurable(true)), "client-id:plain.on");
     }
 
     @Test
@@ -163,15 +196,17 @@ class WiringTest {
         var manager = new JmsTransactionManager();
         Consumer<DefaultJmsListenerContainerFactory> managed = factory -> factory.setTransactionManager(manager);
         manager.setConnectionFactory(new OncemqConnectionFactory("amqp://127.0.0.1:1"));
-        strict(managed).run(context -> assertThat(context).hasNotFailed());
-        assertFinds(strict(managed.andThen(factory -> factory.setCacheLevelName("CACHE_CONSUMER"))), "cache-level:");
+        wired(managed).run(context -> assertThat(context).hasNotFailed());
+        assertFinds(wired(managed.andThen(factory -> factory.setCacheLevelName("CACHE_CONSUMER"))), "cache-level:");
     }
 
     @Test
-    void databaseManagerNeedsATransactedSessionThatIsNotCached() {
+    void databaseManagerGetsATransactedSessionThatMustNotBeCached() {
         transacted().withUserConfiguration(Managed.class).run(context -> assertThat(context).getFailure().rootCause()
-                .hasMessageContainingAll("acknowledgement:untransacted", "cache-level:cached")
-                .hasMessageNotContaining("rightWith"));
+                .hasMessageContaining("cache-level:cached").hasMessageNotContainingAny("rightWith", "untransacted"));
+        transacted().withUserConfiguration(Managed.class).withPropertyValues("oncemq.accept=cache-level:cached")
+                .run(context -> assertThat(context.getBeansOfType(DefaultMessageListenerContainer.class).values())
+                        .hasSize(4).allMatch(DefaultMessageListenerContainer::isSessionTransacted));
     }
 
     @Test
@@ -182,7 +217,7 @@ class WiringTest {
             container.setCacheLevel(DefaultMessageListenerContainer.CACHE_NONE);
             container.setTaskExecutor(task -> levels.add(container.getCacheLevel()));
             container.setAutoStartup(true);
-            Applications.withJms("amqp://127.0.0.1:1")
+            Applications.withJms("amqp://127.0.0.1:1").withPropertyValues("oncemq.accept=connection-factory")
                     .withBean(DefaultMessageListenerContainer.class, () -> container,
                             definition -> definition.setInitMethodName(initMethod))
                     .run(context -> container.stop()); // the context would wait for the task, which never runs
@@ -191,11 +226,9 @@ class WiringTest {
     }
 
     @Test
-    void clientAcknowledgementAndAFactoryWithAnotherUrlDuplicateSends() {
-        assertFinds(strict(factory -> {
-            factory.setConnectionFactory(new OncemqConnectionFactory("amqp://127.0.0.1:1?transport.tcpNoDelay=true"));
-            factory.setSessionAcknowledgeMode(Session.CLIENT_ACKNOWLEDGE);
-        }), "client-acknowledge:plain.on", "connection-factory:plain.on");
+    void factoryWithAnotherUrlDuplicatesSends() {
+        var other = new OncemqConnectionFactory("amqp://127.0.0.1:1?transport.tcpNoDelay=true");
+        assertFinds(wired(factory -> factory.setConnectionFactory(other)), "connection-factory:plain.on");
     }
 
     /** Only one of its templates joins a listener's transaction. */
@@ -240,7 +273,7 @@ class WiringTest {
     void poolIsAFaultOnlyWithSeveralThreads(int threads) {
         var pool = new JmsPoolConnectionFactory();
         pool.setConnectionFactory(new OncemqConnectionFactory("amqp://127.0.0.1:1"));
-        var application = strict(factory -> {
+        var application = wired(factory -> {
             factory.setConnectionFactory(pool);
             factory.setSessionTransacted(true);
             factory.setConcurrency("1-" + threads);
@@ -254,7 +287,7 @@ class WiringTest {
 
     @Test
     void topicWithoutACachedConsumerIsAFault() {
-        assertFinds(strict(factory -> {
+        assertFinds(wired(factory -> {
             factory.setPubSubDomain(true);
             factory.setCacheLevelName("CACHE_NONE");
         }), "cache-level:plain.on");
@@ -287,14 +320,109 @@ class WiringTest {
     }
 
     @Test
-    void strictStartNamesEveryFaultOfAnInbox() {
+    void startNamesEveryFaultOfAnInbox() {
         var other = new DriverManagerDataSource(DATABASE);
         var tenants = new IsolationLevelDataSourceRouter();
         tenants.setTargetDataSources(Map.of(1, new DriverManagerDataSource(DATABASE), 2, other));
         assertFinds(Applications.withDatabase("amqp://127.0.0.1:1").withBean("hasty", Hasty.class)
-                .withPropertyValues("oncemq.strict=true", "oncemq.jdbc.initialize-schema=never")
+                .withPropertyValues("oncemq.jdbc.initialize-schema=never")
                 .withBean("tenants", DataSource.class, () -> tenants)
                 .withBean(PlatformTransactionManager.class, () -> new DataSourceTransactionManager(other)),
-                "async:hasty.on", "transaction-manager:hasty.on", "routing-data-source:tenants", "socket-timeout:");
+                "async:hasty.on", "transaction-manager:hasty.on", "routing-data-source:tenants",
+                "subscription:hasty.on");
+    }
+
+    /** Only two of its listeners can repeat a write. */
+    @Transactional
+    static class Billing {
+        @JmsListener(destination = "orders")
+        public void byClass(String text) {}
+
+        @JmsListener(destination = "orders")
+        @jakarta.transaction.Transactional
+        public void byJakarta(String text) {}
+
+        @JmsListener(destination = "orders")
+        @Inbox("billing")
+        public void rightWithInbox(String text) {}
+
+        @JmsListener(destination = "orders")
+        @Transactional(readOnly = true)
+        public void rightReader(String text) {}
+
+        @JmsListener(destination = "orders")
+        @Transactional(propagation = Propagation.NOT_SUPPORTED)
+        public void rightOutside(String text) {}
+    }
+
+    /** It records its messages itself. */
+    static class ByHand {
+        final io.github.oncemq.jms.Inbox inbox = new io.github.oncemq.jms.Inbox("billing");
+
+        @JmsListener(destination = "orders")
+        @Transactional
+        public void rightByHand(String text) {}
+    }
+
+    /** Its containers begin a transaction of the database. */
+    static class DatabaseContainers {
+        @Bean
+        DefaultJmsListenerContainerFactory jmsListenerContainerFactory(
+                ConnectionFactory broker, PlatformTransactionManager rows) {
+            var factory = new DefaultJmsListenerContainerFactory();
+            factory.setConnectionFactory(broker);
+            factory.setTransactionManager(rows);
+            factory.setAutoStartup(false);
+            return factory;
+        }
+    }
+
+    private static ApplicationContextRunner withRows() {
+        return Applications.withDatabase("amqp://127.0.0.1:1")
+                .withPropertyValues("spring.jms.listener.auto-startup=false")
+                .withBean(DataSource.class, () -> new DriverManagerDataSource(DATABASE));
+    }
+
+    @Test
+    @ExtendWith(OutputCaptureExtension.class)
+    void listenerThatWritesNeedsAnInboxAndAMissingTimeLimitOnlyWarns(CapturedOutput log) {
+        var application = withRows().withBean("billing", Billing.class).withBean(ByHand.class);
+        application.run(context -> assertThat(context).getFailure().rootCause()
+                .hasMessageContainingAll("inbox:billing.byClass", "inbox:billing.byJakarta")
+                .hasMessageNotContaining("right"));
+        application.withPropertyValues("oncemq.accept=inbox").run(context -> assertThat(context).hasNotFailed());
+        assertThat(log).contains("has no socketTimeout");
+        assertFinds(withRows().withBean("plain", Plain.class).withUserConfiguration(DatabaseContainers.class),
+                "inbox:plain.on");
+    }
+
+    /** Only one of its listeners has no transaction for the outbox. */
+    static class Announcer {
+        @Autowired
+        OutboxTemplate outbox;
+
+        @TransactionalEventListener
+        public void late(String event) {}
+
+        @TransactionalEventListener(phase = TransactionPhase.BEFORE_COMMIT)
+        public void rightInTime(String event) {}
+
+        @TransactionalEventListener
+        @Transactional(propagation = Propagation.REQUIRES_NEW)
+        public void rightInItsOwn(String event) {}
+    }
+
+    /** It has no outbox. */
+    static class Cache {
+        @TransactionalEventListener
+        public void rightToEvict(String event) {}
+    }
+
+    @Test
+    void eventListenerWithTheOutboxNeedsATransaction() {
+        withRows().withBean("announcer", Announcer.class).withBean(Cache.class)
+                .run(context -> assertThat(context).getFailure().rootCause()
+                        .hasMessageContainingAll("after-commit:announcer.late", "BEFORE_COMMIT")
+                        .hasMessageNotContaining("right"));
     }
 }
