@@ -24,10 +24,9 @@ import (
 // It returns any other error unchanged, such as a violated constraint or an invalid value. The same goes for
 // nil, and for an error that is already marked by oncemq.RetryLater or oncemq.Reject.
 //
-// Classify treats io.ErrUnexpectedEOF as a lost connection, so pass it only the error of a statement or a commit, and
-// not that of a whole handler, whose decoder may return the same. [InTx], oncepgx.Handle and the types of this package
-// classify errors themselves, and can tell the two apart. Like Classify, they take any *net.OpError for a lost
-// connection, unless [Inbox.CountNetworkErrors] is set.
+// Classify treats io.ErrUnexpectedEOF and any *net.OpError as a lost connection. So pass it only the error of a
+// statement or a commit, and not that of a whole handler, whose decoder or own network call may return the same. [InTx],
+// oncepgx.Handle and the types of this package classify errors themselves, and can tell the two apart.
 func Classify(err error) error {
 	return classify(err, errors.Is(err, io.ErrUnexpectedEOF))
 }

@@ -112,7 +112,7 @@ func ExampleService_DDL() {
 
 // An order is delivered twice but recorded as one sale.
 func ExampleInbox() {
-	inbox := &oncesql.Inbox{DB: db, Consumer: "sales", CountNetworkErrors: true}
+	inbox := &oncesql.Inbox{DB: db, Consumer: "sales"}
 	check(inbox.CreateTable(ctx))
 	orders := must(session.NewReceiver(ctx, "orders", nil))
 	for _, id := range []any{"order-1", "order-1", nil} {
@@ -250,7 +250,7 @@ func ExampleClassify() {
 
 // One database transaction takes a batch of messages, of which one is a repeat.
 func ExampleInbox_RecordDelivery() {
-	inbox := &oncesql.Inbox{DB: db, Consumer: "returns", CountNetworkErrors: true}
+	inbox := &oncesql.Inbox{DB: db, Consumer: "returns"}
 	check(inbox.CreateTable(ctx))
 	returns := must(session.NewReceiver(ctx, "returns", nil))
 	var batch []*oncemq.Delivery
@@ -300,7 +300,7 @@ func ExampleDatabase() {
 
 // What an inbox's function sends on is new work, and gets another ID unless the program keeps it.
 func ExampleInbox_Handle_keepID() {
-	inbox := &oncesql.Inbox{DB: db, Consumer: "complaints", CountNetworkErrors: true}
+	inbox := &oncesql.Inbox{DB: db, Consumer: "complaints"}
 	check(inbox.CreateTable(ctx))
 	check(must(session.Sender(ctx, "complaints")).Send(ctx, &oncemq.Message{DuplicateID: "complaint-7"}))
 	delivery := must(must(session.NewReceiver(ctx, "complaints", nil)).Receive(ctx))

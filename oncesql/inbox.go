@@ -33,9 +33,7 @@ type Inbox struct {
 	Consumer string
 	// Table is the table's name. The default is oncemq_inbox.
 	Table string
-	// CountNetworkErrors makes a network error of Handle's function count towards the redelivery limit, unless the
-	// connection to the database has failed. Set it in new programs. By default no *net.OpError counts, so a message
-	// whose function cannot reach some other server is retried for ever.
+	// Deprecated: CountNetworkErrors has no effect, because a function's own network errors always count.
 	CountNetworkErrors bool
 
 	lazy         lazyTable

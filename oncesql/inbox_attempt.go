@@ -34,7 +34,6 @@ func (a *attempt) run(ctx context.Context, fn func(context.Context, *sql.Tx) err
 	}
 	defer a.tx.rollback(ctx)
 	a.onBegin()
-	a.tx.countNetworkErrors = a.inbox.CountNetworkErrors
 	if a.rights, err = a.inbox.rightsOn(ctx, a.table, a.tx); err != nil {
 		return a.failClaim(err)
 	}

@@ -81,7 +81,7 @@ func (s *service) start(ctx context.Context) error {
 		return err
 	}
 	for _, h := range l.handlers {
-		h.inbox = &Inbox{DB: s.pool.DB(), Consumer: h.opts.Inbox, Table: t.inbox.name, CountNetworkErrors: true}
+		h.inbox = &Inbox{DB: s.pool.DB(), Consumer: h.opts.Inbox, Table: t.inbox.name}
 	}
 	l.isStarted = true
 	ctx, l.end = context.WithCancel(withTurns(context.WithoutCancel(ctx), s.pool.Size()))

@@ -91,8 +91,6 @@ type transaction struct {
 	hook    hook
 	cancel  context.CancelFunc // ends the context of Tx
 
-	countNetworkErrors bool // see Inbox
-
 	endsBefore endCounts // from before the function
 	seen       ending
 	undone     bool // it is certainly rolled back
@@ -172,7 +170,7 @@ func (tx *transaction) fail(ctx context.Context, cause error) error {
 	switch {
 	case ctx.Err() != nil:
 		return cause
-	case tx.countNetworkErrors && !tx.seen.outage && tx.seen.err == nil:
+	case !tx.seen.outage && tx.seen.err == nil: // a network error is then that of a call to another server
 		return classifyDatabaseError(cause, disconnected)
 	}
 	return classify(cause, disconnected)

@@ -188,7 +188,7 @@ func (g *globalTx) run(ctx context.Context, fn func(tx *oncemq.Tx, db map[string
 	if err := g.call(ctx, fn); ctx.Err() != nil && err != nil {
 		return err
 	} else if err != nil {
-		return classify(g.explainEnd(ctx, err), g.disconnected(ctx))
+		return classifyDatabaseError(g.explainEnd(ctx, err), g.disconnected(ctx))
 	}
 	if err := g.prepare(ctx); errors.Is(err, ErrTxEnded) {
 		return g.explainEnd(ctx, err)

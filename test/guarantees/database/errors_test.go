@@ -158,28 +158,29 @@ func TestAnUnreachableDatabaseIsNotTheMessagesFault(t *testing.T) {
 	}
 }
 
-func TestAFunctionsOwnNetworkErrorCountsOnlyIfTheInboxAsksForThat(t *testing.T) {
+func TestAFunctionsOwnNetworkErrorCountsUnlessTheDatabaseIsLost(t *testing.T) {
 	t.Parallel()
 	b, db := newBroker(t), newDatabase(t, "pgx")
 	for _, row := range []struct {
-		name               string
-		count, disconnects bool
-		failures           int
+		name        string
+		disconnects bool
+		failures    int
 	}{
-		{name: "default"},
-		{name: "counted", count: true, failures: 1},
-		{name: "database-lost", count: true, disconnects: true},
+		{name: "own-call", failures: 1},
+		{name: "database-lost", disconnects: true},
 	} {
-		inbox := &oncesql.Inbox{DB: db.DB, Consumer: row.name, CountNetworkErrors: row.count}
-		check(inbox.CreateTable(b.ctx))
-		b.send(row.name, &oncemq.Message{ID: "1"})
-		in := b.receiver(row.name)
-		wantError(t, inbox.Handle(b.ctx, must(in.Receive(b.ctx)), func(ctx context.Context, tx *sql.Tx) error {
+		fn := func(ctx context.Context, tx *sql.Tx) error {
 			if row.disconnects {
 				_, _ = tx.ExecContext(ctx, "SELECT pg_terminate_backend(pg_backend_pid())")
 			}
 			return &net.OpError{Op: "read", Err: errWork}
-		}), errWork)
+		}
+		want(t, "InTx excuses "+row.name, oncemq.IsRetryLater(oncesql.InTx(b.ctx, db.DB, fn)), row.disconnects)
+		inbox := &oncesql.Inbox{DB: db.DB, Consumer: row.name}
+		check(inbox.CreateTable(b.ctx))
+		b.send(row.name, &oncemq.Message{ID: "1"})
+		in := b.receiver(row.name)
+		wantError(t, inbox.Handle(b.ctx, must(in.Receive(b.ctx)), fn), errWork)
 		want(t, "failures of "+row.name, int(must(in.Receive(b.ctx)).DeliveryCount()), row.failures)
 	}
 }

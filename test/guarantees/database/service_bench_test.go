@@ -83,7 +83,7 @@ func bookWithSeparateCalls(ctx context.Context, urls, dsn string, handled func()
 	pool := must(pgxpool.NewWithConfig(ctx, config))
 	defer pool.Close()
 	db := stdlib.OpenDBFromPool(pool)
-	inbox, outbox := &oncesql.Inbox{DB: db, Consumer: "shop", CountNetworkErrors: true}, &oncesql.Outbox{DB: db}
+	inbox, outbox := &oncesql.Inbox{DB: db, Consumer: "shop"}, &oncesql.Outbox{DB: db}
 	check(inbox.CreateTable(ctx))
 	check(outbox.CreateTable(ctx))
 	client := must(oncemq.Dial(ctx, urls, nil))
