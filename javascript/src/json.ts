@@ -8,6 +8,8 @@ import { isBytes } from "./values.js";
 const BIGINT = randomUUID();
 const MARKED_BIGINT = new RegExp(`"${BIGINT}(-?\\d+)"`, "g");
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+/** A number holds any 15 digits, unless their exponent is extreme. */
+const MAY_LOSE_DIGITS = /[\d.]{16}|\de[+-]?\d{3}(?![\w"-])/i;
 const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /**
@@ -25,7 +27,8 @@ export function jsonMessage(value: unknown, fields: MessageFields = {}): Message
 
 /**
  * Parses a body of text or UTF-8 bytes, whatever its content type. It may begin with a byte order mark. An integer that
- * is too large for a number becomes a bigint. check gets the value and returns the result, as a schema's parse does.
+ * is too large for a number becomes a bigint, and a fraction that a number would round becomes a string. check gets the
+ * value and returns the result, as a schema's parse does.
  *
  * It throws Reject, with the reason, if the body is not JSON or check throws.
  */
@@ -52,9 +55,24 @@ function textOf(body: unknown): string {
 
 function parse(text: string): unknown {
   const value: unknown = JSON.parse(text);
-  if (!/\d{16}/.test(text)) return value; // every shorter integer is safe
-  const marked = text.replace(STRING_OR_NUMBER, (token) =>
-    /^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token)) ? `"${BIGINT}${token}"` : token);
+  if (!MAY_LOSE_DIGITS.test(text)) return value;
+  const marked = text.replace(STRING_OR_NUMBER, keepDigits);
+  if (marked === text) return value;
   return JSON.parse(marked, (_, each: unknown) =>
     typeof each === "string" && each.startsWith(BIGINT) ? BigInt(each.slice(BIGINT.length)) : each);
+}
+
+/** Puts a token in quotes if JSON.parse would round it. */
+function keepDigits(token: string): string {
+  if (token.startsWith('"')) return token;
+  const number = Number(token);
+  if (/^-?\d+$/.test(token)) return Number.isSafeInteger(number) ? token : `"${BIGINT}${token}"`;
+  // Some languages write every float with 17 digits, as in 0.10000000000000001.
+  const fits = [String(number), number.toPrecision(17)].some((each) => digitsOf(each) === digitsOf(token));
+  return fits ? token : `"${token}"`;
+}
+
+/** Returns the digits from the first to the last that is not zero. */
+function digitsOf(number: string): string | undefined {
+  return /[1-9](?:\d*[1-9])?/.exec(number.replace(/\.|e.*/gi, ""))?.[0];
 }

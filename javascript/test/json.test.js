@@ -12,6 +12,15 @@ test("JSON keeps large integers, from text and from bytes", () => {
   }
 });
 
+test("a fraction is a string only if a number would round it", () => {
+  for (const token of ["1.123456789012345678", "-12345678.123456789012", "9007199254740993.0", "1e400", "1E-400"]) {
+    assert.deepEqual(readJson(new Message(`{"amount": ${token}, "rate": 0.5}`)), { amount: token, rate: 0.5 });
+  }
+  for (const token of ["0.30000000000000004", "0.10000000000000001", "12.500000000000000000", "1.5e300", "0e100"]) {
+    assert.equal(readJson(new Message(token)), Number(token));
+  }
+});
+
 test("a bad body is rejected with the reason", () => {
   /** @type {[unknown, RegExp][]} */
   const bad = [["pears", /Unexpected token/], [Buffer.of(34, 255, 34), /utf-8/], [{}, /neither text nor bytes/]];

@@ -139,6 +139,7 @@ class Message(Holder, Generic[_Body]):
         """Parse a body of text or UTF-8 bytes, whatever its content type. It may begin with a byte order mark.
 
         kind is any type that Pydantic 2 validates, such as a dataclass, a model or list[int], and needs that package.
+        A Decimal field gets all digits of a number. Without a type, a fraction is a Decimal if no float can hold it.
         Raises Reject, with the reason, if the body is not JSON or does not fit the type.
         """
         return _json.read(self.body, kind)

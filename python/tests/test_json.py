@@ -3,7 +3,7 @@
 import enum
 import unittest
 from dataclasses import dataclass
-from datetime import UTC, datetime
+from datetime import UTC, date, datetime
 from decimal import Decimal
 from uuid import UUID
 
@@ -37,6 +37,28 @@ class JSON(unittest.TestCase):
         for body in (sent.body, "\ufeff" + sent.body, sent.body.encode("utf-8-sig")):
             self.assertEqual(Message(body).read_json(Order), order)
             self.assertEqual(Message(body).read_json()["total"], "12345678901234567.80")
+
+    def test_decimal_gets_the_digits_of_a_number(self):
+        class Payment(pydantic.BaseModel, strict=True):
+            lines: tuple[Line, ...]
+            day: date
+            rate: float
+            cents: int = 0
+
+        for number in ("1.123456789012345678", "12.50", "0.10000000000000001", "1E+30", "0.00", "9" * 30, "0.1"):
+            body = f'{{"lines": [{{"unitPrice": {number}}}], "day": "2027-01-05", "rate": 0.333333333333333333333}}'
+            payment = Message(body).read_json(Payment)
+            self.assertEqual((str(payment.lines[0].unit_price), payment.rate), (number, 1 / 3))
+            self.assertEqual(str(Message(number).read_json(Decimal | None)), number)
+        with self.assertRaisesRegex(Reject, "cents"):
+            Message('{"lines": [], "day": "2027-01-05", "rate": 0.333333333333333333333, "cents": "1"}').read_json(Payment)
+
+    def test_fraction_without_a_type_is_a_decimal_only_if_no_float_holds_it(self):
+        body = "[12.50, 0.0, 0.30000000000000004, 0.10000000000000001, 1.123456789012345678, 1e400, 1e-400]"
+        wanted = [12.5, 0.0, 0.1 + 0.2, 0.1, Decimal("1.123456789012345678"), Decimal("1e400"), Decimal("1e-400")]
+        for kind in (None, list):
+            self.assertEqual(repr(Message(body).read_json(kind)), repr(wanted))
+        self.assertRaises(Reject, Message("1e" + "9" * 30).read_json)
 
     def test_bad_body_is_rejected_with_the_reason(self):
         bad = [("pears", "Expecting value"), ("{}{}", "Extra data"), ("[NaN]", "NaN"), (b'"\xff"', "utf-8")]
