@@ -4,9 +4,11 @@ import io.github.oncemq.jms.Reject;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Type;
 import java.util.List;
+import org.springframework.beans.PropertyAccessorFactory;
 import org.springframework.context.ApplicationContext;
 import org.springframework.core.convert.support.DefaultConversionService;
 import org.springframework.util.ClassUtils;
+import org.springframework.util.ObjectUtils;
 import org.springframework.util.function.SingletonSupplier;
 
 /** The application's JSON mapper. Jackson 2 and 3 have the same public methods in other packages, hence reflection. */
@@ -46,7 +48,12 @@ final class Jackson {
     /** Throws Reject unless the text is one value of that type. A class that Jackson cannot build is no such fault. */
     Object read(String text, Type type) {
         try {
-            Object value = call(readerFor(type), "readValue", String.class, text);
+            // By default, Jackson 2 would consume a body of two orders after reading only the first.
+            Object reader = with(readerFor(type), "FAIL_ON_TRAILING_TOKENS");
+            if (Fractions.exceedDouble(text)) { // a Map or a JsonNode would get a double
+                reader = with(reader, "USE_BIG_DECIMAL_FOR_FLOATS");
+            }
+            Object value = call(reader, "readValue", String.class, text);
             if (value == null) {
                 throw new Reject("the body does not fit " + type.getTypeName() + ": it is null");
             }
@@ -60,13 +67,25 @@ final class Jackson {
         }
     }
 
+    /** Returns whether the text has fields and the type has none, like a class that parses JSON in its constructor. */
+    boolean dropsAll(String text, Type type) {
+        try {
+            call(with(readerFor(type), "FAIL_ON_UNKNOWN_PROPERTIES"), "readValue", String.class, text);
+            return false;
+        } catch (InvocationTargetException e) {
+            return databind("exc.UnrecognizedPropertyException").isInstance(e.getCause()) && ObjectUtils.isEmpty(
+                    PropertyAccessorFactory.forBeanPropertyAccess(e.getCause()).getPropertyValue("knownPropertyIds"));
+        }
+    }
+
     private Object readerFor(Type type) throws InvocationTargetException {
         Object javaType = call(mapper.obtain(), "constructType", Type.class, type);
-        Object reader = call(mapper.obtain(), "readerFor", databind("JavaType"), javaType);
-        // By default, Jackson 2 would consume a body of two orders after reading only the first.
+        return call(mapper.obtain(), "readerFor", databind("JavaType"), javaType);
+    }
+
+    private Object with(Object reader, String feature) throws InvocationTargetException {
         Class<?> features = databind("DeserializationFeature");
-        Object wholeBody = DefaultConversionService.getSharedInstance().convert("FAIL_ON_TRAILING_TOKENS", features);
-        return call(reader, "with", features, wholeBody);
+        return call(reader, "with", features, DefaultConversionService.getSharedInstance().convert(feature, features));
     }
 
     private Class<?> databind(String name) {

@@ -9,6 +9,7 @@ import java.nio.ByteBuffer;
 import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
 import java.util.Set;
+import java.util.regex.Pattern;
 import org.apache.qpid.jms.provider.amqp.message.AmqpJmsMessageFacade;
 import org.springframework.core.annotation.AnnotatedElementUtils;
 import org.springframework.jms.annotation.JmsListener;
@@ -19,13 +20,14 @@ import org.springframework.jms.support.converter.MessageConverter;
 import org.springframework.jms.support.converter.SimpleMessageConverter;
 
 /**
- * Reads JSON into the type of a listener's parameter, but only where Spring's own converters would fail. Any other
- * converter keeps the last word, because it may decrypt or check a body.
+ * Reads JSON into the type of a listener's parameter, if the message says that it is JSON, or where Spring's own
+ * converters would fail. Any other converter keeps the last word, because it may decrypt or check a body.
  */
 final class JsonReading extends JsonSending {
     private static final Set<String> JACKSON_CONVERTERS = Set.of(
             "org.springframework.jms.support.converter.MappingJackson2MessageConverter",
             "org.springframework.jms.support.converter.JacksonJsonMessageConverter");
+    private static final Pattern JSON_TYPE = Pattern.compile("(?i)application/([^;]+\\+)?json\\s*(;.*)?");
 
     private final PayloadParameter parameter; // null unless the method names one type
     private final Jackson jackson;
@@ -52,7 +54,7 @@ final class JsonReading extends JsonSending {
             return converter.fromMessage(message);
         }
         Class<?> body = message instanceof TextMessage ? String.class : byte[].class;
-        if (isPlain && (!parameter.springConverts(body) || parameter.isList() && isJsonArray(message))) {
+        if (isPlain && (!parameter.springConverts(body) || prefersJson(message))) {
             return read(message);
         }
         try {
@@ -68,11 +70,12 @@ final class JsonReading extends JsonSending {
         }
     }
 
-    /** Spring would cut such a text at its commas, and leave the brackets and quotes in the parts. */
-    private static boolean isJsonArray(Message message) throws JMSException {
+    /** Spring would pass the whole text to a constructor, or cut it at its commas. */
+    private boolean prefersJson(Message message) throws JMSException {
         AmqpJmsMessageFacade fields = OutboxSession.fieldsOf(message);
-        return fields != null && String.valueOf(fields.getContentType()).startsWith("application/json")
-                && textOf(message).stripLeading().startsWith("[");
+        return !parameter.isRaw() && fields != null
+                && JSON_TYPE.matcher(String.valueOf(fields.getContentType())).matches()
+                && !jackson.dropsAll(textOf(message), parameter.type().getType());
     }
 
     private Object read(Message message) throws JMSException {

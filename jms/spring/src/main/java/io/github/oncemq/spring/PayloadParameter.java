@@ -4,8 +4,8 @@ import static org.springframework.core.GenericTypeResolver.resolveType;
 
 import jakarta.jms.Session;
 import java.lang.reflect.Type;
+import java.nio.ByteBuffer;
 import java.util.Arrays;
-import java.util.Collection;
 import java.util.List;
 import java.util.Optional;
 import org.springframework.core.MethodParameter;
@@ -25,6 +25,7 @@ import org.springframework.messaging.support.MessageHeaderAccessor;
 /** The parameter in which a listener gets the body. The type is without an Optional or a Message around it. */
 record PayloadParameter(ResolvableType type, boolean isOptional) {
     private static final ConversionService SPRINGS = new DefaultFormattingConversionService();
+    private static final List<Class<?>> RAW = List.of(CharSequence.class, char[].class, byte[].class, ByteBuffer.class);
     private static final List<Class<?>> NO_BODIES =
             List.of(jakarta.jms.Message.class, Session.class, MessageHeaders.class, MessageHeaderAccessor.class);
 
@@ -57,10 +58,10 @@ record PayloadParameter(ResolvableType type, boolean isOptional) {
         return new PayloadParameter(type, annotation != null && !annotation.required());
     }
 
-    /** Returns whether it is a collection, or an array of more than the body's own bytes or characters. */
-    boolean isList() {
+    /** Returns whether it takes the body's own characters or bytes. */
+    boolean isRaw() {
         Class<?> raw = type.toClass();
-        return Collection.class.isAssignableFrom(raw) || raw.isArray() && raw != byte[].class && raw != char[].class;
+        return raw.isAssignableFrom(String.class) || RAW.stream().anyMatch(each -> each.isAssignableFrom(raw));
     }
 
     /** Returns whether Spring by itself makes the type from such a body, as it makes a number from text. */

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.github.oncemq.junit.OncemqCluster;
 import jakarta.jms.Message;
+import java.math.BigDecimal;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.Map;
@@ -30,6 +31,7 @@ import org.springframework.jms.support.converter.MessageConverter;
 import org.springframework.jms.support.converter.SimpleMessageConverter;
 import org.springframework.messaging.converter.GenericMessageConverter;
 import org.springframework.messaging.handler.annotation.Headers;
+import org.springframework.messaging.handler.annotation.Payload;
 import org.springframework.messaging.handler.annotation.SendTo;
 import org.springframework.messaging.handler.annotation.support.DefaultMessageHandlerMethodFactory;
 import org.springframework.util.ClassUtils;
@@ -86,6 +88,66 @@ class JsonTest {
         MessageCreator echo(org.springframework.messaging.Message<Order> order) {
             return json.of(order.getPayload());
         }
+    }
+
+    public record Cancel(String id) {}
+
+    /** It stands for a library's class, such as JSONObject. */
+    public static final class Parsed {
+        private String source;
+
+        public Parsed() {}
+
+        public Parsed(String json) {
+            source = json;
+        }
+    }
+
+    class FromText {
+        @JmsListener(destination = "${queue}.cancel")
+        void cancel(Cancel cancel) {
+            got.add(cancel);
+        }
+
+        @JmsListener(destination = "${queue}.parsed")
+        void parsed(Parsed parsed) {
+            got.add(String.valueOf(parsed.source));
+        }
+
+        @JmsListener(destination = "${queue}.amount")
+        void amount(BigDecimal amount) {
+            got.add(amount);
+        }
+
+        @JmsListener(destination = "${queue}.map")
+        void map(@Payload Map<String, Object> fields) {
+            got.add(fields.get("n"));
+        }
+    }
+
+    private Object resultOfJson(JmsTemplate jms, String suffix, String json) throws InterruptedException {
+        jms.send(queue + suffix, new JsonMessages.Text(json));
+        return got.poll(2, TimeUnit.MINUTES);
+    }
+
+    @Test
+    void jsonIsReadBeforeAConstructorGetsItsTextAndKeepsItsDigits() {
+        application.withBean(FromText.class, FromText::new).withBean(Shapes.class, Shapes::new).run(context -> {
+            JmsTemplate jms = context.getBean(JmsTemplate.class);
+            assertThat(resultOfJson(jms, ".cancel", "{\"id\":\"7\",\"new\":1}")).isEqualTo(new Cancel("7"));
+            assertThat(resultOf(jms, ".cancel", "7")).isEqualTo(new Cancel("7"));
+            assertThat(resultOfJson(jms, ".parsed", PEARS)).isEqualTo(PEARS);
+            assertThat(resultOfJson(jms, ".text", "\"quoted\"")).isEqualTo("\"quoted\"");
+            for (String digits : List.of("1.123456789012345678", "1E+400")) {
+                BigDecimal amount = new BigDecimal(digits);
+                assertThat(resultOfJson(jms, ".amount", '"' + digits + '"')).isEqualTo(amount);
+                assertThat(resultOfJson(jms, ".map", "{\"n\":" + digits + "}")).isEqualTo(amount);
+                jms.send(queue + ".amount", context.getBean(JsonMessages.class).of(amount));
+                assertThat(got.poll(2, TimeUnit.MINUTES)).isEqualTo(amount);
+            }
+            String doubles = "{\"n\":0.10000000000000001,\"text\":\"\\\" 1.123456789012345678\"}";
+            assertThat(resultOfJson(jms, ".map", doubles)).isEqualTo(0.1);
+        });
     }
 
     private Object resultOf(JmsTemplate jms, String suffix, Object body) throws InterruptedException {
