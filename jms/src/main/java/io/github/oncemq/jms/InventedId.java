@@ -13,7 +13,6 @@ import org.apache.qpid.jms.message.JmsTextMessage;
 import org.apache.qpid.jms.message.facade.JmsBytesMessageFacade;
 import org.apache.qpid.jms.message.facade.JmsMapMessageFacade;
 import org.apache.qpid.jms.message.facade.JmsMessageFacade;
-import org.apache.qpid.jms.message.facade.JmsObjectMessageFacade;
 import org.apache.qpid.jms.message.facade.JmsStreamMessageFacade;
 import org.apache.qpid.jms.message.facade.JmsTextMessageFacade;
 
@@ -116,10 +115,9 @@ final class InventedId {
         }
     }
 
-    private static final class ObjectView extends JmsObjectMessage {
+    private static final class ObjectView extends TrustedClasses.Guarded {
         ObjectView(JmsMessage from) {
-            super((JmsObjectMessageFacade) from.getFacade());
-            copy(from);
+            super(from);
         }
 
         @Override

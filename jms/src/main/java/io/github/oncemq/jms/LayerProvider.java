@@ -278,7 +278,7 @@ final class LayerProvider extends ProviderWrapper<Provider> {
             consumer.counts.arrived(envelope);
         }
         Retries retries = consumer == null ? null : consumer.retries;
-        envelope.setMessage(InventedId.unlist(envelope.getMessage()));
+        envelope.setMessage(InventedId.unlist(TrustedClasses.guard(envelope.getMessage())));
         Arrival.note(envelope, (AmqpConnection) info.getId().getProviderHint(), retries);
         if (consumer != null && !consumer.getsOrdered && isOrdered(envelope)) {
             consumer.getsOrdered = true;

@@ -35,6 +35,9 @@ import org.apache.qpid.jms.util.URISupport;
  * jakarta.jms.TransactionRolledBackException} if the transaction had no effect and never will. It throws {@link
  * TransactionOutcomeUnknownException} only if no node answered in time.
  *
+ * <p>An ObjectMessage loads only the JDK's value classes, and the packages in the URI option {@code
+ * jms.deserializationPolicy.allowList}. For any other class, getObject throws, and a rollback makes a dead letter.
+ *
  * <p>Once configured, the factory is safe for use by several threads.
  */
 public class OncemqConnectionFactory extends JmsConnectionFactory {
@@ -50,34 +53,38 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
     private transient AccessTokens accessTokens; // null without a token source
 
     /** Creates a factory without a URI; set one before connecting. */
-    public OncemqConnectionFactory() {}
+    public OncemqConnectionFactory() {
+        this(null, null);
+    }
 
     /**
      * Creates a factory for a Qpid JMS URI, such as {@code
      * failover:(amqps://mq1:5671,amqps://mq2:5671,amqps://mq3:5671)}.
      */
     public OncemqConnectionFactory(String remoteURI) {
-        super(remoteURI);
+        this(null, null, remoteURI);
     }
 
     /** Creates a factory for a Qpid JMS URI. */
     public OncemqConnectionFactory(URI remoteURI) {
-        super(remoteURI);
+        this(null, null, remoteURI);
     }
 
     /** Creates a factory with default credentials and without a URI; set one before connecting. */
     public OncemqConnectionFactory(String username, String password) {
         super(username, password);
+        setDeserializationPolicy(new TrustedClasses()); // before a URI's options, which change it
     }
 
     /** Creates a factory for a Qpid JMS URI, with default credentials. */
     public OncemqConnectionFactory(String username, String password, URI remoteURI) {
-        super(username, password, remoteURI);
+        this(username, password, Objects.toString(remoteURI, null));
     }
 
     /** Creates a factory for a Qpid JMS URI, with default credentials. */
     public OncemqConnectionFactory(String username, String password, String remoteURI) {
-        super(username, password, remoteURI);
+        this(username, password);
+        setRemoteURI(remoteURI);
     }
 
     /**

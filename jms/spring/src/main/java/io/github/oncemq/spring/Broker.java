@@ -26,7 +26,7 @@ final class Broker {
     private final List<String> trusted;
     private final List<OncemqConnectionFactoryCustomizer> customizers;
 
-    /** The client's name may be null. If the trusted packages are null, Qpid's own default applies. */
+    /** The client's name may be null. The trusted packages add to those of the URL. */
     Broker(OncemqConnectionDetails details, String clientName, List<String> trusted,
             List<OncemqConnectionFactoryCustomizer> customizers) {
         this.details = details;
@@ -53,10 +53,6 @@ final class Broker {
         factory.setClientName(clientName);
         ((JmsDefaultPrefetchPolicy) factory.getPrefetchPolicy()).setAll(PREFETCH);
         factory.setValidatePropertyNames(false); // Qpid and Spring would drop a header such as tenant-id
-        if (trusted != null) {
-            var policy = (JmsDefaultDeserializationPolicy) factory.getDeserializationPolicy();
-            policy.setAllowList(String.join(",", trusted));
-        }
         SslBundle bundle = details.getSslBundle();
         if (bundle != null) {
             if (!uri.usesTlsOnly()) {
@@ -69,6 +65,8 @@ final class Broker {
                     (connection, node) -> details.getSslBundle().createSslContext());
         }
         factory.setRemoteURI(uri.with(defaults));
+        var policy = (JmsDefaultDeserializationPolicy) factory.getDeserializationPolicy();
+        policy.setAllowList(String.join(",", trusted) + "," + policy.getAllowList());
         customizers.forEach(customizer -> customizer.customize(factory));
         return factory;
     }

@@ -1,9 +1,12 @@
 package io.github.oncemq.spring;
 
 import jakarta.jms.ConnectionFactory;
+import java.util.ArrayList;
 import java.util.List;
+import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
+import org.springframework.boot.autoconfigure.AutoConfigurationPackages;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnBooleanProperty;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
 import org.springframework.boot.context.properties.EnableConfigurationProperties;
@@ -62,11 +65,14 @@ public final class OncemqAutoConfiguration {
     }
 
     @Bean
-    Broker oncemqBroker(OncemqConnectionDetails details, Environment environment,
+    Broker oncemqBroker(OncemqConnectionDetails details, Environment environment, BeanFactory beans,
             ObjectProvider<OncemqConnectionFactoryCustomizer> customizers) {
         String name = environment.getProperty("spring.application.name");
-        List<String> trusted =
-                Binder.get(environment).bind("oncemq.packages.trusted", Bindable.listOf(String.class)).orElse(null);
+        List<String> trusted = new ArrayList<>();
+        Binder.get(environment).bind("oncemq.packages.trusted", Bindable.listOf(String.class)).ifBound(trusted::addAll);
+        if (AutoConfigurationPackages.has(beans)) {
+            trusted.addAll(AutoConfigurationPackages.get(beans));
+        }
         return new Broker(details, name, trusted, customizers.orderedStream().toList());
     }
 

@@ -7,6 +7,7 @@ import io.github.oncemq.junit.OncemqCluster;
 import jakarta.jms.JMSException;
 import jakarta.jms.Message;
 import jakarta.jms.Session;
+import java.io.File;
 import java.sql.Connection;
 import java.sql.DatabaseMetaData;
 import java.sql.ResultSet;
@@ -21,6 +22,7 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.logging.Level;
 import javax.sql.DataSource;
 import liquibase.integration.spring.SpringLiquibase;
 import org.flywaydb.core.Flyway;
@@ -156,10 +158,10 @@ class DatabaseSetupTest {
 
     @Test
     void objectMessageLoadsOnlyTrustedPackages() {
-        application.withPropertyValues("oncemq.packages.trusted=shop, java.time").run(context -> {
-            send(context, queue, Duration.ZERO);
-            assertThat(receive(context, queue)).isEqualTo(Duration.ZERO);
-            send(context, queue, UUID.randomUUID());
+        application.withPropertyValues("oncemq.packages.trusted=shop, java.io").run(context -> {
+            send(context, queue, new File("pears"));
+            assertThat(receive(context, queue)).isEqualTo(new File("pears"));
+            send(context, queue, Level.INFO);
             assertThat(catchThrowable(() -> receive(context, queue))).hasStackTraceContaining("not trusted");
         });
     }
