@@ -9,8 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/oncemq/oncemq/internal/client/received"
 )
 
 // Handler processes one message inside the transaction tx. To send in the same transaction, it calls [Tx.SendTo].
@@ -43,10 +41,13 @@ type ConsumeOptions struct {
 	// next message together with its commit, so that no message waits behind a busy handler. With more, a worker
 	// releases its buffer when a handler fails or runs for longer than 250 ms; those messages count as redelivered.
 	Prefetch int
-	// Selector and Subscription are as in ReceiverOptions. To divide a topic's messages among the workers, consume
-	// topic://TOPIC::NAME, which needs no Subscription. With no subscription at all, each worker gets its own copy.
+	// Selector and Subscription are as in ReceiverOptions. For a topic, consume topic://TOPIC::NAME, a durable
+	// subscription that the workers share, which needs no Subscription.
 	Selector     string
 	Subscription *Subscription
+	// NotDurable lets a single worker listen to a topic without a subscription's name, which is otherwise refused. It
+	// misses what is published while it is away, and loses the messages that wait for it.
+	NotDurable bool
 	// OnError receives every error that Consume recovers from. Calls do not overlap, and delay the worker that makes
 	// them. If OnError is nil, the errors are logged to Config.Logger or slog.Default().
 	OnError func(*ConsumeError)
@@ -81,6 +82,8 @@ func (o *ConsumeOptions) complete() error {
 		return errors.New("oncemq: ConsumeOptions.HandlerTimeout and MaxBackoff must not be negative (0 is the default)")
 	case o.Workers > 1 && o.Subscription != nil && !o.Subscription.Shared:
 		return errors.New("oncemq: ConsumeOptions.Subscription must be Shared if there is more than one worker")
+	case o.NotDurable && o.Subscription != nil && o.Subscription.Durable:
+		return errors.New("oncemq: ConsumeOptions.NotDurable contradicts Subscription.Durable")
 	}
 	o.Workers, o.Prefetch = cmp.Or(o.Workers, 1), cmp.Or(o.Prefetch, 1)
 	o.ShutdownGrace = cmp.Or(o.ShutdownGrace, defaultShutdownGrace)
@@ -122,8 +125,9 @@ func Consume(ctx context.Context, c *Client, address string, n int, fn Handler) 
 //
 // Workers outlast failovers, settle time-outs and the deletion of the queue, and report them to opts.OnError.
 // ConsumeWith gives up only if the client is closed, or if the broker refuses the receiver for good: the address or
-// selector is invalid, the user may not consume, or the address is missing at the start. It also gives up if a
-// handler returns an error of package oncesql for a mistake in the program, such as an invalid table name.
+// selector is invalid, the user may not consume, the address is missing at the start, or it is a topic and no
+// subscription is named. It also gives up if a handler returns an error of package oncesql for a mistake in the
+// program, such as an invalid table name.
 //
 // When ctx ends, the workers take no more messages. Running handlers finish, and those that succeed are committed. A
 // handler that is interrupted does not count a failure. ConsumeWith waits for all handlers, and for at most 3 s more if
@@ -160,7 +164,6 @@ func (p *pool) run(ctx context.Context, opts *ConsumeOptions) error {
 	if err := p.opts.complete(); err != nil {
 		return err
 	}
-	p.warnOfCopies()
 	p.traceHandler()
 	p.retries.limit = p.opts.MaxBackoff
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -178,15 +181,6 @@ func (p *pool) run(ctx context.Context, opts *ConsumeOptions) error {
 }
 
 var errNilHandler = errors.New("oncemq: the handler is nil")
-
-// warnOfCopies logs a warning if the address shows that each worker will get its own copy of every message.
-func (p *pool) warnOfCopies() {
-	if p.opts.Workers > 1 && p.opts.Subscription == nil && received.IsBareTopic(p.address) {
-		p.c.d.logger().Warn("each worker handles every message of the topic: to divide them, consume "+
-			"topic://TOPIC::NAME, or set a Shared ConsumeOptions.Subscription",
-			"topic", p.address, "workers", p.opts.Workers)
-	}
-}
 
 // noteAttached counts a worker's first receiver.
 func (p *pool) noteAttached() {

@@ -35,23 +35,6 @@ func TestConsumeLogsToTheDefaultLogger(t *testing.T) {
 	}
 }
 
-func TestConsumeWarnsIfEachWorkerGetsEveryMessage(t *testing.T) {
-	for _, x := range []struct {
-		address           string
-		workers, warnings int
-	}{{"topic://t", 2, 1}, {"topic://t", 1, 0}, {"topic://t::s", 2, 0}, {"topics", 2, 0}} {
-		var log strings.Builder
-		inBubble(t, Config{Logger: slog.New(slog.NewTextHandler(&log, nil))}, func(t *testing.T, _ *node, c *Client) {
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			defer cancel()
-			_ = Consume(ctx, c, x.address, x.workers, func(context.Context, *Tx, *Delivery) error { return nil })
-		})
-		if strings.Count(log.String(), "each worker handles every message") != x.warnings {
-			t.Errorf("%+v: the log is %q", x, log.String())
-		}
-	}
-}
-
 func TestHandlerKeepsItsContextForTheShutdownGrace(t *testing.T) {
 	type key struct{}
 	inBubble(t, Config{}, func(t *testing.T, n *node, c *Client) {

@@ -79,6 +79,8 @@ func (w *worker) attach(ctx context.Context) (err error) {
 		w.session.worker = true
 	}
 	opts := ReceiverOptions{Prefetch: w.opts.Prefetch, Selector: w.opts.Selector, Subscription: w.opts.Subscription}
+	isNamed := opts.Subscription != nil && opts.Subscription.Name != ""
+	opts.refusesTopic = !isNamed && (!w.opts.NotDurable || w.opts.Workers > 1)
 	if w.receiver, err = w.session.NewReceiver(ctx, w.address, &opts); err != nil {
 		return err
 	}

@@ -33,6 +33,8 @@ type ReceiverOptions struct {
 	// failover the receiver continues with a new queue at a new address (see TemporaryQueueRecreated). Requester
 	// handles all this for request and reply.
 	Temporary bool
+
+	refusesTopic bool // see client.Source
 }
 
 // check returns an error if an option is out of range or contradicts another.
@@ -83,6 +85,7 @@ func (s *Session) NewReceiver(ctx context.Context, address string, opts *Receive
 	}
 	r := &Receiver{s: s, notify: make(chan struct{}, 1)}
 	from := client.Source{Address: address, Selector: o.Selector, Name: o.Name, Prefetch: o.Prefetch, Browse: o.Browse, Temporary: o.Temporary}
+	from.RefusesTopic = o.refusesTopic
 	if x := o.Subscription; x != nil {
 		r.durable = x.Durable
 		r.subscription = x.Name

@@ -95,11 +95,7 @@ const timeoutGrace = time.Second
 // consume works until ctx ends, or the broker refuses the workers.
 func (h *handler) consume(ctx context.Context, c *oncemq.Client) error {
 	defer h.attached.Store(false)
-	source := h.address
-	if !strings.ContainsAny(source, ":/") && !strings.HasPrefix(source, "jms.queue.") {
-		source = "queue://" + source // a topic of that name would give subscriptions that end with the connection
-	}
-	return oncemq.ConsumeWith(ctx, c, source, &oncemq.ConsumeOptions{
+	return oncemq.ConsumeWith(ctx, c, h.address, &oncemq.ConsumeOptions{
 		Workers:        h.workers,
 		OnError:        func(err *oncemq.ConsumeError) { h.service.report(err) },
 		OnSubscribed:   func() { h.attached.Store(true) },

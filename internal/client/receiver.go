@@ -40,6 +40,7 @@ type Receiver struct {
 	subscription  *Subscription // nil for a queue, and for a topic that is read only while attached
 	unsubscribing bool          // Unsubscribe was called
 	lookupOnly    bool          // the link only locates a durable subscription, and gets no messages
+	refusesTopic  bool          // see Source
 	browser       *browser      // nil unless the receiver browses
 	temporary     bool          // the broker creates a new queue at each attach
 	presettled    bool          // messages arrive already settled
@@ -96,7 +97,7 @@ func (s *Session) Receive(from Source) *Receiver {
 	r := &Receiver{
 		session: s, name: from.Name, address: from.Address, selector: from.Selector, subscription: from.Subscription,
 		lookupOnly: from.LookupOnly, temporary: from.Temporary, presettled: from.Settled || from.Browse,
-		prefetch: min(from.Prefetch, maxHeld), options: from.LinkOptions,
+		prefetch: min(from.Prefetch, maxHeld), options: from.LinkOptions, refusesTopic: from.RefusesTopic,
 	}
 	if !s.plain {
 		r.window = maxHeld
@@ -240,11 +241,9 @@ func (r *Receiver) onAttach(ev *engine.Event) {
 	if ev.Refused || (r.lookupOnly && ev.Attach.Source == nil) {
 		return // a Detach with the reason follows
 	}
-	if ignored := r.ignoredOption(ev.Attach.Source); ignored != "" && !r.closing {
+	if err := r.checkGranted(ev.Attach.Source); err != nil && !r.closing {
 		_ = ev.Link.Detach(true, nil)
-		r.fail(fmt.Errorf(
-			"oncemq: the broker ignores the %s of the receiver of %q: it would deliver the wrong messages",
-			ignored, r.address))
+		r.fail(err)
 		return
 	}
 	if r.temporary && !r.adoptAddress(ev.Attach.Source) {

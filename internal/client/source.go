@@ -14,6 +14,8 @@ type Source struct {
 	// Subscription is the subscription to read if Address is a topic. If it is nil, the receiver gets the
 	// messages that are published while it is attached.
 	Subscription *Subscription
+	// RefusesTopic makes a worker's receiver fail if Address is a topic, and not a queue or TOPIC::NAME.
+	RefusesTopic bool
 	// LookupOnly attaches to an existing durable subscription without receiving from it, so that Unsubscribe
 	// can delete it.
 	LookupOnly bool
@@ -37,6 +39,9 @@ func (r *Receiver) source() *amqp.Source {
 		}
 	}
 	s.Capabilities = r.options.Capabilities
+	if r.refusesTopic {
+		s.DistributionMode = amqp.DistributionMove // for a topic, the broker answers with copy
+	}
 	if r.subscription != nil {
 		r.subscription.applyTo(s)
 	}

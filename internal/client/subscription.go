@@ -71,6 +71,20 @@ func (c *Client) checkNotReading(name string) error {
 	return nil
 }
 
+// checkGranted returns an error if the receiver must not read the source with which the broker has answered.
+func (r *Receiver) checkGranted(source *amqp.Source) error {
+	if ignored := r.ignoredOption(source); ignored != "" {
+		return fmt.Errorf("oncemq: the broker ignores the %s of the receiver of %q: it would deliver the wrong messages",
+			ignored, r.address)
+	}
+	if r.refusesTopic && source != nil && source.DistributionMode == amqp.DistributionCopy {
+		return &amqp.Error{Condition: amqp.ErrCondNotAllowed, Description: fmt.Sprintf(
+			"%q is a topic, not a queue, so a restart would miss messages: name a subscription, as in "+
+				"topic://TOPIC::NAME. Outside a service, a single worker can accept that with NotDurable", r.address)}
+	}
+	return nil
+}
+
 // ignoredOption returns the name of an option that the receiver asked for and the broker did not confirm in
 // source, or "" if there is none. It checks only the options that determine which messages arrive. The selector
 // and no-local are the only filters that the receiver sends, so counting the confirmed filters is enough.

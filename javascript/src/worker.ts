@@ -101,7 +101,7 @@ export class Worker {
       await stopping.race(receiver.ready);
       if (receiver.isPrivate && durable) {
         throw new TypeError(`a failover would lose messages of the topic ${source.address}: ${NAME_A_SUBSCRIPTION}, ` +
-          "or allow that with durable: false");
+          "or, outside a service, allow that with durable: false");
       }
       if (receiver.isPrivate && concurrency > 1) {
         throw new TypeError(`each handler would get every message of ${source.address}: ${NAME_A_SUBSCRIPTION}`);

@@ -128,6 +128,7 @@ class Client:
         *,
         selector: str | None = None,
         subscription: str | None = None,
+        durable: bool = True,
         concurrency: int = 1,
         prefetch: int = 1,
         on_subscribed: Callable[[], object] | None = None,
@@ -137,7 +138,8 @@ class Client:
         If the handler returns, the transaction is committed, unless the handler has ended it. If the handler raises,
         the message goes back with a failure counted; see RetryLater and Reject for the other choices. For a topic,
         the address topic://TOPIC::NAME reads a durable subscription that all its consumers share. The argument
-        subscription names one too, but changes its selector to this call's.
+        subscription names one too, but changes its selector to this call's. A topic with neither raises Refused, unless
+        durable is False: a single worker then listens while it is connected, and misses all other messages.
 
         concurrency is the number of handlers that run at once, one on this thread and the others on new ones. If one
         of these workers ends, the others finish their messages and end too.
@@ -154,7 +156,8 @@ class Client:
         """
         source = Source(address, selector, subscription)
         check_handler(handler)
-        workers = WorkerGroup(self._core, source, partial(_bind, handler), concurrency, prefetch, on_subscribed)
+        bind = partial(_bind, handler)
+        workers = WorkerGroup(self._core, source, bind, concurrency, prefetch, on_subscribed, durable)
         sigterm = StopOnSigterm(self.stop)
         try:
             sigterm.install()

@@ -3,7 +3,6 @@
 import contextlib
 import logging
 import math
-import re
 import time
 import uuid
 from collections.abc import Callable, Collection
@@ -39,7 +38,6 @@ from .types import symbol
 _NAMES = "$oncemq.tx"
 _WORKS_AHEAD = "oncemq:works-ahead"
 _SETTLE_TIMEOUT = "oncemq:settle-timeout"
-_TOPICS_SUBSCRIPTION = re.compile(r"(topic://|/topic/|jms\.topic\.).+::")
 _CACHED_SENDERS = 64
 _LONGEST_ADDRESS = 4096  # characters; no valid one comes near, and an attach above the frame size ends the connection
 _KEY = 16  # the bytes at the start of a delivery-tag that name the queue and the message
@@ -74,7 +72,7 @@ class Source:
     subscription: str | None = None
     browse: bool = False
     shared: bool = False
-    """Whether several receivers must share the messages. On a bare topic, each would get them all."""
+    """Whether several workers share the messages."""
     works_ahead: bool = field(default=False, compare=False)
     """Whether the receiver wants to handle messages before earlier ones are committed."""
     transient: str = ""
@@ -91,10 +89,6 @@ class Source:
                 raise TypeError(f"the {name} must be text, not {type(value).__name__}")
             if value and b"\0" in value.encode():
                 raise ValueError(f"the {name} {value!r} contains a NUL character")
-
-    def needs_queue(self) -> bool:
-        """Return whether the node must refuse a topic, of which each receiver would get every message."""
-        return self.shared and not _TOPICS_SUBSCRIPTION.match(self.address)
 
 
 @dataclass(eq=False, slots=True)
@@ -190,20 +184,14 @@ class Connection(Channel):
         if self._settings.heartbeat_thread and not source.browse:
             heartbeats.add(self.wire)
         subscription = source.subscription or source.transient
-        capabilities = ["topic", "shared", "global"] if subscription else ["queue"] * source.needs_queue()
+        capabilities = ["topic", "shared", "global"] if subscription else []
         mode = "copy" if source.browse else "move" * source.queue_only
         terminus = terms.source(source.address, source.selector, bool(source.subscription), mode, capabilities)
         name = f"{subscription}|{uuid.uuid4()}"
         properties = {"oncemq:settles-at-commit": True, _WORKS_AHEAD: source.works_ahead}
         link = self._engine.attach_receiver(name, terminus, properties)
         self._engine.ask_for(link, request)
-        try:
-            await self._await_attach(deadline, link)
-        except Refused as error:
-            if source.needs_queue() and not source.subscription and "topic" in str(error):
-                advice = "several workers of a topic need topic://TOPIC::NAME or subscription="
-                raise Refused(f"{error}; {advice}", error.condition) from None
-            raise
+        await self._await_attach(deadline, link)
         if source.queue_only and link.copies:
             self.detach(link)
             raise IsTopic

@@ -90,17 +90,21 @@ class WorkerGroup:
         size: int,
         prefetch: int,
         on_subscribed: Callable[[], object] | None,
+        durable: bool = True,
     ) -> None:
         """Raises Error if the client is closed."""
         if not isinstance(size, int) or size < 1:
             raise ValueError(f"the concurrency is {size!r}: want a whole number from 1")
         if not isinstance(prefetch, int) or not 1 <= prefetch <= _MAX_PREFETCH:
             raise ValueError(f"the prefetch is {prefetch!r}: want a whole number from 1 to {_MAX_PREFETCH:,}")
+        if source.subscription and not durable:
+            raise ValueError("a subscription with a name is always durable")
         client.pool.check_open()
         self.halted = False
         """Makes each worker end after its current message."""
         self._client = client
-        self._source = replace(source, shared=size > 1)
+        queue_only = not source.subscription and (durable or size > 1)
+        self._source = replace(source, shared=size > 1, queue_only=queue_only)
         awaited = not client.pool.waiter.threads
         self._bind = client.pool.settings.tracing.processing(source.address, source.subscription, bind, awaited)
         self._prefetch = prefetch

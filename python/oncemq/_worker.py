@@ -13,6 +13,7 @@ from ._errors import (
     UNAUTHORIZED,
     Error,
     Failure,
+    IsTopic,
     OutcomeExpired,
     OutcomeUnknown,
     Refused,
@@ -39,6 +40,10 @@ Stopping = Callable[[], bool]
 _BYPASS_PAUSE = 0.1  # an exclusive queue or an older broker sends the same request again
 _FEW_GROUPS = 20  # serial groups in a row that may begin to wait before the worker concludes that every message fails
 _GROUP_PAUSE = 0.1  # after each further one; if it grew, a batch of failing groups would hold up the others for minutes
+_BARE_TOPIC = (
+    "{!r} is a topic, not a queue, so a restart would miss messages: name a subscription, as in topic://TOPIC::NAME. "
+    "Outside a service, subscription= does that too, and a single worker can accept the loss with durable=False"
+)
 
 
 class _Retry(NamedTuple):
@@ -103,6 +108,8 @@ class Worker:
             await step()
         except Unavailable:
             return False
+        except IsTopic:
+            raise Refused(_BARE_TOPIC.format(self._source.address), "amqp:not-allowed") from None
         except Refused as error:
             if error.condition not in self._passing:
                 raise

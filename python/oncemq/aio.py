@@ -124,6 +124,7 @@ class Client:
         *,
         selector: str | None = None,
         subscription: str | None = None,
+        durable: bool = True,
         concurrency: int = 1,
         prefetch: int = 1,
         on_subscribed: Callable[[], object] | None = None,
@@ -137,7 +138,8 @@ class Client:
         """
         source = Source(address, selector, subscription)
         check_handler(handler, awaited=True)
-        workers = WorkerGroup(self._core, source, partial(_bind, handler), concurrency, prefetch, on_subscribed)
+        bind = partial(_bind, handler)
+        workers = WorkerGroup(self._core, source, bind, concurrency, prefetch, on_subscribed, durable)
         with stop_on_sigterm(self.stop):
             await _run_in_tasks(workers, concurrency)
 

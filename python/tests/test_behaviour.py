@@ -1,6 +1,7 @@
 """Python's details of docs/reference/clients.md. test/guarantees/workers has a scenario for each row."""
 
 import asyncio
+import functools
 import dataclasses
 import json
 import socket
@@ -104,7 +105,8 @@ class ClientTest(unittest.TestCase):
 
         async def listen():
             async with client, asyncio.timeout(WAIT):
-                await client.consume(topic, handle, prefetch=10, on_subscribed=lambda: client.send(topic, "x"))
+                publish = functools.partial(client.send, topic, "x")
+                await client.consume(topic, handle, durable=False, prefetch=10, on_subscribed=publish)
 
         topic = "topic://" + self.name
         client = oncemq.aio.connect(cluster.urls)

@@ -212,11 +212,13 @@ class PatternsTest(unittest.TestCase):
         self.assertEqual(cluster.depth(self.queue), 1)
         self.assertEqual(self.take().delivery_count, 0)
 
-    def test_workers_that_would_each_get_every_message_are_refused(self):
+    def test_workers_that_would_miss_or_repeat_a_topics_messages_are_refused(self):
         cluster.run("topic", "create", self.queue)
-        for address in (self.queue, "topic://" + self.queue, self.queue + ".*"):
-            with self.subTest(address), self.assertRaisesRegex(oncemq.Refused, "subscription="):
-                self.client.consume(address, print, concurrency=2)
+        for address in (self.queue, "topic://" + self.queue, "/topic/" + self.queue, self.queue + ".*"):
+            for options in ({}, {"prefetch": 5}, {"on_subscribed": self.fail}, {"concurrency": 2, "durable": False}):
+                with self.subTest(address, **options), self.assertRaisesRegex(oncemq.Refused, "TOPIC::NAME"):
+                    self.client.consume(address, print, **options)
+        self.assertRaises(ValueError, self.client.consume, self.queue, print, subscription="audit", durable=False)
         self.assertRaises(ValueError, self.client.consume, self.queue, print, concurrency=0)
 
     def test_workers_share_a_subscription_by_its_address(self):

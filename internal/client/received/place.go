@@ -104,11 +104,6 @@ func routeSource(annotations map[string]any) string {
 	return source
 }
 
-// IsBareTopic reports whether source names topics, by a prefix or a wildcard, and no subscription.
-func IsBareTopic(source string) bool {
-	return isSubscription(source) && !strings.Contains(source, "::")
-}
-
 func isSubscription(source string) bool {
 	kind := strings.TrimSuffix(source, NameOf(source))
 	return strings.Contains(source, "::") || strings.Contains(kind, "topic") || isWildcard(source)

@@ -314,6 +314,6 @@ func TestGoServiceReadsNoTopicWithoutASubscription(t *testing.T) {
 	s := newGoService(t, b.URLs(), db.DSN, oncesql.ServiceOptions{})
 	oncesql.Handle(s.Service, "sales", nil, bookSale)
 	check(s.Start(b.ctx))
-	s.awaitError("is a topic, not a queue")
+	s.awaitError("topic://TOPIC::NAME")
 	want(t, "the health of the broker's side", s.Health(b.ctx).Broker, false)
 }

@@ -97,7 +97,8 @@ class Worker:
         handler = getattr(self, get("handler", "handle"))
         options = {"selector": get("selector"), "subscription": get("subscription"), "concurrency": int(get("workers"))}
         options["prefetch"] = int(get("prefetch", 1))
-        address = "topic://" + get("from") if get("listen") == "true" else get("from")
+        options["durable"] = get("listen") != "true"
+        address = get("from") if options["durable"] else "topic://" + get("from")
         return self.client.consume(address, handler, on_subscribed=lambda: say("subscribed"), **options)
 
     def targets(self) -> list[str]:

@@ -168,6 +168,7 @@ func (w *goWorker) consume(ctx context.Context) error {
 	from := w.settings["from"]
 	if w.settings["listen"] == "true" {
 		from = "topic://" + from
+		opts.NotDurable = true
 	}
 	if w.settings["reply"] == "true" {
 		err = oncemq.ReplyWith(ctx, client, from, opts, w.respond)

@@ -55,7 +55,7 @@ func TestTextsThatClientsParseAreKept(t *testing.T) {
 
 	cluster.CLI(t, c.Nodes[0].Admin, "", "topic", "create", "news")
 	_, err = s.NewReceiver(ctx, "queue://news", nil)
-	pin("bridges and Python", err, `is a topic, not a queue$`)
+	pin("bridges", err, `is a topic, not a queue$`)
 
 	cluster.CLI(t, c.Nodes[0].Admin, "", "queue", "create", "small", "max-messages=1")
 	err = sendInTx("small", 2, 1)
