@@ -45,6 +45,7 @@ type duplicateTable struct {
 	lastLoss   IDLoss                           // for monitoring; not stored
 	maxWindows int                              // limit on the number of addresses that remember IDs
 	checked    []checkedID                      // scratch
+	read       [idsAtOnce]sentID                // scratch
 	head       []byte                           // scratch
 
 	dirty dirtyDuplicates

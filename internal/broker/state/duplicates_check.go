@@ -54,12 +54,22 @@ func (id checkedID) countSkipped(c *Counters) {
 	}
 }
 
+// sentID is the duplicate ID of a message, before it is looked up.
+type sentID struct {
+	head    msgcodec.Head
+	address string
+	value   msgcodec.Encoded // nil if the message has none, or its address remembers none
+	hash    idHash
+	body    bodyHash
+	rules   *rules
+}
+
 // checkID looks up a message's duplicate ID among those that its address remembers. a is nil if the send will
 // create the address with that name. accepted is nil outside a transaction. checkConflict completes the check.
 func (dt *duplicateTable) checkID(a *address, name string, message []byte, accepted itineraries) checkedID {
-	head := msgcodec.SplitHead(message)
-	id := dt.checkValue(a, name, message, &head, duplicateValue(head.ApplicationProperties))
-	return dt.checkReturn(id, a, name, &head, accepted)
+	var x sentID
+	dt.readID(&x, a, name, message)
+	return dt.checkReturn(dt.lookUp(&x), a, name, &x.head, accepted)
 }
 
 // checkSent is checkID for a send outside a transaction. A bridge from another kind of broker gives an ID to a message
@@ -72,51 +82,61 @@ func (dt *duplicateTable) checkSent(a *address, c *command.Send, s sent) (id che
 		id = dt.checkID(a, c.Address, c.Message, nil)
 	}
 	if c.Step.Number != 0 && !id.present {
-		head := msgcodec.SplitHead(c.Message)
-		value := msgcodec.SectionValue(head.DeliveryAnnotations).Lookup(command.BridgeIDAnnotation)
-		id = dt.checkValue(a, c.Address, c.Message, &head, value)
+		x := sentID{head: msgcodec.SplitHead(c.Message)}
+		value := msgcodec.SectionValue(x.head.DeliveryAnnotations).Lookup(command.BridgeIDAnnotation)
+		dt.readValue(&x, a, c.Address, c.Message, value)
+		id = dt.lookUp(&x)
 		id.refused = false
 	}
 	return dt.checkConflict(id)
 }
 
-// checkValue is checkID for the encoded ID value, which may be nil.
-func (dt *duplicateTable) checkValue(
-	a *address, name string, message []byte, head *msgcodec.Head, value msgcodec.Encoded,
-) (id checkedID) {
-	if value == nil {
-		return id
+// readID sets x to the ID in a message's properties. a and name are as for checkID.
+func (dt *duplicateTable) readID(x *sentID, a *address, name string, message []byte) {
+	x.head = msgcodec.SplitHead(message)
+	dt.readValue(x, a, name, message, duplicateValue(x.head.ApplicationProperties))
+}
+
+// readValue completes x, which has its head, for the encoded ID value. That may be nil.
+func (dt *duplicateTable) readValue(x *sentID, a *address, name string, message []byte, value msgcodec.Encoded) {
+	if x.value = nil; value == nil {
+		return
 	}
-	var r rules
 	if a != nil {
-		name, r = a.name, *dt.policies.rulesOf(a)
+		x.address, x.rules = a.name, dt.policies.rulesOf(a)
 	} else {
-		r = dt.policies.rulesFor(name)
+		x.address, x.rules = name, new(dt.policies.rulesFor(name))
 	}
-	if r.duplicates == 0 {
-		return id
+	if x.rules.duplicates == 0 {
+		return
 	}
 	text, isText := value.Text()
 	if !isText {
 		text = value
 	}
-	id.present = true
-	id.hash = hashDuplicateID(name, isText, text)
-	id.known = dt.remembers(id.hash, &r) && !mutant.On(mutant.DuplicateStored)
-	if !isText && !id.known && dt.cluster.has(command.CanonicalDuplicateIDs) {
+	x.value, x.hash, x.body = value, hashDuplicateID(x.address, isText, text), dt.hashBody(message[x.head.Size:])
+}
+
+// lookUp checks whether the address remembers the ID, and with which body.
+func (dt *duplicateTable) lookUp(x *sentID) checkedID {
+	if x.value == nil {
+		return checkedID{}
+	}
+	id := checkedID{present: true, hash: x.hash, body: x.body}
+	id.known = dt.remembers(id.hash, x.rules) && !mutant.On(mutant.DuplicateStored)
+	if _, isText := x.value.Text(); !isText && !id.known && dt.cluster.has(command.CanonicalDuplicateIDs) {
 		// From feature level 3 on, an integer is the same ID in every encoded width, so its canonical form is
 		// hashed. The lookup above is still needed for IDs that were stored below that level.
-		id.hash = hashDuplicateID(name, false, value.AppendCanonical(nil))
-		id.known = dt.remembers(id.hash, &r) && !mutant.On(mutant.DuplicateStored)
+		id.hash = hashDuplicateID(x.address, false, x.value.AppendCanonical(nil))
+		id.known = dt.remembers(id.hash, x.rules) && !mutant.On(mutant.DuplicateStored)
 	}
-	id.body = dt.hashBody(message[head.Size:])
 	if id.known {
 		first := dt.find(id.hash).body
 		id.differs = first != anyBody && first != id.body
 	}
 	// A relay takes a refusal for the proof that its message is stored.
-	id.refused = r.onDuplicate == command.DuplicateReject && !(id.differs && isFromOutbox(head))
-	id.restored = dt.cluster.has(command.ImportsAreNoDuplicates) && isRestored(head)
+	id.refused = x.rules.onDuplicate == command.DuplicateReject && !(id.differs && isFromOutbox(&x.head))
+	id.restored = dt.cluster.has(command.ImportsAreNoDuplicates) && isRestored(&x.head)
 	return id.exemptRestored()
 }
 
@@ -140,7 +160,24 @@ type sentInTx struct {
 	body  bodyHash // of the first
 }
 
-// checkIDs calls checkID for each send of a transaction. If two sends have the same ID,
+// idsAtOnce is how many of a transaction's IDs are read before they are looked up.
+const idsAtOnce = 16
+
+// readIDs reads the IDs of the first sends into dt.read. A day's IDs are far larger than the CPU's caches, so it also
+// fetches their entries: in such a tight loop, the waits for memory overlap.
+func (dt *duplicateTable) readIDs(sends []command.TxSend) {
+	read := dt.read[:min(len(sends), idsAtOnce)]
+	for i := range read {
+		dt.readID(&read[i], dt.addresses.targetOf(&sends[i]), sends[i].Address, sends[i].Message)
+	}
+	for i := range read {
+		if read[i].value != nil {
+			_ = dt.newest[read[i].hash]
+		}
+	}
+}
+
+// checkIDs is checkID for each send of a transaction. If two sends have the same ID,
 // the second is a duplicate, unless it returns to its address, or the first goes to a topic that would not keep it.
 // The result is valid until the next call.
 func (dt *duplicateTable) checkIDs(c *command.Commit, p *plan) []checkedID {
@@ -154,20 +191,23 @@ func (dt *duplicateTable) checkIDs(c *command.Commit, p *plan) []checkedID {
 	var stored map[idHash]sentInTx
 	note := func(id checkedID) (earlier sentInTx) {
 		if stored == nil {
-			stored = make(map[idHash]sentInTx)
+			stored = make(map[idHash]sentInTx, min(len(c.Sends), idsAtOnce))
 		}
 		earlier = stored[id.hash]
 		stored[id.hash] = sentInTx{earlier.count + 1, cmp.Or(earlier.body, id.body)}
 		return earlier
 	}
 	for i := range c.Sends {
-		s := &c.Sends[i]
+		if i%idsAtOnce == 0 {
+			dt.readIDs(c.Sends[i:])
+		}
+		s, x := &c.Sends[i], &dt.read[i%idsAtOnce]
 		if dt.addresses.dropsSend(s.Target, s.Address, s.Create) {
 			ids = append(ids, droppedSend)
 			continue
 		}
 		a := dt.addresses.targetOf(s)
-		id := dt.checkID(a, s.Address, s.Message, accepted)
+		id := dt.checkReturn(dt.lookUp(x), a, s.Address, &x.head, accepted)
 		if id.present && !id.known && len(c.Sends) > 1 && (a == nil || dt.addresses.wanted(a, p.sent(c, i), &from.identity)) {
 			if earlier := note(id); earlier.count > 0 {
 				id = dt.checkFurtherReturn(id, a, s, accepted, earlier.count)
@@ -179,6 +219,7 @@ func (dt *duplicateTable) checkIDs(c *command.Commit, p *plan) []checkedID {
 		}
 		ids = append(ids, id)
 	}
+	clear(dt.read[:min(len(c.Sends), idsAtOnce)]) // they refer to the command's messages
 	dt.checked = ids
 	return ids
 }
