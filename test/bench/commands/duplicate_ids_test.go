@@ -21,14 +21,14 @@ import (
 
 var (
 	idPairs  = flag.Int("ids.pairs", 5, "pairs of runs for each row of BenchmarkDuplicateIDs")
-	idsFirst = flag.Int64("ids.first", 1_000_000, "IDs that are stored before its last two rows")
+	idsFirst = flag.Int64("ids.first", 1_000_000, "IDs that are stored before its rows \"filled\"")
 )
 
 const (
 	idSessions = 16
 	idBatch    = 10 // messages in a transaction, or sends that a session has in flight
 	idWarmUp   = 400 * time.Millisecond
-	idRun      = 1500 * time.Millisecond
+	idRun      = 4 * time.Second
 )
 
 // idBench is a cluster of three nodes, to which every message is sent with a new duplicate ID.
@@ -145,39 +145,35 @@ func BenchmarkDuplicateIDs(b *testing.B) {
 		before = oldversions.Binary(b, oldversions.Last())
 	}
 	binaries := []string{before, cluster.Binary(b)}
-	row := func(name string, rate func(side int) float64) {
-		var rates [2][]float64
-		var ratios []float64
-		for round := range *idPairs {
-			for _, side := range interleave.Order(round, []int{0, 1}) {
-				rates[side] = append(rates[side], rate(side))
-			}
-			ratios = append(ratios, rates[1][round]/rates[0][round])
-		}
-		fmt.Printf("%-36s before %7.0f/s, now %7.0f/s, median ratio %.3f of %.2f\n",
-			name, interleave.Median(rates[0]), interleave.Median(rates[1]), interleave.Median(ratios), ratios)
-	}
-	ways := []string{"sends", "transactions"}
-	for _, size := range []int{100, 64 << 10} {
-		for way, name := range ways {
-			row(fmt.Sprintf("%s of %d bytes", name, size), func(side int) float64 {
-				x := startIDBench(b, binaries[side])
-				defer x.stop()
-				return x.rate(size, way == 1)
+	for _, load := range []struct {
+		name  string
+		size  int
+		first int64
+	}{{"small", 100, 0}, {"64KiB", 64 << 10, 0}, {"filled", 100, *idsFirst}} {
+		for _, way := range []string{"sends", "transactions"} {
+			b.Run(load.name+"/"+way, func(b *testing.B) {
+				compareRates(b.Name(), func(side int) float64 {
+					// Each run has a new cluster, because an idle one still compacts its store.
+					x := startIDBench(b, binaries[side])
+					defer x.stop()
+					x.sendWhile(0, 500, true, func() bool { return x.lastID.Load() < load.first })
+					return x.rate(load.size, way == "transactions")
+				})
 			})
 		}
 	}
-	var filled [2]*idBench
-	for side, binary := range binaries {
-		x := startIDBench(b, binary)
-		defer x.stop()
-		x.sendWhile(0, 500, true, func() bool { return x.lastID.Load() < *idsFirst })
-		fmt.Print(cluster.CLI(b, x.admin, "", "queue", "dedup", "show", "ids"))
-		filled[side] = x
+}
+
+// compareRates prints the rates of the sides 0 and 1, from interleaved pairs of runs.
+func compareRates(name string, rate func(side int) float64) {
+	var rates [2][]float64
+	var ratios []float64
+	for round := range *idPairs {
+		for _, side := range interleave.Order(round, []int{0, 1}) {
+			rates[side] = append(rates[side], rate(side))
+		}
+		ratios = append(ratios, rates[1][round]/rates[0][round])
 	}
-	for way, name := range ways {
-		row(fmt.Sprintf("%s after %d IDs", name, *idsFirst), func(side int) float64 {
-			return filled[side].rate(100, way == 1)
-		})
-	}
+	fmt.Printf("%-42s before %7.0f/s, now %7.0f/s, median ratio %.3f of %.2f\n",
+		name, interleave.Median(rates[0]), interleave.Median(rates[1]), interleave.Median(ratios), ratios)
 }
