@@ -22,6 +22,8 @@ type WaitingRetry struct {
 	// Group is its group ID, or empty. HoldsGroup is true if the later messages of that group wait for it.
 	Group      string `json:"group"`
 	HoldsGroup bool   `json:"holds_group"`
+	// HoldsAll is true if its queue or subscription is exclusive, and delivers nothing until this retry is due.
+	HoldsAll bool `json:"holds_all"`
 	// Age is the time since it was stored, in seconds.
 	Age       uint64 `json:"age_s"`
 	Attempts  uint32 `json:"attempts"`
@@ -138,7 +140,8 @@ func listRetries(a *api, w http.ResponseWriter, r *http.Request) error {
 // showRetry takes the wall-clock time in ms.
 func showRetry(x *state.RetryInfo, now int64) WaitingRetry {
 	shown := WaitingRetry{
-		ID: showRetryID(x.RetryPlace), Subscription: x.SubscriptionName, Group: x.Group, HoldsGroup: x.HoldsGroup,
+		ID: showRetryID(x.RetryPlace), Subscription: x.SubscriptionName,
+		Group: x.Group, HoldsGroup: x.HoldsGroup, HoldsAll: x.HoldsAll,
 		Age: x.Age, Attempts: x.Attempts, Failures: x.Failures, LastError: x.LastError,
 		NextAttempt: apivalue.Time(cmp.Or(x.Due, now)), State: RetryDue,
 	}

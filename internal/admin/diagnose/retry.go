@@ -30,9 +30,10 @@ func LevelOf(ctx context.Context, from admin.Source) uint32 {
 	return cluster.Level
 }
 
-// haltedGroupSteps returns the steps that free the first group that waits for a failing message, if there is one.
-func haltedGroupSteps(ctx context.Context, from admin.Source, q *admin.Queue, retries []admin.WaitingRetry) []string {
-	at := slices.IndexFunc(retries, func(r admin.WaitingRetry) bool { return r.HoldsGroup })
+// haltedSteps returns the steps that free the first group or exclusive queue that waits for a failing message, if there
+// is one.
+func haltedSteps(ctx context.Context, from admin.Source, q *admin.Queue, retries []admin.WaitingRetry) []string {
+	at := slices.IndexFunc(retries, func(r admin.WaitingRetry) bool { return r.HoldsGroup || r.HoldsAll })
 	if at < 0 {
 		return nil
 	}
@@ -41,6 +42,9 @@ func haltedGroupSteps(ctx context.Context, from admin.Source, q *admin.Queue, re
 	var when string
 	if r.State != admin.RetryDelayed && r.State != "" {
 		when = attention.AfterUpgrade(LevelOf(ctx, from), command.GiveUpAnyWaiting)
+	}
+	if !r.HoldsGroup {
+		return []string{fmt.Sprintf("later messages wait for message %s; to give up on it%s: %s", r.ID, when, giveUp)}
 	}
 	steps := []string{
 		fmt.Sprintf("group %.200q waits for message %s; to give up on that message%s: %s", r.Group, r.ID, when, giveUp),

@@ -39,7 +39,7 @@ func (Service) Why(ctx context.Context, from admin.Source, kind, name string) (e
 	}
 	e.Retrying, e.Retries = retries.Total, retries.Retries
 	e.Failing = max(retries.Failing, retries.Total) // an older node has only the latter
-	steps := haltedGroupSteps(ctx, from, &q, e.Retries)
+	steps := haltedSteps(ctx, from, &q, e.Retries)
 	e.Reasons = append(problems.Reasons, steps...) // never nil, which JSON would show as null
 	e.Reasons = append(e.Reasons, routes...)
 	e.RouteNotes = notes

@@ -65,6 +65,8 @@ type RetryInfo struct {
 	// Group is the message's group-id. HoldsGroup is true if the other messages of that group wait for it.
 	Group      string
 	HoldsGroup bool
+	// HoldsAll is true if its subscription is exclusive, and waits for it as a whole.
+	HoldsAll bool
 	// Age is the time since it was stored, in seconds.
 	Age                uint64
 	Attempts, Failures uint32
@@ -96,6 +98,7 @@ func (r RetryView) Describe(after RetryPlace, limit int, now int64) (all []Retry
 		info := RetryInfo{
 			RetryPlace: place, SubscriptionName: s.options.Name,
 			Group: string(head.GroupID()), HoldsGroup: holdsGroup,
+			HoldsAll: v.policies.awaitsRetry(s) && s.retries.afterFailure.Has(v.store.messages.At(mi).seq),
 			Age:      v.cluster.age(v.store.messages.At(mi).arrival.second(), now),
 			Attempts: d.attempt, Failures: d.failures, LastError: v.deliveries.lastError(s, mi),
 			InFlight: d.link != 0,

@@ -39,6 +39,7 @@ func TestAdviceOfWhyLetsTheWorkGoOn(t *testing.T) {
 		"a paused queue is resumed":                resumeQueue,
 		"a failing group is moved aside in order":  moveGroupAside,
 		"an operator gives up in a paused queue":   giveUpInPausedQueue,
+		"an exclusive queue is freed":              giveUpInExclusiveQueue,
 		"a quota is raised":                        raiseQuota,
 	}
 	for i, verb := range []string{"queue update", "queue purge"} {
@@ -248,6 +249,16 @@ func moveGroupAside(x incident) {
 	x.follow("queue why payments", "it is paused", "queue resume")
 	x.wantNext(r, "other")
 	x.wantNext(x.receiver(x.s, "payments.aside", nil), "first", "second")
+}
+
+func giveUpInExclusiveQueue(x incident) {
+	run(x.T, x.c, "queue create entries exclusive=true retry-for=9h redelivery-delay=1h max-redelivery-delay=1h")
+	run(x.T, x.c, "msg send entries first")
+	run(x.T, x.c, "msg send entries second")
+	r := x.receiver(x.s, "entries", &oncemq.ReceiverOptions{Prefetch: 1})
+	x.must(x.receive(r).Fail(x.ctx, net.ErrClosed))
+	x.follow("queue why entries", "later messages wait for message 1", "queue retry --dead-letter")
+	x.wantNext(r, "second")
 }
 
 func giveUpInPausedQueue(x incident) {
