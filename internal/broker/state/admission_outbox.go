@@ -22,7 +22,7 @@ func (am *admission) checkOutboxSend(a *address, head *msgcodec.Head) *command.R
 	if !a.topic || command.IsTemporary(a.name) || !am.cluster.has(command.OutboxAwaitsSubscription) {
 		return nil
 	}
-	if !isFromOutbox(head) || am.policies.rulesOf(a).liveOnly {
+	if !isFromOutbox(head) || am.policies.rulesOf(a).liveOnly || (a.routed && mutant.On(mutant.AnyRouteKeepsEvents)) {
 		return nil
 	}
 	for to := range am.addresses.destinations(a) {

@@ -38,7 +38,8 @@ func (pt *policyTable) completeRetries(r *rules, applying []*policy) {
 // namesRetries reports whether values has a setting that replaces the default schedule.
 func namesRetries(values []command.PolicyValue) bool {
 	return slices.ContainsFunc(values, func(v command.PolicyValue) bool {
-		return v.Setting == command.RetryFor || v.Setting == command.MaxFailures || v.Setting == command.RedeliveryDelay
+		return v.Setting == command.RetryFor || v.Setting == command.MaxFailures || v.Setting == command.RedeliveryDelay ||
+			(mutant.On(mutant.AnySettingEndsDefault) && slices.Contains(command.RetrySettings, v.Setting))
 	})
 }
 

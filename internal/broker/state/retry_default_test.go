@@ -219,7 +219,9 @@ func testFollowerThatExpires(t testing.TB) {
 	p.wantDepth("DLQ.q", 1, 0)
 }
 
-func TestSettingsThatOnlyShapePausesKeepTheDefaultRetries(t *testing.T) {
+func TestSettingsThatOnlyShapePausesKeepTheDefaultRetries(t *testing.T) { testShapingSettings(t) }
+
+func testShapingSettings(t testing.TB) {
 	for _, v := range []command.PolicyValue{
 		number(command.MaxRedeliveryDelay, 10_000), number(command.RedeliveryMultiplier, 300),
 		number(command.RedeliveryJitter, 0),
@@ -227,7 +229,7 @@ func TestSettingsThatOnlyShapePausesKeepTheDefaultRetries(t *testing.T) {
 		s := ScheduleOf(command.Level, []command.PolicyValue{v})
 		if s.AtOnce != 9 || s.Total < hour || s.Total > hour+60_000 ||
 			(v.Setting == command.MaxRedeliveryDelay && slices.Max(s.Delays) != v.Number) {
-			t.Errorf("%+v gives %+v", v, s)
+			t.Fatalf("%+v gives %+v", v, s)
 		}
 		p := newBroker(t).connect(1, "p")
 		p.policy("q", v)

@@ -46,7 +46,7 @@ func TestSendTestsFindMutants(t *testing.T) {
 			for _, test := range []func(testing.TB){
 				testOtherBodyIsOneDeadLetter, testRetryOfOtherBodyTakesRoutes, testOutboxEventAwaitsALastingReader,
 				testOnlyExplicitLimitsOnIDsRemain, testBusiestAddressLosesItsIDs, testExpiryBeforeDelay,
-				testFalseSender, testFollowerThatExpires,
+				testFalseSender, testFollowerThatExpires, testShapingSettings,
 			} {
 				test(expectingFailure{t})
 			}

@@ -12,6 +12,8 @@ var (
 	FailingMessageExpires = define("failing-message-expires", "C33", byWorkers)
 	// FollowerExpires drops a message that expires while it waits behind a retry.
 	FollowerExpires = define("follower-expires", "C33", bySends)
+	// AnySettingEndsDefault drops the default schedule for a setting that only shapes its pauses.
+	AnySettingEndsDefault = define("any-setting-ends-default", "C33", bySends)
 	// RetriesInQueueOrder always prefers the oldest message among the due retries.
 	RetriesInQueueOrder = define("retries-in-queue-order", "C30", byWorkers)
 )
