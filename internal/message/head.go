@@ -17,6 +17,7 @@ const (
 
 	propertyMessageID     = 0
 	propertyUserID        = 1
+	propertyTo            = 2
 	propertySubject       = 3
 	propertyReplyTo       = 4
 	propertyExpiryTime    = 8
@@ -130,6 +131,12 @@ func (h *Head) MessageID() Encoded {
 func (h *Head) UserID() []byte {
 	user, _ := listField(h.Properties, propertyUserID).Text()
 	return user
+}
+
+// To returns the address that the sender has named, which is empty if the message has none.
+func (h *Head) To() []byte {
+	address, _ := listField(h.Properties, propertyTo).Text()
+	return address
 }
 
 // ReplyTo returns the reply-to, which is empty if the message has none.

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -16,13 +17,21 @@ func isFromOutbox(head *msgcodec.Head) bool {
 	return msgcodec.SectionValue(head.DeliveryAnnotations).Lookup(forward.FromOutbox) != nil
 }
 
+func isLiveOnly(head *msgcodec.Head) bool {
+	address, isText := msgcodec.SectionValue(head.MessageAnnotations).Lookup(forward.LiveOnly).Text()
+	return isText && bytes.Equal(address, head.To())
+}
+
 // checkOutboxSend refuses a marked message for a topic that leads to neither a queue nor a durable subscription. The
 // condition is that of a missing address, so that a relay tries no further rows for the topic.
 func (am *admission) checkOutboxSend(a *address, head *msgcodec.Head) *command.Refusal {
 	if !a.topic || command.IsTemporary(a.name) || !am.cluster.has(command.OutboxAwaitsSubscription) {
 		return nil
 	}
-	if !isFromOutbox(head) || am.policies.rulesOf(a).liveOnly || (a.routed && mutant.On(mutant.AnyRouteKeepsEvents)) {
+	if !isFromOutbox(head) || isLiveOnly(head) {
+		return nil
+	}
+	if am.policies.rulesOf(a).liveOnly || (a.routed && mutant.On(mutant.AnyRouteKeepsEvents)) {
 		return nil
 	}
 	for to := range am.addresses.destinations(a) {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
@@ -62,6 +63,23 @@ func testOutboxEventAwaitsALastingReader(t testing.TB) {
 		cure(p)
 		p.wantEvent("t.x", "")
 	}
+}
+
+// A consumer may pass the annotation on with an event of its own, which has another address.
+func TestOutboxEventSaysThatItIsLiveOnlyAtItsOwnAddress(t *testing.T) {
+	p := newBroker(t).connect(1, "c")
+	send := func(annotated string) {
+		message := msgcodec.AppendMessageAnnotations(forward.OutboxSection(),
+			msgcodec.Map{{Key: msgcodec.Symbol(forward.LiveOnly), Value: annotated}})
+		message = msgcodec.AppendProperties(message, &msgcodec.Properties{To: "topic://t"})
+		p.do(1, &command.Send{
+			Conn: p.id, Link: 99, Request: p.next(), Address: "t", Routing: command.Multicast, Create: true, Message: message,
+		})
+	}
+	send("topic://other")
+	wantCondition(p, p.one(command.EffectSent), command.CondNotFound)
+	send("topic://t")
+	p.accepted(command.EffectSent)
 }
 
 func TestOutboxEventThatNeverWaits(t *testing.T) {

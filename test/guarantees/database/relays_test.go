@@ -220,9 +220,15 @@ func awaitsSubscription(s outboxSite, p outboxProgram) {
 	p.add("topic://ticker", "g", 0, 1)
 	p.add("open", "g", 0, 1)
 	s.wantInOrder("open", 1)
+	tx := must(s.db.Begin())
+	for _, topic := range []string{"topic://unread", "topic://paid"} {
+		live := map[string]any{"x-opt-oncemq-live-only": topic} // as Spring's templates write it
+		check(s.goProgram(0).Add(s.b.ctx, tx, &oncemq.Message{To: topic, Annotations: live}))
+	}
+	check(tx.Commit())
 	s.awaitRows(3)
 	status := p.status()
-	wantBlockage(s, status, "topic://paid", "sub create, or give it the policy live-only=true", 1)
+	wantBlockage(s, status, "topic://paid", "sub create, or set the policy live-only=true", 1)
 	wantBlockage(s, status, "topic://paid", "earlier message", 2)
 	s.wantInOrder("topic://paid::shipping", 3)
 }

@@ -126,6 +126,18 @@ class ShopTest {
         assertThat(jms.receiveAndConvert(name)).isEqualTo("attempt 2");
     }
 
+    @Test
+    void templateSendInAListenerStaysThereInADatabasesTransaction() {
+        handle("plain", (message, attempt) -> {
+            inTransaction(() -> jms.convertAndSend(name, "attempt " + attempt));
+            if (attempt == 1) {
+                throw new IOException("the first attempt fails");
+            }
+            return null;
+        });
+        assertOutboxHasSent(name, "attempt 2");
+    }
+
     /** The inbox would wait for the database if it looked only at their cause. */
     @Test
     void listenersOwnChoicePassesThroughTheInbox() {
@@ -389,10 +401,37 @@ class ShopTest {
     }
 
     @Test
-    void templateSendInAnInboxMethodFailsAndNamesTheOutbox() {
-        handle("inbox", (message, attempt) -> catchThrowable(() -> jms.convertAndSend(name, "lost")).getMessage());
-        assertThat((String) jms.receiveAndConvert("inbox.replies")).contains("OutboxTemplate.send");
-        assertThat(cluster.depth(name)).isZero();
+    void templateSendInAnInboxMethodGoesThroughTheOutbox(@Autowired PlatformTransactionManager manager) {
+        TransactionTemplate outside = new TransactionTemplate(manager);
+        outside.setPropagationBehavior(TransactionDefinition.PROPAGATION_NOT_SUPPORTED);
+        handle("inbox", (message, attempt) -> {
+            jms.convertAndSend(name, "attempt " + attempt);
+            if (attempt == 1) {
+                throw new IOException("the first attempt fails");
+            }
+            inAnotherThread(() -> Nodes.closeConnections(cluster, 1)); // the broker's transaction is lost
+            return outside.execute(status -> catchThrowable(() -> jms.convertAndSend(name, "lost")).getMessage());
+        });
+        assertThat((String) jms.receiveAndConvert("inbox.replies")).contains("a crash could lose");
+        assertOutboxHasSent(name, "attempt 2");
+    }
+
+    @Test
+    void templateSendsFromEveryPhaseOfATransaction() {
+        openAccount();
+        Runnable work = () -> {
+            credit();
+            entities.find(Account.class, name).afterUpdate = () -> jms.convertAndSend(name, "updated");
+            events.publishEvent(new Shop.Early(() -> jms.convertAndSend(name, "early")));
+            events.publishEvent(new Shop.Late(() -> jms.convertAndSend(name + ".late", "late")));
+        };
+        inTransaction(work);
+        handle("inbox", (message, attempt) -> {
+            work.run();
+            return null;
+        });
+        assertOutboxHasSent(name, "early", "updated", "early", "updated");
+        assertOutboxHasSent(name + ".late", "late", "late");
     }
 
     @Test

@@ -38,6 +38,7 @@ public final class OutboxMessage {
             String.class, Boolean.class, Byte.class, Short.class, Integer.class, Long.class, Float.class, Double.class);
     /** These properties differ if the same work is done again. Spring gives each of its messages a timestamp. */
     private static final Set<String> PASSING = Set.of("oncemq_replay", "traceparent", "tracestate", "timestamp");
+    private static final Symbol LIVE_ONLY = Symbol.valueOf("x-opt-oncemq-live-only");
 
     final String address;
     String group = "";
@@ -48,6 +49,7 @@ public final class OutboxMessage {
     private final Properties fields = new Properties();
     private final Map<String, Object> properties = new LinkedHashMap<>();
     private Section body;
+    private String messageId;
 
     private OutboxMessage(String address) {
         this.address = address;
@@ -71,10 +73,15 @@ public final class OutboxMessage {
         return body(new Data(new Binary(bytes.clone())), AmqpMessageSupport.JMS_BYTES_MESSAGE);
     }
 
-    /** Makes it a MapMessage, with a copy of the entries. Their values are like those of properties. */
+    /** Makes it a MapMessage, with a copy of the entries. Their values are like those of properties, or bytes. */
     public OutboxMessage map(Map<String, ?> entries) {
-        entries.forEach(OutboxMessage::checkEntry);
-        return body(new AmqpValue(new LinkedHashMap<>(entries)), AmqpMessageSupport.JMS_MAP_MESSAGE);
+        Map<String, Object> copy = new LinkedHashMap<>();
+        entries.forEach((name, value) -> {
+            boolean isBytes = value instanceof byte[];
+            checkEntry(name, isBytes ? null : value);
+            copy.put(name, isBytes ? new Binary(((byte[]) value).clone()) : value);
+        });
+        return body(new AmqpValue(copy), AmqpMessageSupport.JMS_MAP_MESSAGE);
     }
 
     /** Makes it an ObjectMessage, with the object as it is now. Only Java can read such a message. */
@@ -108,7 +115,12 @@ public final class OutboxMessage {
         checkEntry(name, value);
         require(!name.equals("JMSXGroupID"), "set JMSXGroupID with the method group");
         require(!name.equals(Identity.DUPLICATE_ID), "set _AMQ_DUPL_ID with the method duplicateId");
-        properties.put(name, value);
+        if (name.equals("JMSXGroupSeq")) {
+            require(value instanceof Integer, "the value of JMSXGroupSeq must be an int");
+            fields.setGroupSequence(UnsignedInteger.valueOf((int) value));
+        } else {
+            properties.put(name, value);
+        }
         return this;
     }
 
@@ -121,6 +133,22 @@ public final class OutboxMessage {
     /** Sets the ID by which the broker and inboxes detect a repeat. Without one, each add gives it a random ID. */
     public OutboxMessage duplicateId(String id) {
         duplicateId = id;
+        return this;
+    }
+
+    /** Sets JMSMessageID, which begins with "ID:". Without one, each add gives it a random ID. */
+    public OutboxMessage messageId(String id) {
+        require(id.startsWith("ID:"), "a message ID must begin with ID:");
+        messageId = id;
+        return this;
+    }
+
+    /**
+     * Lets a topic take the message even if it has no durable subscription, as it takes a direct send. Only its live
+     * listeners then get it. Otherwise the message waits in the outbox for such a subscription.
+     */
+    public OutboxMessage liveOnly() {
+        annotations.put(LIVE_ONLY, address);
         return this;
     }
 
@@ -195,7 +223,7 @@ public final class OutboxMessage {
         require(header.getTtl() == null || header.getTtl().longValue() > delay,
                 "the message would expire before it is due: make its time to live longer than its delay");
         Properties allFields = addressedFields();
-        allFields.setMessageId("ID:" + UUID.randomUUID());
+        allFields.setMessageId(messageId == null ? "ID:" + UUID.randomUUID() : messageId);
         allFields.setCreationTime(new Date());
         Map<String, Object> allProperties = new LinkedHashMap<>(properties);
         allProperties.put(Identity.DUPLICATE_ID, id);

@@ -2,6 +2,7 @@ package io.github.oncemq.spring;
 
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import javax.sql.DataSource;
@@ -32,21 +33,29 @@ final class DatabaseWiring {
 
     List<Finding> findings() {
         inboxes.managers.forEach(this::checkManager);
-        String name = beans.nameOf(inboxes.database);
-        List<DataSource> targets = targetsOf(inboxes.database).distinct().toList();
         boolean hasInbox = !inboxes.managers.isEmpty();
-        if (targets.size() > 1 && (hasInbox || isOutboxInjected())) {
-            findings.add(new Finding("routing-data-source", name, "routes to " + targets.size() + " data sources, but "
-                    + "the relay reads only the default one, so outbox messages in the others are never sent",
-                    "Call Outbox.startRelay for each other database that takes writes, and then accept this finding"));
+        if (hasInbox || isOutboxInjected()) {
+            routing(beans, inboxes.database).ifPresent(findings::add);
         }
-        if (hasInbox && targets.stream().anyMatch(DatabaseWiring::lacksTimeLimit)) {
+        if (hasInbox && targetsOf(inboxes.database).anyMatch(DatabaseWiring::lacksTimeLimit)) {
+            String name = beans.nameOf(inboxes.database);
             findings.add(new Finding(SOCKET_TIMEOUT, name, "has no socketTimeout, so an @Inbox listener can wait "
                     + "for ever after a failover of the database",
                     "Add socketTimeout=30 (30000 for MySQL and MariaDB) to its URL, or set "
                     + "spring.datasource.hikari.data-source-properties.socketTimeout"));
         }
         return findings;
+    }
+
+    /** Returns a finding if the outbox's rows can be in a database that its relay does not read. */
+    static Optional<Finding> routing(Beans beans, DataSource database) {
+        long targets = targetsOf(database).distinct().count();
+        if (targets <= 1) {
+            return Optional.empty();
+        }
+        return Optional.of(new Finding("routing-data-source", beans.nameOf(database), "routes to " + targets + " data "
+                + "sources, but the relay reads only the default one, so outbox messages in the others are never sent",
+                "Call Outbox.startRelay for each other database that takes writes, and then accept this finding"));
     }
 
     private void checkManager(MethodJmsListenerEndpoint endpoint, PlatformTransactionManager manager) {
@@ -61,7 +70,7 @@ final class DatabaseWiring {
 
     private boolean isOutboxInjected() {
         return Stream.of(beans.factory().getDependentBeans(OncemqDatabaseAutoConfiguration.OUTBOX))
-                .anyMatch(user -> !user.equals(OncemqDatabaseAutoConfiguration.INBOXES));
+                .anyMatch(user -> !OncemqDatabaseAutoConfiguration.OWN_USERS.contains(user));
     }
 
     private static Stream<DataSource> targetsOf(DataSource source) {

@@ -13,10 +13,9 @@ import java.lang.annotation.Target;
  * <p>While the database has trouble, the listener keeps its message and tries again. It tries five times after an
  * optimistic-lock conflict. Any other exception counts towards a dead letter.
  *
- * <p>The method's return value goes through the outbox, as do sends on its Session argument. A send by JmsTemplate
- * fails, because a crash could lose it: use {@link OutboxTemplate}. If the work is done again after a restore of the
- * database, its messages have the same IDs as before. If the method has {@code @Transactional}, its isolation, time-out
- * and transaction manager apply.
+ * <p>The method's return value goes through the outbox, as do its sends by a template or on its Session argument. If
+ * the work is done again after a restore of the database, its messages have the same IDs as before. If the method has
+ * {@code @Transactional}, its isolation, time-out and transaction manager apply.
  */
 @Target({ElementType.METHOD, ElementType.ANNOTATION_TYPE})
 @Retention(RetentionPolicy.RUNTIME)

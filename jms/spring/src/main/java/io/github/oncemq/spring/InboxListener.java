@@ -4,6 +4,7 @@ import io.github.oncemq.jms.DatabaseRetry;
 import io.github.oncemq.jms.Reject;
 import io.github.oncemq.jms.RetryLater;
 import jakarta.jms.BytesMessage;
+import jakarta.jms.ConnectionFactory;
 import jakarta.jms.JMSException;
 import jakarta.jms.Message;
 import jakarta.jms.Session;
@@ -28,19 +29,24 @@ final class InboxListener implements SessionAwareMessageListener<Message> {
     private final SessionAwareMessageListener<Message> listener;
     private final InboxTransaction transaction;
     private final OutboxTemplate outbox;
+    private final TemplateSends sends;
 
     @SuppressWarnings("unchecked") // an annotated method's listener takes every kind of message
-    InboxListener(AbstractMessageListenerContainer container, InboxTransaction transaction, OutboxTemplate outbox) {
+    InboxListener(AbstractMessageListenerContainer container, InboxTransaction transaction, OutboxTemplate outbox,
+            TemplateSends sends) {
         this.container = container;
         listener = (SessionAwareMessageListener<Message>) container.getMessageListener();
         this.transaction = transaction;
         this.outbox = outbox;
+        this.sends = sends;
     }
 
-    /** Templates use the session that is bound to the thread, so this binds one that refuses to send. */
+    /** Templates use the session that is bound to the thread, so this binds one that sends through the outbox. */
     @Override
     public void onMessage(Message message, Session session) throws JMSException {
-        var bound = TemplateSession.bind(container.getConnectionFactory(), withoutProducers(session));
+        ConnectionFactory factory = container.getConnectionFactory();
+        var diverted = new DivertedSession(sends, factory, Session.SESSION_TRANSACTED, () -> withoutProducers(session));
+        var bound = TemplateSession.bind(factory, diverted.jms);
         try {
             retryConflicts(message);
         } finally {
@@ -48,11 +54,12 @@ final class InboxListener implements SessionAwareMessageListener<Message> {
         }
     }
 
-    private static Session withoutProducers(Session session) {
+    /** A callback after the commit may send, because Spring would only log the exception. */
+    private Session withoutProducers(Session session) {
         return Proxies.of(Session.class, session, call -> {
-            if (call.name().equals("createProducer")) {
+            if (call.name().equals("createProducer") && !outbox.transactions.hasEnded()) {
                 throw new IllegalStateException("a crash could lose a message that a template sends from an @Inbox "
-                        + "method: send it through the outbox, with OutboxTemplate.send or as the return value");
+                        + "method past the outbox: send it in the method's transaction, or as the return value");
             }
             return call.proceed();
         });

@@ -59,7 +59,7 @@ final class InboxTransaction {
             }
             check = CommitCheck.register(jdbc.getDataSource());
             if (jdbc.execute((Connection connection) -> inbox.record(connection, message))) {
-                outbox.deriveIds(inbox.derivedIds(message));
+                outbox.transactions.deriveIds(inbox.derivedIds(message));
                 work.run();
                 // If the work has caught an SQL error, PostgreSQL would answer the commit with a silent rollback.
                 jdbc.execute("SELECT 1");

@@ -72,7 +72,8 @@ final class Inboxes extends PeriodicTask {
         managers.put(endpoint, manager);
         InboxTransaction transaction = new InboxTransaction(database, manager, attribute,
                 new io.github.oncemq.jms.Inbox(name, settings.table()), outbox, turns);
-        container.setMessageListener(new InboxListener(container, transaction, outbox));
+        TemplateSends sends = beans.getBean(TemplateSends.class);
+        container.setMessageListener(new InboxListener(container, transaction, outbox, sends));
     }
 
     /** Two listeners that both get a message must not share a name, or the second would skip it. */

@@ -65,7 +65,7 @@ final class LazyConnection {
             case "stop" -> setStarted(false);
             case "close" -> close();
             default -> {
-                Object result = new Proxies.Call(await(settings.patience), call.method(), call.arguments()).proceed();
+                Object result = call.on(await(settings.patience));
                 if (result instanceof Session session) {
                     return LateReplies.whileConsuming(settings.keepsProducers ? KeptProducers.wrap(session) : session);
                 }

@@ -7,6 +7,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
+import org.apache.qpid.jms.JmsConnectionFactory;
 import org.springframework.context.ApplicationContext;
 import org.springframework.context.ApplicationListener;
 import org.springframework.context.event.ContextClosedEvent;
@@ -55,6 +56,11 @@ final class ListenerSetup implements JmsListenerConfigurer, Ordered, Application
     @Override
     public void configureJmsListeners(JmsListenerEndpointRegistrar registrar) {
         hasOwnMethodFactory = registrar.getMessageHandlerMethodFactory() != null;
+        for (ConnectionFactory own : context.getBeansOfType(ConnectionFactory.class, false, false).values()) {
+            if (Beans.rootOf(own) instanceof JmsConnectionFactory qpid && qpid != connections.plain) {
+                qpid.setValidatePropertyNames(false); // as on the starter's, so that no header is dropped
+            }
+        }
         JmsListenerEndpointRegistry registry = registrar.getEndpointRegistry();
         if (registry == null) {
             registry = context.getBean(

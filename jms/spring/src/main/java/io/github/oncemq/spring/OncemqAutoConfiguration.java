@@ -48,6 +48,11 @@ public final class OncemqAutoConfiguration {
     }
 
     @Bean
+    static TemplateSends oncemqTemplateSends(WiringCheck check, ObjectProvider<TemplateOutbox> outboxes) {
+        return new TemplateSends(check, outboxes);
+    }
+
+    @Bean
     @ConditionalOnMissingBean
     OncemqConnectionDetails oncemqConnectionDetails(OncemqProperties properties, ObjectProvider<SslBundles> bundles) {
         return new PropertiesDetails(properties, bundles);
@@ -87,9 +92,10 @@ public final class OncemqAutoConfiguration {
     @Bean(name = "jmsConnectionFactory")
     @ConditionalOnMissingBean(ConnectionFactory.class)
     @ConditionalOnBooleanProperty(name = "spring.jms.cache.enabled", matchIfMissing = true)
-    CachingConnectionFactory cachingConnectionFactory(ListenerSetup listeners, Environment environment) {
+    CachingConnectionFactory cachingConnectionFactory(
+            ListenerSetup listeners, TemplateSends sends, Environment environment) {
         Binder binder = Binder.get(environment);
-        CachingConnectionFactory factory = new TemplateConnectionFactory(listeners.connections());
+        CachingConnectionFactory factory = new TemplateConnectionFactory(listeners.connections(), sends);
         factory.setCacheConsumers(binder.bind("spring.jms.cache.consumers", Boolean.class).orElse(false));
         factory.setSessionCacheSize(
                 binder.bind("spring.jms.cache.session-cache-size", Integer.class).orElse(CACHED_SESSIONS));

@@ -1,14 +1,14 @@
 package io.github.oncemq.spring;
 
-import io.github.oncemq.jms.OncemqConnectionFactory;
 import io.github.oncemq.jms.Outbox;
 import io.micrometer.core.instrument.binder.MeterBinder;
 import io.micrometer.observation.ObservationRegistry;
-import java.sql.SQLException;
+import java.util.Set;
 import javax.sql.DataSource;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.config.BeanPostProcessor;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnSingleCandidate;
@@ -35,26 +35,27 @@ import org.springframework.transaction.ConfigurableTransactionManager;
 public final class OncemqDatabaseAutoConfiguration {
     static final String INBOXES = "oncemqInboxes";
     static final String OUTBOX = "oncemqOutbox";
+    static final String TEMPLATE_OUTBOX = "oncemqTemplateOutbox";
+    /** The starter's beans that have the outbox, even if the application never uses it. */
+    static final Set<String> OWN_USERS = Set.of(INBOXES, TEMPLATE_OUTBOX);
 
-    /** The relay uses the application's own OncemqConnectionFactory, if that is a bean. */
     @Bean
-    RelayRunner oncemqRelay(DataSource database, OncemqProperties properties, Broker broker,
-            ObjectProvider<OncemqConnectionFactory> factories) {
-        OncemqConnectionFactory factory = factories.getIfUnique(broker::newRelayFactory);
-        return new RelayRunner(database, properties.outbox(), factory);
+    Tables oncemqTables(DataSource database, OncemqProperties properties) {
+        return new Tables(database, properties);
+    }
+
+    @Bean
+    RelayRunner oncemqRelay(DataSource database, OncemqProperties properties, Tables tables, BeanFactory beans) {
+        return new RelayRunner(database, properties.outbox(), tables, new RelayBroker(beans));
     }
 
     /** Flyway goes first, because it refuses a schema that has unknown tables. */
     @Bean
     @DependsOnDatabaseInitialization
-    OutboxTransactions oncemqOutboxTransactions(DataSource database, OncemqProperties properties, RelayRunner relay)
-            throws SQLException {
-        Outbox outbox = new Outbox(properties.outbox().table());
-        if (properties.jdbc().initializeSchema() == OncemqProperties.SchemaMode.ALWAYS) {
-            outbox.createTable(database);
-            new io.github.oncemq.jms.Inbox("", properties.inbox().table()).createTable(database);
-        }
-        return new OutboxTransactions(database, outbox, relay::noteCommit);
+    OutboxTransactions oncemqOutboxTransactions(
+            DataSource database, OncemqProperties properties, Tables tables, RelayRunner relay) {
+        tables.create();
+        return new OutboxTransactions(database, new Outbox(properties.outbox().table()), relay::noteCommit);
     }
 
     /** Boot would give a listener only to its own transaction manager, and not to one of the application. */
@@ -79,6 +80,12 @@ public final class OncemqDatabaseAutoConfiguration {
         return new OutboxTemplate(transactions, converter.getIfUnique(SimpleMessageConverter::new),
                 resolver.getIfUnique(PrefixResolver::new), toTopics,
                 observations.getIfUnique(() -> ObservationRegistry.NOOP));
+    }
+
+    @Bean(TEMPLATE_OUTBOX)
+    TemplateOutbox oncemqTemplateOutbox(
+            ConfigurableListableBeanFactory beans, DataSource database, OutboxTemplate outbox, Tables tables) {
+        return new TemplateOutbox(new Beans(beans), database, outbox, tables, new RelayBroker(beans));
     }
 
     @Bean(INBOXES)

@@ -43,7 +43,7 @@ public record OncemqProperties(
 
     /** When the starter creates its tables. */
     public enum SchemaMode {
-        /** At each start, if they are missing. */
+        /** At each start, if they are missing and the database allows it. */
         ALWAYS,
         /** Never, because a migration creates them. */
         NEVER
@@ -54,7 +54,7 @@ public record OncemqProperties(
      *
      * @param initializeSchema Whether to create the tables of the inbox and the outbox if they are missing.
      */
-    public record Jdbc(@DefaultValue("never") SchemaMode initializeSchema) {}
+    public record Jdbc(@DefaultValue("always") SchemaMode initializeSchema) {}
 
     /**
      * The settings of all inboxes.

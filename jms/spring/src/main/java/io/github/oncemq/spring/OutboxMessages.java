@@ -17,6 +17,7 @@ import java.util.Collections;
 import java.util.Enumeration;
 import java.util.LinkedHashMap;
 import java.util.Map;
+import java.util.Set;
 import java.util.regex.Pattern;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -28,6 +29,9 @@ final class OutboxMessages {
     private static final Logger LOG = LoggerFactory.getLogger(OutboxMessages.class);
     private static final Pattern JMS_NAME =
             Pattern.compile("\\p{javaJavaIdentifierStart}\\p{javaJavaIdentifierPart}*");
+    /** These are set in another way, or belong to one delivery. */
+    private static final Set<String> NO_PROPERTIES =
+            Set.of(DUPLICATE_ID, "JMSXGroupID", "JMSXUserID", "JMSXDeliveryCount");
 
     private OutboxMessages() {}
 
@@ -48,11 +52,11 @@ final class OutboxMessages {
         copyBody(from, to);
         for (Object key : Collections.list((Enumeration<?>) from.getPropertyNames())) {
             String name = (String) key;
-            if (!name.startsWith("JMSX") && !name.startsWith("JMS_") && !name.equals(DUPLICATE_ID)) {
+            if (!NO_PROPERTIES.contains(name) && !name.startsWith("JMS_AMQP_")) {
                 copyProperty(name, from.getObjectProperty(name), to);
             }
         }
-        if (from.getJMSMessageID() == null) {
+        if (!isReceived(from)) {
             to.duplicateId(from.getStringProperty(DUPLICATE_ID));
         }
         to.group(from.getStringProperty("JMSXGroupID"));
@@ -64,6 +68,11 @@ final class OutboxMessages {
             to.replyTo(addressOf(from.getJMSReplyTo()));
         }
         return to;
+    }
+
+    /** Reports whether a message has been at the broker. The outbox gives a message an ID, but no destination. */
+    static boolean isReceived(Message message) throws JMSException {
+        return message.getJMSMessageID() != null && message.getJMSDestination() != null;
     }
 
     /** Another protocol's header, such as x-sent-at with a timestamp, must not keep a message from being sent on. */

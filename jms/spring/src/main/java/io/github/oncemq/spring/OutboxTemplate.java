@@ -22,8 +22,8 @@ import org.springframework.jms.support.destination.DestinationResolver;
 public class OutboxTemplate {
     /** Its producers send through this outbox. */
     final Session session = OutboxSession.create(this::add);
+    final OutboxTransactions transactions;
 
-    private final OutboxTransactions transactions;
     private final MessageConverter converter;
     private final DestinationResolver resolver;
     private final boolean toTopics;
@@ -66,12 +66,7 @@ public class OutboxTemplate {
         }
     }
 
-    /** Lets an inbox name the messages of the thread's present transaction. */
-    void deriveIds(Consumer<OutboxMessage> ids) {
-        transactions.deriveIds(ids);
-    }
-
-    private void add(Destination destination, Message original, Consumer<OutboxMessage> options) throws JMSException {
+    void add(Destination destination, Message original, Consumer<OutboxMessage> options) throws JMSException {
         OutboxTransactions.Pending pending = transactions.current();
         String address = OutboxMessages.addressOf(destination);
         OutboxMessage message = OutboxMessages.copy(original, address);

@@ -41,9 +41,7 @@ final class OutboxTransactions {
     /** Returns the messages of the thread's transaction, or throws IllegalTransactionStateException with advice. */
     Pending current() {
         Pending pending = find();
-        boolean isActive = TransactionSynchronizationManager.isActualTransactionActive();
-        boolean hasDatabase = TransactionSynchronizationManager.hasResource(database);
-        if (pending == null ? isActive && hasDatabase : pending.isCommitted) {
+        if (hasEnded()) {
             throw new IllegalTransactionStateException("the outbox cannot take this message, because the transaction "
                     + "has ended: send before the commit, as from @TransactionalEventListener(phase = BEFORE_COMMIT)");
         }
@@ -56,6 +54,18 @@ final class OutboxTransactions {
                     "the outbox cannot write in a read-only transaction: remove readOnly from @Transactional");
         }
         return pending;
+    }
+
+    /** Reports whether the thread is in a transaction that covers the outbox's table. */
+    boolean isJoined() {
+        return find() != null;
+    }
+
+    /** Reports whether the thread runs the callbacks of a transaction that has ended. */
+    boolean hasEnded() {
+        Pending pending = find();
+        return pending != null ? pending.isCommitted : TransactionSynchronizationManager.isActualTransactionActive()
+                && TransactionSynchronizationManager.hasResource(database);
     }
 
     /** Applies only to the thread's present transaction. A further one can commit once for each attempt of the work. */

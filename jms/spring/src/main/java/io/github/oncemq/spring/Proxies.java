@@ -15,7 +15,12 @@ final class Proxies {
 
         /** Passes the call on to the target. */
         Object proceed() throws Throwable {
-            return AopUtils.invokeJoinpointUsingReflection(target, method, arguments);
+            return on(target);
+        }
+
+        /** Passes the call on to any object of the proxy's type. */
+        Object on(Object other) throws Throwable {
+            return AopUtils.invokeJoinpointUsingReflection(other, method, arguments);
         }
     }
 

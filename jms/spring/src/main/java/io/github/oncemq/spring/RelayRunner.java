@@ -24,15 +24,18 @@ final class RelayRunner extends PeriodicTask {
     private final DataSource database;
     private final Outbox outbox;
     private final boolean sends;
-    private final OncemqConnectionFactory broker;
+    private final Tables tables;
+    private final RelayBroker broker;
+    private OncemqConnectionFactory factory; // known from the start on
     private volatile boolean unused;
     private volatile boolean hasCommitted;
     private volatile OutboxStatus status; // null if the last look has failed
     private volatile OutboxRelay relay; // written under this object's lock
 
-    RelayRunner(DataSource database, OncemqProperties.OutboxSettings settings, OncemqConnectionFactory broker) {
+    RelayRunner(DataSource database, OncemqProperties.OutboxSettings settings, Tables tables, RelayBroker broker) {
         super("oncemq-outbox-status", Duration.ofSeconds(5));
         this.database = database;
+        this.tables = tables;
         this.broker = broker;
         outbox = new Outbox(settings.table());
         sends = settings.relayEnabled();
@@ -54,6 +57,7 @@ final class RelayRunner extends PeriodicTask {
 
     @Override
     public synchronized void start() {
+        factory = broker.factory();
         super.start();
         if (hasCommitted) {
             noteCommit();
@@ -70,7 +74,7 @@ final class RelayRunner extends PeriodicTask {
 
     private synchronized void startRelay() {
         if (relay == null && isRunning()) {
-            relay = outbox.startRelay(database, broker);
+            relay = outbox.startRelay(database, factory);
         }
     }
 
@@ -79,6 +83,7 @@ final class RelayRunner extends PeriodicTask {
         if (unused) {
             return;
         }
+        tables.create(); // if the database was down at the start
         try {
             status = outbox.status(database);
             noteRows();

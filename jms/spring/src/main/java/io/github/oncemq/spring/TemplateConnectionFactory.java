@@ -18,11 +18,13 @@ final class TemplateConnectionFactory extends CachingConnectionFactory implement
     private static final Duration START_PATIENCE = Duration.ofSeconds(2);
 
     private final ListenerConnectionFactory target;
+    private final TemplateSends sends;
     private volatile LazyConnection shared;
 
-    TemplateConnectionFactory(ListenerConnectionFactory target) {
+    TemplateConnectionFactory(ListenerConnectionFactory target, TemplateSends sends) {
         super(target);
         this.target = target;
+        this.sends = sends;
         setCacheProducers(false); // KeptProducers does that
         setExceptionListener(error -> logger.warn("The templates' connection reports an error", error));
     }
@@ -36,6 +38,10 @@ final class TemplateConnectionFactory extends CachingConnectionFactory implement
 
     @Override
     public Connection createConnection() throws JMSException {
+        return sends.connect(this, this::sharedConnection);
+    }
+
+    private Connection sharedConnection() throws JMSException {
         return Proxies.of(Connection.class, super.createConnection(), call -> {
             // The start must count even if the wait fails, because a container ignores that failure.
             Object result = call.proceed();

@@ -50,7 +50,11 @@ final class WiringCheck implements BeanPostProcessor, SmartLifecycle, Applicatio
     }
 
     boolean accepts(Finding finding) {
-        return accepted.contains(finding.kind()) || accepted.contains(finding.name());
+        return accepts(finding.kind()) || accepts(finding.name());
+    }
+
+    boolean accepts(String kindOrName) {
+        return accepted.contains(kindOrName);
     }
 
     @Override

@@ -1,0 +1,51 @@
+package io.github.oncemq.spring;
+
+import io.github.oncemq.jms.Outbox;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.util.Optional;
+import javax.sql.DataSource;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+import org.springframework.jdbc.core.JdbcTemplate;
+
+/** Creates the tables of the inbox and the outbox. An application that needs neither must start without them. */
+final class Tables {
+    private static final Logger LOG = LoggerFactory.getLogger(Tables.class);
+
+    private final DataSource database;
+    private final OncemqProperties properties;
+    private volatile boolean isSettled;
+
+    Tables(DataSource database, OncemqProperties properties) {
+        this.database = database;
+        this.properties = properties;
+        isSettled = properties.jdbc().initializeSchema() == OncemqProperties.SchemaMode.NEVER;
+    }
+
+    /** Returns the database's product name if it cannot have the tables. It joins the thread's transaction. */
+    Optional<String> unsupportedDatabase() {
+        String product = new JdbcTemplate(database)
+                .execute((Connection connection) -> connection.getMetaData().getDatabaseProductName());
+        return Optional.of(product).filter(name -> !name.matches("(?i)postgresql|mysql|mariadb"));
+    }
+
+    /** Creates the missing tables, and logs a failure. Once it has reached the database, later calls do nothing. */
+    void create() {
+        if (isSettled) {
+            return;
+        }
+        try {
+            boolean isSupported = unsupportedDatabase().isEmpty();
+            isSettled = true;
+            if (isSupported) {
+                new Outbox(properties.outbox().table()).createTable(database);
+                new io.github.oncemq.jms.Inbox("", properties.inbox().table()).createTable(database);
+            }
+        } catch (SQLException | RuntimeException e) {
+            LOG.warn("The tables of the inbox and the outbox cannot be created{}: {}", isSettled
+                    ? ". Add them to your migrations, or set oncemq.jdbc.initialize-schema=never" : " yet",
+                    e.toString());
+        }
+    }
+}

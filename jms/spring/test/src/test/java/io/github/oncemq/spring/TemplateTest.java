@@ -1,0 +1,287 @@
+package io.github.oncemq.spring;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.github.oncemq.jms.OncemqConnectionFactory;
+import io.github.oncemq.jms.Outbox;
+import io.github.oncemq.junit.OncemqCluster;
+import jakarta.jms.ConnectionFactory;
+import jakarta.jms.MapMessage;
+import jakarta.jms.Message;
+import jakarta.jms.MessageListener;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.util.List;
+import java.util.Map;
+import java.util.UUID;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Consumer;
+import java.util.stream.IntStream;
+import javax.sql.DataSource;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.boot.test.context.runner.ApplicationContextRunner;
+import org.springframework.context.ApplicationContext;
+import org.springframework.jdbc.datasource.DataSourceTransactionManager;
+import org.springframework.jdbc.datasource.DriverManagerDataSource;
+import org.springframework.jdbc.datasource.lookup.IsolationLevelDataSourceRouter;
+import org.springframework.jms.annotation.JmsListener;
+import org.springframework.jms.connection.CachingConnectionFactory;
+import org.springframework.jms.connection.JmsTransactionManager;
+import org.springframework.jms.core.JmsMessagingTemplate;
+import org.springframework.jms.core.JmsTemplate;
+import org.springframework.jms.listener.DefaultMessageListenerContainer;
+import org.springframework.transaction.PlatformTransactionManager;
+import org.springframework.transaction.TransactionDefinition;
+import org.springframework.transaction.support.TransactionTemplate;
+
+/** Tests a template in a database's transaction. The variable SPRING_DATASOURCE_URL names the database. */
+class TemplateTest {
+    @RegisterExtension
+    static final OncemqCluster CLUSTER = new OncemqCluster(1);
+
+    private static final String URL = System.getenv("SPRING_DATASOURCE_URL");
+    private static final String NO_BROKER = "oncemq.url=amqp://127.0.0.1:1";
+
+    private final String queue = UUID.randomUUID().toString();
+    private final ApplicationContextRunner application =
+            Applications.withDatabase(CLUSTER.uri()).withPropertyValues("queue=" + queue);
+
+    private static JmsTemplate jms(ApplicationContext context) {
+        return context.getBean(JmsTemplate.class);
+    }
+
+    private static TransactionTemplate transactions(ApplicationContext context) {
+        return new TransactionTemplate(context.getBean(PlatformTransactionManager.class));
+    }
+
+    private static void commit(ApplicationContext context, Consumer<JmsTemplate> work) {
+        transactions(context).executeWithoutResult(status -> work.accept(jms(context)));
+    }
+
+    private static void rollBack(ApplicationContext context, Consumer<JmsTemplate> work) {
+        transactions(context).executeWithoutResult(status -> {
+            work.accept(jms(context));
+            status.setRollbackOnly();
+        });
+    }
+
+    private void assertSendsOnlyWhatIsCommitted(ApplicationContext context) {
+        rollBack(context, jms -> jms.convertAndSend(queue, "rolled back"));
+        commit(context, jms -> jms.convertAndSend(queue, "committed"));
+        assertThat(jms(context).receiveAndConvert(queue)).isEqualTo("committed");
+    }
+
+    @Test
+    void sendSharesTheFateOfTheRowsAlsoOnATemplateThatIsNoBean() {
+        application.run(context -> {
+            rollBack(context, jms -> new JmsTemplate(jms.getConnectionFactory()).convertAndSend(queue, "rolled back"));
+            assertSendsOnlyWhatIsCommitted(context);
+        });
+    }
+
+    /** A transacted session would lose the message in a crash between the two commits. */
+    @ParameterizedTest
+    @ValueSource(strings = {"spring.jms.template.session.transacted=true", "spring.jms.cache.enabled=false"})
+    void sendNeedsNoBrokerAndKeepsItsOrder(String setting) {
+        List<String> texts = IntStream.range(0, 20).mapToObj(Integer::toString).toList();
+        application.withPropertyValues(setting, NO_BROKER, "oncemq.outbox.relay-enabled=false")
+                .run(context -> commit(context, jms -> texts.forEach(text -> jms.convertAndSend(queue, text))));
+        application.run(context ->
+                texts.forEach(text -> assertThat(jms(context).receiveAndConvert(queue)).isEqualTo(text)));
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void relayAndHeadersFollowTheApplicationsOwnFactory(boolean caches) {
+        var plain = new OncemqConnectionFactory(CLUSTER.uri());
+        application.withPropertyValues(NO_BROKER)
+                .withBean(ConnectionFactory.class, () -> caches ? new CachingConnectionFactory(plain) : plain)
+                .run(context -> {
+                    assertSendsOnlyWhatIsCommitted(context);
+                    var messaging = context.getBean(JmsMessagingTemplate.class);
+                    messaging.convertAndSend(queue, "plums", Map.of("tenant-id", "7"));
+                    assertThat(messaging.receive(queue).getHeaders()).containsEntry("tenant-id", "7");
+                });
+    }
+
+    @Test
+    void messageArrivesAsItWasSent() {
+        application.withPropertyValues("spring.jms.template.priority=7", "spring.jms.template.time-to-live=1h")
+                .run(context -> {
+                    AtomicReference<Message> sent = new AtomicReference<>();
+                    commit(context, jms -> jms.convertAndSend(queue, Map.of("photo", new byte[] {1, 2}), message -> {
+                        message.setStringProperty("JMSXGroupID", "g");
+                        message.setIntProperty("JMSXGroupSeq", 3);
+                        message.setStringProperty("JMSXAppID", "shop");
+                        message.setStringProperty("tenant-id", "7");
+                        sent.set(message);
+                        return message;
+                    }));
+                    MapMessage got = (MapMessage) jms(context).receive(queue);
+                    assertThat(got.getJMSMessageID()).isEqualTo(sent.get().getJMSMessageID());
+                    assertThat(got.getBytes("photo")).containsExactly(1, 2);
+                    assertThat(List.of("JMSXGroupID", "JMSXGroupSeq", "JMSXAppID", "tenant-id"))
+                            .map(got::getObjectProperty).containsExactly("g", 3, "shop", "7");
+                    assertThat(got.getJMSPriority()).isEqualTo(7);
+                    assertThat(got.getJMSExpiration()).isPositive();
+                });
+    }
+
+    @Test
+    void publishNeedsNoSubscription() {
+        application.withPropertyValues("oncemq.outbox.table=live_outbox").run(context -> {
+            commit(context, jms -> jms.convertAndSend("topic://" + queue, "plums"));
+            Nodes.await(() -> new Outbox("live_outbox").status(context.getBean(DataSource.class)).getRows() == 0);
+        });
+    }
+
+    @Test
+    void sendOutsideTheWritingTransactionGoesAtOnce() {
+        application.run(context -> {
+            TransactionTemplate outside = transactions(context);
+            outside.setPropagationBehavior(TransactionDefinition.PROPAGATION_NOT_SUPPORTED);
+            TransactionTemplate reading = transactions(context);
+            reading.setReadOnly(true);
+            var ofBroker = new TransactionTemplate(new JmsTransactionManager(jms(context).getConnectionFactory()));
+            reading.executeWithoutResult(status -> jms(context).convertAndSend(queue, "read-only"));
+            rollBack(context, jms -> {
+                ofBroker.executeWithoutResult(status -> jms.convertAndSend(queue, "of the broker"));
+                jms.convertAndSend(queue, "rolled back");
+                outside.executeWithoutResult(status -> jms.convertAndSend(queue, "audit"));
+                jms.convertAndSend(queue, "rolled back");
+            });
+            assertThat(CLUSTER.depth(queue)).isEqualTo(3);
+        });
+    }
+
+    /** It answers a request. */
+    static class Quotes {
+        @JmsListener(destination = "${queue}.quotes")
+        String on(String text) {
+            return "7";
+        }
+    }
+
+    @Test
+    void requestsAndReceivesStillReachTheBroker() {
+        application.withBean(Quotes.class).run(context -> {
+            jms(context).convertAndSend(queue, "waiting");
+            rollBack(context, jms -> {
+                jms.convertAndSend(queue, "rolled back");
+                Message reply = jms.sendAndReceive(queue + ".quotes", session -> session.createTextMessage("plums"));
+                assertThat(List.of(Nodes.text(reply), jms.receiveAndConvert(queue))).containsExactly("7", "waiting");
+                jms.convertAndSend(queue, "rolled back");
+            });
+            assertSendsOnlyWhatIsCommitted(context);
+        });
+    }
+
+    @Test
+    void sendOfAContainerWithTheDatabasesManagerStaysInTheBrokersTransaction() {
+        application.withPropertyValues("oncemq.outbox.relay-enabled=false").run(context -> {
+            AtomicInteger attempts = new AtomicInteger();
+            var container = new DefaultMessageListenerContainer();
+            container.setConnectionFactory(context.getBean(ConnectionFactory.class));
+            container.setTransactionManager(context.getBean(PlatformTransactionManager.class));
+            container.setDestinationName(queue + ".in");
+            container.setReceiveTimeout(200);
+            container.setupMessageListener((MessageListener) message -> {
+                jms(context).convertAndSend(queue, attempts.incrementAndGet());
+                if (attempts.get() == 1) {
+                    throw new IllegalStateException("the first attempt fails");
+                }
+            });
+            container.afterPropertiesSet();
+            try {
+                container.start();
+                jms(context).convertAndSend(queue + ".in", "plums");
+                assertThat(jms(context).receiveAndConvert(queue)).isEqualTo(2);
+            } finally {
+                container.shutdown();
+            }
+        });
+    }
+
+    private void assertThrowsUntilAccepted(ApplicationContextRunner unsafe, String finding) {
+        unsafe.run(context -> assertThatThrownBy(() -> commit(context, jms -> jms.convertAndSend(queue, "refused")))
+                .hasMessageContaining("add " + finding + " to oncemq.accept"));
+        unsafe.withPropertyValues("oncemq.accept=" + finding).run(context -> {
+            commit(context, jms -> jms.convertAndSend(queue, "accepted"));
+            assertThat(jms(context).receiveAndConvert(queue)).isEqualTo("accepted");
+        });
+    }
+
+    @Test
+    void sendThrowsOnAnotherKindOfDatabase() {
+        assertThrowsUntilAccepted(
+                application.withPropertyValues("spring.datasource.url=jdbc:h2:mem:" + queue), "direct-send:H2");
+    }
+
+    @Test
+    @Tag("long")
+    void sendThrowsWhereTheRelayWouldNotDeliverItsRow() {
+        DataSource first = new DriverManagerDataSource(URL);
+        DataSource second = new DriverManagerDataSource(URL);
+        var two = application.withBean("second", DataSource.class, () -> second)
+                .withBean("other", PlatformTransactionManager.class, () -> new DataSourceTransactionManager(second));
+        for (boolean hasPrimary : List.of(false, true)) {
+            assertThrowsUntilAccepted(two.withBean("first", DataSource.class, () -> first,
+                    bean -> bean.setPrimary(hasPrimary)), "direct-send:other");
+        }
+        var tenants = new IsolationLevelDataSourceRouter();
+        tenants.setDefaultTargetDataSource(first);
+        tenants.setTargetDataSources(Map.of(1, second));
+        assertThrowsUntilAccepted(
+                application.withBean("tenants", DataSource.class, () -> tenants), "routing-data-source:tenants");
+        assertThrowsUntilAccepted(application.withBean(JmsTemplate.class,
+                () -> new JmsTemplate(new OncemqConnectionFactory(CLUSTER.uri()))),
+                "direct-send:oncemqConnectionFactory");
+        assertThrowsUntilAccepted(application.withPropertyValues("oncemq.url=amqp://" + CLUSTER.nodes().get(0).address()
+                + "?jms.queuePrefix=shop."), "direct-send:oncemqConnectionFactory");
+    }
+
+    @Test
+    void acceptingTheKindSendsDirectly() {
+        application.withPropertyValues("oncemq.accept=direct-send").run(context -> {
+            rollBack(context, jms -> jms.convertAndSend(queue, "rolled back"));
+            assertThat(CLUSTER.depth(queue)).isEqualTo(1);
+        });
+    }
+
+    @Test
+    @Tag("long")
+    void tablesAreCreatedOnceTheDatabaseIsUp() {
+        AtomicBoolean isUp = new AtomicBoolean();
+        DataSource late = new DriverManagerDataSource(URL) {
+            @Override
+            public Connection getConnection() throws SQLException {
+                if (!isUp.get()) {
+                    throw new SQLException("the database is down", "08001");
+                }
+                return super.getConnection();
+            }
+        };
+        application.withPropertyValues("oncemq.outbox.table=late_outbox").withBean(DataSource.class, () -> late)
+                .run(context -> {
+                    isUp.set(true);
+                    Nodes.await(() -> context.getBean(RelayRunner.class).status().isPresent());
+                    assertSendsOnlyWhatIsCommitted(context);
+                });
+    }
+
+    @Test
+    void applicationStartsIfItCannotCreateTheTables() {
+        application.withPropertyValues("oncemq.outbox.table=readers_outbox", "spring.datasource.hikari."
+                + "connection-init-sql=SET SESSION " + (URL.contains("postgresql") ? "CHARACTERISTICS AS " : "")
+                + "TRANSACTION READ ONLY").run(context -> assertThatThrownBy(
+                        () -> commit(context, jms -> jms.convertAndSend(queue, "refused")))
+                        .hasStackTraceContaining("readers_outbox is missing"));
+    }
+}
