@@ -35,6 +35,7 @@ func init() {
 		}
 		return d.uses
 	}
+	received.SectionsOf = func(delivery any) []byte { return delivery.(*Delivery).inner.Payload }
 	received.InHandler = func(delivery any) bool { return delivery.(*Delivery).job != nil }
 	received.WaitsInBroker = func(subject any, err error) bool {
 		return subject.(interface{ waitsInBroker(error) bool }).waitsInBroker(err)

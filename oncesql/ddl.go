@@ -3,6 +3,7 @@ package oncesql
 import (
 	"cmp"
 	"fmt"
+	"strings"
 )
 
 // The default names of the tables.
@@ -15,11 +16,19 @@ const (
 // DDL returns the statements by which CreateTable creates a new table, for a migration tool. Run them once, in order.
 // They have no final semicolon. DDL does not use DB, and fails only for an unknown database or an invalid Table.
 func (b *Inbox) DDL(database Database) ([]string, error) {
-	return ddl(database, cmp.Or(b.Table, inboxTable), inboxObjects(database))
+	return ddl(database, cmp.Or(b.Table, inboxTable), b.objects(database))
+}
+
+func (b *Inbox) objects(database Database) []object {
+	return sheltered(database, b.Table, inboxObjects(database))
 }
 
 // DDL is [Inbox.DDL] for the outbox. On MariaDB and MySQL, it also fills the table of locks.
 func (o *Outbox) DDL(database Database) ([]string, error) {
+	return ddl(database, cmp.Or(o.Table, outboxTable), o.objects(database))
+}
+
+func (o *Outbox) objects(database Database) []object {
 	d := dialectOf[database]
 	objects := outboxObjects(d)
 	if d != mysql {
@@ -27,12 +36,45 @@ func (o *Outbox) DDL(database Database) ([]string, error) {
 			objects = append(objects, object{ddl: template})
 		}
 	}
-	return ddl(database, cmp.Or(o.Table, outboxTable), objects)
+	return sheltered(database, o.Table, objects)
 }
 
 // DDL is [Inbox.DDL] for the table of commits.
 func (r *LastResource) DDL(database Database) ([]string, error) {
-	return ddl(database, cmp.Or(r.Table, commitsTable), commitsObjects)
+	return ddl(database, cmp.Or(r.Table, commitsTable), r.objects(database))
+}
+
+func (r *LastResource) objects(database Database) []object {
+	return sheltered(database, r.Table, commitsObjects)
+}
+
+// shelter creates a table, moves it to a schema of its own, and leaves a view in its place. Its query of pg_type takes
+// a new lock, without which to_regclass could miss what another process has just created.
+const shelter = `DO $$ DECLARE home text := quote_ident('oncemq_' || current_schema()); BEGIN
+PERFORM pg_advisory_xact_lock(hashtext('oncesql oncemq'));
+IF EXISTS (SELECT FROM pg_type WHERE typrelid = to_regclass('{table}')) THEN RETURN; END IF;
+IF to_regnamespace(home) IS NULL THEN BEGIN
+EXECUTE 'CREATE SCHEMA ' || home;
+EXCEPTION WHEN insufficient_privilege THEN RAISE insufficient_privilege USING MESSAGE = 'cannot create the schema ' ||
+home || ', which keeps {table} out of generated migrations. Create it for this user, or name the table yourself';
+END; END IF;
+IF to_regclass(home || '.{table}') IS NULL THEN
+{statements};
+EXECUTE 'ALTER TABLE {table} SET SCHEMA ' || home;
+END IF;
+EXECUTE 'CREATE VIEW {table} AS TABLE ' || home || '.{table}';
+END $$`
+
+// sheltered keeps a table of PostgreSQL out of generated migrations, unless the program has named it.
+func sheltered(database Database, named string, objects []object) []object {
+	if database != PostgreSQL || named != "" {
+		return objects
+	}
+	var statements []string
+	for _, o := range objects {
+		statements = append(statements, strings.TrimSuffix(o.ddl, " {engine}"))
+	}
+	return []object{{ddl: strings.Replace(shelter, "{statements}", strings.Join(statements, ";\n"), 1)}}
 }
 
 func ddl(database Database, name string, objects []object) (statements []string, err error) {

@@ -27,12 +27,12 @@ const (
 // of them. MariaDB's text types would treat "a", "A" and "a " as equal.
 var placeholders = [...]*strings.Replacer{
 	postgres: strings.NewReplacer("{key}", `TEXT COLLATE "C"`, "{bytes}", "BYTEA", "{serial}", "BIGINT GENERATED ALWAYS AS IDENTITY PRIMARY KEY",
-		"{engine}", "", "{ignore}", "", "{if new}", "ON CONFLICT DO NOTHING"),
+		"{engine}", "", "{ignore}", "", "{if new}", "ON CONFLICT DO NOTHING", "{to disk}", "RETURNING "+waitForDisk),
 	mysql: strings.NewReplacer("{key}", "VARBINARY(255)", "{bytes}", "LONGBLOB",
 		"{serial}", "BIGINT AUTO_INCREMENT PRIMARY KEY",
-		"{engine}", "ENGINE=InnoDB", "{ignore}", "IGNORE", "{if new}", ""),
+		"{engine}", "ENGINE=InnoDB", "{ignore}", "IGNORE", "{if new}", "", "{to disk}", ""),
 	sqlite: strings.NewReplacer("{key}", "TEXT", "{bytes}", "BLOB", "{serial}", "INTEGER PRIMARY KEY AUTOINCREMENT",
-		"{engine}", "", "{ignore}", "", "{if new}", "ON CONFLICT DO NOTHING"),
+		"{engine}", "", "{ignore}", "", "{if new}", "ON CONFLICT DO NOTHING", "{to disk}", ""),
 }
 
 // literal returns an expression for a key. Servers get it in hexadecimal, because their escapes depend on settings.
@@ -81,10 +81,10 @@ func checkTableName(name string) error {
 		"oncesql: Table %q: want up to 50 lower-case letters, digits and _, optionally after a schema and a dot", name)
 }
 
-// lazyTable detects the table's dialect on the first use that reaches the database.
+// lazyTable detects the table's dialect, and checks the database, on the first use that reaches it.
 type lazyTable struct{ found atomic.Pointer[table] }
 
-func (l *lazyTable) get(ctx context.Context, q querier, name, byDefault string) (*table, error) {
+func (l *lazyTable) get(ctx context.Context, q querier, name, byDefault string, acceptCrashLoss bool) (*table, error) {
 	if conn, ok := lent.Load(q); ok && hasUnreadRows(conn.(*sql.Conn)) {
 		return nil, ErrRowsOpen
 	}
@@ -96,6 +96,9 @@ func (l *lazyTable) get(ctx context.Context, q querier, name, byDefault string) 
 		return nil, mistake(err)
 	}
 	database, err := databaseOf(ctx, q)
+	if err == nil {
+		err = dialectOf[database].checkDurable(ctx, q, acceptCrashLoss)
+	}
 	if err != nil {
 		return nil, explainOpenRows(ctx, q, err)
 	}

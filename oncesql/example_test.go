@@ -293,7 +293,7 @@ func ExampleDatabase() {
 		fmt.Println(database, "needs", len(migration), "statements")
 	}
 	// Output:
-	// postgresql needs 5 statements
+	// postgresql needs 2 statements
 	// mariadb needs 3 statements
 	// mysql needs 3 statements
 }

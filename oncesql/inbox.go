@@ -19,7 +19,7 @@ var ErrNoID = errors.New("oncesql: the message has neither a DuplicateID nor an 
 
 // Inbox is an idempotent consumer. It stores each message's ID in the same SQL transaction as the message's work, so
 // that it can detect a redelivery. Two messages are the same if they have the same ID, were sent to the same address,
-// and were stored in the same queue or subscription. Its table has these columns:
+// were stored in the same queue or subscription, and have the same body. Its table has these columns:
 //
 //	consumer, id  text of up to 255 bytes each; together the primary key
 //	handled_at    Unix time in ms, by the consumer's clock; indexed, for Clean
@@ -31,8 +31,11 @@ type Inbox struct {
 	DB *sql.DB
 	// Consumer is a namespace for message IDs. The workers of one queue or subscription must use the same value.
 	Consumer string
-	// Table is the table's name. The default is oncemq_inbox.
+	// Table is the table's name. The default is oncemq_inbox; see CreateTable.
 	Table string
+	// AcceptCrashLoss allows a MySQL, MariaDB or SQLite database that confirms commits before they are on its disk. A
+	// crash can then lose the work of consumed messages. Without it, every call fails on such a database.
+	AcceptCrashLoss bool
 	// Deprecated: CountNetworkErrors has no effect, because a function's own network errors always count.
 	CountNetworkErrors bool
 
@@ -43,17 +46,20 @@ type Inbox struct {
 }
 
 func (b *Inbox) table(ctx context.Context, q querier) (*table, error) {
-	return b.lazy.get(ctx, q, b.Table, inboxTable)
+	return b.lazy.get(ctx, q, b.Table, inboxTable, b.AcceptCrashLoss)
 }
 
 // CreateTable creates the table if it does not exist. If it exists, CreateTable takes no lock and needs no permission
 // to create tables, so every worker can call it at startup.
+//
+// On PostgreSQL without a Table, it creates the table in a schema of its own, such as oncemq_public, and a view of it
+// in the current schema. Generated migrations leave both alone.
 func (b *Inbox) CreateTable(ctx context.Context) error {
 	t, err := b.table(ctx, b.DB)
 	if err != nil {
 		return err
 	}
-	return t.create(ctx, b.DB, inboxObjects(t.database)...)
+	return t.create(ctx, b.DB, b.objects(t.database)...)
 }
 
 // Handle calls fn in a database transaction unless the message was handled before. It then commits and accepts d. A
@@ -69,8 +75,8 @@ func (b *Inbox) CreateTable(ctx context.Context) error {
 //
 // fn must leave the transaction to the inbox, return the error of a failed statement, and close its sql.Rows. If the
 // transaction has ended, Handle returns ErrTxEnded. If work may then be committed in part, the message becomes a dead
-// letter, also at every later attempt. So does a message that may or may not be a repeat; see
-// docs/reference/identity.md.
+// letter, also at every later attempt. So does a message that may or may not be a repeat, as one with a handled ID and
+// another body; see docs/reference/identity.md.
 //
 // fn should send through an [Outbox]. If it sends in the transaction of Consume, and that is rolled back after the
 // database's commit, the message becomes a dead letter, unless at the next attempt the handler sends after Handle to
@@ -111,6 +117,7 @@ func (b *Inbox) entryOf(t *table, d *oncemq.Delivery) (e *entry, uses *received.
 	e = newEntry(t, b.Consumer, idOf(d.Message))
 	uses = received.Of(d)
 	e.place = uses.Place()
+	e.body = bodyHash(received.SectionsOf(d))
 	e.notes = e.place.Notes
 	return e, uses
 }

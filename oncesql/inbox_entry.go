@@ -24,6 +24,7 @@ type entry struct {
 	*table
 	consumer, id string
 	place        received.Place // zero if only the ID is known
+	body         string         // its hash, if there is a place
 	notes        received.Notes
 	rights       rights
 	otherKey     bool           // on PostgreSQL, the primary key is not that of CreateTable
@@ -157,7 +158,7 @@ func (e *entry) wasHandled(ctx context.Context, q querier, lock string) (bool, e
 	case err != nil:
 		return false, classifyOwn(ctx, e.wrap(err))
 	case len(places) > 0:
-		return e.isAmong(places)
+		return e.isAmong(ctx, q, places)
 	case len(times) > 0 && times[0] >= unfinished:
 		return false, e.inPart(times[0], nil)
 	case len(times) > 0 && e.notes.Has(e.bareNote(times[0])):
@@ -248,25 +249,55 @@ func (e *entry) placeFields() []string {
 	return []string{received.Hash(e.id, 32), address, first, here, strconv.FormatUint(e.place.Position, 16)}
 }
 
-func (e *entry) placeID() string { return strings.Join(e.placeFields(), ".") }
+// placeID has no hash of the body without an address. Such a row stands only for the message at its position.
+func (e *entry) placeID() string {
+	id := strings.Join(e.placeFields(), ".")
+	if e.place.Address == "" {
+		return id
+	}
+	return id + "-" + e.body
+}
 
-func (e *entry) isAmong(places []sideRow) (bool, error) {
-	own, found, doubtful := e.placeFields(), false, false
+func (e *entry) isAmong(ctx context.Context, q querier, places []sideRow) (bool, error) {
+	own, found := e.placeFields(), false
+	var doubt func() error
 	for _, place := range places {
 		if e.notes.Has(received.RowNote(placesOf(e.consumer), place.id)) {
 			return false, e.sentBack()
 		}
-		same, sure := compare(own, strings.Split(place.id, "."))
+		fields, body, _ := strings.Cut(place.id, "-")
+		same, sure := compare(own, strings.Split(fields, "."))
 		if same && place.handledAt >= unfinished {
 			return false, e.inPart(place.handledAt, nil)
 		}
-		found = found || same
-		doubtful = doubtful || !sure
+		switch {
+		case same && (body == "" || body == e.body || compat.V05()):
+			found = true
+		case same:
+			doubt = e.otherBody
+		case !sure && doubt == nil:
+			doubt = e.mayBeRepeat
+		}
 	}
-	if doubtful && !found {
-		return false, e.mayBeRepeat()
+	if found || doubt == nil {
+		return found, nil
 	}
-	return found, nil
+	if isNew, err := e.probe(ctx, q, e.newRow()); isNew || err != nil {
+		return false, err
+	}
+	return false, doubt()
+}
+
+// newRow returns the id of the row by which an operator says that this very message is no repeat.
+func (e *entry) newRow() string {
+	return "new." + received.Hash(fmt.Sprintf("%s %s %d", e.id, e.place.First, e.place.Position), 16)
+}
+
+// otherBody puts the step first, because a dead letter keeps only the start of its reason.
+func (e *entry) otherBody() error {
+	return oncemq.Reject(fmt.Errorf("oncesql: its ID came with another body before: if it is no repeat, INSERT INTO %s "+
+		"(consumer, id, handled_at) VALUES ('%s', '%s', %d), and retry; the ID is %q",
+		e.name, strings.ReplaceAll(placesOf(e.consumer), "'", "''"), e.newRow(), time.Now().UnixMilli(), e.id))
 }
 
 // compare reports whether the fields of two places with one ID are those of the same message.

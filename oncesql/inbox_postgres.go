@@ -17,11 +17,13 @@ const (
 	insertLists = insertInto + "SELECT ?::text, r.id, r.handled_at " +
 		"FROM unnest(string_to_array(?, ' '), string_to_array(?, ' ')::bigint[]) AS r (id, handled_at)"
 	hasOtherKey = "NOT EXISTS (SELECT FROM pg_constraint " +
-		"WHERE conrelid = to_regclass('{table}') AND pg_get_constraintdef(oid) = 'PRIMARY KEY (consumer, id)')"
-	claimSQL = "WITH own AS (" + insertRow + " RETURNING 1), " +
+		"WHERE conrelid = to_regclass('{table}') AND pg_get_constraintdef(oid) = 'PRIMARY KEY (consumer, id)') " +
+		"AND NOT EXISTS (SELECT FROM pg_class WHERE oid = to_regclass('{table}') AND relkind = 'v' " +
+		"AND relname = '" + inboxTable + "')"
+	claimSQL = "WITH own AS (" + insertRow + "), " +
 		"side AS (" + insertLists + ", own {if new} RETURNING id) " +
 		"SELECT EXISTS (SELECT 1 FROM own), COALESCE(string_agg(id, ' '), ''), " +
-		scopeColumns + ", " + hasOtherKey + " FROM side"
+		scopeColumns + ", " + hasOtherKey + ", " + waitForDisk + " FROM side"
 )
 
 func (e *entry) addsAtOnce(rows []sideRow) bool {
@@ -33,7 +35,7 @@ func (e *entry) addIDAtOnce(ctx context.Context, q querier, rows []sideRow) (isN
 	var ids string
 	args := append([]any{key(e.consumer), key(e.id), e.handledAt}, e.lists(rows)...)
 	row := q.QueryRowContext(ctx, e.sql(claimSQL), args...)
-	err = row.Scan(&isNew, &ids, &e.scope.role, &e.scope.searchPath, &e.otherKey)
+	err = row.Scan(&isNew, &ids, &e.scope.role, &e.scope.searchPath, &e.otherKey, new(any))
 	return isNew, setOf(strings.Fields(ids)), classifyOwn(ctx, e.wrap(err))
 }
 
@@ -62,8 +64,8 @@ func setOf(ids []string) rowSet {
 
 // finishAtOnce is finish in one round trip.
 func (e *entry) finishAtOnce(ctx context.Context, q querier, rows []sideRow) error {
-	// The aggregate makes the write end before the scope does.
-	const template = "%s " + leaveScope + " FROM written HAVING bool_or(id = %s AND handled_at = %d)"
+	// The aggregate makes the write end before the scope does. The function may have begun another transaction.
+	const template = "%s " + leaveScope + ", " + waitForDisk + " FROM written HAVING bool_or(id = %s AND handled_at = %d)"
 	write := e.upsertMarked
 	if e.otherKey {
 		write = e.updateMarked

@@ -12,7 +12,7 @@ import (
 
 const (
 	idRow     = " WHERE consumer = ? AND id = ?"
-	insertRow = "INSERT {ignore} INTO {table} (consumer, id, handled_at) VALUES (?, ?, ?) {if new}"
+	insertRow = "INSERT {ignore} INTO {table} (consumer, id, handled_at) VALUES (?, ?, ?) {if new} {to disk}"
 	updateRow = "UPDATE {table} SET handled_at = ?" + idRow
 )
 

@@ -28,8 +28,10 @@ type LastResource struct {
 	// the table must use the same Name. A process with a different table must not, because it would roll back the
 	// transactions for which it finds no row.
 	Name string
-	// Table is the table's name. The default is oncemq_commits.
+	// Table is the table's name. The default is oncemq_commits; see [Inbox.CreateTable].
 	Table string
+	// AcceptCrashLoss is as for an [Inbox].
+	AcceptCrashLoss bool
 	// SingleWriter promises that all processes always write through the same database server, even during a failover.
 	// Without it, all methods refuse a database whose locks may not be global; see ErrLocalLocks.
 	SingleWriter bool
@@ -53,7 +55,7 @@ func (r *LastResource) table(ctx context.Context, q querier) (*table, error) {
 	if err := checkName(r.Name); err != nil {
 		return nil, err
 	}
-	return r.lazy.get(ctx, q, r.Table, commitsTable)
+	return r.lazy.get(ctx, q, r.Table, commitsTable, r.AcceptCrashLoss)
 }
 
 func (r *LastResource) xid(id string) oncemq.XID { return oncemq.XID("oncesql:" + r.Name + ":" + id) }
@@ -68,10 +70,10 @@ func (r *LastResource) CreateTable(ctx context.Context) error {
 	if err := t.checkLocks(ctx, r.DB, r.SingleWriter); err != nil {
 		return err
 	}
-	return t.create(ctx, r.DB, commitsObjects...)
+	return t.create(ctx, r.DB, r.objects(t.database)...)
 }
 
-const insertCommit = "INSERT {ignore} INTO {table} (name, id) VALUES (?, ?) {if new}"
+const insertCommit = "INSERT {ignore} INTO {table} (name, id) VALUES (?, ?) {if new} {to disk}"
 
 // InTx calls fn once in a database transaction, and then commits that and tx atomically. If fn fails, it rolls back
 // both. It returns the same errors as Commit, and protects the database transaction as the function [InTx] does.

@@ -30,8 +30,10 @@ import (
 type Outbox struct {
 	// DB is the database that contains the table.
 	DB *sql.DB
-	// Table is the table's name. The default is oncemq_outbox.
+	// Table is the table's name. The default is oncemq_outbox; see [Inbox.CreateTable].
 	Table string
+	// AcceptCrashLoss is as for an [Inbox]. A crash can then undo a transaction whose messages were sent.
+	AcceptCrashLoss bool
 	// Poll is how often a relay checks an empty table and retries failures. The default is 250 ms. Blocked rows are
 	// retried after four times as long, or after 1 s if that is shorter.
 	Poll time.Duration
@@ -52,7 +54,7 @@ type Outbox struct {
 }
 
 func (o *Outbox) table(ctx context.Context, q querier) (*table, error) {
-	return o.lazy.get(ctx, q, o.Table, outboxTable)
+	return o.lazy.get(ctx, q, o.Table, outboxTable, o.AcceptCrashLoss)
 }
 
 // CreateTable creates the table if it does not exist. If it exists, CreateTable takes no lock and needs no permission
@@ -66,7 +68,11 @@ func (o *Outbox) CreateTable(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := t.create(ctx, o.DB, outboxObjects(t.dialect)...); err != nil {
+	objects := outboxObjects(t.dialect)
+	if o.Table == "" && t.dialect == postgres {
+		objects = o.objects(t.database)
+	}
+	if err := t.create(ctx, o.DB, objects...); err != nil {
 		return err
 	}
 	if err := t.upgrade(ctx, o.DB); err != nil {
@@ -192,9 +198,9 @@ func (o *Outbox) checkSize(ctx context.Context, t *table, tx *sql.Tx, size int) 
 }
 
 func (o *Outbox) insert(ctx context.Context, t *table, tx *sql.Tx, order int64, encoded []byte) error {
-	template := "INSERT INTO {table} (order_key, message) VALUES (?, ?)"
+	template := "INSERT INTO {table} (order_key, message) VALUES (?, ?) {to disk}" // before a relay can see the row
 	if t.dialect == postgres && !o.PollOnly {
-		template += " RETURNING pg_notify('{index}', '')"
+		template += ", pg_notify('{index}', '')"
 	}
 	if t.dialect != mysql || len(encoded) <= smallMessage {
 		_, err := t.exec(ctx, tx, template, order, encoded)

@@ -47,7 +47,7 @@ type selection struct {
 // lockRelaySQL also rules out plans that read blocked rows, and limits how long the server waits for the relay. While
 // it sends a large batch, only tcp_user_timeout applies, which works on Linux since PostgreSQL 12.
 const lockRelaySQL = `SELECT current_setting('transaction_read_only') = 'on', pg_advisory_xact_lock(?)::text,
-	concat(set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true),
+	concat(` + waitForDisk + `, set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true),
 		set_config('idle_in_transaction_session_timeout', ms, true),
 		CASE WHEN version() LIKE '%linux%' AND current_setting('tcp_user_timeout', true) IS NOT NULL
 			THEN set_config('tcp_user_timeout', ms, true) END), ` + hasStandbySQL + `

@@ -60,7 +60,8 @@ func (t *table) has(ctx context.Context, q querier, o object) (exists bool, err 
 	}
 	switch {
 	case t.dialect == postgres:
-		exists, err = hasRow(ctx, q, "SELECT 1 FROM pg_class WHERE oid = to_regclass($1)", prefix+name)
+		const query = "SELECT 1 FROM pg_class WHERE oid = to_regclass($1) OR oid = to_regclass($2) AND relkind = 'v'"
+		exists, err = hasRow(ctx, q, query, prefix+name, t.name) // a view's table has its indexes
 	case t.dialect == sqlite:
 		exists, err = hasRow(ctx, q, "SELECT 1 FROM "+prefix+"sqlite_master WHERE name = ?", name)
 	case o.index:

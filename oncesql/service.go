@@ -33,6 +33,8 @@ type ServiceOptions struct {
 	// elsewhere oncemq_inbox and oncemq_outbox. A program that has used an Inbox or an Outbox must name their tables,
 	// with the same spelling.
 	InboxTable, OutboxTable string
+	// AcceptCrashLoss is as for an [Inbox].
+	AcceptCrashLoss bool
 	// CleanAfter is the age at which the inbox forgets a message; see [Inbox.Clean]. With 0, it never does.
 	CleanAfter time.Duration
 	// OnError receives every error that the service recovers from. That of a handler is an *oncemq.ConsumeError. Calls do

@@ -82,6 +82,7 @@ func (s *service) start(ctx context.Context) error {
 	}
 	for _, h := range l.handlers {
 		h.inbox = &Inbox{DB: s.pool.DB(), Consumer: h.opts.Inbox, Table: t.inbox.name}
+		h.inbox.AcceptCrashLoss = s.opts.AcceptCrashLoss
 	}
 	l.isStarted = true
 	ctx, l.end = context.WithCancel(withTurns(context.WithoutCancel(ctx), s.pool.Size()))
@@ -180,7 +181,7 @@ func (s *service) clean(ctx context.Context, t *preparedTables) {
 	interval := min(max(s.opts.CleanAfter/10, time.Second), time.Hour)
 	for ctx.Err() == nil {
 		for _, name := range names {
-			inbox := Inbox{DB: s.pool.DB(), Consumer: name, Table: t.inbox.name}
+			inbox := Inbox{DB: s.pool.DB(), Consumer: name, Table: t.inbox.name, AcceptCrashLoss: s.opts.AcceptCrashLoss}
 			limited, cancel := context.WithTimeout(ctx, time.Hour) // or a silent connection would end all cleaning
 			_, err := inbox.Clean(limited, time.Now().Add(-s.opts.CleanAfter))
 			cancel()

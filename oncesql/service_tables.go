@@ -35,8 +35,10 @@ func (s *service) tablesIn(database Database) (*Inbox, *Outbox) {
 	if database == PostgreSQL {
 		inbox, outbox = serviceInbox, serviceOutbox
 	}
-	return &Inbox{DB: s.pool.DB(), Table: cmp.Or(s.opts.InboxTable, inbox)},
-		&Outbox{DB: s.pool.DB(), Table: cmp.Or(s.opts.OutboxTable, outbox), Tracing: s.opts.Client.Tracing, owner: s}
+	return &Inbox{DB: s.pool.DB(), Table: cmp.Or(s.opts.InboxTable, inbox), AcceptCrashLoss: s.opts.AcceptCrashLoss}, &Outbox{
+		DB: s.pool.DB(), Table: cmp.Or(s.opts.OutboxTable, outbox), AcceptCrashLoss: s.opts.AcceptCrashLoss,
+		Tracing: s.opts.Client.Tracing, owner: s,
+	}
 }
 
 func usesServiceSchema(database Database, inbox *Inbox, outbox *Outbox) bool {
@@ -85,6 +87,9 @@ func (s *service) prepare(ctx context.Context) (*preparedTables, error) {
 
 func (s *service) prepareTables(ctx context.Context, db *sql.DB) (*preparedTables, error) {
 	database, err := databaseOf(ctx, db)
+	if err == nil {
+		err = dialectOf[database].checkDurable(ctx, db, s.opts.AcceptCrashLoss)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -134,17 +139,25 @@ func createServiceSchema(ctx context.Context, tx *sql.Tx) error {
 		return err
 	}
 	exists, err := hasRow(ctx, tx, "SELECT 1 FROM pg_namespace WHERE nspname = '"+serviceSchema+"'")
-	if err == nil && !exists {
-		_, err = tx.ExecContext(ctx, createSchema)
+	if err != nil || exists {
+		return err
 	}
-	return err
+	if _, err := tx.ExecContext(ctx, createSchema); err != nil {
+		return err
+	}
+	if isDefault, err := hasRow(ctx, tx, "SELECT 1 WHERE current_schema() = '"+serviceSchema+"'"); !isDefault {
+		return err
+	}
+	return errors.New("it would become the user's default schema, where generated migrations drop our tables: " +
+		"give the user another name or search_path")
 }
 
-// findByColumns selects a table that has three columns, other than the one named last.
+// findByColumns selects a table that has three columns, other than the one named last. Views come first, because
+// programs know a table by its view.
 const findByColumns = `SELECT CAST(CAST(c.oid AS regclass) AS text) FROM pg_class c
 	JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_attribute a ON a.attrelid = c.oid
-	WHERE c.relkind IN ('r', 'p') AND a.attname IN ($1, $2, $3) AND n.nspname || '.' || c.relname <> $4
-	GROUP BY c.oid HAVING count(*) = 3 ORDER BY 1 LIMIT 1`
+	WHERE c.relkind IN ('r', 'p', 'v') AND a.attname IN ($1, $2, $3) AND n.nspname || '.' || c.relname <> $4
+	GROUP BY c.oid HAVING count(*) = 3 ORDER BY max(CAST(c.relkind AS text)) DESC, 1 LIMIT 1`
 
 // checkNoOtherTables keeps a program that has used an Inbox or an Outbox from beginning again with empty tables. It
 // would repeat the work of redelivered messages, and leave stored ones behind.

@@ -53,9 +53,11 @@ func lacksStandby(ctx context.Context, db *sql.DB) bool {
 	return err == nil && !hasStandby
 }
 
-// writeAndUndo makes the commit of tx wait for the standby, and changes nothing. The write stays in PostgreSQL's log.
+// writeAndUndo makes the commit of tx wait for the disk and the standby, and changes nothing. The write stays in
+// PostgreSQL's log.
 func writeAndUndo(ctx context.Context, tx querier, write string) error {
-	_, err := tx.ExecContext(ctx, "SAVEPOINT oncesql_write; "+write+"; ROLLBACK TO oncesql_write; RELEASE oncesql_write")
+	const undo = "; ROLLBACK TO oncesql_write; RELEASE oncesql_write; SELECT " + waitForDisk
+	_, err := tx.ExecContext(ctx, "SAVEPOINT oncesql_write; "+write+undo)
 	return classifyOwn(ctx, err)
 }
 

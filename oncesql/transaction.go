@@ -19,11 +19,12 @@ var ErrTxEnded = errors.New("oncesql: the database transaction ended before its 
 	"after a statement fails, return its error instead of continuing")
 
 // InTx calls fn once in a transaction of db, and commits if fn returns nil. Use it instead of db.BeginTx around
-// [Outbox.Add], [Inbox.Record] and idempotent statements. It adds two things:
+// [Outbox.Add], [Inbox.Record] and idempotent statements. It adds three things:
 //   - If the transaction ends while fn continues, InTx commits nothing, and returns ErrTxEnded. That includes the
 //     statements after a deadlock on MariaDB, which would otherwise commit one by one. fn may end with Tx.Commit, but
 //     must not end the transaction in any other way. If work may then be committed, the error also matches
 //     oncemq.ErrRejected.
+//   - Its commit waits for PostgreSQL's disk, even if synchronous_commit is off.
 //   - It marks errors as [Classify] does. Return the error from a handler, or pass it to Delivery.Fail.
 //
 // fn should close its sql.Rows, or InTx may return ErrRowsOpen.
@@ -188,6 +189,8 @@ func (tx *transaction) run(ctx context.Context, fn func(context.Context, *sql.Tx
 	check := releaseSavepoint
 	if cause != nil {
 		check = backToSavepoint
+	} else if tx.dialect == postgres {
+		check += "; SELECT " + waitForDisk
 	}
 	_, err := tx.ExecContext(ctx, check)
 	switch code, _ := codeOf(err); {

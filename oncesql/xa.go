@@ -38,6 +38,8 @@ type XA struct {
 	// SingleWriter promises that all processes always reach each database through the same server, even during a
 	// failover. Without it, InTx and Recover refuse a database whose locks may not be global; see ErrLocalLocks.
 	SingleWriter bool
+	// AcceptCrashLoss is as for an [Inbox].
+	AcceptCrashLoss bool
 
 	dialects sync.Map // by name
 	backoff  backoff
@@ -121,6 +123,9 @@ func (x *XA) dialect(ctx context.Context, name string) (dialect, error) {
 	}
 	if database == MySQL {
 		err = mistake(fmt.Errorf("oncesql: database %s is MySQL, which XA does not support: use LastResource", name))
+	}
+	if err == nil {
+		err = d.checkDurable(ctx, x.Databases[name], x.AcceptCrashLoss)
 	}
 	if err == nil {
 		err = x.checkServer(ctx, name, x.Databases[name], d)

@@ -3,13 +3,14 @@
 // A message has two rows. Its ID row has the consumer's name and the ID, and is the lock of that ID. Its place row,
 // under another consumer, says where the message came from, and so tells apart the messages that share an ID.
 // docs/format describes all kinds of row.
+import { bodyHash } from "./body-hash.js";
 import { Reject } from "./errors.js";
 import { digest, hashName, ONWARD } from "./decide.js";
 import { idOf, inboxId } from "./identity.js";
 import { Lineage } from "./lineage.js";
 import { type Message, ORIGIN } from "./message.js";
 import type { Origin } from "./origin.js";
-import { notUndone, type Query, type Share } from "./sql-query.js";
+import { notUndone, type Query, type Share, WAIT_FOR_DISK } from "./sql-query.js";
 
 /** From here on, handled_at marks work of Go or Python that was committed in part. */
 const UNFINISHED = 1n << 62n;
@@ -47,6 +48,7 @@ export class Entry {
   readonly #replay: string;
   /** The hashes of its address, its first queue and its last one, and its position. */
   readonly #place: string[];
+  readonly #body: string;
   readonly #idRow: [string, string];
   readonly #placeRow: [string, string];
 
@@ -68,7 +70,9 @@ export class Entry {
     const [ids, places] = consumerKeys(consumer);
     this.#place = [...[sentTo, first, here].map((name) => name && hashName(name)), position.toString(16)];
     this.#idRow = [ids, key(this.#id)];
-    this.#placeRow = [places, [digest(this.#id), ...this.#place].join(".")];
+    this.#body = bodyHash(this.origin.sections);
+    // Without an address, the row stands only for the message at its position, and so needs no hash of the body.
+    this.#placeRow = [places, [digest(this.#id), ...this.#place].join(".") + (sentTo && `-${this.#body}`)];
     this.origin.inboxCalls++;
     this.lineage = new Lineage(consumer, this.#id, this.origin);
     this.#mayRepeat = Boolean(this.#replay || message.redelivered || this.origin.expired || this.lineage.time);
@@ -77,6 +81,11 @@ export class Entry {
   /** Returns the note that names the message's own row. */
   note(): string {
     return rowNote(...this.#placeRow);
+  }
+
+  /** Returns a name for the message. Derived IDs depend on it, so it must never change. */
+  name(): string {
+    return rowNote(this.#placeRow[0], this.#placeRow[1].split("-")[0]);
   }
 
   /** Adds the rows and returns true, unless the message was handled before. It throws Reject if that is unknown. */
@@ -167,7 +176,7 @@ export class Entry {
 
   async #insert(row: string[], at = Date.now()): Promise<boolean> {
     const insert = `INSERT INTO ${this.table} (consumer, id, handled_at) SELECT $1::text, $2::text, $3::bigint
-      WHERE ${this.mark ? notUndone(4) : "true"} ON CONFLICT DO NOTHING RETURNING 1`;
+      WHERE ${this.mark ? notUndone(4) : WAIT_FOR_DISK} ON CONFLICT DO NOTHING RETURNING 1`;
     return (await this.query(insert, [...row, at, ...this.mark ?? []])).length === 1;
   }
 
@@ -197,18 +206,29 @@ export class Entry {
     throw this.#reject(`was recorded by an earlier release, perhaps for another address or subscription: ${ADVICE}`);
   }
 
-  #isAmong(places: Row[]): boolean {
+  async #isAmong(places: Row[]): Promise<boolean> {
     for (const { id } of places) this.#checkSentBack(this.#placeRow[0], id);
     const same = places.filter(({ id }) => this.#isSame(id));
     for (const row of same) this.#checkFinished(row);
-    if (same.length === 0 && places.some(({ id }) => this.#isSame(id) === undefined)) throw this.#inDoubt();
-    return same.length > 0;
+    if (same.some(({ id }) => !id.includes("-") || id.endsWith(this.#body))) return true;
+    if (places.every(({ id }) => this.#isSame(id) === false)) return false;
+    // By this row, an operator says that this very message is no repeat.
+    const row = [this.#placeRow[0], `new.${digest(`${this.#id} ${this.origin.first} ${this.origin.position}`, 16)}`];
+    if ((await this.#select(ROW, row)).length > 0) return false;
+    throw same.length > 0 ? this.#otherBody(row) : this.#inDoubt();
+  }
+
+  /** The step comes first, because a dead letter keeps only the start of its reason. */
+  #otherBody([consumer, id]: string[]): Reject {
+    return new Reject(`its ID came with another body before: if it is no repeat, INSERT INTO ${this.table} ` +
+      `(consumer, id, handled_at) VALUES ('${consumer.replaceAll("'", "''")}', '${id}', ${Date.now()}), and retry; ` +
+      `the ID is ${JSON.stringify(this.#id)}`);
   }
 
   /** Returns whether the id of a place row is that of this message, or undefined if that is unknown. */
   #isSame(place: string): boolean | undefined {
     const [address, first, here, position] = this.#place;
-    const [, otherAddress, otherFirst, otherHere, otherPosition] = place.split(".");
+    const [, otherAddress, otherFirst, otherHere, otherPosition] = place.split(/[.-]/);
     // A program may have sent the other on to a retry queue, from which it has come back.
     if (first !== otherFirst && first !== otherHere) return here === otherHere ? undefined : false;
     return address && otherAddress ? address === otherAddress : position === otherPosition || undefined;

@@ -6,18 +6,26 @@ import type { Message } from "./message.js";
 import { isTransient, sqlState } from "./sql-errors.js";
 import { begin, borrow, READ_ONLY, rollBack } from "./sql-pool.js";
 import { checkTable, joinTransaction, type Query, type QueryFunction, queryOf } from "./sql-query.js";
+import { shelter } from "./sql-shelter.js";
 import { type Transaction, Work } from "./transaction.js";
 
 /** Stores each message's ID in the SQL transaction of its work, to recognize a redelivery. */
 export class Inbox {
   readonly #consumer: string;
   readonly #table: string;
+  readonly #isNamed: boolean;
 
-  /** consumer is a namespace for IDs. The workers of one queue or subscription need the same. */
+  /**
+   * consumer is a namespace for IDs. The workers of one queue or subscription need the same.
+   *
+   * table is oncemq_inbox by default. That is created as a view of a table in a schema of its own, such as
+   * oncemq_public, which keeps its rows out of generated migrations.
+   */
   constructor(consumer: string, options: { table?: string } = {}) {
     checkOptions(options, ["table"]);
     this.#consumer = consumer;
     this.#table = checkTable(options.table ?? "oncemq_inbox");
+    this.#isNamed = Boolean(options.table);
     if (typeof consumer !== "string") throw new TypeError("the consumer must be a name");
   }
 
@@ -25,11 +33,12 @@ export class Inbox {
   ddl(): string[] {
     const table = this.#table;
     const key = `TEXT COLLATE "C" NOT NULL`;
-    return [
+    const statements = [
       `CREATE TABLE IF NOT EXISTS ${table} (consumer ${key}, id ${key}, handled_at BIGINT NOT NULL, ` +
         "PRIMARY KEY (consumer, id))",
       `CREATE INDEX IF NOT EXISTS ${table.replace(".", "_")}_age ON ${table} (consumer, handled_at)`,
     ];
+    return this.#isNamed ? statements : [shelter(table, statements)];
   }
 
   /** Creates the table, unless it exists. Several processes may call it at once. */

@@ -20,7 +20,7 @@ export class WorkIds {
   constructor(readonly entry: Entry, isRedelivered: boolean) {
     const { annotations } = entry.origin;
     const isUnfinished = "unfinished" in Object(annotations["x-opt-oncemq-replay"]); // its original was redelivered
-    const work = jsonMessage([entry.table, entry.note(), deathsOf(annotations)]).body;
+    const work = jsonMessage([entry.table, entry.name(), deathsOf(annotations)]).body;
     this.#work = isRedelivered || isUnfinished ? randomUUID() : work;
   }
 

@@ -12,6 +12,7 @@ import { Relay } from "./relay.js";
 import { NOW } from "./relay-rows.js";
 import { encode } from "./sections.js";
 import { checkTable, joinTransaction, notUndone, type QueryFunction, queryOf } from "./sql-query.js";
+import { shelter } from "./sql-shelter.js";
 import { Tracing } from "./tracing.js";
 
 export interface RelayOptions {
@@ -45,17 +46,26 @@ export interface Blockage {
 /** Stores messages in the SQL transaction of the change that they describe, until a relay sends them. */
 export class Outbox {
   readonly #table: string;
+  readonly #isNamed: boolean;
   readonly #spans: Tracing;
 
-  /** tracing makes an OpenTelemetry span of each add, and stores its context in the message. A relay leaves that. */
+  /**
+   * table is oncemq_outbox by default, which is created as for an Inbox. tracing makes an OpenTelemetry span of each
+   * add, and stores its context in the message. A relay leaves that.
+   */
   constructor(options: { table?: string; tracing?: boolean } = {}) {
     checkOptions(options, ["table", "tracing"]);
     this.#spans = new Tracing(options.tracing);
     this.#table = checkTable(options.table ?? "oncemq_outbox");
+    this.#isNamed = Boolean(options.table);
   }
 
   /** Returns the statements that create the table, for a migration tool. They end without a semicolon. */
   ddl(): string[] {
+    return this.#isNamed ? this.#statements() : [shelter(this.#table, this.#statements())];
+  }
+
+  #statements(): string[] {
     const table = this.#table;
     const base = table.replace(/.*\./, "");
     const label = `TEXT COLLATE "C" NOT NULL DEFAULT ''`;
@@ -78,11 +88,11 @@ export class Outbox {
     const current = `SELECT 1 FROM pg_attribute
       WHERE attrelid = to_regclass('${this.#table}') AND attname = 'blocked_group'`;
     if ((await query(current)).length > 0) return;
-    const [create, ...upgrade] = this.ddl();
+    const [create, ...upgrade] = this.#statements();
     // The wait for the table is short, because writers queue up behind it.
     await query(`DO $body$ BEGIN
       PERFORM pg_advisory_xact_lock(hashtext('oncesql ${this.#table}'));
-      ${create};
+      ${this.#isNamed ? create : this.ddl()[0]};
       SET LOCAL lock_timeout = '2s';
       IF NOT EXISTS (${current}) THEN ${upgrade.join("; ")}; END IF;
     END $body$`);

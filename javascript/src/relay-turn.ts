@@ -5,6 +5,7 @@ import { describe } from "./errors.js";
 import { lockOf, RELAY } from "./outbox-locks.js";
 import { sqlState } from "./sql-errors.js";
 import { begin, limited, SILENCE_MS, withLoan } from "./sql-pool.js";
+import { WAIT_FOR_DISK } from "./sql-query.js";
 
 /** The server ends this wait before the relay would. It would otherwise keep a waiting session for each attempt. */
 const LOCK_WAIT_MS = 20_000;
@@ -20,7 +21,7 @@ const MARGIN_MS = 15_000;
  */
 const LOCK = `SELECT current_setting('transaction_read_only') AS read_only, pg_advisory_xact_lock($1),
     current_setting('synchronous_standby_names') AS standbys
-  FROM (SELECT set_config('lock_timeout', '${LOCK_WAIT_MS}', true),
+  FROM (SELECT ${WAIT_FOR_DISK}, set_config('lock_timeout', '${LOCK_WAIT_MS}', true),
     set_config('idle_in_transaction_session_timeout', '${SILENCE_MS}', true),
     CASE WHEN version() LIKE '%linux%' AND current_setting('tcp_user_timeout', true) > '' THEN
       set_config('tcp_user_timeout', '${SILENCE_MS}', true) END,

@@ -19,7 +19,7 @@ const ANNOTATIONS = 0x72;
 const PROPERTIES = 0x73;
 const APPLICATION_PROPERTIES = 0x74;
 const DATA = 0x75;
-const SEQUENCE = 0x76;
+export const SEQUENCE = 0x76;
 const VALUE = 0x77;
 const BY_NAME = new Map<unknown, number>([
   ["amqp:data:binary", DATA], ["amqp:amqp-sequence:list", SEQUENCE], ["amqp:amqp-value:*", VALUE],
@@ -110,7 +110,8 @@ function hasReceivedBody({ body, [ORIGIN]: origin }: Message): boolean {
   return origin !== undefined && isDeepStrictEqual(body, decodeValue(bodyOf(origin.sections)));
 }
 
-function bodyOf(sections: Map<number, Buffer>): Buffer | undefined {
+/** Returns the encoded value of the body's section. */
+export function bodyOf(sections: Map<number, Buffer>): Buffer | undefined {
   return sections.get(DATA) ?? sections.get(SEQUENCE) ?? sections.get(VALUE);
 }
 

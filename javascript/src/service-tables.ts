@@ -7,7 +7,7 @@ import { Inbox } from "./inbox.js";
 import { Outbox } from "./outbox.js";
 import type { ConnectOptions } from "./settings.js";
 import { SILENCE_MS, withLoan } from "./sql-pool.js";
-import type { Query } from "./sql-query.js";
+import { type Query, WAIT_FOR_DISK } from "./sql-query.js";
 
 /** A schema of their own keeps the tables out of generated migrations. */
 const SCHEMA = "oncemq";
@@ -18,12 +18,16 @@ const KINDS = [
 
 /** It asks the catalogue first, because even IF NOT EXISTS needs the permission to create schemas. */
 const CREATE_SCHEMA = `DO $$ BEGIN PERFORM pg_advisory_xact_lock(hashtext('oncesql ${SCHEMA}'));
-  IF NOT EXISTS (SELECT FROM pg_namespace WHERE nspname = '${SCHEMA}') THEN CREATE SCHEMA ${SCHEMA}; END IF; END $$`;
-/** Selects a table that has three columns, other than the one named last. */
+  IF EXISTS (SELECT FROM pg_namespace WHERE nspname = '${SCHEMA}') THEN RETURN; END IF;
+  CREATE SCHEMA ${SCHEMA};
+  IF current_schema() = '${SCHEMA}' THEN RAISE '${SCHEMA} would become the user''s default schema, where generated '
+    'migrations drop our tables: give the user another name or search_path, or run the statements of ddl()'; END IF;
+  END $$`;
+/** Selects a table that has three columns, other than the one named last. Programs know a table by its view. */
 const FIND_BY_COLUMNS = `SELECT c.oid::regclass::text AS name FROM pg_class c
   JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_attribute a ON a.attrelid = c.oid
-  WHERE c.relkind IN ('r', 'p') AND a.attname IN ($1, $2, $3) AND n.nspname || '.' || c.relname <> $4
-  GROUP BY c.oid HAVING count(*) = 3 ORDER BY 1 LIMIT 1`;
+  WHERE c.relkind IN ('r', 'p', 'v') AND a.attname IN ($1, $2, $3) AND n.nspname || '.' || c.relname <> $4
+  GROUP BY c.oid HAVING count(*) = 3 ORDER BY max(c.relkind::text) DESC, 1 LIMIT 1`;
 const HAS_SENT = `SELECT FROM pg_sequences
   WHERE schemaname = '${SCHEMA}' AND sequencename = 'outbox_seq_seq' AND last_value IS NOT NULL`;
 
@@ -96,9 +100,9 @@ export class Tables {
 
   /** Writes a row and undoes that, so that the commit waits until a synchronous standby has all that was read. */
   async confirmReads(query: Query): Promise<void> {
-    await query(`DO $$ BEGIN
+    await query(`DO $$ BEGIN PERFORM ${WAIT_FOR_DISK}; BEGIN
       INSERT INTO ${this.#names[0]} (consumer, id, handled_at) VALUES ('', 'repeat.${randomUUID()}', 0);
-      RAISE SQLSTATE 'UNDO0'; EXCEPTION WHEN SQLSTATE 'UNDO0' THEN END $$`);
+      RAISE SQLSTATE 'UNDO0'; EXCEPTION WHEN SQLSTATE 'UNDO0' THEN END; END $$`);
   }
 }
 

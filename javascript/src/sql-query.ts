@@ -14,6 +14,13 @@ export type Query = <Row>(text: string, values?: (string | number | Buffer)[]) =
 
 const NO_TRANSACTION = "25P01";
 
+/**
+ * A true condition that makes the commit wait for the disk, because the broker deletes a message once the database has
+ * confirmed its work. A rollback to a savepoint undoes that.
+ */
+export const WAIT_FOR_DISK = `CASE WHEN current_setting('synchronous_commit') = 'off'
+  THEN set_config('synchronous_commit', 'on', true) = 'on' ELSE true END`;
+
 /** Returns the name if it is safe in a statement, and otherwise throws RangeError. */
 export function checkTable(name: string): string {
   if (/^([a-z_][a-z0-9_]*\.)?[a-z_][a-z0-9_]{0,49}$/.test(name)) return name;
@@ -53,7 +60,8 @@ const CALLS = "COALESCE(NULLIF(current_setting('oncemq.calls', true), ''), '0'):
  * that protocol shows a cursor without a name.
  */
 const JOIN = `SELECT txid_current()::text AS id, set_config('oncemq.calls', (${CALLS} + 1)::text, true) AS call,
-  statement_timestamp() > transaction_timestamp() AND NOT EXISTS (SELECT FROM pg_cursors WHERE name = '') AS begun`;
+  statement_timestamp() > transaction_timestamp() AND NOT EXISTS (SELECT FROM pg_cursors WHERE name = '') AS begun,
+  ${WAIT_FOR_DISK} AS to_disk`;
 
 /** Returns a condition that holds unless the share was rolled back. It has the placeholders first and first + 1. */
 export function notUndone(first: number): string {

@@ -23,6 +23,17 @@ test("a message that is sent on has the identity of the examples", () => {
   }
 });
 
+test("a body has the hash of the examples", () => {
+  const [{ bodyHash }, { decode }] = [internal("./body-hash.js"), internal("./sections.js")];
+  const { ORIGIN } = internal("./message.js");
+  for (const { name, messages, hash } of examples("body-hashes.json")) {
+    for (const sections of messages) {
+      const message = decode({ "oncemq-position": "1" }, Buffer.from(sections, "hex"), "orders");
+      assert.equal(bodyHash(message[ORIGIN].sections), hash, name);
+    }
+  }
+});
+
 test("an error of PostgreSQL counts as in the examples, also if it is wrapped", () => {
   const { isTransient } = internal("./sql-errors.js");
   for (const { name, database, state, counts } of examples("sql-errors.json")) {

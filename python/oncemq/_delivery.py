@@ -88,6 +88,7 @@ class Delivery:
     """The state of one delivery, which lasts as long as any copy of its message."""
 
     consumed = False  # a transaction of this process has received it
+    sections = b""  # as they were received, from the body on or earlier; unknown after pickling
     inbox_calls = 0
     likely_retries = 0  # those of inbox_calls that followed a failed one, with another connection
     retry_by: object = None  # the caller whose next call of an inbox would repeat the last

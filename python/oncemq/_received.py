@@ -5,7 +5,7 @@ from functools import lru_cache
 from typing import Any
 from uuid import UUID
 
-from ._delivery import Arrival, arrive, delivery_of, new_key
+from ._delivery import Arrival, Delivery, arrive, delivery_of, new_key
 from ._identity import Place, is_wildcard, name_of
 from ._message import Message
 
@@ -23,7 +23,7 @@ def _queue_of(source: str) -> str:
     return full.encode()[:_MAX_NAME].decode(errors="ignore")
 
 
-def locate(message: Message, annotations: Mapping[str, Any], key: bytes) -> None:
+def locate(message: Message, annotations: Mapping[str, Any], key: bytes) -> Delivery:
     """Note where a received message comes from. Its address must still be the sender's. key ends with its position."""
     deaths = ""
     unfinished = expired = False
@@ -45,7 +45,7 @@ def locate(message: Message, annotations: Mapping[str, Any], key: bytes) -> None
     address = message.address or address
     message._place = ("" if is_wildcard(address) else name_of(address), first, here, position)
     id = _text(message.id)
-    arrive(message, Arrival(new_key(), checked_id(message) or id, id, expired, deaths), unfinished)
+    return arrive(message, Arrival(new_key(), checked_id(message) or id, id, expired, deaths), unfinished)
 
 
 def place_of(message: Message) -> Place:

@@ -227,7 +227,7 @@ def decode(sections: bytes, source: str = "", datetimes: bool = False, key: byte
     rest = _read_usual_start(message, sections)
     annotations = {} if _read_lone_body(message, rest) else _read_sections(message, rest, datetimes)
     if key:
-        locate(message, annotations, key)
+        locate(message, annotations, key).sections = rest
     if message.address is None and not is_wildcard(source):
         message.address = name_of(source) or None
     return message

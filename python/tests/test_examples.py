@@ -6,6 +6,7 @@ import sqlite3
 import unittest
 
 from oncemq._identity import Onward, Place, Sending, decide
+from oncemq.sql._body_hash import body_hash
 from oncemq.sql._classify import is_transient
 
 # The classes of a driver whose package nobody knows.
@@ -34,6 +35,11 @@ class Examples(unittest.TestCase):
             name, want = example.pop("name"), example.pop("want")
             example["place"] = Place(**{"address": ""} | example["place"])
             self.assertEqual(decide(Sending(**example)), Onward(**want), name)
+
+    def test_hashes_of_bodies(self):
+        for example in self.read("body-hashes.json"):
+            for sections in example["messages"]:
+                self.assertEqual(body_hash(bytes.fromhex(sections)), example["hash"], example["name"])
 
     def test_sql_errors_that_count_a_failure(self):
         for example in self.read("sql-errors.json"):

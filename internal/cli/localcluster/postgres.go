@@ -47,7 +47,7 @@ func StartPostgres(ctx context.Context, settings ...string) (*Postgres, error) {
 	}
 	host, port, _ := net.SplitHostPort(addrs[0])
 	password := rand.Text()
-	p := &Postgres{URL: fmt.Sprintf("postgres://oncemq:%s@%s/postgres?sslmode=disable", password, addrs[0])}
+	p := &Postgres{URL: fmt.Sprintf("postgres://dba:%s@%s/postgres?sslmode=disable", password, addrs[0])}
 	if p.dir, err = os.MkdirTemp("", "oncemq-postgres-"); err != nil {
 		return nil, err
 	}
@@ -69,7 +69,7 @@ func (p *Postgres) init(initdb, password string) error {
 	secret := filepath.Join(p.dir, "password")
 	p.server = Process{
 		Args: []string{
-			initdb, "--username=oncemq", "--auth=scram-sha-256", "--pwfile=" + secret, "--encoding=UTF8",
+			initdb, "--username=dba", "--auth=scram-sha-256", "--pwfile=" + secret, "--encoding=UTF8",
 			"--no-locale", "--no-sync",
 		},
 		Env: []string{"PGDATA=" + filepath.Join(p.dir, "data")}, Log: filepath.Join(p.dir, "log"),

@@ -40,6 +40,8 @@ func (p Place) IsDirect() bool {
 var (
 	// Of returns the uses of a *oncemq.Delivery.
 	Of func(delivery any) *Uses
+	// SectionsOf returns the encoded sections of a *oncemq.Delivery, as they were received.
+	SectionsOf func(delivery any) []byte
 	// InHandler reports whether a *oncemq.Delivery is that of a handler of Consume.
 	InHandler func(delivery any) bool
 	// WaitsInBroker reports whether the broker does the pausing after err, for a *oncemq.Delivery that is about to fail

@@ -34,11 +34,12 @@ _COLUMNS = "consumer {key} NOT NULL, id {key} NOT NULL, handled_at BIGINT NOT NU
 _INDEX = "{index}_age ON {table} (consumer, handled_at)"
 
 
-def _definitions(dialect: Dialect) -> dict[str, str]:
-    table = "CREATE TABLE IF NOT EXISTS {table} (" + _COLUMNS
+def _definitions(table: Table, dialect: Dialect) -> dict[str, str]:
+    create = "CREATE TABLE IF NOT EXISTS {table} (" + _COLUMNS
     if dialect is Dialect.MYSQL:  # it would refuse the second of two workers that create an index
-        return {"{base}": table + ", INDEX {index}_age (consumer, handled_at)) {engine}"}
-    return {"{base}": table + ")", "{index}_age": "CREATE INDEX IF NOT EXISTS " + _INDEX}
+        return {"{base}": create + ", INDEX {index}_age (consumer, handled_at)) {engine}"}
+    plain = {"{base}": create + ")", "{index}_age": "CREATE INDEX IF NOT EXISTS " + _INDEX}
+    return table.shelter(dialect, plain.values()) or plain
 
 
 def _note_caller(message: Message, caller: object) -> None:
@@ -68,13 +69,20 @@ class _Core:
 
     _awaited: bool
 
-    def __init__(self, consumer: str, *, table: str = "oncemq_inbox") -> None:
-        """consumer is a namespace for IDs. The workers of one queue or subscription need the same."""
+    def __init__(self, consumer: str, *, table: str | None = None, accept_crash_loss: bool = False) -> None:
+        """consumer is a namespace for IDs. The workers of one queue or subscription need the same.
+
+        table is oncemq_inbox by default. On PostgreSQL, that is created as a view of a table in a schema of its own,
+        such as oncemq_public. Generated migrations leave both alone.
+
+        accept_crash_loss allows a MySQL, MariaDB or SQLite database that confirms commits before they are on its disk.
+        A crash can then lose the work of consumed messages. Without it, such a database raises TypeError.
+        """
         if not isinstance(consumer, str):
             raise TypeError(f"the consumer must be a name, not a {type(consumer).__name__}")
         Work.has_inboxes = True
         self._consumer = consumer
-        self._table = Table(table)
+        self._table = Table(table, "oncemq_inbox", accept_crash_loss)
         self._late_sends = LateSends(consumer)
 
     def ddl(self, database: str) -> list[str]:
@@ -83,11 +91,11 @@ class _Core:
         database is "postgresql", "mariadb", "mysql" or "sqlite". Any other raises TypeError.
         """
         dialect = Dialect.named(database)
-        return [self._table.fill(dialect, template) for template in _definitions(dialect).values()]
+        return [self._table.fill(dialect, template) for template in _definitions(self._table, dialect).values()]
 
     async def _create_table(self, db: Any) -> None:
         database = adapt(db, self._awaited)
-        definitions = _definitions(database.dialect)
+        definitions = _definitions(self._table, database.dialect)
         definitions.setdefault("{index}_age", "CREATE INDEX /*M! IF NOT EXISTS */ " + _INDEX)  # for a table without it
         await self._table.create(database, definitions)
 
@@ -176,7 +184,8 @@ class Inbox(_Core):
     """Stores each message's ID in the SQL transaction of its work, to recognize a redelivery. Threads may share it.
 
     Two messages are the same if they have the same ID, were sent to the same address, and were stored in the same queue
-    or subscription. The ID is the duplicate_id, or else the id. With neither, the methods raise Reject.
+    or subscription. The ID is the duplicate_id, or else the id. The methods raise Reject for a message with neither,
+    and for one that differs from a handled one only in its body.
     """
 
     _awaited = False

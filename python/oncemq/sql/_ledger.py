@@ -13,6 +13,7 @@ from .._identity import ONWARD, digest, hash_name, row_note
 from .._lineage import Work, replay_of
 from .._message import Message
 from .._received import id_of, inbox_id, is_direct, place_of
+from ._body_hash import body_hash
 from ._classify import is_forbidden
 from ._database import Database
 from ._outbox_id import name_work
@@ -42,14 +43,20 @@ class Entry:
         self._message = message
         ids, self._places = consumer_keys(consumer)
         self._row = (ids, _key(self.id))
+        self._body = body_hash(self.delivery.sections) if self.delivery and self.delivery.sections else ""
         # The row whose marker counts. A message that was not received has no place.
-        self._own = (self._places, ".".join([digest(self.id), *self._place()])) if message._place else self._row
+        self._own = self._place_row() if message._place else self._row
         self._rows = Rows(table, self._places, marks)
         self._work_rows: WorkRows | None = None
         if delivery := self.delivery:
             self.work = Work(message, consumer, delivery.inbox_calls - delivery.likely_retries, marks)
             self.work.steps[:0] = delivery.early_work.steps if delivery.early_work else []
             self._work_rows = WorkRows(self._rows, self.work, self.id)
+
+    def _place_row(self) -> Key:
+        """Without an address, it has no hash of the body. It then stands only for the message at its position."""
+        place = self._place()
+        return self._places, ".".join([digest(self.id), *place]) + (f"-{self._body}" if place[0] and self._body else "")
 
     async def claim(self, database: Database) -> bool:
         """Lock the ID and return True, unless the message was handled before. Raises Reject if that is unknown."""
@@ -117,7 +124,7 @@ class Entry:
         if self._message._place and (places := await self._rows.below(database, digest(self.id))):
             for place in places:
                 self._check_sent_back(self._places, place)
-            return self._is_among(places)
+            return await self._is_among(database, places)
         if at >= UNFINISHED:
             raise self.in_part(at)
         self._check_sent_back(*self._row, at)
@@ -149,14 +156,30 @@ class Entry:
                 raise self._in_doubt()
         await self._check_return(database, earlier)
 
-    def _is_among(self, places: dict[str, int]) -> bool:
-        verdicts = {id: self._is_same(id) for id in places}
+    async def _is_among(self, database: Database, places: dict[str, int]) -> bool:
+        verdicts = {id: self._is_same(id.partition("-")[0]) for id in places}
         times = [places[id] for id in places if verdicts[id]]
         if times and max(times) >= UNFINISHED:
             raise self.in_part(max(times))
-        if not times and None in verdicts.values():
-            raise self._in_doubt()
-        return bool(times)
+        bodies = {id.partition("-")[2] for id in places if verdicts[id]}
+        if bodies & {"", self._body} or (bodies and (not self._body or like_0_5())):
+            return True
+        if (bodies or None in verdicts.values()) and not await self._rows.read(database, self._new_row()):
+            raise self._other_body() if bodies else self._in_doubt()
+        return False
+
+    def _new_row(self) -> Key:
+        """Return the row by which an operator says that this very message is no repeat."""
+        place = place_of(self._message)
+        return self._places, "new." + digest(f"{self.id} {place.first} {place.position}", 16)
+
+    def _other_body(self) -> Reject:
+        """The step comes first, because a dead letter keeps only the start of its reason."""
+        consumer, id = (each.replace("'", "''") for each in self._new_row())
+        return Reject(
+            f"its ID came with another body before: if it is no repeat, INSERT INTO {self._rows.table.name} "
+            f"(consumer, id, handled_at) VALUES ('{consumer}', '{id}', {now()}), and retry; the ID is {self.id!r}"
+        )
 
     def _in_doubt(self) -> Reject:
         return Reject(

@@ -32,7 +32,9 @@ _HAZARDS = {
     Dialect.POSTGRES: {
         "SELECT 1 WHERE pg_is_in_recovery()": "the server is a standby",
         "SELECT 1 FROM pg_extension WHERE extname IN ('bdr', 'pgactive', 'spock')": "the database is multi-primary",
-        "SELECT 1 FROM pg_subscription_rel WHERE srrelid = to_regclass('{table}')": "the table is a logical replica",
+        "SELECT 1 FROM pg_subscription_rel WHERE srrelid = to_regclass('{table}') OR srrelid IN (SELECT refobjid "
+        "FROM pg_depend JOIN pg_rewrite r ON r.oid = objid "
+        "WHERE ev_class = to_regclass('{table}'))": "the table is a logical replica",
     },
     Dialect.MYSQL: {
         "SHOW GLOBAL VARIABLES WHERE Variable_name = 'wsrep_on' AND Value = 'ON'": "the server is a Galera node",

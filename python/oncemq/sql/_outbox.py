@@ -16,6 +16,7 @@ from .._sigterm_tasks import stop_on_sigterm
 from .._waiting import block
 from ._connections import Connections
 from ._database import Database, Dialect, adapt
+from ._durability import WAIT_FOR_DISK
 from ._locks import check_locks, lock_group, order_key
 from ._outbox_id import default_id, with_lineage
 from ._outbox_parts import replace_rivals
@@ -32,9 +33,17 @@ class OutboxCore:
     """What the outboxes of both interfaces share."""
 
     def __init__(
-        self, *, table: str = "oncemq_outbox", notify: bool = True, single_writer: bool = False, tracing: bool = False
+        self,
+        *,
+        table: str | None = None,
+        notify: bool = True,
+        single_writer: bool = False,
+        tracing: bool = False,
+        accept_crash_loss: bool = False,
     ) -> None:
-        """notify wakes Go's relays with PostgreSQL's NOTIFY, whose lock limits very high commit rates.
+        """table is oncemq_outbox by default. It and accept_crash_loss are as for an inbox.
+
+        notify wakes Go's relays with PostgreSQL's NOTIFY, whose lock limits very high commit rates.
 
         single_writer promises that all processes always write through the same server. Without it, add refuses a
         message with a group_id where locks are local, as on Galera.
@@ -42,7 +51,7 @@ class OutboxCore:
         tracing makes an OpenTelemetry span of each add, and stores its context in the message. A relay leaves that as
         it is.
         """
-        self._table = OutboxTable(table)
+        self._table = OutboxTable(table, "oncemq_outbox", accept_crash_loss)
         self._notify = notify
         self._single_writer = single_writer
         self._tracing = read_tracing(tracing)
@@ -80,6 +89,7 @@ class OutboxCore:
 
     async def _insert(self, database: Database, address: str, message: Message, row: Row | None) -> None:
         sections = encode(address, message)
+        await self._table.check(database)
         await _check_size(database, len(sections))
         order = order_key(f"{address}\0{message.group_id or message.duplicate_id}")
         if row:
@@ -90,8 +100,8 @@ class OutboxCore:
                 self._locks_checked = True
             await lock_group(database, self._table, order)  # before the insert assigns seq
         insert = "INSERT INTO {table} (order_key, message) VALUES (?, {bytes_value})"
-        if database.dialect is Dialect.POSTGRES and self._notify:
-            insert += " RETURNING pg_notify('{index}', '')"
+        if database.dialect is Dialect.POSTGRES:  # no relay may see the row before it is on the disk
+            insert += f" RETURNING {WAIT_FOR_DISK}" + (", pg_notify('{index}', '')" if self._notify else "")
         # Some drivers send bytes as text, and MySQL then warns that it is not UTF-8.
         value = sections.hex() if database.dialect is Dialect.MYSQL else sections
         await self._table.run(database, insert, order, value)

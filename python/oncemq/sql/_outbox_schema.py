@@ -91,6 +91,10 @@ def _definitions(dialect: Dialect) -> dict[str, str]:
     return _MYSQL_TABLES if dialect is Dialect.MYSQL else {"{base}": _CREATE + ")"}
 
 
+def _templates(dialect: Dialect) -> list[str]:
+    return [*_definitions(dialect).values(), *([] if dialect is Dialect.MYSQL else _UPGRADES[dialect])]
+
+
 class OutboxTable(Table):
     """An outbox's table. Its templates may also contain the outbox's own words."""
 
@@ -101,13 +105,14 @@ class OutboxTable(Table):
 
     def ddl(self, dialect: Dialect) -> list[str]:
         """Return the statements that create the table in its current form."""
-        upgrades = [] if dialect is Dialect.MYSQL else _UPGRADES[dialect]
-        return [self.fill(dialect, template) for template in (*_definitions(dialect).values(), *upgrades)]
+        templates = _templates(dialect)
+        return [self.fill(dialect, template) for template in self.shelter(dialect, templates).values() or templates]
 
     async def set_up(self, database: Database) -> None:
         """Create or upgrade the table if necessary, and commit."""
         async with database.transaction():  # only one, because SQLAlchemy's engine.begin allows no second
-            await self.create_missing(database, _definitions(database.dialect))
+            shelter = self.shelter(database.dialect, _templates(database.dialect))
+            await self.create_missing(database, shelter or _definitions(database.dialect))
             if not await self.is_upgraded(database):
                 await self._try_upgrade(database)
 

@@ -11,6 +11,7 @@ from collections.abc import AsyncIterator
 from .._errors import Error
 from ._classify import ReadOnly, has_sqlstate
 from ._database import Database, Dialect
+from ._durability import WAIT_FOR_DISK
 from ._locks import RELAY, lock, order_key
 from ._silence import SILENCE
 from ._table import Table
@@ -23,6 +24,7 @@ _MARGIN = 15  # seconds that must be left of the server's patience when a wait f
 # sends a large batch, only tcp_user_timeout applies, which exists since PostgreSQL 12.
 _LOCK = f"""SELECT current_setting('transaction_read_only') AS read_only,
     current_setting('synchronous_standby_names') <> '' AS has_standby, pg_advisory_xact_lock(?) FROM (SELECT
+    {WAIT_FOR_DISK},
     set_config('lock_timeout', '{_LOCK_WAIT}s', true),
     set_config('idle_in_transaction_session_timeout', '{SILENCE}s', true),
     CASE WHEN position('linux' IN version()) > 0 AND current_setting('tcp_user_timeout', true) > ''

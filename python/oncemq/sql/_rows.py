@@ -12,6 +12,7 @@ from typing import Any
 from .._handler import Fatal
 from ._classify import has_sqlstate
 from ._database import Database, Dialect, Statement, text_of
+from ._durability import WAIT_FOR_DISK
 from ._replica import has_replica
 from ._table import Table
 
@@ -30,7 +31,9 @@ _ENTER = """SELECT set_config('oncesql.role', current_setting('role'), true) AS 
     set_config('oncesql.path', current_setting('search_path'), true) AS old_path,
     set_config('role', ?, true) AS who, set_config('search_path', ?, true) AS path"""
 _HAS_USUAL_KEY = """EXISTS (SELECT FROM pg_constraint
-    WHERE conrelid = to_regclass('{table}') AND pg_get_constraintdef(oid) = 'PRIMARY KEY (consumer, id)') AS usual"""
+    WHERE conrelid = to_regclass('{table}') AND pg_get_constraintdef(oid) = 'PRIMARY KEY (consumer, id)')
+    OR EXISTS (SELECT FROM pg_class WHERE oid = to_regclass('{table}') AND relkind = 'v' AND relname = 'oncemq_inbox')
+    AS usual"""
 _UPSERT_MARKED = """WITH done AS (INSERT INTO {table} AS t (consumer, id, handled_at) VALUES {rows}
     ON CONFLICT (consumer, id) DO UPDATE SET handled_at = ? WHERE t.handled_at = ? RETURNING id, handled_at)"""
 # The same for a table whose key may have further columns, which ON CONFLICT would have to name.
@@ -42,11 +45,15 @@ _UPDATE_MARKED = """WITH given (consumer, id, handled_at) AS (VALUES {rows}),
         WHERE handled_at <> marker ON CONFLICT DO NOTHING RETURNING id, handled_at),
     done AS (TABLE unmarked UNION ALL TABLE added)"""
 # Without the marker, this divides by zero. Only an error undoes the inserts if the work has left no transaction open.
-_FINISH = """
+# The work may have begun another transaction, whose commit must wait for the disk too.
+_FINISH = f"""
 SELECT 1 / count(*) AS marker_was_there, set_config('role', NULLIF(current_setting('oncesql.role'), ''), true) AS who,
-    set_config('search_path', current_setting('oncesql.path'), true) AS path
+    set_config('search_path', current_setting('oncesql.path'), true) AS path, {WAIT_FOR_DISK}
 FROM done WHERE id = ? AND handled_at <> ?"""
 _DIVISION_BY_ZERO = "22012"
+_WRITE_AND_UNDO = f"""DO $$ BEGIN PERFORM {WAIT_FOR_DISK};
+    BEGIN {_INSERT}VALUES (?, 'repeat.' || txid_current(), 0); RAISE SQLSTATE 'UNDO0';
+    EXCEPTION WHEN SQLSTATE 'UNDO0' THEN END; END $$"""
 
 
 class Lock(enum.Enum):
@@ -85,10 +92,12 @@ class Rows:
 
     async def claim(self, database: Database, key: Key, further: dict[Key, int]) -> bool:
         """Insert the ID row, and return whether it is new. Only then insert the further rows."""
+        await self.table.check(database)
         if database.dialect is Dialect.POSTGRES:
             rows = {key: self.marker} | further
-            values = await self._add_at_once(database, rows, _SESSION, _HAS_USUAL_KEY, if_first_is_new=True)
-            role, path, self._transaction_id, self._has_usual_key = values
+            columns = (_SESSION, _HAS_USUAL_KEY, WAIT_FOR_DISK)
+            values = await self._add_at_once(database, rows, *columns, if_first_is_new=True)
+            role, path, self._transaction_id, self._has_usual_key, _ = values
             self._scope = [text_of(role), text_of(path)]
             return key in self.added
         if database.dialect is Dialect.MYSQL and self.marks:  # the work may run USE
@@ -145,17 +154,16 @@ class Rows:
             self._marked.append(key)
 
     async def confirm_repeat(self, database: Database) -> None:
-        """Make the commit wait for a standby, by an insert. A lock would need the right to update.
+        """Make the commit wait for the disk and a standby, by an insert. A lock would need the right to update.
 
         The earlier work may show on the primary alone, after a cancelled commit or a restart. PostgreSQL's insert is
         undone, and MySQL's row stays until it is cleaned.
         """
-        key = (self.places, "repeat." + secrets.token_hex(16))
         if await has_replica(database):
-            await self._insert(database, key, now())
+            await self._insert(database, (self.places, "repeat." + secrets.token_hex(16)), now())
         elif database.dialect is Dialect.POSTGRES:
-            await self.has(database, key)
-            await database.execute("RELEASE SAVEPOINT oncemq_probe")  # a caller's batch may have many repeats
+            block = self.table.fill(database.dialect, _WRITE_AND_UNDO)
+            await database.execute(Statement(block, [self.places]).inline())
 
     async def withdraw(self, database: Database, keys: Iterable[Key]) -> None:
         """Give added rows a name that means nothing. Only clean has the right to delete."""

@@ -54,6 +54,7 @@ class _Core:
         create_tables: bool = True,
         inbox_table: str | None = None,
         outbox_table: str | None = None,
+        accept_crash_loss: bool = False,
         clean_after: float | None = None,
         on_error: Callable[[BaseException], object] = bool,
         tracing: bool = False,
@@ -64,6 +65,7 @@ class _Core:
         database is a URL, an Engine, a sessionmaker or Django's connection. timeout limits a handler or a transaction,
         and the inbox forgets a message after clean_after, both in seconds. Any thread may call on_error with an error
         from which the service recovers. It connects to nothing, and raises ValueError or TypeError for a bad argument.
+        accept_crash_loss is as for an Inbox.
         """
         if not name or not isinstance(name, str):
             raise ValueError("the service needs a name, which is the same in all its instances")
@@ -76,7 +78,8 @@ class _Core:
         self._may_create = create_tables
         self._on_error = on_error
         self._pool = Pool(database, self._awaited)
-        self._tables_in = partial(Tables, {"inbox": inbox_table, "outbox": outbox_table}, self._awaited, tracing)
+        named = {"inbox": inbox_table, "outbox": outbox_table}
+        self._tables_in = partial(Tables, named, self._awaited, tracing, accept_crash_loss)
         self._tables = self._tables_in(self._pool.dialect)
         self._is_prepared = False
         self._handlers: dict[str, Handler] = {}

@@ -26,8 +26,8 @@ _CREATE_SCHEMA = "CREATE SCHEMA IF NOT EXISTS oncemq"  # generated migrations lo
 _COLUMNS = {"inbox": ("consumer", "id", "handled_at"), "outbox": ("seq", "order_key", "message")}
 _FIND_OTHER = """SELECT CAST(CAST(c.oid AS regclass) AS text) FROM pg_class c
 JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_attribute a ON a.attrelid = c.oid
-WHERE c.relkind IN ('r', 'p') AND a.attname IN (?, ?, ?) AND n.nspname || '.' || c.relname <> ?
-GROUP BY c.oid HAVING count(*) = 3 ORDER BY 1 LIMIT 1"""
+WHERE c.relkind IN ('r', 'p', 'v') AND a.attname IN (?, ?, ?) AND n.nspname || '.' || c.relname <> ?
+GROUP BY c.oid HAVING count(*) = 3 ORDER BY max(CAST(c.relkind AS text)) DESC, 1 LIMIT 1"""  # views come first
 _HAS_SENT = "SELECT 1 FROM pg_sequences WHERE (schemaname, sequencename) = (?, ?) AND last_value IS NOT NULL"
 
 
@@ -119,11 +119,17 @@ def missing_limits(driver: Any) -> list[str]:
 class Tables:
     """The inbox, and an outbox without NOTIFY, whose lock would serialize commits. named has their names, or None."""
 
-    def __init__(self, named: dict[str, str | None], awaited: bool, tracing: bool, dialect: Dialect) -> None:
+    def __init__(
+        self, named: dict[str, str | None], awaited: bool, tracing: bool, accept_crash_loss: bool, dialect: Dialect
+    ) -> None:
         prefix = "oncemq." if dialect is Dialect.POSTGRES else "oncemq_"
         self._names = {kind: name or prefix + kind for kind, name in named.items()}
-        self.inbox = partial(AsyncInbox if awaited else Inbox, table=self._names["inbox"])  # it takes a consumer
-        self.outbox = (AsyncOutbox if awaited else Outbox)(table=self._names["outbox"], notify=False, tracing=tracing)
+        self.inbox = partial(  # it takes a consumer
+            AsyncInbox if awaited else Inbox, table=self._names["inbox"], accept_crash_loss=accept_crash_loss
+        )
+        self.outbox = (AsyncOutbox if awaited else Outbox)(
+            table=self._names["outbox"], notify=False, tracing=tracing, accept_crash_loss=accept_crash_loss
+        )
         self._inbox = self.inbox("")
         self._unnamed = [kind for kind in named if not named[kind] and dialect is Dialect.POSTGRES]
         self._has_schema = dialect is Dialect.POSTGRES and any(each.startswith(prefix) for each in self._names.values())
@@ -135,6 +141,7 @@ class Tables:
     async def prepare(self, database: Database, may_create: bool) -> None:
         """Create what is missing. Raises Error if it may not, or if empty tables would replace earlier ones."""
         async with database.transaction():
+            await self.outbox._table.check(database)
             for kind in self._unnamed:
                 others = (await database.execute(_FIND_OTHER, *_COLUMNS[kind], self._names[kind])).rows
                 if others and not await _has_used_own_tables(database):
@@ -151,6 +158,11 @@ class Tables:
                 await database.execute("SELECT pg_advisory_xact_lock(hashtext('oncesql oncemq'))")
                 if not (await database.execute("SELECT 1 FROM pg_namespace WHERE nspname = 'oncemq'")).rows:
                     await database.execute(_CREATE_SCHEMA)
+                    if (await database.execute("SELECT 1 WHERE current_schema() = 'oncemq'")).rows:
+                        raise Error(
+                            "oncemq would become the user's default schema, where generated migrations drop our "
+                            "tables: give the user another name or search_path, or run the statements of ddl"
+                        )
         await resolved(self._inbox.create_table(database.db))
         await resolved(self.outbox.create_table(database.db))
 

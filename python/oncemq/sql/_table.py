@@ -1,9 +1,12 @@
 """The tables that this package shares with Go's oncesql. Their types, keys and locks must stay the same in both."""
 
+import copy
 import re
+from collections.abc import Iterable
 
 from ._classify import mysql_number
 from ._database import Database, Dialect, Result
+from ._durability import check_durable
 
 # Keys compare byte by byte. MySQL's text types would treat "a", "A" and "a " as equal.
 _WORDS = {
@@ -37,13 +40,32 @@ _WORDS = {
 }
 _DUPLICATE_KEY = 1062
 IN_MYSQL_SCHEMA = "table_schema = COALESCE(NULLIF('{schema}', ''), DATABASE())"
+# It creates a table, moves it to a schema of its own, and leaves a view in its place. Its query of pg_type takes a new
+# lock, without which to_regclass could miss what another process has just created.
+_SHELTER = """DO $$ DECLARE home text := quote_ident('oncemq_' || current_schema()); BEGIN
+PERFORM pg_advisory_xact_lock(hashtext('oncesql oncemq'));
+IF EXISTS (SELECT FROM pg_type WHERE typrelid = to_regclass('{table}')) THEN RETURN; END IF;
+IF to_regnamespace(home) IS NULL THEN BEGIN
+EXECUTE 'CREATE SCHEMA ' || home;
+EXCEPTION WHEN insufficient_privilege THEN RAISE insufficient_privilege USING MESSAGE = 'cannot create the schema ' ||
+home || ', which keeps {table} out of generated migrations. Create it for this user, or name the table yourself';
+END; END IF;
+IF to_regclass(home || '.{table}') IS NULL THEN
+{statements};
+EXECUTE 'ALTER TABLE {table} SET SCHEMA ' || home;
+END IF;
+EXECUTE 'CREATE VIEW {table} AS TABLE ' || home || '.{table}';
+END $$"""
 
 
 class Table:
     """A table's name, which fills the fields of statement templates."""
 
-    def __init__(self, name: str) -> None:
+    def __init__(self, name: str | None, default: str, accept_crash_loss: bool) -> None:
         """Raises ValueError for a name that would need quotes, or that leaves no space for a suffix."""
+        self._is_named = name is not None
+        self._is_checked = accept_crash_loss
+        name = default if name is None else name
         if not re.fullmatch(r"([a-z_][a-z0-9_]*\.)?[a-z_][a-z0-9_]{0,49}", name):
             raise ValueError(
                 f"the table is {name!r}: want up to 50 lower-case letters, digits and _, "
@@ -58,9 +80,21 @@ class Table:
         """Return a table that MySQL looks for in that database, unless its name has one."""
         if "." in self.name or re.search("[`?%:]", schema):  # drivers would take these for placeholders or quotes
             return self
-        pinned = Table(self.name)
-        pinned._names["table"] = f"`{schema}`.{self.name}"
+        pinned = copy.copy(self)
+        pinned._names = self._names | {"table": f"`{schema}`.{self.name}"}
         return pinned
+
+    def shelter(self, dialect: Dialect, templates: Iterable[str]) -> dict[str, str]:
+        """Return a definition that keeps PostgreSQL's table out of generated migrations, or none if it was named."""
+        if self._is_named or dialect is not Dialect.POSTGRES:
+            return {}
+        return {"{base}": _SHELTER.replace("{statements}", ";\n".join(templates))}
+
+    async def check(self, database: Database) -> None:
+        """Raise Fatal if a crash can undo the database's commits. It asks until the check has passed once."""
+        if not self._is_checked:
+            await check_durable(database)
+            self._is_checked = True
 
     def fill(self, dialect: Dialect, template: str) -> str:
         """Return the statement of a template."""
@@ -86,6 +120,7 @@ class Table:
 
         It asks the catalogue first, because IF NOT EXISTS still needs a permission, and waits for a table lock.
         """
+        await self.check(database)
         for name, definition in definitions.items():
             if database.dialect is Dialect.POSTGRES and not await self._exists(database, name):
                 # PostgreSQL refuses the second of two concurrent CREATEs.
@@ -95,7 +130,8 @@ class Table:
 
     async def _exists(self, database: Database, name: str) -> bool:
         if database.dialect is Dialect.POSTGRES:
-            query = f"SELECT 1 FROM pg_class WHERE oid = to_regclass('{{prefix}}{name}')"
+            query = f"SELECT 1 FROM pg_class WHERE oid = to_regclass('{{prefix}}{name}') "
+            query += "OR oid = to_regclass('{table}') AND relkind = 'v'"  # a view's table has its indexes
         elif database.dialect is Dialect.SQLITE:
             query = f"SELECT 1 FROM {{prefix}}sqlite_master WHERE name = '{name}'"
         elif name.startswith("{index}"):

@@ -4,6 +4,7 @@ import asyncio
 from datetime import UTC, datetime, timedelta
 from unittest import mock
 
+import oncemq.sql
 import pytest
 import sqlalchemy.orm
 from oncemq import Error, Message, Reject, RetryLater
@@ -160,6 +161,27 @@ def test_printed_ddl_makes_tables_that_work(site, client, pool):
         assert outbox.status(db).rows == 1
     pool.submit(outbox.relay, client, site.connect)
     assert bodies(take(client, site.queue, 1)) == ["x"]
+
+
+@on("sqlite")
+def test_database_that_confirms_too_early_is_refused(site, tmp_path):
+    engine = sqlalchemy.create_engine(f"sqlite:///{tmp_path}/db")
+    sqlalchemy.event.listen(engine, "connect", lambda driver, _: driver.execute("PRAGMA synchronous = OFF"))
+
+    def in_service(**options):
+        with oncemq.sql.Service("shop", "amqp://127.0.0.1:1", engine, **options).transaction():
+            pass
+
+    with engine.connect() as db:
+        for start in (
+            lambda **options: Inbox("c", **options).create_table(db),
+            lambda **options: Outbox(**options).create_table(db),
+            lambda **options: Inbox("c", **options).handle(db, ONE, lambda *_: None),
+            in_service,
+        ):
+            with pytest.raises(TypeError, match="PRAGMA synchronous.*accept_crash_loss"):
+                start()
+            start(accept_crash_loss=True)
 
 
 @on("postgres mariadb sqlite")

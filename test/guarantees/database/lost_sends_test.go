@@ -55,7 +55,7 @@ func TestAnInboxsKeyMayHaveATenantColumn(t *testing.T) {
 	db := newDatabase(t, "pgx")
 	w := newWorker(newBroker(t), db, "inbox")
 	wantError(t, w.inbox.Handle(w.ctx, w.next(), work), nil) // the same inbox may also meet the usual key
-	must(db.Exec("DROP TABLE oncemq_inbox; DELETE FROM done"))
+	must(db.Exec("DROP VIEW oncemq_inbox; DELETE FROM done"))
 	must(db.Exec(`CREATE TABLE oncemq_inbox (tenant text DEFAULT current_user, consumer text COLLATE "C",
 		id text COLLATE "C", handled_at bigint, PRIMARY KEY (tenant, consumer, id))`))
 	for range 2 {

@@ -28,12 +28,12 @@ type mysqlServer struct {
 	process localcluster.Process
 }
 
-// newMySQLServer prepares a server that does not sync. The tests kill only processes, which loses no written data.
+// newMySQLServer prepares a server. It has the default durability, without which the libraries refuse it.
 func newMySQLServer(program string, flags ...string) *mysqlServer {
 	dir := must(os.MkdirTemp("", "oncemq-mysql-"))
 	args := []string{
 		must(filepath.Abs(program)), "--no-defaults", "--datadir=" + dir + "/data", "--socket=" + dir + "/socket",
-		"--skip-networking", "--user=" + must(user.Current()).Username, "--innodb-flush-log-at-trx-commit=2",
+		"--skip-networking", "--user=" + must(user.Current()).Username,
 		"--tmpdir=" + dir, // a starting server deletes the temporary tables of all that share its folder
 	}
 	process := localcluster.Process{Log: dir + "/log", Args: append(args, flags...)}

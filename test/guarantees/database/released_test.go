@@ -13,6 +13,8 @@ const (
 	withoutPlaces = "78410a60"
 	// withPlaces is the first release whose inboxes also store where a message came from.
 	withPlaces = "55c2d196"
+	// withoutBodies is the last release whose inboxes stored no hash of a body.
+	withoutBodies = "b4ad783e"
 )
 
 // The released code creates the table. It and today's code then take turns, in the same language and across the two.
@@ -25,7 +27,7 @@ func TestReleasedWorkersShareAnInboxWithNewOnes(t *testing.T) {
 		{{"pymysql", "mariadb"}, {"mysql", "mariadb"}},
 		{{"sqlite3", "sqlite"}, {"sqlite", "sqlite"}},
 	}
-	for _, commit := range []string{withoutPlaces, withPlaces} {
+	for _, commit := range []string{withoutPlaces, withPlaces, withoutBodies} {
 		released := newDrivers(t, commit)
 		for _, ways := range kinds {
 			for _, old := range ways {

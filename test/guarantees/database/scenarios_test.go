@@ -40,6 +40,10 @@ var inboxScenarios = []scenario{
 		name: "race", essential: true, play: racesForRepeats,
 		promise: "Four workers on two connections get each ID twice, and some attempts fail.",
 	},
+	{
+		name: "other-body", essential: true, play: func(c *cell) { reusesAnID(c, func() { c.start(c.name, "") }) },
+		promise: "Another body with a handled ID is a dead letter, whose step gets it handled once.",
+	},
 	// What the function does to its transaction
 	{
 		name: "failure", play: booked(attempt{"book", "fail"}, books),

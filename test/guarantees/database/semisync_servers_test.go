@@ -69,12 +69,13 @@ func (r *semiSynchronous) newMember() *member {
 	check(err)
 	flags := fmt.Sprintf("--skip-networking=0 --bind-address=%s --port=%s --server-id=%d ", host, port, 1+made.Add(1)) +
 		"--log-bin=binlog --log-replica-updates --log-bin-trust-function-creators --rpl-semi-sync-replica-enabled " +
+		"--sync-binlog=1 " +
 		"--rpl-semi-sync-source-wait-point=AFTER_SYNC --rpl-semi-sync-source-timeout=4294967295 "
 	if r.isMariaDB {
 		flags += "--innodb-log-file-size=8M"
 	} else {
 		flags += "--plugin-load-add=semisync_source.so --plugin-load-add=semisync_replica.so --mysqlx=off " +
-			"--innodb-redo-log-capacity=8M --innodb-log-writer-threads=off --sync-binlog=0"
+			"--innodb-redo-log-capacity=8M --innodb-log-writer-threads=off"
 	}
 	m.mysqlServer = newMySQLServer(r.program, strings.Fields(r.inOwnWords(flags))...)
 	check(os.CopyFS(m.dir+"/data", os.DirFS(r.empty)))

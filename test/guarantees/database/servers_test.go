@@ -148,7 +148,7 @@ func newName() string { return fmt.Sprint("d", made.Add(1)) }
 func newDatabase(t testing.TB, kind string) database {
 	name := newName()
 	s := source{kind, filepath.Join(t.TempDir(), name) +
-		"?_pragma=busy_timeout(60000)&_pragma=journal_mode(wal)&_pragma=synchronous(off)" +
+		"?_pragma=busy_timeout(60000)&_pragma=journal_mode(wal)" +
 		"&_pragma=foreign_keys(1)&_txlock=immediate"}
 	server := ""
 	switch kind {

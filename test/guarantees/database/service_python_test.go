@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -116,17 +115,16 @@ func TestPythonServiceChecksItsTransactionsInOtherDatabases(t *testing.T) {
 	}
 }
 
-func TestAlembicLeavesAServicesTablesAlone(t *testing.T) {
+func TestAlembicLeavesOurTablesAlone(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
 	cluster.NeedSetup(t, pythonDrivers)
 	db := newDatabase(t, "pgx")
-	// The tests' user has the name of our schema, which would make that its default schema.
-	must(db.Exec("ALTER DATABASE " + must(url.Parse(db.DSN)).Path[1:] + " SET search_path = public"))
 	runPython(t, nil, "service_tasks.py", "alembic", db.DSN)
 	want(t, "tables without a model", db.count("pg_tables WHERE tablename = 'done'"), 0)
 	want(t, "stored messages", db.count("oncemq.outbox"), 1)
-	want(t, "our tables", db.count("pg_tables WHERE schemaname = 'oncemq'"), 2)
+	want(t, "messages of the separate outbox", db.count("oncemq_outbox"), 1)
+	want(t, "our tables", db.count("pg_tables WHERE schemaname IN ('oncemq', 'oncemq_public')"), 4)
 }
 
 func TestShopsPaymentsPassesItsOwnTest(t *testing.T) {

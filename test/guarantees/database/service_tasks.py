@@ -40,7 +40,7 @@ def check():
 
 
 def alembic():
-    """Store a message, and then apply the migration that Alembic generates with its defaults, for no models."""
+    """Store a message in a service's outbox and in a separate one. Then apply Alembic's migration for no models."""
     from alembic.autogenerate import produce_migrations
     from alembic.migration import MigrationContext
     from alembic.operations import Operations
@@ -48,6 +48,11 @@ def alembic():
     service = oncemq.sql.Service("shop", NO_BROKER, url)
     with service.transaction() as db:
         service.send(db, "receipts", "paid")
+    with sqlalchemy.create_engine(url.replace("postgres:", "postgresql+psycopg:")).connect() as db:
+        oncemq.sql.Inbox("shop").create_table(db)
+        oncemq.sql.Outbox().create_table(db)
+        oncemq.sql.Outbox().add(db, "receipts", "paid")
+        db.commit()
     with service.transaction() as db:
         context = MigrationContext.configure(db.connection())
         for step in produce_migrations(context, sqlalchemy.MetaData()).upgrade_ops.ops:

@@ -264,7 +264,7 @@ func TestARecordedRepeatWritesOnlyUnderItsConsumer(t *testing.T) {
 	db := newDatabase(t, "pgx")
 	inbox := &oncesql.Inbox{DB: db.DB, Consumer: "sales"}
 	check(inbox.CreateTable(t.Context()))
-	must(db.Exec("ALTER TABLE oncemq_inbox ADD CHECK (consumer = 'sales')"))
+	must(db.Exec("ALTER TABLE oncemq_public.oncemq_inbox ADD CHECK (consumer = 'sales')"))
 	for _, isFirst := range []bool{true, false} {
 		check(oncesql.InTx(t.Context(), db.DB, func(ctx context.Context, tx *sql.Tx) error {
 			want(t, "fresh", must(inbox.Record(ctx, tx, "chosen")), isFirst)

@@ -39,6 +39,7 @@ func TestLastReleasePassesItsTestsWithTodaysProduct(t *testing.T) {
 	exceptions := readExceptions(t)
 	replaceProduct(t, tree)
 	dropRewordedLines(t, tree)
+	takeUpgradeSteps(t, tree)
 	setUp(t, tree)
 	for _, name := range glob(tree, blackBoxes...) {
 		if slices.Contains(exceptions[name], wholePackage) {

@@ -34,6 +34,13 @@ var built = []string{
 // One test runs many pages in one script, so an exception for it would hide all the others. Read only.
 var reworded = map[string]string{}
 
+// upgraded has, by file, the old and the new text of a setting that an upgrade step changes. All of the release's
+// database tests share these servers, so a break for each would hide what else they show. Read only.
+var upgraded = map[string][]string{
+	"test/guarantees/database/servers_test.go":      {"synchronous(off)", "synchronous(full)"},
+	"test/guarantees/database/mysql_server_test.go": {"at-trx-commit=2", "at-trx-commit=1"},
+}
+
 // ourDependency matches the name and the version of one of our jars in a POM. Its group ends before the version.
 var ourDependency = regexp.MustCompile(`(<artifactId>oncemq-[^<]+</artifactId>\s*<version>)[^<]+`)
 
@@ -129,6 +136,18 @@ func dropRewordedLines(t *testing.T, tree string) {
 			t.Fatalf("the release's %s does not show %q: remove it from reworded", page, line)
 		}
 		testkit.Must(t, os.WriteFile(file, []byte(before+after), 0o644))
+	}
+}
+
+// takeUpgradeSteps changes the settings of upgraded, as a user would.
+func takeUpgradeSteps(t *testing.T, tree string) {
+	for name, texts := range upgraded {
+		file := filepath.Join(tree, name)
+		before, after, found := strings.Cut(string(must(os.ReadFile(file))), texts[0])
+		if !found {
+			t.Fatalf("the release's %s does not have %q: remove it from upgraded", name, texts[0])
+		}
+		testkit.Must(t, os.WriteFile(file, []byte(before+texts[1]+after), 0o644))
 	}
 }
 

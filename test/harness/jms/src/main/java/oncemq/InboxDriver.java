@@ -14,6 +14,7 @@ import io.github.oncemq.jms.OutboxMessage;
 import jakarta.jms.JMSException;
 import jakarta.jms.Message;
 import jakarta.jms.MessageConsumer;
+import jakarta.jms.MessageFormatRuntimeException;
 import jakarta.jms.MessageProducer;
 import jakarta.jms.Session;
 import jakarta.jms.TextMessage;
@@ -175,6 +176,9 @@ public final class InboxDriver {
                 }
             } catch (Verdict verdict) {
                 kind = verdict.kind;
+            } catch (MessageFormatRuntimeException refusal) {
+                recover(); // an explicit outcome would replace the inbox's
+                return;
             } catch (Exception e) {
                 System.err.println(setting("Inbox") + ": " + e);
                 kind = JmsMessageSupport.MODIFIED_FAILED;
@@ -182,6 +186,14 @@ public final class InboxDriver {
             try {
                 message.setIntProperty(JmsMessageSupport.JMS_AMQP_ACK_TYPE, kind);
                 message.acknowledge();
+            } catch (JMSException e) {
+                e.printStackTrace();
+            }
+        }
+
+        private void recover() {
+            try {
+                session.recover();
             } catch (JMSException e) {
                 e.printStackTrace();
             }

@@ -16,6 +16,7 @@ import org.apache.qpid.jms.message.facade.JmsMessageFacade;
 import org.apache.qpid.jms.meta.JmsConsumerInfo;
 import org.apache.qpid.jms.provider.amqp.AmqpConnection;
 import org.apache.qpid.jms.provider.amqp.message.AmqpDestinationHelper;
+import org.apache.qpid.jms.provider.amqp.message.AmqpJmsMessageFacade;
 import org.apache.qpid.proton.amqp.Binary;
 import org.apache.qpid.proton.amqp.Symbol;
 import org.apache.qpid.proton.amqp.UnsignedLong;
@@ -126,8 +127,18 @@ final class Arrival {
         identity.replayed = facade.propertyExists("oncemq_replay");
         if (arrival != null) {
             arrival.locate(identity);
+            identity.body = arrival::bodyHash;
         }
         return identity;
+    }
+
+    /** Returns "" for a message that Qpid can decode but not encode, as with some nested arrays. */
+    private String bodyHash() {
+        try {
+            return BodyHash.of(((AmqpJmsMessageFacade) original).encodeMessage().nioBuffer());
+        } catch (IllegalArgumentException | ClassCastException e) {
+            return "";
+        }
     }
 
     private static String idText(Object id) {

@@ -6,6 +6,7 @@ import java.sql.SQLException;
 import java.sql.SQLNonTransientConnectionException;
 import java.sql.SQLNonTransientException;
 import java.sql.SQLWarning;
+import java.sql.Statement;
 import java.util.Collections;
 import java.util.IdentityHashMap;
 import java.util.List;
@@ -100,12 +101,28 @@ public final class DatabaseRetry {
     public static <E extends Exception> void run(DataSource database, Work<E> work) throws SQLException, E {
         for (long limit = FIRST_PAUSE_MILLIS; true; limit = Math.min(2 * limit, MAX_PAUSE_MILLIS)) {
             try (Connection connection = connect(database)) {
-                Table.commit(connection, work);
+                Table.commit(connection, inside -> {
+                    work.run(inside);
+                    commitOnPostgres(inside);
+                });
                 return;
             } catch (Exception e) {
                 if (!awaitRetry(e, limit)) {
                     throw e;
                 }
+            }
+        }
+    }
+
+    /**
+     * After an error that the work has caught, PostgreSQL would answer a bare commit with a silent rollback. The query
+     * fails instead, and shares the commit's round trip.
+     */
+    private static void commitOnPostgres(Connection connection) throws SQLException {
+        if (isProduct(connection, "PostgreSQL")) {
+            try (Statement statement = connection.createStatement()) {
+                statement.execute("SELECT " + Durability.WAIT_FOR_DISK + "; COMMIT");
+                checkWarnings(connection, statement.getWarnings());
             }
         }
     }
@@ -118,22 +135,26 @@ public final class DatabaseRetry {
      * @throws SQLException in those cases, after clearing the warnings. It is {@linkplain #isTransient transient}.
      */
     public static void checkCommit(Connection connection) throws SQLException {
-        for (SQLWarning warning = connection.getWarnings(); warning != null; warning = warning.getNextWarning()) {
+        checkWarnings(connection, connection.getWarnings());
+        if (isProduct(connection, "MySQL") && !connection.isValid(PING_SECONDS)) {
+            throw new SQLException(
+                    "the connection was lost right after the commit, so a failover may undo it", "08007");
+        }
+    }
+
+    private static void checkWarnings(Connection connection, SQLWarning first) throws SQLException {
+        for (SQLWarning warning = first; warning != null; warning = warning.getNextWarning()) {
             if (isCancelledWait(warning)) {
                 connection.clearWarnings();
                 throw new SQLException(
                         "the wait for the standby was cancelled, so a failover may undo the commit", "40003", warning);
             }
         }
-        if (isMySql(connection) && !connection.isValid(PING_SECONDS)) {
-            throw new SQLException(
-                    "the connection was lost right after the commit, so a failover may undo it", "08007");
-        }
     }
 
-    private static boolean isMySql(Connection connection) throws SQLException {
+    private static boolean isProduct(Connection connection, String name) throws SQLException {
         DatabaseMetaData server = connection.getMetaData();
-        return server != null && "MySQL".equals(server.getDatabaseProductName());
+        return server != null && name.equals(server.getDatabaseProductName());
     }
 
     /** That warning has no SQLSTATE of its own, and its text is translated. PostgreSQL's driver shows its source. */

@@ -9,6 +9,7 @@ import java.util.stream.Collectors;
 enum Dialect {
     POSTGRESQL(Map.of(
             "key", "TEXT COLLATE \"C\"",
+            "to disk", "WHERE " + Durability.WAIT_FOR_DISK,
             "if new", "ON CONFLICT DO NOTHING",
             "now", "CAST(extract(epoch FROM statement_timestamp()) * 1000 AS BIGINT)")),
     /** Also that of MariaDB. It names indexes, because the statistics are wrong once many rows are blocked. */

@@ -6,6 +6,7 @@ import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
+import java.util.function.Supplier;
 import java.util.regex.Pattern;
 
 /** What an inbox knows about a received message. A text that is unknown is empty. */
@@ -22,6 +23,7 @@ final class Identity {
     boolean subscribed; // it was received from a subscription
     boolean expired; // in another queue, such as a retry queue
     boolean replayed;
+    Supplier<String> body = () -> ""; // its hash
     String notes = ""; // from a worker in another language that has sent it on
 
     static Identity of(Message message) throws JMSException {

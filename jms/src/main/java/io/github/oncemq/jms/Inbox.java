@@ -38,30 +38,51 @@ public final class Inbox {
 
     private final String consumer;
     private final String tableName;
+    private final boolean isNamed;
+    private final Durability durability = new Durability();
 
     /**
-     * Creates an inbox on the table oncemq_inbox. The consumer is a namespace for IDs. All workers of a queue or
-     * subscription must use the same one.
+     * Creates an inbox on oncemq_inbox. The consumer is a namespace for IDs. All workers of a queue or subscription must
+     * use the same one.
+     *
+     * <p>On PostgreSQL, oncemq_inbox is created as a view of a table in a schema of its own, such as oncemq_public.
+     * Generated migrations leave both alone.
      */
     public Inbox(String consumer) {
-        this(consumer, "oncemq_inbox");
+        this(consumer, null);
     }
 
-    /** Creates an inbox on another table: up to 50 lower-case letters, digits and _, optionally after a schema. */
+    /**
+     * Creates an inbox on another table: up to 50 lower-case letters, digits and _, optionally after a schema. Null
+     * selects the default.
+     */
     public Inbox(String consumer, String table) {
         this.consumer = Objects.requireNonNull(consumer, "consumer");
-        tableName = Table.checkName(table);
+        isNamed = table != null;
+        tableName = isNamed ? Table.checkName(table) : "oncemq_inbox";
+    }
+
+    /**
+     * Allows a MySQL or MariaDB server that confirms commits before they are on its disk, and returns this inbox. A crash
+     * can then lose the work of consumed messages. Otherwise createTable and record throw on such a server.
+     */
+    public Inbox acceptCrashLoss() {
+        durability.acceptLoss();
+        return this;
     }
 
     /** Creates the table if it is missing. Otherwise it needs no permission to create tables, and blocks no worker. */
     public void createTable(DataSource database) throws SQLException {
-        Table.inTransaction(database, tableName, SilenceLimit.NONE, table -> table.create("", DDL.get(table.dialect)));
+        Table.inTransaction(database, tableName, SilenceLimit.NONE, table -> {
+            durability.check(table);
+            return table.create("", Table.sheltered(table.dialect, isNamed, DDL.get(table.dialect)));
+        });
     }
 
     /** Returns the statements that create the table on "postgresql", "mysql" or "mariadb", without semicolons. */
     public List<String> ddl(String database) {
         Dialect dialect = Dialect.of(database);
-        return dialect.expand(DDL.get(dialect), tableName);
+        return dialect.expand(Table.sheltered(dialect, isNamed, DDL.get(dialect)), tableName);
     }
 
     /**
@@ -71,17 +92,31 @@ public final class Inbox {
      *
      * <p>Commit for a repeat too. That waits until a synchronous standby has the earlier work.
      *
-     * @throws MessageFormatRuntimeException if the message has no ID, or the inbox cannot tell whether it is a repeat.
-     *     Let such a message fail, so that it becomes a dead letter.
+     * @throws MessageFormatRuntimeException if the message has no ID, or the inbox cannot tell whether it is a repeat,
+     *     as with a handled ID and another body. Let such a message fail. With our factory, it then becomes a
+     *     dead letter at once, with that text.
      * @throws IllegalStateException if the connection is in auto-commit mode
      */
     public boolean record(Connection connection, Message message) throws SQLException {
         Identity identity = identify(message);
+        try {
+            return claim(connection, identity);
+        } catch (MessageFormatRuntimeException refusal) {
+            if (identity.hasPlace()) { // a program with another client may lack Qpid's classes
+                Failures.report(message, refusal);
+            }
+            throw refusal;
+        }
+    }
+
+    private boolean claim(Connection connection, Identity identity) throws SQLException {
         if (identity.id.isEmpty()) {
-            throw new MessageFormatRuntimeException("the message has no ID of its own by which to detect a repeat: "
+            throw InboxEntry.refusalWith("the message has no ID of its own by which to detect a repeat: "
                     + "its sender must set a message ID, or the string property " + Identity.DUPLICATE_ID);
         }
-        return new InboxEntry(new Table(connection, tableName), consumer, identity).claim();
+        Table table = new Table(connection, tableName);
+        durability.check(table);
+        return new InboxEntry(table, consumer, identity).claim();
     }
 
     /**

@@ -27,16 +27,19 @@ final class InboxEntry {
     private static final int FIRST = 2;
     private static final int HERE = 3;
     private static final int POSITION = 4;
+    private static final int BODY = 5; // it may be missing
 
     private final Table table;
     private final String ids; // the column consumer in ID rows
     private final String places; // and in all others
     private final Identity message;
     private final String[] own; // the fields of its place row
+    private final String body; // its hash, or ""
 
     InboxEntry(Table table, String consumer, Identity message) {
         this.table = table;
         this.message = message;
+        body = message.body.get();
         ids = key(consumer);
         places = placesOf(consumer);
         own = new String[] {
@@ -96,7 +99,8 @@ final class InboxEntry {
     }
 
     private void addPlace() throws SQLException {
-        String place = String.join(".", own);
+        // Without an address, the row stands only for the message at its position, and so needs no hash of the body.
+        String place = String.join(".", own) + (own[ADDRESS].isEmpty() || body.isEmpty() ? "" : "-" + body);
         if (!insert(places, place)) { // cleaning has deleted only the ID row so far
             checkFinished(handledAt(places, place, "{latest}"));
             renew(places, place);
@@ -125,28 +129,42 @@ final class InboxEntry {
         return true;
     }
 
-    private boolean isAmong(Map<String, Long> known) {
+    private boolean isAmong(Map<String, Long> known) throws SQLException {
         boolean found = false;
+        boolean otherBody = false;
         boolean doubtful = false;
         for (Map.Entry<String, Long> place : known.entrySet()) {
             checkNotSentBack(places + " " + place.getKey());
-            String[] other = place.getKey().split("\\.");
+            String[] other = place.getKey().split("[.-]");
             boolean sameQueue = own[FIRST].equals(other[FIRST]) || own[FIRST].equals(other[HERE]);
             boolean addressed = !own[ADDRESS].isEmpty() && !other[ADDRESS].isEmpty();
             int deciding = addressed ? ADDRESS : POSITION;
             if (sameQueue && own[deciding].equals(other[deciding]) || Compat.isV05()) { // v0.5.0 compared only IDs
                 checkFinished(place.getValue());
-                found = true;
+                otherBody = true;
+                found |= other.length == BODY || other[BODY].equals(body) || body.isEmpty() || Compat.isV05();
             } else if (sameQueue) {
                 doubtful |= !addressed;
             } else {
                 doubtful |= own[HERE].equals(other[HERE]); // the other may have come back through a retry queue
             }
         }
-        if (doubtful && !found) {
-            throw mayBeRepeat();
+        if (found || !otherBody && !doubtful) {
+            return found;
         }
-        return found;
+        // By this row, an operator says that this very message is no repeat.
+        String row = "new." + hash(message.id + " " + message.first + " " + Long.toUnsignedString(message.position), 16);
+        if (handledAt(places, row, "{latest}") == 0) {
+            throw otherBody ? otherBody(row) : mayBeRepeat();
+        }
+        return false;
+    }
+
+    /** The step comes first, because a dead letter keeps only the start of its reason. */
+    private RuntimeException otherBody(String row) {
+        return refusalWith("its ID came with another body before: if it is no repeat, INSERT INTO " + table.name
+                + " (consumer, id, handled_at) VALUES ('" + places.replace("'", "''") + "', '" + row + "', "
+                + System.currentTimeMillis() + "), and retry; the ID is \"" + message.id + "\"");
     }
 
     private void checkFinished(long handledAt) {
@@ -169,11 +187,16 @@ final class InboxEntry {
     }
 
     private RuntimeException refusal(String reason) {
-        return new MessageFormatRuntimeException("the ID \"" + message.id + "\" " + reason);
+        return refusalWith("the ID \"" + message.id + "\" " + reason);
+    }
+
+    /** Its cause tells {@link Failures#report} that no retry can help. */
+    static RuntimeException refusalWith(String text) {
+        return new MessageFormatRuntimeException(text, null, new Reject(text));
     }
 
     private boolean insert(String consumer, String id) throws SQLException {
-        return table.execute("INSERT {ignore} INTO {table} (consumer, id, handled_at) VALUES (?, ?, ?) {if new}",
+        return table.execute("INSERT {ignore} INTO {table} (consumer, id, handled_at) SELECT ?, ?, ? {to disk} {if new}",
                 consumer, id, System.currentTimeMillis()) > 0;
     }
 

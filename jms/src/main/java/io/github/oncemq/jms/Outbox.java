@@ -37,15 +37,27 @@ public final class Outbox {
     private static final int STATEMENT_BYTES = 1 << 10; // the rest of such a packet
 
     private final String tableName;
+    private final boolean isNamed;
+    private final Durability durability = new Durability();
 
-    /** Creates an outbox on the table oncemq_outbox. */
+    /** Creates an outbox on oncemq_outbox, which PostgreSQL stores as for an {@link Inbox#Inbox(String) inbox}. */
     public Outbox() {
-        this("oncemq_outbox");
+        this(null);
     }
 
-    /** Creates an outbox on another table: up to 50 lower-case letters, digits and _, optionally after a schema. */
+    /**
+     * Creates an outbox on another table: up to 50 lower-case letters, digits and _, optionally after a schema. Null
+     * selects the default.
+     */
     public Outbox(String table) {
-        tableName = Table.checkName(table);
+        isNamed = table != null;
+        tableName = isNamed ? Table.checkName(table) : "oncemq_outbox";
+    }
+
+    /** Like {@link Inbox#acceptCrashLoss}. A crash can then undo a transaction whose messages were sent. */
+    public Outbox acceptCrashLoss() {
+        durability.acceptLoss();
+        return this;
     }
 
     /**
@@ -54,8 +66,9 @@ public final class Outbox {
      */
     public void createTable(DataSource database) throws SQLException {
         Table.inTransaction(database, tableName, SilenceLimit.NONE, table -> {
+            durability.check(table);
             if (table.isPostgres()) {
-                return table.create("", POSTGRES_TABLE);
+                return table.create("", Table.sheltered(table.dialect, isNamed, POSTGRES_TABLE));
             }
             table.create("", List.of(MYSQL_TABLE));
             return table.create("_locks", List.of(MYSQL_LOCKS));
@@ -65,7 +78,8 @@ public final class Outbox {
     /** Returns the statements that create the table on "postgresql", "mysql" or "mariadb", without semicolons. */
     public List<String> ddl(String database) {
         Dialect dialect = Dialect.of(database);
-        return dialect.expand(dialect == Dialect.MYSQL ? List.of(MYSQL_TABLE, MYSQL_LOCKS) : POSTGRES_TABLE, tableName);
+        List<String> templates = dialect == Dialect.MYSQL ? List.of(MYSQL_TABLE, MYSQL_LOCKS) : POSTGRES_TABLE;
+        return dialect.expand(Table.sheltered(dialect, isNamed, templates), tableName);
     }
 
     /**
@@ -89,6 +103,7 @@ public final class Outbox {
      */
     public List<String> addAll(Connection connection, List<OutboxMessage> messages) throws SQLException {
         Table table = new Table(connection, tableName);
+        durability.check(table);
         List<NewRow> rows = new ArrayList<>();
         Set<Long> groups = new HashSet<>();
         for (OutboxMessage message : messages) {
@@ -102,7 +117,7 @@ public final class Outbox {
         OutboxLocks.lockGroups(table, groups); // before an insert assigns seq
         List<String> ids = new ArrayList<>();
         for (NewRow row : rows) {
-            table.execute("INSERT INTO {table} (order_key, message) VALUES (?, ?)", row.order, row.encoded);
+            table.execute("INSERT INTO {table} (order_key, message) SELECT ?, ? {to disk}", row.order, row.encoded);
             ids.add(row.id);
         }
         return ids;

@@ -48,6 +48,7 @@ final class OutboxLocks {
             // Only this limit applies while the server sends a large batch. It works on Linux since PostgreSQL 12.
             + "CASE WHEN version() LIKE '%linux%' AND current_setting('tcp_user_timeout', true) IS NOT NULL "
             + "THEN set_config('tcp_user_timeout', ?, true) END, "
+            + Durability.WAIT_FOR_DISK + ", "
             + "set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true) OFFSET 0) AS s";
 
     private OutboxLocks() {}

@@ -24,6 +24,28 @@ final class Table {
     /** These names leave space for a suffix within PostgreSQL's 63 bytes. */
     private static final Pattern NAME = Pattern.compile("([a-z_][a-z0-9_]*\\.)?[a-z_][a-z0-9_]{0,49}");
 
+    /**
+     * Creates a table, moves it to a schema of its own, and leaves a view in its place. Its query of pg_type takes a new
+     * lock, without which to_regclass could miss what another process has just created.
+     */
+    private static final String SHELTER = String.join("\n",
+            "DO $$ DECLARE home text := quote_ident('oncemq_' || current_schema()); BEGIN",
+            "PERFORM pg_advisory_xact_lock(hashtext('oncesql oncemq'));",
+            "IF EXISTS (SELECT FROM pg_type WHERE typrelid = to_regclass('{table}')) THEN RETURN; END IF;",
+            "IF to_regnamespace(home) IS NULL THEN BEGIN",
+            "EXECUTE 'CREATE SCHEMA ' || home;",
+            "EXCEPTION WHEN insufficient_privilege THEN RAISE insufficient_privilege USING MESSAGE = "
+                    + "'cannot create the schema ' ||",
+            "home || ', which keeps {table} out of generated migrations. "
+                    + "Create it for this user, or name the table yourself';",
+            "END; END IF;",
+            "IF to_regclass(home || '.{table}') IS NULL THEN",
+            "%s;",
+            "EXECUTE 'ALTER TABLE {table} SET SCHEMA ' || home;",
+            "END IF;",
+            "EXECUTE 'CREATE VIEW {table} AS TABLE ' || home || '.{table}';",
+            "END $$");
+
     final String name;
     final Dialect dialect;
     private final Connection connection;
@@ -51,6 +73,14 @@ final class Table {
                     + "\": want up to 50 lower-case letters, digits and _, optionally after a schema and a dot");
         }
         return name;
+    }
+
+    /** Returns templates that keep a table of PostgreSQL out of generated migrations, unless the program has named it. */
+    static List<String> sheltered(Dialect dialect, boolean isNamed, List<String> templates) {
+        if (isNamed || dialect != Dialect.POSTGRESQL) {
+            return templates;
+        }
+        return List.of(String.format(SHELTER, String.join(";\n", templates)));
     }
 
     /**

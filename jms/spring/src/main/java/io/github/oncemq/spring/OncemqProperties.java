@@ -59,12 +59,12 @@ public record OncemqProperties(
     /**
      * The settings of all inboxes.
      *
-     * @param table Name of the inbox's table, optionally after a schema.
+     * @param table Name of the inbox's table, optionally after a schema. The default is oncemq_inbox.
      * @param retention Time after which a handled message's ID is deleted, at least one day. It must exceed the age of
      *     every waiting message, dead letter and history record. By default, IDs are kept for ever.
      */
     public record InboxSettings(
-            @DefaultValue("oncemq_inbox") String table,
+            String table,
             @DurationUnit(ChronoUnit.DAYS) Duration retention) {
 
         /** Refuses a retention that is surely too short, such as "6m" for six months. */
@@ -79,10 +79,10 @@ public record OncemqProperties(
     /**
      * The settings of the outbox.
      *
-     * @param table Name of the outbox's table, optionally after a schema.
+     * @param table Name of the outbox's table, optionally after a schema. The default is oncemq_outbox.
      * @param relayEnabled Whether this process sends the outbox's rows. At least one process must.
      */
     public record OutboxSettings(
-            @DefaultValue("oncemq_outbox") String table,
+            String table,
             @DefaultValue("true") boolean relayEnabled) {}
 }

@@ -97,6 +97,9 @@ class DatabaseSetupTest {
 
     @BeforeEach
     void dropTables() {
+        if (URL.contains("postgresql")) {
+            jdbc.execute("DROP SCHEMA IF EXISTS oncemq_public CASCADE");
+        }
         TABLES.forEach(table -> jdbc.execute("DROP TABLE IF EXISTS " + table));
     }
 

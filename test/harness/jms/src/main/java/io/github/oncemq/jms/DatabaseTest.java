@@ -8,6 +8,8 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.google.gson.Gson;
+import com.google.gson.JsonArray;
+import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
 import com.zaxxer.hikari.HikariDataSource;
 import io.github.oncemq.junit.OncemqCluster;
@@ -19,12 +21,14 @@ import jakarta.jms.MapMessage;
 import jakarta.jms.Message;
 import jakarta.jms.MessageFormatRuntimeException;
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -116,6 +120,21 @@ class DatabaseTest {
         }
     }
 
+    /** The inbox sees a message only after Qpid has decoded it, which keeps just the last section of a body. */
+    @Test
+    void bodiesHaveTheHashesOfAllLanguages() throws IOException {
+        for (JsonObject example : examples("body-hashes.json")) {
+            for (JsonElement sections : example.has("beyondJms") ? new JsonArray() : example.getAsJsonArray("messages")) {
+                var message = org.apache.qpid.proton.message.Message.Factory.create();
+                byte[] sent = HexFormat.of().parseHex(sections.getAsString());
+                message.decode(sent, 0, sent.length);
+                byte[] again = new byte[1000];
+                int length = message.encode(again, 0, again.length);
+                assertEquals(text(example, "hash"), BodyHash.of(ByteBuffer.wrap(again, 0, length)), "" + example);
+            }
+        }
+    }
+
     /** Another language's worker handles each example's message, and sends it on. It returns from a retry queue. */
     @Test
     void returningMessageIsNewOnlyWithANewId() throws Exception {
@@ -143,6 +162,21 @@ class DatabaseTest {
                 assertThrows(MessageFormatRuntimeException.class, claim::call, text(example, "name"));
             }
             db.rollback();
+        }
+    }
+
+    @Test
+    void workThatCatchesAnErrorIsCommittedOrFails() throws Exception {
+        Message message = deliver();
+        DatabaseRetry.Work<RuntimeException> careless = own -> {
+            inbox.record(own, message);
+            assertThrows(SQLException.class, () -> own.createStatement().execute("SELECT * FROM missing"));
+        };
+        if (pool.getJdbcUrl().contains("postgresql")) {
+            assertEquals("25P02", assertThrows(SQLException.class, () -> DatabaseRetry.run(pool, careless)).getSQLState());
+        } else {
+            DatabaseRetry.run(pool, careless);
+            assertFalse(inbox.record(db, message));
         }
     }
 
