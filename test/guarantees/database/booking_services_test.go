@@ -14,6 +14,8 @@ import (
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/test/harness/cluster"
+	"github.com/oncemq/oncemq/test/harness/oldversions"
+	"github.com/oncemq/oncemq/test/harness/stomp"
 )
 
 // workersPerService is also in the programs.
@@ -33,6 +35,8 @@ type bookingServices struct {
 	b        *broker
 	leader   func() database // the present primary, in which the table bookings is visible
 	services []*bookingService
+
+	repeatsOrders bool // each order is sent again after the next 50
 }
 
 func newBookingServices(t *testing.T, leader func() database) *bookingServices {
@@ -41,19 +45,19 @@ func newBookingServices(t *testing.T, leader func() database) *bookingServices {
 	return &bookingServices{t: t, b: b, leader: leader}
 }
 
-// commands returns the services in Go, Python and Java, with the libraries of the flag -release, or else today's. dsn
+// commands returns the services in Go, Python and Java, with the libraries of a commit, or today's for "". dsn
 // returns how the service of that name reaches the database. jars are further drivers.
-func (p *bookingServices) commands(dsn func(name string) string, jars ...string) map[string]*exec.Cmd {
+func (p *bookingServices) commands(commit string, dsn func(name string) string, jars ...string) map[string]*exec.Cmd {
 	cluster.NeedSetup(p.t, pythonLibraries)
-	tree, nodes := treeOf(*release), p.b.URLs()
+	tree, nodes := treeOf(commit), p.b.URLs()
 	classpath := strings.Join(append(jars, compileJavaServices(p.t, tree)), ":")
 	java := func(args ...string) *exec.Cmd {
 		return exec.Command("java", slices.Concat(quickJVM, []string{"-cp", classpath}, args)...)
 	}
-	inGo := buildWithRelease(*release, "promotions", string(must(os.ReadFile("testdata/promotions/main.go"))))
+	inGo := buildWithRelease(commit, "promotions", string(must(os.ReadFile("testdata/promotions/main.go"))))
 	return map[string]*exec.Cmd{
 		"go":     exec.Command(inGo, nodes, dsn("go")),
-		"python": p.inPython(dsn("python")),
+		"python": p.inPython(commit, "promotions.py", dsn("python")),
 		"java":   java("promotions.PlainWorker", nodes, dsn("java")),
 		"spring": java("promotions.StarterWorker", "--oncemq.url="+nodes, "--spring.datasource.url="+dsn("spring"),
 			"--spring.main.web-application-type=none", "--oncemq.outbox.table=spring.outbox",
@@ -61,9 +65,34 @@ func (p *bookingServices) commands(dsn func(name string) string, jars ...string)
 	}
 }
 
-func (p *bookingServices) inPython(dsn string) *exec.Cmd {
-	cmd := cluster.Python(p.t, "promotions.py", p.b.URLs(), dsn)
-	cmd.Env = append(cmd.Env, "PYTHONPATH="+treeOf(*release)+"/python", "PYTHONDONTWRITEBYTECODE=1")
+// onPostgres adds the programs that need PostgreSQL to those of commands. server is its host and port.
+func (p *bookingServices) onPostgres(commit, server string) map[string]*exec.Cmd {
+	dsn := func(name string) string {
+		if name == "java" || name == "spring" {
+			return "jdbc:postgresql://" + server + "/postgres?socketTimeout=30&password=x&user=" + name
+		}
+		return "postgres://" + name + ":x@" + server + "/postgres"
+	}
+	all, nodes := p.commands(commit, dsn), p.b.URLs()
+	all["node"] = stomp.NodeWithPackageOf(p.t, treeOf(commit), "promotions.js", nodes, dsn("node"))
+	if commit == "" || commit == oldversions.Last() { // earlier releases have no services
+		const name = "go_service"
+		all[name] = exec.Command(buildGoService(commit), nodes, dsn(name), name, name+".inbox")
+		all["node_service"] = stomp.NodeWithPackageOf(p.t, treeOf(commit), "promotions_service.js", nodes, dsn("node_service"))
+		all["python_service"] = p.inPython(commit, "promotions_service.py", dsn("python_service"))
+	}
+	return all
+}
+
+// addUser creates the user of a program of onPostgres, who may create no schema.
+func addUser(db database, name string) {
+	must(db.Exec(strings.ReplaceAll("CREATE USER {u} PASSWORD 'x'; CREATE SCHEMA AUTHORIZATION {u}; "+
+		"CREATE SCHEMA oncemq_{u} AUTHORIZATION {u}", "{u}", name)))
+}
+
+func (p *bookingServices) inPython(commit, program, dsn string) *exec.Cmd {
+	cmd := cluster.Python(p.t, program, p.b.URLs(), dsn)
+	cmd.Env = append(cmd.Env, "PYTHONPATH="+treeOf(commit)+"/python", "PYTHONDONTWRITEBYTECODE=1")
 	return cmd
 }
 
@@ -84,13 +113,17 @@ func compileJavaServices(t *testing.T, tree string) string {
 }
 
 func (p *bookingServices) startService(name string, cmd *exec.Cmd) {
+	p.services = append(p.services, &bookingService{name: name, process: p.startInstance(name, cmd)})
+}
+
+func (p *bookingServices) startInstance(name string, cmd *exec.Cmd) *localcluster.Process {
 	for _, queue := range []string{"orders.", "DLQ.orders.", "receipts."} {
 		check(p.b.receiver(queue + name).Close(p.b.ctx)) // creates it
 	}
 	process := &localcluster.Process{Args: cmd.Args, Env: cmd.Env, Log: p.t.TempDir() + "/log"}
 	check(process.Start())
 	p.t.Cleanup(func() { want(p.t, "the end of "+name, process.Stop(syscall.SIGKILL), nil) })
-	p.services = append(p.services, &bookingService{name: name, process: process})
+	return process
 }
 
 // await waits until a condition has held for each service.
@@ -112,6 +145,10 @@ func (p *bookingServices) addOrders() {
 			s.orders++
 			id := fmt.Sprint(s.orders)
 			sends = append(sends, must(orders.SendAsync(p.b.ctx, &oncemq.Message{ID: id, Value: id})))
+			if p.repeatsOrders && s.orders > 50 {
+				id = fmt.Sprint(s.orders - 50)
+				sends = append(sends, must(orders.SendAsync(p.b.ctx, &oncemq.Message{ID: id, Value: id})))
+			}
 		}
 	}
 	for _, send := range sends {
@@ -129,6 +166,13 @@ func (p *bookingServices) awaitProgress() {
 		p.addOrders()
 		return p.b.depth("receipts."+s.name) >= booked[s.name]+20
 	})
+}
+
+func (s *bookingService) inboxTable() string {
+	if strings.HasSuffix(s.name, "_service") {
+		return "inbox"
+	}
+	return "oncemq_inbox"
 }
 
 func (s *bookingService) bookings() string { return "bookings WHERE service = '" + s.name + "'" }

@@ -1,12 +1,9 @@
 package database
 
 import (
-	"os/exec"
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/testkit"
-	"github.com/oncemq/oncemq/test/harness/cluster"
-	"github.com/oncemq/oncemq/test/harness/stomp"
 )
 
 // bookingSchema gives each attempt to book an order a receipt of its own, so a receipt shows which attempt has sent it.
@@ -28,7 +25,7 @@ func TestPromotionsLoseAndInventNothing(t *testing.T) {
 	p := &promotions{replicated: newReplicated(t)}
 	p.bookingServices = newBookingServices(t, func() database { return p.primary.database })
 	must(p.primary.Exec(bookingSchema))
-	p.startServices(t)
+	p.startServices()
 	for round := range 10 {
 		p.awaitProgress()
 		switch round % 4 {
@@ -43,23 +40,9 @@ func TestPromotionsLoseAndInventNothing(t *testing.T) {
 	p.finish()
 }
 
-func (p *promotions) startServices(t *testing.T) {
-	dsn := func(name string) string {
-		if name == "java" || name == "spring" {
-			return "jdbc:postgresql://" + p.front.address + "/postgres?socketTimeout=30&user=" + name
-		}
-		return "postgres://" + name + "@" + p.front.address + "/postgres"
-	}
-	commands := p.commands(dsn)
-	commands["node"] = stomp.NodeWithPackageOf(t, treeOf(*release), "promotions.js", p.b.URLs(), dsn("node"))
-	if *release == "" {
-		const name = "go_service"
-		commands[name] = exec.Command(buildGoService(), p.b.URLs(), dsn(name), name, name+".inbox")
-		commands["node_service"] = stomp.Node(t, "promotions_service.js", p.b.URLs(), dsn("node_service"))
-		commands["python_service"] = cluster.Python(t, "promotions_service.py", p.b.URLs(), dsn("python_service"))
-	}
-	for name, cmd := range commands {
-		must(p.primary.Exec("CREATE USER " + name + "; CREATE SCHEMA AUTHORIZATION " + name))
+func (p *promotions) startServices() {
+	for name, cmd := range p.onPostgres(*release, p.front.address) {
+		addUser(p.primary.database, name)
 		p.startService(name, cmd)
 	}
 	p.await("has started", func(s *bookingService) bool {

@@ -75,9 +75,9 @@ func (r *semiSynchronous) startServices(p *bookingServices) {
 		return fmt.Sprintf("jdbc:mysql://%s/%s?user=%[2]s&socketTimeout=30000", r.front.address, name)
 	}
 	connectorJ := must(filepath.Glob("../../harness/jms/target/lib/mysql-connector-j-*.jar"))
-	commands := p.commands(dsn, connectorJ...)
+	commands := p.commands(*release, dsn, connectorJ...)
 	for _, name := range []string{"sqlalchemy", "django"} {
-		commands[name] = p.inPython(dsn(name))
+		commands[name] = p.inPython(*release, "promotions.py", dsn(name))
 	}
 	for name, cmd := range commands {
 		must(r.primary.Exec(fmt.Sprintf(serviceSchema, name)))

@@ -2,6 +2,7 @@ package database
 
 import (
 	"fmt"
+	"net/url"
 	"os"
 	"strconv"
 	"syscall"
@@ -14,8 +15,42 @@ import (
 	"github.com/oncemq/oncemq/test/harness/oldversions"
 )
 
-func buildGoService() string {
-	return buildWithRelease("", "service", string(must(os.ReadFile("testdata/service/main.go"))))
+func buildGoService(commit string) string {
+	return buildWithRelease(commit, "service", string(must(os.ReadFile("testdata/service/main.go"))))
+}
+
+// An instance of today's joins each released one, which is then killed. All the while each order is sent twice, so
+// that either version meets the other's rows.
+func TestEachServiceMovesFromTheLastReleaseUnderLoad(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	server, db := ownPostgres(t, "max_connections=300", "synchronous_commit=off")
+	must(db.Exec(bookingSchema))
+	p := newBookingServices(t, func() database { return db })
+	p.repeatsOrders = true
+	address := must(url.Parse(server.URL)).Host
+	for name, cmd := range p.onPostgres(oldversions.Last(), address) {
+		addUser(db, name)
+		p.startService(name, cmd)
+	}
+	today := p.onPostgres("", address)
+	p.awaitProgress()
+	var released []*localcluster.Process
+	for _, s := range p.services {
+		released = append(released, s.process)
+		s.process = p.startInstance(s.name, today[s.name])
+	}
+	p.await("has both versions at work", func(s *bookingService) bool {
+		p.addOrders()
+		rows := s.name + "." + s.inboxTable() + " WHERE consumer LIKE '%#places' AND "
+		const newestOfOld = "(SELECT max(handled_at) FROM %s id NOT LIKE '%%-%%')"
+		return db.count(rows+"id LIKE '%-%' AND handled_at < "+fmt.Sprintf(newestOfOld, rows)) >= 20
+	})
+	for _, old := range released {
+		check(old.Stop(syscall.SIGKILL))
+	}
+	p.finish()
+	want(t, "new tables beside the released ones", db.count("pg_tables WHERE schemaname LIKE 'oncemq%'"), 0)
 }
 
 // Three instances are killed in the middle of their work, one by one, and services replace them. Both kinds handle the
@@ -51,7 +86,7 @@ func TestReleasedProgramMovesToAServiceUnderLoad(t *testing.T) {
 		work()
 	}
 	for _, instance := range old {
-		start(buildGoService(), b.URLs(), db.DSN, "go", "oncemq_inbox")
+		start(buildGoService(""), b.URLs(), db.DSN, "go", "oncemq_inbox")
 		work()
 		check(instance.Stop(syscall.SIGKILL))
 		work()
