@@ -393,6 +393,44 @@ class ShopTest {
         assertThat(balance()).isEqualTo(1);
     }
 
+    /** MySQL rolls back the transaction that has changed fewer rows. */
+    @Test
+    void inboxCommitsNothingAfterADeadlockThatItsMethodHasCaught() {
+        Assumptions.assumeFalse(isPostgres());
+        openAccount();
+        String add = "UPDATE account SET balance = balance + ? WHERE name = ?";
+        CompletableFuture<Void> rivalHasRows = new CompletableFuture<>();
+        Runnable rival = () -> inTransaction(() -> {
+            for (int i = 0; i < 50; i++) {
+                jdbc.update("INSERT INTO account (name, version, balance) VALUES (?, 0, 0)", name + i);
+            }
+            rivalHasRows.complete(null);
+            jdbc.update(add, 0, name);
+        });
+        handle("inbox", (message, attempt) -> {
+            jdbc.update(add, 1, name);
+            if (attempt == 1) {
+                new Thread(rival).start();
+                rivalHasRows.join();
+                assertThatThrownBy(() -> jdbc.update(add, 0, name + 0)).hasStackTraceContaining("Deadlock");
+            }
+            jdbc.update(add, 10, name);
+            return null;
+        });
+        assertThat(balance()).isEqualTo(11);
+    }
+
+    @Test
+    void inboxKeepsTheWorkAroundAStatementThatCommits() {
+        openAccount();
+        handle("inbox", (message, attempt) -> {
+            jdbc.execute("DROP TABLE IF EXISTS never_created");
+            credit();
+            return null;
+        });
+        assertThat(balance()).isEqualTo(1);
+    }
+
     @Test
     void inboxUsesTheMethodsIsolation() {
         Assumptions.assumeTrue(isPostgres());

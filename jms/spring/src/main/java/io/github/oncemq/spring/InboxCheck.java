@@ -18,10 +18,13 @@ final class InboxCheck implements BeanPostProcessor {
         return bean;
     }
 
+    static boolean isListener(Method method) {
+        return AnnotatedElementUtils.hasAnnotation(method, JmsListener.class)
+                || AnnotatedElementUtils.hasAnnotation(method, JmsListeners.class);
+    }
+
     private static void check(Method method) {
-        if (AnnotatedElementUtils.isAnnotated(method, Inbox.class)
-                && !AnnotatedElementUtils.hasAnnotation(method, JmsListener.class)
-                && !AnnotatedElementUtils.hasAnnotation(method, JmsListeners.class)) {
+        if (AnnotatedElementUtils.isAnnotated(method, Inbox.class) && !isListener(method)) {
             throw new IllegalStateException(method + " has @Inbox: move that to the method that has @JmsListener");
         }
     }

@@ -7,6 +7,7 @@ import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.concurrent.Semaphore;
 import javax.sql.DataSource;
+import org.springframework.dao.DataAccessException;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DataSourceUtils;
 import org.springframework.transaction.CannotCreateTransactionException;
@@ -58,11 +59,9 @@ final class InboxTransaction {
                         + manager.getClass().getSimpleName() + ": name it in @Transactional");
             }
             check = CommitCheck.register(jdbc.getDataSource());
-            if (jdbc.execute((Connection connection) -> inbox.record(connection, message))) {
+            if (record(message)) {
                 outbox.transactions.deriveIds(inbox.derivedIds(message));
-                work.run();
-                // If the work has caught an SQL error, PostgreSQL would answer the commit with a silent rollback.
-                jdbc.execute("SELECT 1");
+                runWhole(message, work);
             }
         } catch (JMSException | RuntimeException | Error e) {
             rollBack(status, e);
@@ -70,6 +69,30 @@ final class InboxTransaction {
         }
         manager.commit(status);
         check.requireConfirmed();
+    }
+
+    private boolean record(Message message) {
+        return jdbc.execute((Connection connection) -> inbox.record(connection, message));
+    }
+
+    /** Runs the work, and throws if that has caught an SQL error with which the database ended the transaction. */
+    private void runWhole(Message message, DatabaseRetry.Transaction<JMSException> work) throws JMSException {
+        if (jdbc.execute((Connection open) -> open.getMetaData().getDatabaseProductName().equals("PostgreSQL"))) {
+            work.run();
+            jdbc.execute("SELECT 1"); // it would answer the commit with a silent rollback
+            return;
+        }
+        // After a deadlock, MySQL runs the later statements in a new transaction, which lacks the savepoint.
+        jdbc.execute("SAVEPOINT oncemq_work");
+        work.run();
+        try {
+            jdbc.execute("RELEASE SAVEPOINT oncemq_work");
+        } catch (DataAccessException e) {
+            if (record(message)) { // otherwise a statement such as TRUNCATE has committed the earlier work
+                throw new IllegalStateException("the database has rolled back the transaction of an @Inbox method, "
+                        + "which went on: do not catch the exception of a deadlock", e);
+            }
+        }
     }
 
     /** No message is to blame if a data source fails, even with an exception of its own. */

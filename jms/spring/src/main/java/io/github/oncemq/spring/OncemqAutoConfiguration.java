@@ -3,8 +3,10 @@ package io.github.oncemq.spring;
 import jakarta.jms.ConnectionFactory;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.stream.Stream;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.boot.LazyInitializationExcludeFilter;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.AutoConfigurationPackages;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnBooleanProperty;
@@ -17,9 +19,12 @@ import org.springframework.boot.ssl.SslBundles;
 import org.springframework.context.ApplicationContext;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
+import org.springframework.core.annotation.AnnotationUtils;
 import org.springframework.core.env.Environment;
+import org.springframework.jms.annotation.JmsListener;
 import org.springframework.jms.connection.CachingConnectionFactory;
 import org.springframework.jms.support.destination.DestinationResolver;
+import org.springframework.util.ReflectionUtils;
 import org.springframework.util.StringUtils;
 
 /**
@@ -40,6 +45,13 @@ public final class OncemqAutoConfiguration {
     @Bean
     static InboxCheck oncemqInboxCheck() {
         return new InboxCheck();
+    }
+
+    /** Nothing else would ask for a listener's bean, so with lazy initialization it would never listen. */
+    @Bean
+    static LazyInitializationExcludeFilter oncemqEagerListeners() {
+        return (name, definition, type) -> type != null && AnnotationUtils.isCandidateClass(type, JmsListener.class)
+                && Stream.of(ReflectionUtils.getAllDeclaredMethods(type)).anyMatch(InboxCheck::isListener);
     }
 
     @Bean

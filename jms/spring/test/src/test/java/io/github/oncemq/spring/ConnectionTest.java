@@ -29,6 +29,7 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.boot.LazyInitializationBeanFactoryPostProcessor;
 import org.springframework.boot.SpringBootVersion;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.context.ApplicationContext;
@@ -290,6 +291,13 @@ class ConnectionTest {
             Nodes.await(() -> CLUSTER.depth(queue) == 0);
             assertThat(CLUSTER.depth(queue + ".replies")).isEqualTo(2);
         });
+    }
+
+    @Test
+    void listenerListensWithLazyInitialization() {
+        var lazy = new LazyInitializationBeanFactoryPostProcessor();
+        application.withInitializer(context -> context.addBeanFactoryPostProcessor(lazy))
+                .withBean(Echo.class).run(this::assertEchoes);
     }
 
     @Test

@@ -278,10 +278,8 @@ class TemplateTest {
 
     @Test
     void applicationStartsIfItCannotCreateTheTables() {
-        application.withPropertyValues("oncemq.outbox.table=readers_outbox", "spring.datasource.hikari."
-                + "connection-init-sql=SET SESSION " + (URL.contains("postgresql") ? "CHARACTERISTICS AS " : "")
-                + "TRANSACTION READ ONLY").run(context -> assertThatThrownBy(
-                        () -> commit(context, jms -> jms.convertAndSend(queue, "refused")))
-                        .hasStackTraceContaining("readers_outbox is missing"));
+        application.withPropertyValues("oncemq.outbox.table=no_such_schema.outbox").run(context ->
+                assertThatThrownBy(() -> commit(context, jms -> jms.convertAndSend(queue, "refused")))
+                        .hasStackTraceContaining("no_such_schema.outbox is missing"));
     }
 }
