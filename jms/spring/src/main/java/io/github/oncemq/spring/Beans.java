@@ -2,6 +2,7 @@ package io.github.oncemq.spring;
 
 import jakarta.jms.ConnectionFactory;
 import java.lang.reflect.Method;
+import java.util.ArrayList;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
@@ -9,18 +10,27 @@ import java.util.stream.Stream;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.beans.BeanWrapper;
 import org.springframework.beans.PropertyAccessorFactory;
+import org.springframework.beans.factory.BeanFactory;
+import org.springframework.beans.factory.ObjectFactory;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.boot.jms.ConnectionFactoryUnwrapper;
+import org.springframework.context.ApplicationEventPublisher;
 import org.springframework.jms.config.MethodJmsListenerEndpoint;
 import org.springframework.jms.connection.DelegatingConnectionFactory;
 import org.springframework.jms.connection.SingleConnectionFactory;
+import org.springframework.jms.core.JmsMessageOperations;
+import org.springframework.jms.core.JmsOperations;
 import org.springframework.transaction.annotation.AnnotationTransactionAttributeSource;
 import org.springframework.transaction.interceptor.TransactionAttribute;
 import org.springframework.transaction.support.TransactionSynchronizationUtils;
 import org.springframework.util.ClassUtils;
+import org.springframework.util.ReflectionUtils;
 
 /** Looks at an application's beans without creating any. */
 record Beans(ConfigurableListableBeanFactory factory) {
+    private static final List<Class<?>> WAYS_TO_SEND = List.of(ApplicationEventPublisher.class, BeanFactory.class,
+            ObjectFactory.class, JmsOperations.class, JmsMessageOperations.class);
+
     /** Returns the existing singletons of a type. */
     <T> List<T> of(Class<T> type) {
         return named(Stream.of(factory.getBeanNamesForType(type, false, false)), type);
@@ -36,6 +46,20 @@ record Beans(ConfigurableListableBeanFactory factory) {
         Set<String> names = new LinkedHashSet<>();
         collect(nameOf(bean), names);
         return named(names.stream(), type);
+    }
+
+    /**
+     * Reports whether a handler may use a template that is not {@linkplain #reachableFrom reachable}: it is no
+     * singleton, or one of its beans has a field for events, for look-ups, or for a template that it gets later.
+     */
+    boolean mayFindTemplate(Object handler) {
+        List<Object> reachable = reachableFrom(handler, Object.class);
+        List<Class<?>> fields = new ArrayList<>();
+        reachable.stream().map(bean -> ClassUtils.getUserClass(AopUtils.getTargetClass(bean)))
+                .filter(type -> !type.getName().startsWith("org.springframework."))
+                .forEach(type -> ReflectionUtils.doWithFields(type, field -> fields.add(field.getType())));
+        return reachable.isEmpty()
+                || WAYS_TO_SEND.stream().anyMatch(way -> fields.stream().anyMatch(way::isAssignableFrom));
     }
 
     private void collect(String name, Set<String> names) {

@@ -157,8 +157,9 @@ final class ListenerWiring {
         Predicate<JmsTemplate> isApart = template -> !Beans.shareTransactions(template.getConnectionFactory(), own);
         Object handler = endpoint == null ? container : endpoint.getBean();
         List<JmsTemplate> templates = beans.reachableFrom(handler, JmsTemplate.class);
-        if (templates.isEmpty() && beans.of(JmsTemplate.class).stream().allMatch(isApart)) {
-            templates = beans.of(JmsTemplate.class); // it may get one in another way
+        if (templates.isEmpty() && beans.of(JmsTemplate.class).stream().allMatch(isApart)
+                && beans.mayFindTemplate(handler)) {
+            templates = beans.of(JmsTemplate.class);
         }
         for (JmsTemplate template : templates.stream().filter(isApart).toList()) {
             add("connection-factory", "has another ConnectionFactory than " + beans.nameOf(template)

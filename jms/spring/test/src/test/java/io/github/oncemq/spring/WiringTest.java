@@ -29,6 +29,7 @@ import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.boot.test.system.CapturedOutput;
 import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.context.ApplicationContext;
+import org.springframework.context.ApplicationEventPublisher;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Primary;
 import org.springframework.jdbc.datasource.DataSourceTransactionManager;
@@ -187,7 +188,7 @@ class WiringTest {
                     new CachingConnectionFactory(new OncemqConnectionFactory("amqp://127.0.0.1:1")));
             factory.setPubSubDomain(true);
             factory.setConcurrency("2");
-        }), "connection-factory:plain.on", "topic-threads:plain.on");
+        }).withBean("forwarder", Forwarder.class), "connection-factory:forwarder.on", "topic-threads:plain.on");
         assertFinds(wired(factory -> factory.setSubscriptionDurable(true)), "client-id:plain.on");
     }
 
@@ -225,10 +226,18 @@ class WiringTest {
         }
     }
 
+    /** A listener of its events may send. */
+    record Publisher(ApplicationEventPublisher events) {
+        @JmsListener(destination = "orders")
+        void on(String text) {}
+    }
+
     @Test
-    void factoryWithAnotherUrlDuplicatesSends() {
+    void factoryWithAnotherUrlIsAFaultOnlyForAListenerThatCanSend() {
         var other = new OncemqConnectionFactory("amqp://127.0.0.1:1?transport.tcpNoDelay=true");
-        assertFinds(wired(factory -> factory.setConnectionFactory(other)), "connection-factory:plain.on");
+        wired(factory -> factory.setConnectionFactory(other)).withBean("publisher", Publisher.class)
+                .run(context -> assertThat(context).getFailure().rootCause()
+                        .hasMessageContaining("connection-factory:publisher.on").hasMessageNotContaining("plain.on"));
     }
 
     /** Only one of its templates joins a listener's transaction. */
