@@ -61,6 +61,7 @@ func (p *bookingServices) commands(commit string, dsn func(name string) string, 
 		"java":   java("promotions.PlainWorker", nodes, dsn("java")),
 		"spring": java("promotions.StarterWorker", "--oncemq.url="+nodes, "--spring.datasource.url="+dsn("spring"),
 			"--spring.main.web-application-type=none", "--oncemq.outbox.table=spring.outbox",
+			"--oncemq.jdbc.initialize-schema=always", // for the releases
 			"--spring.config.location=../../../jms/spring/test/src/test/resources/"),
 	}
 }

@@ -122,20 +122,21 @@ func TestGosOtherTransactionsWaitForTheDisk(t *testing.T) {
 	}
 }
 
+func newMariaDBWith(t *testing.T, flag string) database {
+	cluster.NeedSetup(t, mariadbd)
+	dsn, stop := startMariaDB(flag)
+	t.Cleanup(func() { check(stop()) })
+	createDatabase(source{"mysql", dsn}, "shop")
+	return openDatabase(t, source{"mysql", dsn + "shop"})
+}
+
 func TestDatabaseThatConfirmsTooEarlyIsRefused(t *testing.T) {
 	t.Parallel()
 	lite := newDatabase(t, "sqlite")
 	lacking := map[string]database{"PRAGMA synchronous": lite.reopen(t, lite.DSN+"&_pragma=synchronous(normal)")}
 	if testkit.Long() {
-		cluster.NeedSetup(t, mariadbd)
-		for setting, flag := range map[string]string{
-			"innodb_flush_log_at_trx_commit": "--innodb-flush-log-at-trx-commit=2", "sync_binlog": "--log-bin",
-		} {
-			dsn, stop := startMariaDB(flag)
-			t.Cleanup(func() { check(stop()) })
-			createDatabase(source{"mysql", dsn}, "shop")
-			lacking[setting] = openDatabase(t, source{"mysql", dsn + "shop"})
-		}
+		lacking["innodb_flush_log_at_trx_commit"] = newMariaDBWith(t, "--innodb-flush-log-at-trx-commit=2")
+		lacking["sync_binlog"] = newMariaDBWith(t, "--log-bin")
 	}
 	for setting, db := range lacking {
 		for _, accept := range []bool{false, true} {

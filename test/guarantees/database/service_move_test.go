@@ -28,6 +28,7 @@ func TestEachServiceMovesFromTheLastReleaseUnderLoad(t *testing.T) {
 	must(db.Exec(bookingSchema))
 	p := newBookingServices(t, func() database { return db })
 	p.repeatsOrders = true
+	p.b.setPolicy("orders.*", map[string]any{"max-failures": 2}) // a kill counts one
 	address := must(url.Parse(server.URL)).Host
 	for name, cmd := range p.onPostgres(oldversions.Last(), address) {
 		addUser(db, name)

@@ -27,7 +27,11 @@ func runStarterTests(t *testing.T, boot string, db database) {
 	if *onlyMethod != "" {
 		args = append(args, "--include-methodname=.*#"+*onlyMethod)
 	}
-	t.Log(runJava(t, exec.Command("java", args...), "SPRING_DATASOURCE_URL="+db.forJava(),
+	hasty := ""
+	if db.source.Driver == "mysql" {
+		hasty = newMariaDBWith(t, "--innodb-flush-log-at-trx-commit=2").forJava()
+	}
+	t.Log(runJava(t, exec.Command("java", args...), "SPRING_DATASOURCE_URL="+db.forJava(), "HASTY_URL="+hasty,
 		"CUT_OFF_URL="+newCutOff(t).owner.forJava()))
 	want(t, "clusters that have left data", len(must(filepath.Glob(temporary+"/oncemq-*"))), 0)
 }

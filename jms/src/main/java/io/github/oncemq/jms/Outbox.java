@@ -75,6 +75,18 @@ public final class Outbox {
         });
     }
 
+    /**
+     * Makes the first check of {@link #createTable} alone, for a program whose migrations create the table.
+     *
+     * @throws SQLException with the SQLSTATE 55000 if a crash can undo the server's commits; see {@link #acceptCrashLoss}
+     */
+    public void checkDurable(DataSource database) throws SQLException {
+        Table.inTransaction(database, tableName, Table.SLOW_WORK_MILLIS, table -> {
+            durability.check(table);
+            return null;
+        });
+    }
+
     /** Returns the statements that create the table on "postgresql", "mysql" or "mariadb", without semicolons. */
     public List<String> ddl(String database) {
         Dialect dialect = Dialect.of(database);

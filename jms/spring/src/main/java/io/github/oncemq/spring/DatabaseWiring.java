@@ -1,5 +1,6 @@
 package io.github.oncemq.spring;
 
+import java.sql.SQLException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -17,6 +18,7 @@ final class DatabaseWiring {
     static final String SOCKET_TIMEOUT = "socket-timeout";
 
     private static final Pattern KNOWN_DRIVER = Pattern.compile("jdbc:(postgresql|mysql|mariadb):");
+    private static final Pattern MYSQL = Pattern.compile("jdbc:(\\w+:)*(mysql|mariadb):");
     private static final Pattern TIME_LIMIT = Pattern.compile("(?i)socketTimeout=0*[1-9]");
     /** The getters in which pools and drivers show their settings. */
     private static final List<String> SETTINGS =
@@ -36,6 +38,7 @@ final class DatabaseWiring {
         boolean hasInbox = !inboxes.managers.isEmpty();
         if (hasInbox || isOutboxInjected()) {
             routing(beans, inboxes.database).ifPresent(findings::add);
+            checkDurable();
         }
         if (hasInbox && targetsOf(inboxes.database).anyMatch(DatabaseWiring::lacksTimeLimit)) {
             String name = beans.nameOf(inboxes.database);
@@ -56,6 +59,21 @@ final class DatabaseWiring {
         return Optional.of(new Finding("routing-data-source", beans.nameOf(database), "routes to " + targets + " data "
                 + "sources, but the relay reads only the default one, so outbox messages in the others are never sent",
                 "Call Outbox.startRelay for each other database that takes writes, and then accept this finding"));
+    }
+
+    /** It connects only to MySQL and MariaDB. If that fails, the inboxes and the outbox check at their first use. */
+    private void checkDurable() {
+        try {
+            if (targetsOf(inboxes.database).anyMatch(source -> MYSQL.matcher(settingsOf(source)).find())) {
+                inboxes.tables.outbox().checkDurable(inboxes.database);
+            }
+        } catch (SQLException e) {
+            if ("55000".equals(e.getSQLState())) {
+                findings.add(new Finding(Tables.CRASH_LOSS, beans.nameOf(inboxes.database), "confirms commits before "
+                        + "they are on its disk, so a crash can lose the work of consumed messages",
+                        "Give the server innodb_flush_log_at_trx_commit=1, and with a binary log sync_binlog=1"));
+            }
+        }
     }
 
     private void checkManager(MethodJmsListenerEndpoint endpoint, PlatformTransactionManager manager) {
@@ -85,9 +103,14 @@ final class DatabaseWiring {
         return Stream.ofNullable(source);
     }
 
-    /** It is false for a data source that does not show its URL. The settings may hold a password: never log them. */
+    /** The result may hold a password: never log it. */
+    private static String settingsOf(DataSource source) {
+        return SETTINGS.stream().map(getter -> Beans.property(source, getter)).toList().toString();
+    }
+
+    /** It is false for a data source that does not show its URL. */
     private static boolean lacksTimeLimit(DataSource source) {
-        String settings = SETTINGS.stream().map(getter -> Beans.property(source, getter)).toList().toString();
+        String settings = settingsOf(source);
         return KNOWN_DRIVER.matcher(settings).find() && !TIME_LIMIT.matcher(settings).find();
     }
 }

@@ -32,6 +32,7 @@ final class Inboxes extends PeriodicTask {
     private static final Logger LOG = LoggerFactory.getLogger(Inboxes.class);
 
     final DataSource database;
+    final Tables tables;
     /** The transaction manager of each listener that has an inbox. */
     final Map<MethodJmsListenerEndpoint, PlatformTransactionManager> managers = new ConcurrentHashMap<>();
 
@@ -46,10 +47,12 @@ final class Inboxes extends PeriodicTask {
      */
     private final Semaphore turns;
 
-    Inboxes(DataSource database, OncemqProperties.InboxSettings settings, OutboxTemplate outbox, BeanFactory beans) {
+    Inboxes(DataSource database, OncemqProperties.InboxSettings settings, Tables tables, OutboxTemplate outbox,
+            BeanFactory beans) {
         super("oncemq-inbox-cleaner", Duration.ofHours(1));
         this.database = database;
         this.settings = settings;
+        this.tables = tables;
         this.outbox = outbox;
         this.beans = (ConfigurableBeanFactory) beans;
         turns = new Semaphore(Math.max(1, PoolSize.of(database, beans) - 1), true);
@@ -71,7 +74,7 @@ final class Inboxes extends PeriodicTask {
         PlatformTransactionManager manager = managerOf(attribute);
         managers.put(endpoint, manager);
         InboxTransaction transaction = new InboxTransaction(database, manager, attribute,
-                new io.github.oncemq.jms.Inbox(name, settings.table()), outbox, turns);
+                tables.inbox(name), outbox, turns);
         TemplateSends sends = beans.getBean(TemplateSends.class);
         container.setMessageListener(new InboxListener(container, transaction, outbox, sends));
     }
@@ -127,7 +130,7 @@ final class Inboxes extends PeriodicTask {
         Instant before = Instant.now().minus(settings.retention());
         for (String name : names) {
             try {
-                new io.github.oncemq.jms.Inbox(name, settings.table()).clean(database, before);
+                tables.inbox(name).clean(database, before);
             } catch (SQLException e) {
                 LOG.warn("The old IDs of the inbox {} stay for another hour: {}", name, e.toString());
             }

@@ -1,6 +1,5 @@
 package io.github.oncemq.spring;
 
-import io.github.oncemq.jms.Outbox;
 import io.micrometer.core.instrument.binder.MeterBinder;
 import io.micrometer.observation.ObservationRegistry;
 import java.util.Set;
@@ -40,8 +39,8 @@ public final class OncemqDatabaseAutoConfiguration {
     static final Set<String> OWN_USERS = Set.of(INBOXES, TEMPLATE_OUTBOX);
 
     @Bean
-    Tables oncemqTables(DataSource database, OncemqProperties properties) {
-        return new Tables(database, properties);
+    Tables oncemqTables(DataSource database, OncemqProperties properties, Environment environment) {
+        return new Tables(database, properties, environment);
     }
 
     @Bean
@@ -52,10 +51,9 @@ public final class OncemqDatabaseAutoConfiguration {
     /** Flyway goes first, because it refuses a schema that has unknown tables. */
     @Bean
     @DependsOnDatabaseInitialization
-    OutboxTransactions oncemqOutboxTransactions(
-            DataSource database, OncemqProperties properties, Tables tables, RelayRunner relay) {
+    OutboxTransactions oncemqOutboxTransactions(DataSource database, Tables tables, RelayRunner relay) {
         tables.create();
-        return new OutboxTransactions(database, new Outbox(properties.outbox().table()), relay::noteCommit);
+        return new OutboxTransactions(database, tables.outbox(), relay::noteCommit);
     }
 
     /** Boot would give a listener only to its own transaction manager, and not to one of the application. */
@@ -89,8 +87,9 @@ public final class OncemqDatabaseAutoConfiguration {
     }
 
     @Bean(INBOXES)
-    Inboxes oncemqInboxes(DataSource database, OncemqProperties properties, OutboxTemplate outbox, BeanFactory beans) {
-        return new Inboxes(database, properties.inbox(), outbox, beans);
+    Inboxes oncemqInboxes(
+            DataSource database, OncemqProperties properties, Tables tables, OutboxTemplate outbox, BeanFactory beans) {
+        return new Inboxes(database, properties.inbox(), tables, outbox, beans);
     }
 
     @Configuration(proxyBeanMethods = false)

@@ -1,26 +1,46 @@
 package io.github.oncemq.spring;
 
+import io.github.oncemq.jms.Inbox;
 import io.github.oncemq.jms.Outbox;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.Optional;
+import java.util.Set;
 import javax.sql.DataSource;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
+import org.springframework.boot.context.properties.bind.Bindable;
+import org.springframework.boot.context.properties.bind.Binder;
+import org.springframework.core.env.Environment;
 import org.springframework.jdbc.core.JdbcTemplate;
 
 /** Creates the tables of the inbox and the outbox. An application that needs neither must start without them. */
 final class Tables {
+    static final String CRASH_LOSS = "crash-loss";
+
     private static final Logger LOG = LoggerFactory.getLogger(Tables.class);
 
     private final DataSource database;
     private final OncemqProperties properties;
+    private final boolean acceptsCrashLoss;
     private volatile boolean isSettled;
 
-    Tables(DataSource database, OncemqProperties properties) {
+    Tables(DataSource database, OncemqProperties properties, Environment environment) {
         this.database = database;
         this.properties = properties;
         isSettled = properties.jdbc().initializeSchema() == OncemqProperties.SchemaMode.NEVER;
+        acceptsCrashLoss = Binder.get(environment).bind("oncemq.accept", Bindable.setOf(String.class)).orElse(Set.of())
+                .stream().anyMatch(name -> name.split(":")[0].equals(CRASH_LOSS));
+    }
+
+    Inbox inbox(String name) {
+        Inbox inbox = new Inbox(name, properties.inbox().table());
+        return acceptsCrashLoss ? inbox.acceptCrashLoss() : inbox;
+    }
+
+    Outbox outbox() {
+        Outbox outbox = new Outbox(properties.outbox().table());
+        return acceptsCrashLoss ? outbox.acceptCrashLoss() : outbox;
     }
 
     /** Returns the database's product name if it cannot have the tables. It joins the thread's transaction. */
@@ -39,8 +59,8 @@ final class Tables {
             boolean isSupported = unsupportedDatabase().isEmpty();
             isSettled = true;
             if (isSupported) {
-                new Outbox(properties.outbox().table()).createTable(database);
-                new io.github.oncemq.jms.Inbox("", properties.inbox().table()).createTable(database);
+                outbox().createTable(database);
+                inbox("").createTable(database);
             }
         } catch (SQLException | RuntimeException e) {
             LOG.warn("The tables of the inbox and the outbox cannot be created{}: {}", isSettled

@@ -29,6 +29,7 @@ import org.flywaydb.core.Flyway;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledIfEnvironmentVariable;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.springframework.beans.factory.annotation.Autowired;
@@ -122,6 +123,24 @@ class DatabaseSetupTest {
                 assertThat(context).getFailure().hasStackTraceContaining("without propagation"));
         Applications.withJms(CLUSTER.uri()).withPropertyValues("queue=q").withBean(Billing.class).run(context ->
                 assertThat(context).getFailure().hasStackTraceContaining("primary DataSource"));
+    }
+
+    @Test
+    @EnabledIfEnvironmentVariable(named = "HASTY_URL", matches = ".+")
+    void databaseThatConfirmsTooEarlyStopsTheStartOfItsUsers() {
+        DataSource hasty = new DriverManagerDataSource(System.getenv("HASTY_URL"));
+        var onHasty = application.withPropertyValues("spring.datasource.url=" + System.getenv("HASTY_URL"));
+        onHasty.run(context -> assertThat(context).hasNotFailed());
+        for (String mode : List.of("always", "never")) {
+            onHasty.withBean(Billing.class).withPropertyValues("oncemq.jdbc.initialize-schema=" + mode).run(context ->
+                    assertThat(context).getFailure().hasStackTraceContaining("innodb_flush_log_at_trx_commit=1")
+                            .hasStackTraceContaining("crash-loss:dataSource"));
+        }
+        onHasty.withBean(Billing.class).withPropertyValues("oncemq.accept=crash-loss:dataSource").run(context -> {
+            send(context, queue, queue + ".bills");
+            assertThat(receive(context, queue + ".bills")).isEqualTo("billed");
+        });
+        assertThat(new JdbcTemplate(hasty).queryForList("SELECT id FROM oncemq_inbox")).isNotEmpty();
     }
 
     @Test
