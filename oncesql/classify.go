@@ -25,8 +25,8 @@ import (
 // nil, and for an error that is already marked by oncemq.RetryLater or oncemq.Reject.
 //
 // Classify treats io.ErrUnexpectedEOF and any *net.OpError as a lost connection. So pass it only the error of a
-// statement or a commit, and not that of a whole handler, whose decoder or own network call may return the same. [InTx],
-// oncepgx.Handle and the types of this package classify errors themselves, and can tell the two apart.
+// statement or a commit, and not that of a whole handler, whose decoder or own network call may return the same.
+// [InTx], oncepgx.Handle and the types of this package classify errors themselves, and can tell the two apart.
 func Classify(err error) error {
 	return classify(err, errors.Is(err, io.ErrUnexpectedEOF))
 }

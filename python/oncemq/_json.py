@@ -66,9 +66,7 @@ class _Fractions:
 
     def parse(self, text: str) -> float | Decimal:
         number = float(text)
-        is_short = len(text) <= sys.float_info.dig and sys.float_info.min < abs(number) < math.inf
-        # Some languages write every float with 17 digits, as in 0.10000000000000001.
-        if not is_short and repr(number) != text and Decimal(text) not in map(Decimal, (repr(number), f"{number:.17g}")):
+        if not _holds(number, text):
             self.are_floats = False
             return Decimal(text)
         if self.keeps_spelling and repr(number) != text:
@@ -76,6 +74,13 @@ class _Fractions:
             number = _Spelt(text)
             number.text = text
         return number
+
+
+def _holds(number: float, text: str) -> bool:
+    """Return whether the float has the text's value. Some languages write 0.1 with 17 digits, which counts too."""
+    if len(text) <= sys.float_info.dig and sys.float_info.min < abs(number) < math.inf:
+        return True
+    return repr(number) == text or Decimal(text) in (Decimal(repr(number)), Decimal(f"{number:.17g}"))
 
 
 def _refuse_constant(name: str) -> NoReturn:

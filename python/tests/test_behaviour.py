@@ -1,8 +1,8 @@
 """Python's details of docs/reference/clients.md. test/guarantees/workers has a scenario for each row."""
 
 import asyncio
-import functools
 import dataclasses
+import functools
 import json
 import socket
 import unittest

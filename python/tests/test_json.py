@@ -51,7 +51,7 @@ class JSON(unittest.TestCase):
             self.assertEqual((str(payment.lines[0].unit_price), payment.rate), (number, 1 / 3))
             self.assertEqual(str(Message(number).read_json(Decimal | None)), number)
         with self.assertRaisesRegex(Reject, "cents"):
-            Message('{"lines": [], "day": "2027-01-05", "rate": 0.333333333333333333333, "cents": "1"}').read_json(Payment)
+            Message(body[:-1] + ', "cents": "1"}').read_json(Payment)
 
     def test_fraction_without_a_type_is_a_decimal_only_if_no_float_holds_it(self):
         body = "[12.50, 0.0, 0.30000000000000004, 0.10000000000000001, 1.123456789012345678, 1e400, 1e-400]"

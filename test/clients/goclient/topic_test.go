@@ -38,11 +38,11 @@ func TestWorkerReadsATopicWithANameOrAsALiveListener(t *testing.T) {
 	} {
 		ctx, cancel := context.WithCancel(r.ctx)
 		options.OnSubscribed = func() { check(r.client.Send(r.ctx, r.in, oncemq.NewText("pears"))) }
-		err := oncemq.ConsumeWith(ctx, r.client, address, &options, func(context.Context, *oncemq.Tx, *oncemq.Delivery) error {
+		stop := func(context.Context, *oncemq.Tx, *oncemq.Delivery) error {
 			cancel()
 			return nil
-		})
-		if !errors.Is(err, context.Canceled) {
+		}
+		if err := oncemq.ConsumeWith(ctx, r.client, address, &options, stop); !errors.Is(err, context.Canceled) {
 			t.Errorf("%s: %v", address, err)
 		}
 		cancel()

@@ -77,7 +77,7 @@ class TrustedClassesTest {
                 ZonedDateTime.now(), new ConcurrentHashMap<>(Map.of("id", UUID.randomUUID())), URI.create("urn:a"),
                 EnumSet.of(DayOfWeek.MONDAY));
         assertThat(passOn("", values)).isEqualTo(values);
-        assertThat(passOn("?jms.deserializationPolicy.allowList=io.github", List.of(PARCEL))).isEqualTo(List.of(PARCEL));
+        assertThat(passOn("?jms.deserializationPolicy.allowList=io.github", PARCEL)).isEqualTo(PARCEL);
         assertThat(passOn("?jms.deserializationPolicy.allowList=*", PARCEL)).isEqualTo(PARCEL);
     }
 
