@@ -11,6 +11,7 @@ import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.core.InfrastructureProxy;
 import org.springframework.jms.connection.DelegatingConnectionFactory;
 import org.springframework.jms.connection.JmsTransactionManager;
+import org.springframework.jms.core.JmsMessagingTemplate;
 import org.springframework.jms.core.JmsTemplate;
 import org.springframework.transaction.ConfigurableTransactionManager;
 import org.springframework.transaction.IllegalTransactionStateException;
@@ -49,7 +50,8 @@ final class TemplateSends implements BeanPostProcessor {
                 && !(bean instanceof JmsTransactionManager)) {
             manager.addListener(new Watcher(name));
         }
-        if (bean instanceof JmsTemplate template) {
+        Object sender = bean instanceof JmsMessagingTemplate ? Beans.property(bean, "jmsTemplate") : bean;
+        if (sender instanceof JmsTemplate template) {
             ConnectionFactory factory = template.getConnectionFactory();
             boolean isCovered = factory instanceof TemplateConnectionFactory || factory instanceof OwnFactory;
             if (!isCovered && Beans.rootOf(factory) instanceof JmsConnectionFactory) {

@@ -101,11 +101,13 @@ class TemplateTest {
     @ValueSource(booleans = {false, true})
     void relayAndHeadersFollowTheApplicationsOwnFactory(boolean caches) {
         var plain = new OncemqConnectionFactory(CLUSTER.uri());
-        application.withPropertyValues(NO_BROKER)
-                .withBean(ConnectionFactory.class, () -> caches ? new CachingConnectionFactory(plain) : plain)
-                .run(context -> {
+        ConnectionFactory own = caches ? new CachingConnectionFactory(plain) : plain;
+        var messaging = new JmsMessagingTemplate(own);
+        application.withPropertyValues(NO_BROKER).withBean(ConnectionFactory.class, () -> own)
+                .withBean(JmsMessagingTemplate.class, () -> messaging)
+                .withBean(JmsTemplate.class, () -> new JmsTemplate(own)).run(context -> {
+                    rollBack(context, jms -> messaging.convertAndSend(queue, "rolled back"));
                     assertSendsOnlyWhatIsCommitted(context);
-                    var messaging = context.getBean(JmsMessagingTemplate.class);
                     messaging.convertAndSend(queue, "plums", Map.of("tenant-id", "7"));
                     assertThat(messaging.receive(queue).getHeaders()).containsEntry("tenant-id", "7");
                 });
