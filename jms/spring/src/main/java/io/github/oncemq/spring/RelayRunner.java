@@ -80,10 +80,9 @@ final class RelayRunner extends PeriodicTask {
 
     @Override
     void runOnce() {
-        if (unused) {
+        if (unused || !tables.create()) { // the database may have been down at the start
             return;
         }
-        tables.create(); // if the database was down at the start
         try {
             status = outbox.status(database);
             noteRows();

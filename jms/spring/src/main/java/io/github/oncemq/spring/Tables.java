@@ -6,6 +6,7 @@ import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.Optional;
 import java.util.Set;
+import java.util.regex.Pattern;
 import javax.sql.DataSource;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -19,6 +20,8 @@ final class Tables {
     static final String CRASH_LOSS = "crash-loss";
 
     private static final Logger LOG = LoggerFactory.getLogger(Tables.class);
+    /** The SQLSTATEs of a lost connection, a deadlock and a shutdown. */
+    private static final Pattern OUTAGE = Pattern.compile("(08|40|57)...");
 
     private final DataSource database;
     private final OncemqProperties properties;
@@ -50,22 +53,23 @@ final class Tables {
         return Optional.of(product).filter(name -> !name.matches("(?i)postgresql|mysql|mariadb"));
     }
 
-    /** Creates the missing tables, and logs a failure. Once it has reached the database, later calls do nothing. */
-    void create() {
-        if (isSettled) {
-            return;
-        }
+    /** Creates the missing tables, and logs a failure. It returns false after an outage, and otherwise tries no more. */
+    boolean create() {
         try {
-            boolean isSupported = unsupportedDatabase().isEmpty();
-            isSettled = true;
-            if (isSupported) {
+            if (!isSettled && unsupportedDatabase().isEmpty()) {
                 outbox().createTable(database);
                 inbox("").createTable(database);
             }
         } catch (SQLException | RuntimeException e) {
-            LOG.warn("The tables of the inbox and the outbox cannot be created{}: {}", isSettled
-                    ? ". Add them to your migrations, or set oncemq.jdbc.initialize-schema=never" : " yet",
-                    e.toString());
+            String state = e instanceof SQLException refusal ? refusal.getSQLState() : null;
+            if (state == null || OUTAGE.matcher(state).matches()) {
+                LOG.warn("The tables of the inbox and the outbox cannot be created yet: {}", e.toString());
+                return false;
+            }
+            LOG.warn("The tables of the inbox and the outbox cannot be created. Add them to your migrations, or set "
+                    + "oncemq.jdbc.initialize-schema=never: {}", e.toString());
         }
+        isSettled = true;
+        return true;
     }
 }

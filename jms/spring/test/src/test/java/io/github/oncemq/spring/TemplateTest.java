@@ -264,7 +264,8 @@ class TemplateTest {
         DataSource late = new DriverManagerDataSource(URL) {
             @Override
             public Connection getConnection() throws SQLException {
-                if (!isUp.get()) {
+                if (!isUp.get()) { // it comes up right after the starter's second attempt
+                    isUp.set(Thread.currentThread().getName().startsWith("oncemq-outbox-status"));
                     throw new SQLException("the database is down", "08001");
                 }
                 return super.getConnection();
@@ -272,7 +273,6 @@ class TemplateTest {
         };
         application.withPropertyValues("oncemq.outbox.table=late_outbox").withBean(DataSource.class, () -> late)
                 .run(context -> {
-                    isUp.set(true);
                     Nodes.await(() -> context.getBean(RelayRunner.class).status().isPresent());
                     assertSendsOnlyWhatIsCommitted(context);
                 });
