@@ -53,7 +53,7 @@ final class Tables {
         return Optional.of(product).filter(name -> !name.matches("(?i)postgresql|mysql|mariadb"));
     }
 
-    /** Creates the missing tables, and logs a failure. It returns false after an outage, and otherwise tries no more. */
+    /** Creates the missing tables, and logs a failure. Only after an outage does it return false, and try again. */
     boolean create() {
         try {
             if (!isSettled && unsupportedDatabase().isEmpty()) {

@@ -24,7 +24,7 @@ import org.springframework.transaction.support.TransactionSynchronizationUtils;
 
 /**
  * Decides where a template's send goes. In a writing transaction of a database, that is the outbox, so that the message
- * shares the fate of the rows. If the outbox cannot take it, the send throws, unless the user has accepted that finding.
+ * shares the fate of the rows. If the outbox cannot take it, the send throws, unless that finding is accepted.
  * It watches every database's transaction manager, because an application may have a database but no outbox.
  */
 final class TemplateSends implements BeanPostProcessor {
