@@ -94,7 +94,7 @@ func ExampleService() {
 
 // A migration creates the tables, and the service runs until its context ends.
 func ExampleService_DDL() {
-	options := &oncesql.ServiceOptions{NoCreateTables: true, InboxTable: "seen", OutboxTable: "unsent"}
+	options := &oncesql.ServiceOptions{NoCreateTables: true, InboxTable: "seen", OutboxTable: "pending"}
 	service := must(oncesql.NewService("stock", urls, db, options))
 	for _, statement := range must(service.DDL(oncesql.PostgreSQL)) {
 		must(db.Exec(statement))
