@@ -6,7 +6,7 @@ import functools
 import json
 import math
 import sys
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from datetime import date, time
 from decimal import Decimal
 from typing import Any, NoReturn
@@ -38,14 +38,25 @@ def read(body: object, kind: Any) -> Any:
     """Do what Message.read_json describes."""
     if not isinstance(body, str | bytes):
         raise Reject("the body is not JSON: it is neither text nor bytes")
-    fractions = _Fractions(keeps_spelling=kind is not None and _wants_decimals(kind))
+    words = _UNTYPED if kind is None else _schema_words(kind)
+    fractions = None
     try:
         text = body if isinstance(body, str) else body.decode()
         text = text.removeprefix("\N{BYTE ORDER MARK}")
-        value = json.loads(text, parse_float=fractions.parse, parse_constant=_refuse_constant)
+        if "decimal" in words or (not words.isdisjoint(_UNTYPED) and _may_lose_digits(text)):
+            fractions = _Fractions(keeps_spelling="decimal" in words)
+            value = json.loads(text, parse_float=fractions.parse, parse_constant=_refuse_constant)
+        else:
+            value = _FLOATS.decode(text)
     except (ValueError, ArithmeticError, RecursionError) as error:
         raise Reject(f"the body is not JSON: {error}") from error
-    return value if kind is None else _validate(text, kind, value, fractions.are_floats)
+    return value if kind is None else _validate(text, kind, value, fractions is None or fractions.are_floats)
+
+
+def _may_lose_digits(text: str) -> bool:
+    """A float holds any 15 digits, unless their exponent is extreme. A regular expression would be far slower."""
+    shape = text.encode(errors="ignore").translate(_SHAPES, b"+-")
+    return b"0000000000000000" in shape or b"0e000" in shape
 
 
 class _Spelt(float):
@@ -87,6 +98,12 @@ def _refuse_constant(name: str) -> NoReturn:
     raise ValueError(f"{name} is not a number")
 
 
+_FLOATS = json.JSONDecoder(parse_constant=_refuse_constant)
+_SHAPES = bytes.maketrans(b"123456789.E", b"0000000000e")
+# With one of these in Pydantic's schema, the program may see a number that has no declared type.
+_UNTYPED = frozenset({"any", "allow", "function-before", "function-plain", "function-wrap"})
+
+
 def _validate(text: str, kind: Any, value: object, are_floats: bool) -> Any:
     import pydantic  # only programs that name a type need it
 
@@ -108,11 +125,13 @@ def _adapter(kind: Any) -> Any:
 
 
 @functools.lru_cache
-def _wants_decimals(kind: Any) -> bool:
-    return _has_decimal(_adapter(kind).core_schema)
+def _schema_words(kind: Any) -> frozenset[str]:
+    return frozenset(_words(_adapter(kind).core_schema))
 
 
-def _has_decimal(schema: object) -> bool:
-    if isinstance(schema, Mapping):
-        return schema.get("type") == "decimal" or any(map(_has_decimal, schema.values()))
-    return isinstance(schema, list | tuple) and any(map(_has_decimal, schema))
+def _words(schema: object) -> Iterator[str]:
+    if isinstance(schema, str):
+        yield schema
+    elif isinstance(schema, Mapping | list | tuple):
+        for each in schema.values() if isinstance(schema, Mapping) else schema:
+            yield from _words(each)

@@ -56,7 +56,7 @@ class JSON(unittest.TestCase):
     def test_fraction_without_a_type_is_a_decimal_only_if_no_float_holds_it(self):
         body = "[12.50, 0.0, 0.30000000000000004, 0.10000000000000001, 1.123456789012345678, 1e400, 1e-400]"
         wanted = [12.5, 0.0, 0.1 + 0.2, 0.1, Decimal("1.123456789012345678"), Decimal("1e400"), Decimal("1e-400")]
-        for kind in (None, list):
+        for kind in (None, list, list[object]):
             self.assertEqual(repr(Message(body).read_json(kind)), repr(wanted))
         self.assertRaises(Reject, Message("1e" + "9" * 30).read_json)
 
