@@ -1,6 +1,7 @@
 package oncesql
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 )
@@ -12,22 +13,17 @@ import (
 const waitForDisk = "CASE WHEN current_setting('synchronous_commit') = 'off' " +
 	"THEN set_config('synchronous_commit', 'on', true) END"
 
-// crashLossSQL returns the setting that the database lacks, where a transaction cannot ask for it. MariaDB's value 3
-// does not rely on the binary log.
-var crashLossSQL = map[dialect]string{
-	mysql: `SELECT 'innodb_flush_log_at_trx_commit = 1' FROM DUAL WHERE @@innodb_flush_log_at_trx_commit IN (0, 2)
-		UNION SELECT 'sync_binlog = 1' FROM DUAL
-		WHERE @@log_bin AND @@sync_binlog <> 1 AND @@innodb_flush_log_at_trx_commit <> 3`,
-	sqlite: `SELECT 'PRAGMA synchronous = FULL' FROM pragma_synchronous, pragma_journal_mode
-		WHERE journal_mode <> 'memory' AND (synchronous = 0 OR synchronous = 1 AND journal_mode = 'wal')`,
-}
-
-// checkDurable refuses a database that confirms commits before they are on its disk.
+// checkDurable refuses a database that confirms commits before they are on its disk, if a transaction cannot ask for
+// more.
 func (d dialect) checkDurable(ctx context.Context, q querier, acceptCrashLoss bool) error {
 	if acceptCrashLoss || d == postgres {
 		return nil
 	}
-	lacking, err := queryAll(ctx, q, oneText, crashLossSQL[d])
+	find := lackingInMySQL
+	if d == sqlite {
+		find = lackingInSQLite
+	}
+	lacking, err := find(ctx, q)
 	if err != nil {
 		return classifyOwn(ctx, fmt.Errorf("oncesql: reading the database's settings: %w", err))
 	}
@@ -36,4 +32,26 @@ func (d dialect) checkDurable(ctx context.Context, q querier, acceptCrashLoss bo
 	}
 	return mistake(fmt.Errorf("oncesql: a crash of the database's host can undo its commits, and so lose messages: "+
 		"give it %s, or set AcceptCrashLoss", lacking[0]))
+}
+
+// lackingInMySQL returns the settings that the server needs. MariaDB's value 3 does not rely on the binary log.
+func lackingInMySQL(ctx context.Context, q querier) ([]string, error) {
+	return queryAll(ctx, q, oneText, `SELECT 'innodb_flush_log_at_trx_commit = 1' FROM DUAL
+		WHERE @@innodb_flush_log_at_trx_commit IN (0, 2) UNION SELECT 'sync_binlog = 1' FROM DUAL
+		WHERE @@log_bin AND @@sync_binlog <> 1 AND @@innodb_flush_log_at_trx_commit <> 3`)
+}
+
+// lackingInSQLite uses no SELECT, after which the caller's transaction could fail to write.
+func lackingInSQLite(ctx context.Context, q querier) ([]string, error) {
+	const off, normal = 0, 1
+	var level int
+	var journal, file string
+	err := cmp.Or(
+		q.QueryRowContext(ctx, "PRAGMA synchronous").Scan(&level),
+		q.QueryRowContext(ctx, "PRAGMA journal_mode").Scan(&journal),
+		q.QueryRowContext(ctx, "PRAGMA database_list").Scan(new(any), new(any), &file))
+	if file != "" && (level == off || level == normal && journal == "wal") {
+		return []string{"PRAGMA synchronous = FULL"}, err
+	}
+	return nil, err
 }

@@ -35,9 +35,9 @@ func (s *service) tablesIn(database Database) (*Inbox, *Outbox) {
 	if database == PostgreSQL {
 		inbox, outbox = serviceInbox, serviceOutbox
 	}
-	return &Inbox{DB: s.pool.DB(), Table: cmp.Or(s.opts.InboxTable, inbox), AcceptCrashLoss: s.opts.AcceptCrashLoss}, &Outbox{
-		DB: s.pool.DB(), Table: cmp.Or(s.opts.OutboxTable, outbox), AcceptCrashLoss: s.opts.AcceptCrashLoss,
-		Tracing: s.opts.Client.Tracing, owner: s,
+	db, o := s.pool.DB(), s.opts
+	return &Inbox{DB: db, Table: cmp.Or(o.InboxTable, inbox), AcceptCrashLoss: o.AcceptCrashLoss}, &Outbox{
+		DB: db, Table: cmp.Or(o.OutboxTable, outbox), AcceptCrashLoss: o.AcceptCrashLoss, Tracing: o.Client.Tracing, owner: s,
 	}
 }
 

@@ -117,7 +117,7 @@ func (t *table) checkLocks(ctx context.Context, q querier, singleWriter bool) er
 		return err
 	}
 	return hazard{
-		query:   `SELECT 1 FROM pg_subscription_rel WHERE srrelid = to_regclass($1) OR srrelid IN
+		query: `SELECT 1 FROM pg_subscription_rel WHERE srrelid = to_regclass($1) OR srrelid IN
 			(SELECT refobjid FROM pg_depend JOIN pg_rewrite r ON r.oid = objid WHERE ev_class = to_regclass($1))`,
 		problem: fmt.Sprintf("table %s is a logical replica; connect to the publisher%s", t.name, useSingleWriter),
 	}.check(ctx, q, t.name)

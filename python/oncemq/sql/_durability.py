@@ -9,21 +9,28 @@ WAIT_FOR_DISK = (
 )
 """A column that makes PostgreSQL's commit wait for the disk. A rollback to a savepoint undoes that."""
 
-# Where a transaction cannot ask for that, these return the setting that the database lacks. MariaDB's value 3 does not
-# rely on the binary log.
-_LACKING = {
-    Dialect.MYSQL: """SELECT 'innodb_flush_log_at_trx_commit = 1' FROM DUAL
-        WHERE @@innodb_flush_log_at_trx_commit IN (0, 2) UNION SELECT 'sync_binlog = 1' FROM DUAL
-        WHERE @@log_bin AND @@sync_binlog <> 1 AND @@innodb_flush_log_at_trx_commit <> 3""",
-    Dialect.SQLITE: """SELECT 'PRAGMA synchronous = FULL' FROM pragma_synchronous, pragma_journal_mode
-        WHERE journal_mode <> 'memory' AND (synchronous = 0 OR synchronous = 1 AND journal_mode = 'wal')""",
-}
+# It returns the settings that the server lacks. MariaDB's value 3 does not rely on the binary log.
+_LACKING_IN_MYSQL = """SELECT 'innodb_flush_log_at_trx_commit = 1' FROM DUAL
+    WHERE @@innodb_flush_log_at_trx_commit IN (0, 2) UNION SELECT 'sync_binlog = 1' FROM DUAL
+    WHERE @@log_bin AND @@sync_binlog <> 1 AND @@innodb_flush_log_at_trx_commit <> 3"""
+_OFF, _NORMAL = 0, 1  # SQLite's values of synchronous
 
 
 async def check_durable(database: Database) -> None:
-    """Raise Fatal if the database confirms commits before they are on its disk."""
-    if database.dialect in _LACKING and (rows := (await database.execute(_LACKING[database.dialect])).rows):
+    """Raise Fatal if the database confirms commits before they are on its disk, whatever a transaction asks."""
+    if lacking := await _lacking(database):
         raise Fatal(
             "a crash of the database's host can undo its commits, and so lose messages: "
-            f"give it {text_of(rows[0][0])}, or pass accept_crash_loss=True"
+            f"give it {lacking[0]}, or pass accept_crash_loss=True"
         )
+
+
+async def _lacking(database: Database) -> list[str]:
+    if database.dialect is Dialect.MYSQL:
+        return [text_of(setting) for (setting,) in (await database.execute(_LACKING_IN_MYSQL)).rows]
+    if database.dialect is Dialect.SQLITE:  # after a SELECT, the caller's transaction could fail to write
+        pragmas = ("synchronous", "journal_mode", "database_list")
+        level, journal, file = [(await database.execute("PRAGMA " + name)).rows[0][-1] for name in pragmas]
+        if file and (level == _OFF or (level, journal) == (_NORMAL, "wal")):
+            return ["PRAGMA synchronous = FULL"]
+    return []

@@ -1,6 +1,7 @@
 """The inbox and the outbox."""
 
 import asyncio
+import sqlite3
 from datetime import UTC, datetime, timedelta
 from unittest import mock
 
@@ -182,6 +183,30 @@ def test_database_that_confirms_too_early_is_refused(site, tmp_path):
             with pytest.raises(TypeError, match="PRAGMA synchronous.*accept_crash_loss"):
                 start()
             start(accept_crash_loss=True)
+
+
+def test_check_of_sqlite_takes_no_lock_and_allows_a_database_in_memory(tmp_path):
+    class Overtaken(sqlite3.Cursor):
+        def execute(self, statement, *arguments):
+            if statement.startswith("INSERT"):
+                other.execute("CREATE TABLE later (n)")
+            return super().execute(statement, *arguments)
+
+    class Connection(sqlite3.Connection):
+        def cursor(self):
+            return super().cursor(Overtaken)
+
+    other = sqlite3.connect(tmp_path / "db", timeout=0)
+    Outbox().create_table(other)
+    db = sqlite3.connect(tmp_path / "db", factory=Connection)
+    db.execute("BEGIN")
+    Outbox().add(db, "receipts", "paid")
+    db.commit()
+    assert Outbox().status(other).rows == 1
+
+    in_memory = sqlite3.connect(":memory:")
+    in_memory.execute("PRAGMA synchronous = OFF")
+    Outbox().create_table(in_memory)
 
 
 @on("postgres mariadb sqlite")

@@ -79,7 +79,8 @@ func (p *bookingServices) onPostgres(commit, server string) map[string]*exec.Cmd
 	if commit == "" || commit == oldversions.Last() { // earlier releases have no services
 		const name = "go_service"
 		all[name] = exec.Command(buildGoService(commit), nodes, dsn(name), name, name+".inbox")
-		all["node_service"] = stomp.NodeWithPackageOf(p.t, treeOf(commit), "promotions_service.js", nodes, dsn("node_service"))
+		all["node_service"] = stomp.NodeWithPackageOf(p.t, treeOf(commit), "promotions_service.js",
+			nodes, dsn("node_service"))
 		all["python_service"] = p.inPython(commit, "promotions_service.py", dsn("python_service"))
 	}
 	return all

@@ -216,7 +216,8 @@ func TestReleasedTablesStayUntilTheManualsStepMovesThem(t *testing.T) {
 		return fresh
 	}
 	want(t, "fresh", startAndRecord(), true)
-	want(t, "our tables", [2]int{db.count(tablesInPublic), db.count("pg_tables WHERE tablename LIKE 'oncemq%'")}, [2]int{2, 2})
+	want(t, "tables in public", db.count(tablesInPublic), 2)
+	want(t, "tables anywhere", db.count("pg_tables WHERE tablename LIKE 'oncemq%'"), 2)
 
 	must(db.Exec(must(manual.Read("../../..", "docs/reference/databases.md")).In("sql")[0].Code))
 	want(t, "fresh after the move", startAndRecord(), false)

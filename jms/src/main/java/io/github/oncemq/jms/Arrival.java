@@ -136,7 +136,7 @@ final class Arrival {
     private String bodyHash() {
         try {
             return BodyHash.of(((AmqpJmsMessageFacade) original).encodeMessage().nioBuffer());
-        } catch (IllegalArgumentException | ClassCastException e) {
+        } catch (RuntimeException e) {
             return "";
         }
     }

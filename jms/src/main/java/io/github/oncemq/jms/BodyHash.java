@@ -1,6 +1,5 @@
 package io.github.oncemq.jms;
 
-import java.io.ByteArrayOutputStream;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -102,12 +101,19 @@ final class BodyHash {
     }
 
     private static byte[] join(int code, List<byte[]> parts) {
-        return concat(List.of(new byte[] {(byte) code}, concat(parts)));
+        return fill(ByteBuffer.allocate(1 + lengthOf(parts)).put((byte) code), parts);
     }
 
     private static byte[] concat(List<byte[]> parts) {
-        ByteArrayOutputStream all = new ByteArrayOutputStream();
-        parts.forEach(all::writeBytes);
-        return all.toByteArray();
+        return fill(ByteBuffer.allocate(lengthOf(parts)), parts);
+    }
+
+    private static int lengthOf(List<byte[]> parts) {
+        return parts.stream().mapToInt(part -> part.length).sum();
+    }
+
+    private static byte[] fill(ByteBuffer all, List<byte[]> parts) {
+        parts.forEach(all::put);
+        return all.array();
     }
 }

@@ -9,7 +9,7 @@ import java.util.stream.Collectors;
 enum Dialect {
     POSTGRESQL(Map.of(
             "key", "TEXT COLLATE \"C\"",
-            "to disk", "WHERE " + Durability.WAIT_FOR_DISK,
+            "to disk", "+ CASE WHEN " + Durability.WAIT_FOR_DISK + " THEN 0 END", // it follows a number
             "if new", "ON CONFLICT DO NOTHING",
             "now", "CAST(extract(epoch FROM statement_timestamp()) * 1000 AS BIGINT)")),
     /** Also that of MariaDB. It names indexes, because the statistics are wrong once many rows are blocked. */

@@ -20,7 +20,7 @@ final class Durability {
         settled = true;
     }
 
-    /** Refuses a database that confirms commits before they are on its disk. It asks until the check has passed once. */
+    /** Refuses a database that confirms commits before they are on its disk. It asks until that has passed once. */
     void check(Table table) throws SQLException {
         if (settled || table.isPostgres()) {
             return;

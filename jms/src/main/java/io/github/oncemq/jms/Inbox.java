@@ -42,8 +42,8 @@ public final class Inbox {
     private final Durability durability = new Durability();
 
     /**
-     * Creates an inbox on oncemq_inbox. The consumer is a namespace for IDs. All workers of a queue or subscription must
-     * use the same one.
+     * Creates an inbox on oncemq_inbox. The consumer is a namespace for IDs. All workers of a queue or subscription
+     * must use the same one.
      *
      * <p>On PostgreSQL, oncemq_inbox is created as a view of a table in a schema of its own, such as oncemq_public.
      * Generated migrations leave both alone.
@@ -63,8 +63,8 @@ public final class Inbox {
     }
 
     /**
-     * Allows a MySQL or MariaDB server that confirms commits before they are on its disk, and returns this inbox. A crash
-     * can then lose the work of consumed messages. Otherwise createTable and record throw on such a server.
+     * Allows a MySQL or MariaDB server that confirms commits before they are on its disk, and returns this inbox. A
+     * crash can then lose the work of consumed messages. Otherwise createTable and record throw on such a server.
      */
     public Inbox acceptCrashLoss() {
         durability.acceptLoss();

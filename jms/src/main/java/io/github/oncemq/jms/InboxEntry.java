@@ -153,7 +153,8 @@ final class InboxEntry {
             return found;
         }
         // By this row, an operator says that this very message is no repeat.
-        String row = "new." + hash(message.id + " " + message.first + " " + Long.toUnsignedString(message.position), 16);
+        String position = Long.toUnsignedString(message.position);
+        String row = "new." + hash(message.id + " " + message.first + " " + position, 16);
         if (handledAt(places, row, "{latest}") == 0) {
             throw otherBody ? otherBody(row) : mayBeRepeat();
         }
@@ -196,8 +197,8 @@ final class InboxEntry {
     }
 
     private boolean insert(String consumer, String id) throws SQLException {
-        return table.execute("INSERT {ignore} INTO {table} (consumer, id, handled_at) SELECT ?, ?, ? {to disk} {if new}",
-                consumer, id, System.currentTimeMillis()) > 0;
+        return table.execute("INSERT {ignore} INTO {table} (consumer, id, handled_at) VALUES (?, ?, ? {to disk}) "
+                + "{if new}", consumer, id, System.currentTimeMillis()) > 0;
     }
 
     private void renew(String consumer, String id) throws SQLException {

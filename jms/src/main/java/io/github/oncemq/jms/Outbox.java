@@ -78,7 +78,7 @@ public final class Outbox {
     /**
      * Makes the first check of {@link #createTable} alone, for a program whose migrations create the table.
      *
-     * @throws SQLException with the SQLSTATE 55000 if a crash can undo the server's commits; see {@link #acceptCrashLoss}
+     * @throws SQLException with the SQLSTATE 55000 if a crash can undo commits; see {@link #acceptCrashLoss}
      */
     public void checkDurable(DataSource database) throws SQLException {
         Table.inTransaction(database, tableName, Table.SLOW_WORK_MILLIS, table -> {
@@ -129,7 +129,7 @@ public final class Outbox {
         OutboxLocks.lockGroups(table, groups); // before an insert assigns seq
         List<String> ids = new ArrayList<>();
         for (NewRow row : rows) {
-            table.execute("INSERT INTO {table} (order_key, message) SELECT ?, ? {to disk}", row.order, row.encoded);
+            table.execute("INSERT INTO {table} (order_key, message) VALUES (? {to disk}, ?)", row.order, row.encoded);
             ids.add(row.id);
         }
         return ids;

@@ -25,8 +25,8 @@ final class Table {
     private static final Pattern NAME = Pattern.compile("([a-z_][a-z0-9_]*\\.)?[a-z_][a-z0-9_]{0,49}");
 
     /**
-     * Creates a table, moves it to a schema of its own, and leaves a view in its place. Its query of pg_type takes a new
-     * lock, without which to_regclass could miss what another process has just created.
+     * Creates a table, moves it to a schema of its own, and leaves a view in its place. Its query of pg_type takes a
+     * new lock, without which to_regclass could miss what another process has just created.
      */
     private static final String SHELTER = String.join("\n",
             "DO $$ DECLARE home text := quote_ident('oncemq_' || current_schema()); BEGIN",
@@ -75,7 +75,7 @@ final class Table {
         return name;
     }
 
-    /** Returns templates that keep a table of PostgreSQL out of generated migrations, unless the program has named it. */
+    /** Returns templates that keep PostgreSQL's table out of generated migrations, unless it was named. */
     static List<String> sheltered(Dialect dialect, boolean isNamed, List<String> templates) {
         if (isNamed || dialect != Dialect.POSTGRESQL) {
             return templates;

@@ -124,7 +124,8 @@ class DatabaseTest {
     @Test
     void bodiesHaveTheHashesOfAllLanguages() throws IOException {
         for (JsonObject example : examples("body-hashes.json")) {
-            for (JsonElement sections : example.has("beyondJms") ? new JsonArray() : example.getAsJsonArray("messages")) {
+            JsonArray messages = example.has("beyondJms") ? new JsonArray() : example.getAsJsonArray("messages");
+            for (JsonElement sections : messages) {
                 var message = org.apache.qpid.proton.message.Message.Factory.create();
                 byte[] sent = HexFormat.of().parseHex(sections.getAsString());
                 message.decode(sent, 0, sent.length);
@@ -173,7 +174,8 @@ class DatabaseTest {
             assertThrows(SQLException.class, () -> own.createStatement().execute("SELECT * FROM missing"));
         };
         if (pool.getJdbcUrl().contains("postgresql")) {
-            assertEquals("25P02", assertThrows(SQLException.class, () -> DatabaseRetry.run(pool, careless)).getSQLState());
+            SQLException failure = assertThrows(SQLException.class, () -> DatabaseRetry.run(pool, careless));
+            assertEquals("25P02", failure.getSQLState());
         } else {
             DatabaseRetry.run(pool, careless);
             assertFalse(inbox.record(db, message));
