@@ -12,7 +12,6 @@ import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.apache.qpid.jms.JmsConnectionFactory;
 import org.springframework.aop.support.AopUtils;
-import org.springframework.beans.factory.annotation.BeanFactoryAnnotationUtils;
 import org.springframework.core.annotation.MergedAnnotations;
 import org.springframework.jms.config.MethodJmsListenerEndpoint;
 import org.springframework.jms.connection.JmsTransactionManager;
@@ -21,20 +20,13 @@ import org.springframework.jms.listener.AbstractMessageListenerContainer;
 import org.springframework.jms.listener.DefaultMessageListenerContainer;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.transaction.PlatformTransactionManager;
-import org.springframework.transaction.TransactionDefinition;
-import org.springframework.transaction.TransactionManager;
-import org.springframework.transaction.interceptor.TransactionAttribute;
 import org.springframework.transaction.jta.JtaTransactionManager;
-import org.springframework.util.ReflectionUtils;
-import org.springframework.util.StringUtils;
 
 /** The rules of {@link WiringCheck} for one listener's container and method. */
 final class ListenerWiring {
     private static final List<String> RETRIES = List.of("org.springframework.resilience.annotation.Retryable",
             "org.springframework.retry.annotation.Retryable", "io.github.resilience4j.retry.annotation.Retry");
     private static final Set<String> POOLS = Set.of("JmsPoolConnectionFactory", "PooledConnectionFactory");
-    private static final Set<Integer> WRITING = Set.of(TransactionDefinition.PROPAGATION_REQUIRED,
-            TransactionDefinition.PROPAGATION_REQUIRES_NEW, TransactionDefinition.PROPAGATION_NESTED);
 
     private final Beans beans;
     private final String name;
@@ -99,7 +91,9 @@ final class ListenerWiring {
         checkSubscription();
         if (endpoint != null && AopUtils.isAopProxy(endpoint.getBean())) { // otherwise the annotations do nothing
             checkAnnotations();
-            checkTransactional();
+        }
+        if (endpoint != null && new DatabaseWrites(beans).areMadeBy(endpoint)) {
+            requireInbox();
         }
         return findings;
     }
@@ -127,7 +121,7 @@ final class ListenerWiring {
         if (!container.isSessionTransacted() && !isManaged) {
             acknowledgement().ifPresent(findings::add);
         }
-        if (hasManager && !mayBeJms && given.stream().anyMatch(ListenerWiring::isOfDatabase)) {
+        if (hasManager && !mayBeJms && given.stream().anyMatch(DatabaseWrites::isOfDatabase)) {
             requireInbox();
         }
     }
@@ -237,29 +231,8 @@ final class ListenerWiring {
         }
     }
 
-    private void checkTransactional() {
-        TransactionAttribute attribute =
-                Beans.transactionOf(endpoint.getMostSpecificMethod(), AopUtils.getTargetClass(endpoint.getBean()));
-        if (attribute == null || attribute.isReadOnly() || !WRITING.contains(attribute.getPropagationBehavior())) {
-            return;
-        }
-        TransactionManager manager = StringUtils.hasText(attribute.getQualifier())
-                ? BeanFactoryAnnotationUtils.qualifiedBeanOfType(
-                        beans.factory(), TransactionManager.class, attribute.getQualifier())
-                : beans.factory().getBeanProvider(TransactionManager.class).getIfUnique();
-        if (isOfDatabase(manager)) {
-            requireInbox();
-        }
-    }
-
-    private static boolean isOfDatabase(TransactionManager manager) {
-        return Beans.property(manager, "dataSource") != null;
-    }
-
-    /** A listener with a field for the plain inbox records its messages itself. */
     private void requireInbox() {
-        if (endpoint != null && !hasInbox() && ReflectionUtils.findField(
-                AopUtils.getTargetClass(endpoint.getBean()), null, io.github.oncemq.jms.Inbox.class) == null) {
+        if (endpoint != null && !hasInbox() && !DatabaseWrites.recordsByHand(endpoint.getBean())) {
             add("inbox", "commits in the database before its message is acknowledged, so a crash or a failover "
                     + "repeats its work", "Add @Inbox(\"NAME\") to the method, unless a repeat does no harm");
         }

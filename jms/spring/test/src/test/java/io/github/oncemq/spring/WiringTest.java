@@ -405,6 +405,55 @@ class WiringTest {
                 "inbox:plain.on");
     }
 
+    static class Ledger {
+        @Transactional
+        public void book() {}
+    }
+
+    @Transactional
+    static class Accounts {
+        public void open() {}
+
+        @Transactional(readOnly = true)
+        public void find() {}
+    }
+
+    static class Booker {
+        @Autowired
+        Ledger ledger;
+
+        @JmsListener(destination = "orders")
+        void books(String text) {}
+    }
+
+    static class Finder {
+        @Autowired
+        Accounts accounts;
+
+        @JmsListener(destination = "orders")
+        void rightIfItOnlyReads(String text) {}
+    }
+
+    static class BookerWithInbox {
+        @Autowired
+        Ledger ledger;
+
+        @JmsListener(destination = "orders")
+        @Inbox("ledger")
+        void rightWithInbox(String text) {}
+
+        @JmsListener(destination = "news")
+        void rightBeside(String text) {}
+    }
+
+    @Test
+    void listenerThatCallsAWriterNeedsAnInbox() {
+        withRows().withBean(Ledger.class).withBean(Accounts.class).withBean("booker", Booker.class)
+                .withBean(Finder.class).withBean(BookerWithInbox.class)
+                .run(context -> assertThat(context).getFailure().rootCause()
+                        .hasMessageContaining("inbox:booker.books").hasMessageNotContaining("right"));
+    }
+
     /** Only one of its listeners has no transaction for the outbox. */
     static class Announcer {
         @Autowired
