@@ -6,7 +6,6 @@ import java.sql.SQLException;
 import java.sql.SQLNonTransientConnectionException;
 import java.sql.SQLNonTransientException;
 import java.sql.SQLWarning;
-import java.sql.Statement;
 import java.util.Collections;
 import java.util.IdentityHashMap;
 import java.util.List;
@@ -120,8 +119,8 @@ public final class DatabaseRetry {
      */
     private static void commitOnPostgres(Connection connection) throws SQLException {
         if (isProduct(connection, "PostgreSQL")) {
-            try (Statement statement = connection.createStatement()) {
-                statement.execute("SELECT " + Durability.WAIT_FOR_DISK + "; COMMIT");
+            try (var statement = connection.prepareStatement("SELECT " + Durability.WAIT_FOR_DISK + "; COMMIT")) {
+                statement.execute();
                 checkWarnings(connection, statement.getWarnings());
             }
         }

@@ -21,6 +21,10 @@ final class InboxEntry {
     private static final String HASHED = "sha256:";
     private static final String ONWARD = "#from-";
     private static final String ONE_ROW = " WHERE consumer = ? AND id = ? ";
+    private static final String INSERT_BOTH = "WITH own AS (INSERT INTO {table} (consumer, id, handled_at) "
+            + "VALUES (?, ?, ? {to disk}) {if new} RETURNING 1), side AS (INSERT INTO {table} (consumer, id, "
+            + "handled_at) SELECT ?, ?, ? FROM own {if new} RETURNING 1) "
+            + "SELECT (SELECT count(*) FROM own) + (SELECT count(*) FROM side)";
 
     // The fields of a place row's id, after the hash of the message's ID.
     private static final int ADDRESS = 1;
@@ -53,7 +57,8 @@ final class InboxEntry {
         if (message.hasPlace()) {
             checkReturn();
         }
-        if (!insert(ids, key(message.id))) {
+        int added = insertFirstRows();
+        if (added == 0) {
             // A repeat needs no exclusive lock, for which MySQL's waiting inserts would deadlock.
             if (wasHandled("{latest}") || wasHandled("FOR UPDATE")) {
                 confirmRepeat();
@@ -62,9 +67,23 @@ final class InboxEntry {
             renew(ids, key(message.id));
         }
         if (message.hasPlace()) {
-            addPlace();
+            addPlace(added == 2);
         }
         return true;
+    }
+
+    /** Inserts the ID row, and on PostgreSQL with it the place row. It returns how many of them are new. */
+    private int insertFirstRows() throws SQLException {
+        if (!table.isPostgres() || !message.hasPlace()) {
+            return insert(ids, key(message.id)) ? 1 : 0;
+        }
+        long now = System.currentTimeMillis();
+        return (int) table.number(INSERT_BOTH, ids, key(message.id), now, places, placeId(), now);
+    }
+
+    /** Without an address, the row stands only for the message at its position, and so needs no hash of the body. */
+    private String placeId() {
+        return String.join(".", own) + (own[ADDRESS].isEmpty() || body.isEmpty() ? "" : "-" + body);
     }
 
     /**
@@ -98,10 +117,9 @@ final class InboxEntry {
         }
     }
 
-    private void addPlace() throws SQLException {
-        // Without an address, the row stands only for the message at its position, and so needs no hash of the body.
-        String place = String.join(".", own) + (own[ADDRESS].isEmpty() || body.isEmpty() ? "" : "-" + body);
-        if (!insert(places, place)) { // cleaning has deleted only the ID row so far
+    private void addPlace(boolean isInserted) throws SQLException {
+        String place = placeId();
+        if (!isInserted && !insert(places, place)) { // cleaning has deleted only the ID row so far
             checkFinished(handledAt(places, place, "{latest}"));
             renew(places, place);
         }
