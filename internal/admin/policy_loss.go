@@ -52,7 +52,7 @@ func MayDrop(before, after []Policy) bool {
 	})
 }
 
-// MayDisplace reports whether an address with the given settings and depth may drop messages when that many more arrive.
+// MayDisplace reports whether an address with those settings and that depth may drop messages when more arrive.
 func MayDisplace(origins []Origin, depth uint64, arriving int) bool {
 	s := Settings{}
 	for _, o := range origins {

@@ -380,7 +380,7 @@ const (
 	IDsFillMemory Feature = Level11
 	// BodiesAreCompared makes a dead letter of a message with a used duplicate ID and another body; before, it is skipped.
 	BodiesAreCompared Feature = Level11
-	// OutboxAwaitsSubscription lets a topic refuse an outbox's message until it leads to a queue or a durable subscription.
+	// OutboxAwaitsSubscription lets a topic refuse an outbox's message until something would keep it.
 	OutboxAwaitsSubscription Feature = Level11
 	// ExpiryBeforeDelayIsRefused refuses a message that would expire before it is due, and so reach nobody.
 	ExpiryBeforeDelayIsRefused Feature = Level11
