@@ -4,31 +4,47 @@ import { describe, Reject } from "./errors.js";
 import { Message, type MessageFields } from "./message.js";
 import { isBytes } from "./values.js";
 
-/** Begins a string that stands for a bigint, which JSON.parse and JSON.stringify cannot handle before Node.js 21. */
-const BIGINT = randomUUID();
-const MARKED_BIGINT = new RegExp(`"${BIGINT}(-?\\d+)"`, "g");
+/** Begins a string that stands for a long number, which JSON.parse and JSON.stringify round before Node.js 21. */
+const DIGITS = randomUUID();
+const MARKED_DIGITS = new RegExp(`"${DIGITS}([^"]+)"`, "g");
+const INTEGER = /^-?\d+$/;
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 /** A number holds any 15 digits, unless their exponent is extreme. */
 const MAY_LOSE_DIGITS = /[\d.]{16}|\de[+-]?\d{3}(?![\w"-])/i;
 const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
+/** A fraction that a number would round. Arithmetic uses that number, but its text and pg get all its digits. */
+class LongFraction extends Number {
+  constructor(readonly digits: string) {
+    super(digits);
+  }
+
+  override toString(): string {
+    return this.digits;
+  }
+
+  toPostgres(): string {
+    return this.digits;
+  }
+}
+
 /**
- * Returns a message with the value as JSON text, the content type application/json, and the fields. A bigint becomes a
- * number with all its digits. It throws TypeError for undefined, and for a number that is not finite.
+ * Returns a message with the value as JSON text, the content type application/json, and the fields. A bigint and a
+ * long fraction of readJson keep their digits. It throws TypeError for undefined, and for a number that is not finite.
  */
 export function jsonMessage(value: unknown, fields: MessageFields = {}): Message<string> {
   const text: string | undefined = JSON.stringify(value, (_, each: unknown) => {
     if (typeof each === "number" && !Number.isFinite(each)) throw new TypeError(`JSON cannot hold the number ${each}`);
-    return typeof each === "bigint" ? BIGINT + each : each;
+    return typeof each === "bigint" || each instanceof LongFraction ? DIGITS + String(each) : each;
   });
   if (text === undefined) throw new TypeError(`JSON cannot hold a value of type ${typeof value}`);
-  return new Message(text.replace(MARKED_BIGINT, "$1"), { contentType: "application/json", ...fields });
+  return new Message(text.replace(MARKED_DIGITS, "$1"), { contentType: "application/json", ...fields });
 }
 
 /**
  * Parses a body of text or UTF-8 bytes, whatever its content type. It may begin with a byte order mark. An integer that
- * is too large for a number becomes a bigint, and a fraction that a number would round becomes a string. check gets the
- * value and returns the result, as a schema's parse does.
+ * is too large for a number becomes a bigint, and a fraction that a number would round becomes a Number object, whose
+ * text has all its digits. check gets the value and returns the result, as a schema's parse does.
  *
  * It throws Reject, with the reason, if the body is not JSON or check throws.
  */
@@ -58,18 +74,21 @@ function parse(text: string): unknown {
   if (!MAY_LOSE_DIGITS.test(text)) return value;
   const marked = text.replace(STRING_OR_NUMBER, keepDigits);
   if (marked === text) return value;
-  return JSON.parse(marked, (_, each: unknown) =>
-    typeof each === "string" && each.startsWith(BIGINT) ? BigInt(each.slice(BIGINT.length)) : each);
+  return JSON.parse(marked, (_, each: unknown) => {
+    if (typeof each !== "string" || !each.startsWith(DIGITS)) return each;
+    const digits = each.slice(DIGITS.length);
+    return INTEGER.test(digits) ? BigInt(digits) : new LongFraction(digits);
+  });
 }
 
-/** Puts a token in quotes if JSON.parse would round it. */
+/** Marks a token if JSON.parse would round it. */
 function keepDigits(token: string): string {
   if (token.startsWith('"')) return token;
   const number = Number(token);
-  if (/^-?\d+$/.test(token)) return Number.isSafeInteger(number) ? token : `"${BIGINT}${token}"`;
+  if (INTEGER.test(token)) return Number.isSafeInteger(number) ? token : `"${DIGITS}${token}"`;
   // Some languages write every float with 17 digits, as in 0.10000000000000001.
   const fits = [String(number), number.toPrecision(17)].some((each) => digitsOf(each) === digitsOf(token));
-  return fits ? token : `"${token}"`;
+  return fits ? token : `"${DIGITS}${token}"`;
 }
 
 /** Returns the digits from the first to the last that is not zero. */

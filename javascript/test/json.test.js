@@ -12,9 +12,12 @@ test("JSON keeps large integers, from text and from bytes", () => {
   }
 });
 
-test("a fraction is a string only if a number would round it", () => {
+test("a fraction that a number would round keeps its digits, also when it is sent on", () => {
   for (const token of ["1.123456789012345678", "-12345678.123456789012", "9007199254740993.0", "1e400", "1E-400"]) {
-    assert.deepEqual(readJson(new Message(`{"amount": ${token}, "rate": 0.5}`)), { amount: token, rate: 0.5 });
+    const body = `{"amount":${token},"rate":0.5}`;
+    const value = /** @type {{ amount: number, rate: number }} */ (readJson(new Message(body)));
+    assert.deepEqual([String(value.amount), value.amount + 1, value.rate], [token, Number(token) + 1, 0.5]);
+    assert.equal(jsonMessage(value).body, body);
   }
   for (const token of ["0.30000000000000004", "0.10000000000000001", "12.500000000000000000", "1.5e300", "0e100"]) {
     assert.equal(readJson(new Message(token)), Number(token));

@@ -5,19 +5,29 @@ import enum
 import functools
 import json
 import math
+import re
 import sys
 from collections.abc import Iterator, Mapping
 from datetime import date, time
 from decimal import Decimal
 from typing import Any, NoReturn
-from uuid import UUID
+from uuid import UUID, uuid4
 
 from ._errors import Reject
+
+# json.dumps cannot write digits as they are, so they pass through it in a string that begins with this.
+_DIGITS = uuid4().hex
+_MARKED_DIGITS = re.compile(f'"{_DIGITS}([^"]+)"')
+
+
+class _LongFraction(Decimal):
+    """A number of JSON that a float would round. Unlike other decimals, it is written as a number again."""
 
 
 def write(value: object) -> str:
     """Return the value as JSON text. Raises TypeError or ValueError for one that JSON cannot hold."""
-    return json.dumps(value, default=_plain, allow_nan=False, ensure_ascii=False, separators=(",", ":"))
+    text = json.dumps(value, default=_plain, allow_nan=False, ensure_ascii=False, separators=(",", ":"))
+    return _MARKED_DIGITS.sub(r"\1", text) if _DIGITS in text else text
 
 
 def _plain(value: Any) -> object:
@@ -25,6 +35,8 @@ def _plain(value: Any) -> object:
         return value.model_dump(mode="json", by_alias=True)
     if dataclasses.is_dataclass(value):
         return {each.name: getattr(value, each.name) for each in dataclasses.fields(value)}
+    if isinstance(value, _LongFraction):
+        return _DIGITS + str(value)
     if isinstance(value, Decimal | UUID):
         return str(value)
     if isinstance(value, date | time):
@@ -79,7 +91,7 @@ class _Fractions:
         number = float(text)
         if not _holds(number, text):
             self.are_floats = False
-            return Decimal(text)
+            return _LongFraction(text)
         if self.keeps_spelling and repr(number) != text:
             self.are_floats = False
             number = _Spelt(text)

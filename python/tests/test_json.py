@@ -60,6 +60,11 @@ class JSON(unittest.TestCase):
             self.assertEqual(repr(Message(body).read_json(kind)), repr(wanted))
         self.assertRaises(Reject, Message("1e" + "9" * 30).read_json)
 
+    def test_long_fraction_that_is_sent_on_stays_a_number(self):
+        body = '{"avg":33.3333333333333333,"text":"33.3333333333333333"}'
+        self.assertEqual(json_message(Message(body).read_json()).body, body)
+        self.assertEqual(json_message(Message("33.3333333333333333").read_json(Decimal)).body, '"33.3333333333333333"')
+
     def test_bad_body_is_rejected_with_the_reason(self):
         bad = [("pears", "Expecting value"), ("{}{}", "Extra data"), ("[NaN]", "NaN"), (b'"\xff"', "utf-8")]
         bad += [({}, "neither text nor bytes"), (None, "neither"), ("[" * 100_000, "not JSON")]
