@@ -83,7 +83,8 @@ final class ListenerWiring {
         }
     }
 
-    List<Finding> findings() {
+    List<Finding> findings(SubscriptionNames subscriptions) {
+        findings.addAll(subscriptions.add(name, container));
         checkTransaction();
         if (!hasInbox()) { // whose sends go through the outbox, on any factory
             checkFactory();

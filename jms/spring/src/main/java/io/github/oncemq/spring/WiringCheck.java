@@ -40,6 +40,7 @@ final class WiringCheck implements BeanPostProcessor, SmartLifecycle, Applicatio
     private final Beans beans;
     private final Set<String> accepted;
     private final Map<Object, ListenerWiring> unchecked = Collections.synchronizedMap(new IdentityHashMap<>());
+    private final SubscriptionNames subscriptions = new SubscriptionNames();
     private volatile boolean hasStarted;
 
     WiringCheck(ConfigurableApplicationContext context) {
@@ -104,7 +105,7 @@ final class WiringCheck implements BeanPostProcessor, SmartLifecycle, Applicatio
         if (hasStarted) {
             unchecked.remove(key);
             try {
-                report(find(wiring::findings));
+                report(find(() -> wiring.findings(subscriptions)));
             } catch (IllegalStateException refusal) {
                 ((AbstractMessageListenerContainer) key).shutdown();
                 throw refusal;
@@ -124,7 +125,7 @@ final class WiringCheck implements BeanPostProcessor, SmartLifecycle, Applicatio
         hasStarted = true;
         List<Finding> findings = new ArrayList<>(find(this::findingsOfPackages));
         for (ListenerWiring wiring : List.copyOf(unchecked.values())) {
-            findings.addAll(find(wiring::findings));
+            findings.addAll(find(() -> wiring.findings(subscriptions)));
         }
         unchecked.clear();
         if (context.containsLocalBean(OncemqDatabaseAutoConfiguration.INBOXES)) {
@@ -163,7 +164,7 @@ final class WiringCheck implements BeanPostProcessor, SmartLifecycle, Applicatio
                     String name = (String) Beans.property(route, "id");
                     var wiring = new ListenerWiring(beans, name, container, route, null);
                     wiring.noteManager();
-                    findings.addAll(wiring.findings());
+                    findings.addAll(wiring.findings(subscriptions));
                 }
             }
         }
