@@ -3,12 +3,15 @@ package io.github.oncemq.spring;
 import io.github.oncemq.jms.Outbox;
 import io.github.oncemq.jms.OutboxMessage;
 import java.sql.Connection;
+import java.sql.SQLException;
 import java.util.ArrayList;
 import java.util.IdentityHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Consumer;
 import javax.sql.DataSource;
+import org.springframework.dao.InvalidDataAccessResourceUsageException;
+import org.springframework.jdbc.BadSqlGrammarException;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.transaction.ConfigurableTransactionManager;
 import org.springframework.transaction.IllegalTransactionStateException;
@@ -129,7 +132,16 @@ final class OutboxTransactions {
     }
 
     private void write(List<OutboxMessage> messages) {
-        jdbc.execute((Connection connection) -> outbox.addAll(connection, messages));
+        try {
+            jdbc.execute((Connection connection) -> outbox.addAll(connection, messages));
+        } catch (BadSqlGrammarException e) { // whose own text says nothing
+            if (e.getCause() instanceof SQLException cause && Tables.MISSING.contains("" + cause.getSQLState())) {
+                throw new InvalidDataAccessResourceUsageException("the outbox's table is missing: add the script in "
+                        + "classpath:oncemq/db/{vendor} to your migrations, or let the database's user create tables, "
+                        + "with oncemq.jdbc.initialize-schema=always", cause);
+            }
+            throw e;
+        }
     }
 
     /** The messages of one transaction. Spring suspends and resumes it with that transaction. */

@@ -7,7 +7,6 @@ import io.github.oncemq.jms.OutboxStatus;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.Optional;
-import java.util.Set;
 import javax.sql.DataSource;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -18,7 +17,6 @@ import org.slf4j.LoggerFactory;
  */
 final class RelayRunner extends PeriodicTask {
     private static final Logger LOG = LoggerFactory.getLogger(RelayRunner.class);
-    private static final Set<String> MISSING_TABLE = Set.of("42P01", "42S02");
     private static final Duration LAST_ROWS = Duration.ofSeconds(5);
 
     private final DataSource database;
@@ -80,14 +78,17 @@ final class RelayRunner extends PeriodicTask {
 
     @Override
     void runOnce() {
-        if (unused || !tables.create()) { // the database may have been down at the start
+        if (tables.create()) { // that may have failed at the start
+            unused = false;
+        }
+        if (unused) {
             return;
         }
         try {
             status = outbox.status(database);
             noteRows();
         } catch (SQLException e) {
-            noteFailure(e, MISSING_TABLE.contains(String.valueOf(e.getSQLState())));
+            noteFailure(e, Tables.MISSING.contains(String.valueOf(e.getSQLState())));
         } catch (IllegalArgumentException unsupportedDatabase) {
             noteFailure(unsupportedDatabase, true);
         }

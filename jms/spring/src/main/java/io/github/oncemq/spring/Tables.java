@@ -4,6 +4,7 @@ import io.github.oncemq.jms.Inbox;
 import io.github.oncemq.jms.Outbox;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.time.Duration;
 import java.util.Optional;
 import java.util.Set;
 import java.util.regex.Pattern;
@@ -18,15 +19,21 @@ import org.springframework.jdbc.core.JdbcTemplate;
 /** Creates the tables of the inbox and the outbox. An application that needs neither must start without them. */
 final class Tables {
     static final String CRASH_LOSS = "crash-loss";
+    /** The SQLSTATEs of a missing table. */
+    static final Set<String> MISSING = Set.of("42P01", "42S02");
 
     private static final Logger LOG = LoggerFactory.getLogger(Tables.class);
-    /** The SQLSTATEs of a lost connection, a deadlock and a shutdown. */
-    private static final Pattern OUTAGE = Pattern.compile("(08|40|57)...");
+    private static final String NO_PRIVILEGE = "42501";
+    /** The SQLSTATEs that last until someone acts: a missing right, a missing schema, and a setting of the server. */
+    private static final Pattern REFUSAL = Pattern.compile("42...|3F000|55000");
+    private static final Duration PAUSE_AFTER_REFUSAL = Duration.ofMinutes(1);
 
     private final DataSource database;
     private final OncemqProperties properties;
     private final boolean acceptsCrashLoss;
-    private volatile boolean isSettled;
+    private boolean isSettled;
+    private boolean wasRefused;
+    private long nextAttempt = System.nanoTime();
 
     Tables(DataSource database, OncemqProperties properties, Environment environment) {
         this.database = database;
@@ -37,12 +44,20 @@ final class Tables {
     }
 
     Inbox inbox(String name) {
-        Inbox inbox = new Inbox(name, properties.inbox().table());
+        return inboxIn(properties.inbox().table(), name);
+    }
+
+    private Inbox inboxIn(String table, String name) {
+        Inbox inbox = new Inbox(name, table);
         return acceptsCrashLoss ? inbox.acceptCrashLoss() : inbox;
     }
 
     Outbox outbox() {
-        Outbox outbox = new Outbox(properties.outbox().table());
+        return outboxIn(properties.outbox().table());
+    }
+
+    private Outbox outboxIn(String table) {
+        Outbox outbox = new Outbox(table);
         return acceptsCrashLoss ? outbox.acceptCrashLoss() : outbox;
     }
 
@@ -53,23 +68,50 @@ final class Tables {
         return Optional.of(product).filter(name -> !name.matches("(?i)postgresql|mysql|mariadb"));
     }
 
-    /** Creates the missing tables, and logs a failure. Only after an outage does it return false, and try again. */
-    boolean create() {
+    /** Creates the missing tables, and reports whether this call has succeeded in it. It only logs a failure. */
+    synchronized boolean create() {
+        if (isSettled || System.nanoTime() - nextAttempt < 0) {
+            return false;
+        }
         try {
-            if (!isSettled && unsupportedDatabase().isEmpty()) {
-                outbox().createTable(database);
-                inbox("").createTable(database);
+            if (unsupportedDatabase().isEmpty()) {
+                create(properties.outbox().table(), "oncemq_outbox", table -> outboxIn(table).createTable(database));
+                create(properties.inbox().table(), "oncemq_inbox", table -> inboxIn(table, "").createTable(database));
             }
+            isSettled = true;
         } catch (SQLException | RuntimeException e) {
-            String state = e instanceof SQLException refusal ? refusal.getSQLState() : null;
-            if (state == null || OUTAGE.matcher(state).matches()) {
-                LOG.warn("The tables of the inbox and the outbox cannot be created yet: {}", e.toString());
-                return false;
+            noteFailure(e);
+        }
+        return isSettled;
+    }
+
+    /** On PostgreSQL, a table without a name needs a schema of its own, which not every user may create. */
+    private static void create(String table, String defaultName, Creation creation) throws SQLException {
+        try {
+            creation.create(table);
+        } catch (SQLException e) {
+            if (table != null || !NO_PRIVILEGE.equals(e.getSQLState())) {
+                throw e;
             }
+            creation.create(defaultName);
+        }
+    }
+
+    private void noteFailure(Exception e) {
+        String state = e instanceof SQLException failure ? String.valueOf(failure.getSQLState()) : "";
+        if (!REFUSAL.matcher(state).matches()) {
+            LOG.warn("The tables of the inbox and the outbox cannot be created yet: {}", e.toString());
+            return;
+        }
+        nextAttempt = System.nanoTime() + PAUSE_AFTER_REFUSAL.toNanos();
+        if (!wasRefused) {
             LOG.warn("The tables of the inbox and the outbox cannot be created. Add them to your migrations, or set "
                     + "oncemq.jdbc.initialize-schema=never: {}", e.toString());
         }
-        isSettled = true;
-        return true;
+        wasRefused = true;
+    }
+
+    private interface Creation {
+        void create(String table) throws SQLException;
     }
 }

@@ -1,5 +1,6 @@
 package io.github.oncemq.spring;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowable;
 
@@ -8,6 +9,7 @@ import jakarta.jms.JMSException;
 import jakarta.jms.Message;
 import jakarta.jms.Session;
 import java.io.File;
+import java.io.IOException;
 import java.sql.Connection;
 import java.sql.DatabaseMetaData;
 import java.sql.ResultSet;
@@ -36,6 +38,7 @@ import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.boot.test.system.CapturedOutput;
 import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.context.ApplicationContext;
+import org.springframework.core.io.ClassPathResource;
 import org.springframework.core.io.DefaultResourceLoader;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
@@ -190,10 +193,51 @@ class DatabaseSetupTest {
     @Test
     void relayStartsOnceALateMigrationHasCreatedTheTable() {
         application.withPropertyValues("oncemq.jdbc.initialize-schema=never").run(context -> {
+            assertThat(catchThrowable(() -> send(context, queue, "early")))
+                    .hasMessageContainingAll("table is missing", "oncemq/db/{vendor}");
             new io.github.oncemq.jms.Outbox().createTable(database);
             send(context, queue, "late");
             assertThat(receive(context, queue)).isEqualTo("late");
         });
+    }
+
+    @Test
+    @EnabledIfEnvironmentVariable(named = "SPRING_DATASOURCE_URL", matches = "jdbc:postgresql.*")
+    void userWhoMayNotCreateSchemasGetsPlainTables() throws IOException {
+        String user = "user_" + queue.replace("-", "");
+        jdbc.execute("CREATE ROLE " + user + "; GRANT ALL ON SCHEMA public TO " + user);
+        var limited = application.withBean(Billing.class)
+                .withPropertyValues("spring.datasource.hikari.connection-init-sql=SET ROLE " + user);
+        String script = new ClassPathResource("oncemq/db/postgresql/R__oncemq.sql").getContentAsString(UTF_8);
+        for (String mode : List.of("always", "never")) {
+            if (mode.equals("never")) {
+                dropTables();
+                jdbc.execute("SET ROLE " + user + ";" + script + script);
+            }
+            limited.withPropertyValues("oncemq.jdbc.initialize-schema=" + mode).run(context -> {
+                send(context, queue, queue + "." + mode);
+                assertThat(receive(context, queue + "." + mode)).isEqualTo("billed");
+                Nodes.await(() -> CLUSTER.depth(queue) == 0);
+            });
+            assertThat(jdbc.queryForList("SELECT schemaname FROM pg_tables WHERE tableowner = ?", String.class, user))
+                    .containsExactly("public", "public");
+        }
+        jdbc.execute("DROP OWNED BY " + user + "; DROP ROLE " + user);
+    }
+
+    @Test
+    @EnabledIfEnvironmentVariable(named = "SPRING_DATASOURCE_URL", matches = "jdbc:postgresql.*")
+    void tablesAreCreatedAfterAPassingFailure() throws SQLException {
+        try (Connection other = database.getConnection()) {
+            other.createStatement().execute("SELECT pg_advisory_lock(hashtext('oncesql oncemq_outbox'))");
+            application.withPropertyValues("spring.datasource.hikari.connection-init-sql=SET lock_timeout = 100")
+                    .run(context -> {
+                        String tables = "SELECT count(to_regclass('oncemq_outbox'))";
+                        assertThat(jdbc.queryForObject(tables, Integer.class)).isZero();
+                        other.createStatement().execute("SELECT pg_advisory_unlock_all()");
+                        Nodes.await(() -> jdbc.queryForObject(tables, Integer.class) == 1);
+                    });
+        }
     }
 
     @Test
