@@ -65,10 +65,16 @@ final class Broker {
                     (connection, node) -> details.getSslBundle().createSslContext());
         }
         factory.setRemoteURI(uri.with(defaults));
-        var policy = (JmsDefaultDeserializationPolicy) factory.getDeserializationPolicy();
-        policy.setAllowList(String.join(",", trusted) + "," + policy.getAllowList());
+        addTrustedPackages(factory);
         customizers.forEach(customizer -> customizer.customize(factory));
         return factory;
+    }
+
+    /** It affects the factory's later connections, and leaves a policy of another kind alone. */
+    void addTrustedPackages(OncemqConnectionFactory factory) {
+        if (factory.getDeserializationPolicy() instanceof JmsDefaultDeserializationPolicy policy) {
+            policy.setAllowList(String.join(",", trusted) + "," + policy.getAllowList());
+        }
     }
 
     private static void putList(Map<String, String> options, String name, String[] values) {

@@ -1,5 +1,6 @@
 package io.github.oncemq.spring;
 
+import io.github.oncemq.jms.OncemqConnectionFactory;
 import jakarta.jms.ConnectionFactory;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -32,13 +33,15 @@ import org.springframework.jms.listener.adapter.MessagingMessageListenerAdapter;
  */
 final class ListenerSetup implements JmsListenerConfigurer, Ordered, ApplicationListener<ContextClosedEvent> {
     private final ApplicationContext context;
+    private final Broker broker;
     private final ListenerConnectionFactory connections;
     private final WiringCheck check;
     private final List<AbstractMessageListenerContainer> containers = new CopyOnWriteArrayList<>();
     private volatile boolean hasOwnMethodFactory;
 
-    ListenerSetup(ApplicationContext context, ListenerConnectionFactory connections, WiringCheck check) {
+    ListenerSetup(ApplicationContext context, Broker broker, ListenerConnectionFactory connections, WiringCheck check) {
         this.context = context;
+        this.broker = broker;
         this.connections = connections;
         this.check = check;
     }
@@ -59,6 +62,9 @@ final class ListenerSetup implements JmsListenerConfigurer, Ordered, Application
         for (ConnectionFactory own : context.getBeansOfType(ConnectionFactory.class, false, false).values()) {
             if (Beans.rootOf(own) instanceof JmsConnectionFactory qpid && qpid != connections.plain) {
                 qpid.setValidatePropertyNames(false); // as on the starter's, so that no header is dropped
+                if (qpid instanceof OncemqConnectionFactory ours) {
+                    broker.addTrustedPackages(ours);
+                }
             }
         }
         JmsListenerEndpointRegistry registry = registrar.getEndpointRegistry();

@@ -98,7 +98,7 @@ public final class OncemqAutoConfiguration {
         boolean keepsProducers = Binder.get(context.getEnvironment())
                 .bind("spring.jms.cache.producers", Boolean.class).orElse(true);
         var connections = new ListenerConnectionFactory(broker.newApplicationFactory(), keepsProducers);
-        return new ListenerSetup(context, connections, check);
+        return new ListenerSetup(context, broker, connections, check);
     }
 
     @Bean(name = "jmsConnectionFactory")

@@ -91,6 +91,22 @@ class TrustedClassesTest {
     }
 
     @Test
+    void applicationsOwnFactoryLoadsItsOwnAndTheNamedPackages() {
+        Applications.withJms(url).withPropertyValues("queue=" + queue, "oncemq.packages.trusted=java.io")
+                .withUserConfiguration(Application.class).withBean(Listener.class, Listener::new)
+                .withBean(OncemqConnectionFactory.class, () -> new OncemqConnectionFactory(url)).run(context -> {
+                    JmsTemplate jms = context.getBean(JmsTemplate.class);
+                    jms.convertAndSend(queue + ".other", new File("pears"));
+                    assertThat(jms.receiveAndConvert(queue + ".other")).isEqualTo(new File("pears"));
+                    jms.convertAndSend(queue + ".other", Level.INFO);
+                    assertThat(catchThrowable(() -> jms.receiveAndConvert(queue + ".other")))
+                            .hasStackTraceContaining("not trusted");
+                    jms.convertAndSend(queue, PARCEL);
+                    assertThat(got.poll(2, TimeUnit.MINUTES)).isEqualTo(PARCEL);
+                });
+    }
+
+    @Test
     void starterAlsoLoadsTheApplicationsOwnClasses() {
         Applications.withJms(url).withPropertyValues("queue=" + queue).withUserConfiguration(Application.class)
                 .withBean(Listener.class, Listener::new).run(context -> {
