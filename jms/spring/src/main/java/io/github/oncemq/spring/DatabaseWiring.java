@@ -103,6 +103,10 @@ final class DatabaseWiring {
         return Stream.ofNullable(source);
     }
 
+    static boolean hasKnownDriver(DataSource database) {
+        return targetsOf(database).anyMatch(source -> KNOWN_DRIVER.matcher(settingsOf(source)).find());
+    }
+
     /** The result may hold a password: never log it. */
     private static String settingsOf(DataSource source) {
         return SETTINGS.stream().map(getter -> Beans.property(source, getter)).toList().toString();

@@ -86,7 +86,9 @@ final class ListenerWiring {
     List<Finding> findings(SubscriptionNames subscriptions) {
         findings.addAll(subscriptions.add(name, container));
         checkTransaction();
-        if (!hasInbox()) { // whose sends go through the outbox, on any factory
+        if (hasInbox()) { // whose sends go through the outbox, on any factory
+            checkInboxDatabase();
+        } else {
             checkFactory();
         }
         checkSubscription();
@@ -234,9 +236,26 @@ final class ListenerWiring {
 
     private void requireInbox() {
         if (endpoint != null && !hasInbox() && !DatabaseWrites.recordsByHand(endpoint.getBean())) {
+            String remedy = unsupportedDatabase()
+                    .map(product -> "@Inbox does not work on " + product + ", so make a repeat harmless and accept "
+                            + "this finding, or use @Inbox on PostgreSQL, MySQL or MariaDB")
+                    .orElse("Add @Inbox(\"NAME\") to the method, unless a repeat does no harm");
             add("inbox", "commits in the database before its message is acknowledged, so a crash or a failover "
-                    + "repeats its work", "Add @Inbox(\"NAME\") to the method, unless a repeat does no harm");
+                    + "repeats its work", remedy);
         }
+    }
+
+    private void checkInboxDatabase() {
+        unsupportedDatabase().ifPresent(product -> add("inbox-database", "has @Inbox, which does not work on "
+                + product + ", so every message fails", "Use PostgreSQL, MySQL or MariaDB. Or remove @Inbox, make a "
+                + "repeat harmless, and add inbox:" + name + " to oncemq.accept"));
+    }
+
+    private Optional<String> unsupportedDatabase() {
+        if (!beans.factory().containsBean(OncemqDatabaseAutoConfiguration.INBOXES)) {
+            return Optional.empty();
+        }
+        return beans.factory().getBean(Tables.class).visiblyUnsupportedDatabase();
     }
 
     private boolean hasInbox() {

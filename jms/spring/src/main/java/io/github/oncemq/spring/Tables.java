@@ -14,6 +14,7 @@ import org.slf4j.LoggerFactory;
 import org.springframework.boot.context.properties.bind.Bindable;
 import org.springframework.boot.context.properties.bind.Binder;
 import org.springframework.core.env.Environment;
+import org.springframework.dao.DataAccessException;
 import org.springframework.jdbc.core.JdbcTemplate;
 
 /** Creates the tables of the inbox and the outbox. An application that needs neither must start without them. */
@@ -33,6 +34,8 @@ final class Tables {
     private final boolean acceptsCrashLoss;
     private boolean isSettled;
     private boolean wasRefused;
+    private boolean hasLooked;
+    private String unsupported; // null unless a look has found such a database
     private long nextAttempt = System.nanoTime();
 
     Tables(DataSource database, OncemqProperties properties, Environment environment) {
@@ -66,6 +69,19 @@ final class Tables {
         String product = new JdbcTemplate(database)
                 .execute((Connection connection) -> connection.getMetaData().getDatabaseProductName());
         return Optional.of(product).filter(name -> !name.matches("(?i)postgresql|mysql|mariadb"));
+    }
+
+    /** Like {@link #unsupportedDatabase}, but empty if it cannot connect. It tries once, unless the URL tells. */
+    synchronized Optional<String> visiblyUnsupportedDatabase() {
+        if (!hasLooked && !DatabaseWiring.hasKnownDriver(database)) {
+            try {
+                unsupported = unsupportedDatabase().orElse(null);
+            } catch (DataAccessException e) {
+                LOG.debug("The kind of the database is unknown", e);
+            }
+        }
+        hasLooked = true;
+        return Optional.ofNullable(unsupported);
     }
 
     /** Creates the missing tables, and reports whether this call has succeeded in it. It only logs a failure. */

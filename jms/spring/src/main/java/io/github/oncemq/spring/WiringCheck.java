@@ -30,7 +30,7 @@ import org.springframework.util.ClassUtils;
 /**
  * Finds the set-ups that can lose or duplicate work, before the listeners start. It makes a container's sessions
  * transacted. Any other {@link Finding} that oncemq.accept does not name stops the start, or the creation of a later
- * listener, with an IllegalStateException. The check connects only to MySQL and MariaDB.
+ * listener, with an IllegalStateException. The check connects to no broker, and not to PostgreSQL.
  */
 final class WiringCheck implements BeanPostProcessor, SmartLifecycle, ApplicationListener<ApplicationStartedEvent> {
     private static final Logger LOG = LoggerFactory.getLogger(WiringCheck.class);

@@ -8,6 +8,7 @@ import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.jms.annotation.JmsListener;
 import org.springframework.jms.config.DefaultJmsListenerContainerFactory;
+import org.springframework.transaction.annotation.Transactional;
 
 /** Tests that listeners which could never work stop the start. They never run, so it needs no node. */
 class ListenerRefusalTest {
@@ -28,6 +29,30 @@ class ListenerRefusalTest {
 
         @JmsListener(destination = "${second}", subscription = "billing")
         void paid(String text) {}
+    }
+
+    static class Writer {
+        @JmsListener(destination = "orders")
+        @Transactional
+        public void on(String text) {}
+    }
+
+    static class WriterWithInbox {
+        @JmsListener(destination = "orders")
+        @Inbox("writer")
+        public void on(String text) {}
+    }
+
+    @Test
+    void inboxOnAnotherDatabaseStopsTheStartWithACureThatWorks() {
+        var onH2 = Applications.withDatabase(NO_NODE).withPropertyValues(IDLE, "spring.datasource.url=jdbc:h2:mem:");
+        onH2.withBean("writer", WriterWithInbox.class).withPropertyValues("oncemq.jdbc.initialize-schema=never")
+                .run(context -> assertThat(context).getFailure().rootCause()
+                        .hasMessageContainingAll("does not work on H2", "remove @Inbox", "add inbox:writer.on"));
+        onH2.withBean("writer", Writer.class).run(context -> assertThat(context).getFailure().rootCause()
+                .hasMessageContainingAll("does not work on H2", "inbox:writer.on").hasMessageNotContaining("Add @"));
+        onH2.withBean("writer", Writer.class).withPropertyValues("oncemq.accept=inbox:writer.on")
+                .run(context -> assertThat(context).hasNotFailed());
     }
 
     private static ApplicationContextRunner listening(Class<?> type, String second) {
