@@ -61,7 +61,7 @@ final class LateReplies implements MethodInterceptor {
     }
 
     /** It goes by the name, because Qpid shows the reply address of another language's client as a plain queue. */
-    private static boolean isTemporary(Object destination) {
+    static boolean isTemporary(Object destination) {
         return destination instanceof JmsDestination named
                 && (named.getAddress().startsWith("temp-queue:") || named.getAddress().startsWith("temp-topic:"));
     }

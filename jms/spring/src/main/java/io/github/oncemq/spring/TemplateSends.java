@@ -32,6 +32,7 @@ final class TemplateSends implements BeanPostProcessor {
 
     private final WiringCheck check;
     private final ObjectProvider<TemplateOutbox> outboxes;
+    private volatile TemplateOutbox used; // null until a template has sent through it
 
     TemplateSends(WiringCheck check, ObjectProvider<TemplateOutbox> outboxes) {
         this.check = check;
@@ -63,7 +64,16 @@ final class TemplateSends implements BeanPostProcessor {
 
     /** Opens a connection. In a database's transaction, that is put off until something needs the broker. */
     Connection connect(ConnectionFactory factory, DivertedSession.Opener<Connection> real) throws JMSException {
-        return writing() == null ? real.open() : DivertedSession.connection(this, factory, real);
+        DivertedSession.Opener<Connection> following = () -> FollowingSession.connection(real.open(), destination ->
+                writing() == null && hasGroups() ? used.follower(factory, destination) : null);
+        if (writing() != null) {
+            return DivertedSession.connection(this, factory, following);
+        }
+        return hasGroups() ? following.open() : real.open();
+    }
+
+    private boolean hasGroups() {
+        return used != null && used.hasGroups();
     }
 
     /** Reports whether the thread's next send by a template on that factory must not go straight to the broker. */
@@ -79,7 +89,8 @@ final class TemplateSends implements BeanPostProcessor {
             if (obstacle.isPresent()) {
                 throw new IllegalTransactionStateException(obstacle.get().toString());
             }
-            outboxes.getObject().add(destination, message, options);
+            used = outboxes.getObject();
+            used.add(destination, message, options);
         });
     }
 

@@ -39,6 +39,8 @@ import org.springframework.jms.core.JmsTemplate;
 import org.springframework.jms.listener.DefaultMessageListenerContainer;
 import org.springframework.transaction.PlatformTransactionManager;
 import org.springframework.transaction.TransactionDefinition;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.transaction.support.TransactionTemplate;
 
 /** Tests a template in a database's transaction. The variable SPRING_DATASOURCE_URL names the database. */
@@ -160,6 +162,43 @@ class TemplateTest {
                 jms.convertAndSend(queue, "rolled back");
             });
             assertThat(CLUSTER.depth(queue)).isEqualTo(3);
+        });
+    }
+
+    /** Without a relay, a message that does not follow would be the first. The thread holds the whole pool. */
+    @Test
+    void laterSendsOfAGroupFollowThroughTheOutbox() {
+        application.withPropertyValues("oncemq.outbox.relay-enabled=false", "spring.jms.template.priority=7",
+                "spring.datasource.hikari.maximum-pool-size=1").run(context -> {
+                    Consumer<Integer> send = number -> jms(context).convertAndSend(queue, number, message -> {
+                        message.setStringProperty("JMSXGroupID", "g");
+                        return message;
+                    });
+                    send.accept(0);
+                    commit(context, jms -> {
+                        send.accept(1);
+                        TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
+                            @Override
+                            public void afterCommit() {
+                                send.accept(2);
+                            }
+                        });
+                    });
+                    send.accept(3);
+                    TransactionTemplate other = transactions(context);
+                    other.setPropagationBehavior(TransactionDefinition.PROPAGATION_NOT_SUPPORTED);
+                    rollBack(context, jms -> other.executeWithoutResult(status -> send.accept(4)));
+                    TransactionTemplate reading = transactions(context);
+                    reading.setReadOnly(true);
+                    reading.executeWithoutResult(status -> send.accept(5));
+                    jms(context).convertAndSend(queue, "no group");
+                    assertThat(CLUSTER.depth(queue)).isEqualTo(2);
+                });
+        application.run(context -> {
+            for (Object body : List.of(0, "no group", 1, 2, 3, 4, 5)) {
+                Message got = jms(context).receive(queue);
+                assertThat(List.of(got.getBody(Object.class), got.getJMSPriority())).containsExactly(body, 7);
+            }
         });
     }
 
