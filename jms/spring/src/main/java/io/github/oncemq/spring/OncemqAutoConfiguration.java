@@ -117,8 +117,8 @@ public final class OncemqAutoConfiguration {
     @Bean(name = "jmsConnectionFactory")
     @ConditionalOnMissingBean(ConnectionFactory.class)
     @ConditionalOnBooleanProperty(name = "spring.jms.cache.enabled", havingValue = false)
-    ConnectionFactory plainConnectionFactory(ListenerSetup listeners) {
-        return listeners.connections().plain;
+    ConnectionFactory plainConnectionFactory(ListenerSetup listeners, TemplateSends sends) {
+        return sends.cover(listeners.connections().plain);
     }
 
     private record PropertiesDetails(OncemqProperties properties, ObjectProvider<SslBundles> bundles)

@@ -56,10 +56,15 @@ final class TemplateSends implements BeanPostProcessor {
             ConnectionFactory factory = template.getConnectionFactory();
             boolean isCovered = factory instanceof TemplateConnectionFactory || factory instanceof OwnFactory;
             if (!isCovered && Beans.rootOf(factory) instanceof JmsConnectionFactory) {
-                template.setConnectionFactory(new OwnFactory(factory));
+                template.setConnectionFactory(cover(factory));
             }
         }
         return bean;
+    }
+
+    /** Returns a view of a factory, on which every template's sends are decided here. */
+    ConnectionFactory cover(ConnectionFactory factory) {
+        return new OwnFactory(factory);
     }
 
     /** Opens a connection. In a database's transaction, that is put off until something needs the broker. */
@@ -147,7 +152,7 @@ final class TemplateSends implements BeanPostProcessor {
         }
     }
 
-    /** Stands for a template's factory that is not the starter's. The template still finds a listener's session. */
+    /** Stands for a factory other than the starter's caching one. A template still finds a listener's session. */
     private final class OwnFactory extends DelegatingConnectionFactory implements InfrastructureProxy {
         OwnFactory(ConnectionFactory target) {
             setTargetConnectionFactory(target);

@@ -80,10 +80,12 @@ class TemplateTest {
         assertThat(jms(context).receiveAndConvert(queue)).isEqualTo("committed");
     }
 
-    @Test
-    void sendSharesTheFateOfTheRowsAlsoOnATemplateThatIsNoBean() {
-        application.run(context -> {
-            rollBack(context, jms -> new JmsTemplate(jms.getConnectionFactory()).convertAndSend(queue, "rolled back"));
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void sendSharesTheFateOfTheRowsAlsoOnATemplateThatIsNoBean(boolean caches) {
+        application.withPropertyValues("spring.jms.cache.enabled=" + caches).run(context -> {
+            var own = new JmsTemplate(context.getBean(ConnectionFactory.class));
+            rollBack(context, jms -> own.convertAndSend(queue, "rolled back"));
             assertSendsOnlyWhatIsCommitted(context);
         });
     }
