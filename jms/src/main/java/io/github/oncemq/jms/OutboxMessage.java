@@ -73,12 +73,12 @@ public final class OutboxMessage {
         return body(new Data(new Binary(bytes.clone())), AmqpMessageSupport.JMS_BYTES_MESSAGE);
     }
 
-    /** Makes it a MapMessage, with a copy of the entries. Their values are like those of properties, or bytes. */
+    /** Makes it a MapMessage, with a copy of the entries. A value is like that of a property, a char or bytes. */
     public OutboxMessage map(Map<String, ?> entries) {
         Map<String, Object> copy = new LinkedHashMap<>();
         entries.forEach((name, value) -> {
             boolean isBytes = value instanceof byte[];
-            checkEntry(name, isBytes ? null : value);
+            checkEntry(name, isBytes || value instanceof Character ? null : value);
             copy.put(name, isBytes ? new Binary(((byte[]) value).clone()) : value);
         });
         return body(new AmqpValue(copy), AmqpMessageSupport.JMS_MAP_MESSAGE);

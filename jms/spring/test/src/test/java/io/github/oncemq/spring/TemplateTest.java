@@ -12,6 +12,7 @@ import jakarta.jms.Message;
 import jakarta.jms.MessageListener;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
@@ -122,7 +123,11 @@ class TemplateTest {
         application.withPropertyValues("spring.jms.template.priority=7", "spring.jms.template.time-to-live=1h")
                 .run(context -> {
                     AtomicReference<Message> sent = new AtomicReference<>();
-                    commit(context, jms -> jms.convertAndSend(queue, Map.of("photo", new byte[] {1, 2}), message -> {
+                    Map<String, Object> values = Map.of("char", '\u20ac', "boolean", true, "byte", (byte) 1,
+                            "short", (short) 2, "int", 3, "long", 4L, "float", 5f, "double", 6d, "string", "7");
+                    commit(context, jms -> jms.convertAndSend(queue, values, message -> {
+                        ((MapMessage) message).setBytes("photo", new byte[] {0, 1, 2}, 1, 2);
+                        ((MapMessage) message).setString("nothing", null);
                         message.setStringProperty("JMSXGroupID", "g");
                         message.setIntProperty("JMSXGroupSeq", 3);
                         message.setStringProperty("JMSXAppID", "shop");
@@ -133,6 +138,9 @@ class TemplateTest {
                     MapMessage got = (MapMessage) jms(context).receive(queue);
                     assertThat(got.getJMSMessageID()).isEqualTo(sent.get().getJMSMessageID());
                     assertThat(got.getBytes("photo")).containsExactly(1, 2);
+                    Map<?, ?> entries = got.getBody(Map.class);
+                    assertThat(new HashMap<Object, Object>(entries))
+                            .containsAllEntriesOf(values).containsEntry("nothing", null);
                     assertThat(List.of("JMSXGroupID", "JMSXGroupSeq", "JMSXAppID", "tenant-id"))
                             .map(got::getObjectProperty).containsExactly("g", 3, "shop", "7");
                     assertThat(got.getJMSPriority()).isEqualTo(7);
