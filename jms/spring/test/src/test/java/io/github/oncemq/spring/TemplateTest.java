@@ -10,6 +10,8 @@ import jakarta.jms.ConnectionFactory;
 import jakarta.jms.MapMessage;
 import jakarta.jms.Message;
 import jakarta.jms.MessageListener;
+import java.net.URL;
+import java.net.URLClassLoader;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.HashMap;
@@ -21,6 +23,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import javax.sql.DataSource;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -43,6 +46,7 @@ import org.springframework.transaction.TransactionDefinition;
 import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.transaction.support.TransactionTemplate;
+import org.springframework.util.ClassUtils;
 
 /** Tests a template in a database's transaction. The variable SPRING_DATASOURCE_URL names the database. */
 class TemplateTest {
@@ -210,6 +214,22 @@ class TemplateTest {
                 assertThat(List.of(got.getBody(Object.class), got.getJMSPriority())).containsExactly(body, 7);
             }
         });
+    }
+
+    @Test
+    void sparePoolsNeedNoHikari() throws Exception {
+        URL[] jars = Stream.of(SparePools.class, ClassUtils.class)
+                .map(type -> type.getProtectionDomain().getCodeSource().getLocation()).toArray(URL[]::new);
+        try (var loader = new URLClassLoader(jars, ClassLoader.getPlatformClassLoader())) {
+            var constructor = loader.loadClass(SparePools.class.getName()).getDeclaredConstructor();
+            constructor.setAccessible(true);
+            var of = constructor.getDeclaringClass().getDeclaredMethod("of", DataSource.class);
+            of.setAccessible(true);
+            DataSource plain = new DriverManagerDataSource();
+            try (var spares = (AutoCloseable) constructor.newInstance()) {
+                assertThat(of.invoke(spares, plain)).isSameAs(plain);
+            }
+        }
     }
 
     /** It answers a request. */
