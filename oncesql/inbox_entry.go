@@ -259,8 +259,7 @@ func (e *entry) placeID() string {
 }
 
 func (e *entry) isAmong(ctx context.Context, q querier, places []sideRow) (bool, error) {
-	own, found := e.placeFields(), false
-	var doubt func() error
+	own, found, doubt := e.placeFields(), false, false
 	for _, place := range places {
 		if e.notes.Has(received.RowNote(placesOf(e.consumer), place.id)) {
 			return false, e.sentBack()
@@ -273,19 +272,17 @@ func (e *entry) isAmong(ctx context.Context, q querier, places []sideRow) (bool,
 		switch {
 		case same && (body == "" || body == e.body || compat.V05()):
 			found = true
-		case same:
-			doubt = e.otherBody
-		case !sure && doubt == nil:
-			doubt = e.mayBeRepeat
+		case same || !sure:
+			doubt = true
 		}
 	}
-	if found || doubt == nil {
+	if found || !doubt {
 		return found, nil
 	}
 	if isNew, err := e.probe(ctx, q, e.newRow()); isNew || err != nil {
 		return false, err
 	}
-	return false, doubt()
+	return false, e.usedID()
 }
 
 // newRow returns the id of the row by which an operator says that this very message is no repeat.
@@ -293,10 +290,10 @@ func (e *entry) newRow() string {
 	return "new." + received.Hash(fmt.Sprintf("%s %s %d", e.id, e.place.First, e.place.Position), 16)
 }
 
-// otherBody puts the step first, because a dead letter keeps only the start of its reason.
-func (e *entry) otherBody() error {
-	return oncemq.Reject(fmt.Errorf("oncesql: its ID came with another body before: if it is no repeat, INSERT INTO %s "+
-		"(consumer, id, handled_at) VALUES ('%s', '%s', %d), and retry; the ID is %q",
+// usedID puts the step first, because a dead letter keeps only the start of its reason.
+func (e *entry) usedID() error {
+	return oncemq.Reject(fmt.Errorf("oncesql: its ID was handled before: if it is no repeat, "+
+		"INSERT INTO %s (consumer, id, handled_at) VALUES ('%s', '%s', %d), and retry; the ID is %q",
 		e.name, strings.ReplaceAll(placesOf(e.consumer), "'", "''"), e.newRow(), time.Now().UnixMilli(), e.id))
 }
 

@@ -215,12 +215,12 @@ export class Entry {
     // By this row, an operator says that this very message is no repeat.
     const row = [this.#placeRow[0], `new.${digest(`${this.#id} ${this.origin.first} ${this.origin.position}`, 16)}`];
     if ((await this.#select(ROW, row)).length > 0) return false;
-    throw same.length > 0 ? this.#otherBody(row) : this.#inDoubt();
+    throw this.#usedId(row);
   }
 
   /** The step comes first, because a dead letter keeps only the start of its reason. */
-  #otherBody([consumer, id]: string[]): Reject {
-    return new Reject(`its ID came with another body before: if it is no repeat, INSERT INTO ${this.table} ` +
+  #usedId([consumer, id]: string[]): Reject {
+    return new Reject(`its ID was handled before: if it is no repeat, INSERT INTO ${this.table} ` +
       `(consumer, id, handled_at) VALUES ('${consumer.replaceAll("'", "''")}', '${id}', ${Date.now()}), and retry; ` +
       `the ID is ${JSON.stringify(this.#id)}`);
   }

@@ -165,7 +165,7 @@ class Entry:
         if bodies & {"", self._body} or (bodies and (not self._body or like_0_5())):
             return True
         if (bodies or None in verdicts.values()) and not await self._rows.read(database, self._new_row()):
-            raise self._other_body() if bodies else self._in_doubt()
+            raise self._used_id()
         return False
 
     def _new_row(self) -> Key:
@@ -173,11 +173,11 @@ class Entry:
         place = place_of(self._message)
         return self._places, "new." + digest(f"{self.id} {place.first} {place.position}", 16)
 
-    def _other_body(self) -> Reject:
+    def _used_id(self) -> Reject:
         """The step comes first, because a dead letter keeps only the start of its reason."""
         consumer, id = (each.replace("'", "''") for each in self._new_row())
         return Reject(
-            f"its ID came with another body before: if it is no repeat, INSERT INTO {self._rows.table.name} "
+            f"its ID was handled before: if it is no repeat, INSERT INTO {self._rows.table.name} "
             f"(consumer, id, handled_at) VALUES ('{consumer}', '{id}', {now()}), and retry; the ID is {self.id!r}"
         )
 

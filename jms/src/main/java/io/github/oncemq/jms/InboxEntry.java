@@ -149,7 +149,6 @@ final class InboxEntry {
 
     private boolean isAmong(Map<String, Long> known) throws SQLException {
         boolean found = false;
-        boolean otherBody = false;
         boolean doubtful = false;
         for (Map.Entry<String, Long> place : known.entrySet()) {
             checkNotSentBack(places + " " + place.getKey());
@@ -159,7 +158,7 @@ final class InboxEntry {
             int deciding = addressed ? ADDRESS : POSITION;
             if (sameQueue && own[deciding].equals(other[deciding]) || Compat.isV05()) { // v0.5.0 compared only IDs
                 checkFinished(place.getValue());
-                otherBody = true;
+                doubtful = true;
                 found |= other.length == BODY || other[BODY].equals(body) || body.isEmpty() || Compat.isV05();
             } else if (sameQueue) {
                 doubtful |= !addressed;
@@ -167,21 +166,21 @@ final class InboxEntry {
                 doubtful |= own[HERE].equals(other[HERE]); // the other may have come back through a retry queue
             }
         }
-        if (found || !otherBody && !doubtful) {
+        if (found || !doubtful) {
             return found;
         }
         // By this row, an operator says that this very message is no repeat.
         String position = Long.toUnsignedString(message.position);
         String row = "new." + hash(message.id + " " + message.first + " " + position, 16);
         if (handledAt(places, row, "{latest}") == 0) {
-            throw otherBody ? otherBody(row) : mayBeRepeat();
+            throw usedId(row);
         }
         return false;
     }
 
     /** The step comes first, because a dead letter keeps only the start of its reason. */
-    private RuntimeException otherBody(String row) {
-        return refusalWith("its ID came with another body before: if it is no repeat, INSERT INTO " + table.name
+    private RuntimeException usedId(String row) {
+        return refusalWith("its ID was handled before: if it is no repeat, INSERT INTO " + table.name
                 + " (consumer, id, handled_at) VALUES ('" + places.replace("'", "''") + "', '" + row + "', "
                 + System.currentTimeMillis() + "), and retry; the ID is \"" + message.id + "\"");
     }
