@@ -65,22 +65,25 @@ func (v *values) content(code byte) []byte {
 	if code < message.CodeList8 {
 		return append(binary.BigEndian.AppendUint32([]byte{message.CodeBinary32}, uint32(size)), v.take(size)...)
 	}
-	kind, count, item := byte(message.CodeList32), v.size(code), v.next
+	head, count, item := []byte{message.CodeList32}, v.size(code), v.next
 	switch code | 0x10 {
 	case message.CodeMap32:
-		kind, count, item = message.CodeMap32, count/2, func() []byte { return append(v.next(), v.next()...) }
+		head[0], count, item = message.CodeMap32, count/2, func() []byte { return append(v.next(), v.next()...) }
 	case codeArray32:
 		descriptors, element := v.constructor()
-		item = func() []byte { return slices.Concat(descriptors, v.content(element)) }
+		item = func() []byte { return v.content(element) }
+		if len(descriptors) > 0 { // repeating them for each element could take gigabytes
+			head = append([]byte{codeArray32}, descriptors...)
+		}
 	}
 	items := make([][]byte, count)
 	for i := range items {
 		items[i] = item()
 	}
-	if kind == message.CodeMap32 {
+	if head[0] == message.CodeMap32 {
 		slices.SortFunc(items, bytes.Compare)
 	}
-	return slices.Concat([]byte{kind}, bytes.Join(items, nil), []byte{endOfItems})
+	return slices.Concat(head, bytes.Join(items, nil), []byte{endOfItems})
 }
 
 // size reads a size or a count, whose width depends on the constructor.

@@ -29,16 +29,16 @@ class Values {
   constructor(readonly data: Buffer) {}
 
   next(): Buffer {
-    return this.#reader()();
+    const descriptors = this.#descriptors();
+    const content = this.#content(this.#take(1)[0]);
+    return descriptors.length > 0 ? Buffer.concat([...descriptors, content]) : content;
   }
 
-  /** Reads a constructor, and returns a function that reads a value for it. */
-  #reader(): () => Buffer {
-    const [code] = this.#take(1);
-    if (code !== 0) return () => this.#content(code);
-    const descriptor = this.next();
-    const described = this.#reader();
-    return () => Buffer.concat([Buffer.of(0), descriptor, described()]);
+  /** Reads a constructor up to its code. */
+  #descriptors(): Buffer[] {
+    const parts = [];
+    while (this.data[this.#at] === 0) parts.push(this.#take(1), this.next());
+    return parts;
   }
 
   #content(code: number): Buffer {
@@ -50,8 +50,16 @@ class Values {
       const entries = Array.from({ length: length / 2 }, () => Buffer.concat([this.next(), this.next()]));
       return Buffer.concat([Buffer.of(MAP), ...entries.sort(Buffer.compare), END]);
     }
-    const item = (code | WIDE) === ARRAY ? this.#reader() : () => this.next();
-    return Buffer.concat([Buffer.of(LIST), ...Array.from({ length }, item), END]);
+    if ((code | WIDE) === ARRAY) return this.#array(length);
+    return Buffer.concat([Buffer.of(LIST), ...Array.from({ length }, () => this.next()), END]);
+  }
+
+  /** The descriptors count once, because repeating them for each element could take gigabytes. */
+  #array(length: number): Buffer {
+    const descriptors = this.#descriptors();
+    const [code] = this.#take(1);
+    const elements = Array.from({ length }, () => this.#content(code));
+    return Buffer.concat([Buffer.of(descriptors.length > 0 ? ARRAY : LIST), ...descriptors, ...elements, END]);
   }
 
   #size(code: number): number {

@@ -83,5 +83,6 @@ def _collection(code: int, items: _Values) -> bytes:
         return bytes([_MAP]) + b"".join(sorted(items.next() + items.next() for _ in range(count // 2))) + _END
     if code | _WIDE == _ARRAY:
         descriptors, element = items.constructor()
-        return _LIST + b"".join(descriptors + _canonical(element, items.content(element)) for _ in range(count)) + _END
+        head = bytes([_ARRAY]) + descriptors if descriptors else _LIST  # repeating them could take gigabytes
+        return head + b"".join(_canonical(element, items.content(element)) for _ in range(count)) + _END
     return _LIST + b"".join(items.next() for _ in range(count)) + _END

@@ -5,7 +5,6 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Set;
-import java.util.function.Supplier;
 
 /** The hash of a message's body. docs/format/sql.md defines it, and testdata/body-hashes.json has examples. */
 final class BodyHash {
@@ -46,18 +45,23 @@ final class BodyHash {
 
     /** Returns the canonical form of the next value. */
     private byte[] next() {
-        return reader().get();
+        List<byte[]> parts = descriptors();
+        parts.add(content(data.get() & 0xff));
+        return parts.size() == 1 ? parts.get(0) : concat(parts);
     }
 
-    /** Reads a constructor, and returns a function that reads a value for it. */
-    private Supplier<byte[]> reader() {
-        int code = data.get() & 0xff;
-        if (code != 0) {
-            return () -> code < 0xa0 ? fixed(code, take(1 << (code >> 4) >> 5)) : sized(code, size(code));
+    /** Reads a constructor up to its code. */
+    private List<byte[]> descriptors() {
+        List<byte[]> parts = new ArrayList<>();
+        while (data.get(data.position()) == 0) {
+            parts.add(take(1));
+            parts.add(next());
         }
-        byte[] descriptor = next();
-        Supplier<byte[]> described = reader();
-        return () -> join(0, List.of(descriptor, described.get()));
+        return parts;
+    }
+
+    private byte[] content(int code) {
+        return code < 0xa0 ? fixed(code, take(1 << (code >> 4) >> 5)) : sized(code, size(code));
     }
 
     private static byte[] fixed(int code, byte[] content) {
@@ -77,17 +81,31 @@ final class BodyHash {
         if (code < 0xc0) {
             return join(TEXT, List.of(ByteBuffer.allocate(Integer.BYTES).putInt(size).array(), take(size)));
         }
+        if ((code | WIDE) == ARRAY) {
+            return array(size(code));
+        }
         boolean isMap = (code | WIDE) == MAP;
         int count = size(code) / (isMap ? 2 : 1);
-        Supplier<byte[]> item = (code | WIDE) == ARRAY ? reader() : this::next;
         List<byte[]> items = new ArrayList<>();
         while (items.size() < count) {
-            items.add(isMap ? concat(List.of(next(), next())) : item.get());
+            items.add(isMap ? concat(List.of(next(), next())) : next());
         }
         if (isMap) {
             items.sort(Arrays::compareUnsigned);
         }
         return join(isMap ? MAP : LIST, List.of(concat(items), END));
+    }
+
+    /** The descriptors count once, because repeating them for each element could take gigabytes. */
+    private byte[] array(int count) {
+        List<byte[]> parts = descriptors();
+        int kind = parts.isEmpty() ? LIST : ARRAY;
+        int code = data.get() & 0xff;
+        for (int i = 0; i < count; i++) {
+            parts.add(content(code));
+        }
+        parts.add(END);
+        return join(kind, parts);
     }
 
     private int size(int code) {
