@@ -157,9 +157,10 @@ func comesTrue(holds func() bool) bool {
 }
 
 // retryDeadLetters waits for that many dead letters, and sends them back as an operator would.
-func (c *cell) retryDeadLetters(n int) {
+func (c *cell) retryDeadLetters(n int, flags ...string) {
 	c.await("there are dead letters", func() bool { return c.dead() == n })
 	cmd := exec.Command(cluster.Binary(c.t), "dlq", "retry", "DLQ."+c.name, "--yes", "--admin", c.Nodes[0].Admin)
+	cmd.Args = append(cmd.Args, flags...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		c.t.Fatalf("%v: %s", err, out)
 	}

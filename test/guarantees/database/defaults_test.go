@@ -34,7 +34,25 @@ func reusesAnID(c *cell, next func()) {
 	c.send(c.name, &oncemq.Message{ID: "shared", Value: second.Value}) // without To, its retry has no address
 	c.await("there is a dead letter", func() bool { return c.dead() > 0 && c.depth(c.name) == 0 })
 	want(c.t, "bookings and dead letters", [2]int{len(c.booked()), c.dead()}, [2]int{1, 1})
+	followTheDeadLettersStep(c)
+	send(first)
+}
 
+// reusesADuplicateID sends two payments with one duplicate ID, and retries the dead letter that the broker makes.
+func reusesADuplicateID(c *cell, subscription string) {
+	c.start(c.name, subscription)
+	first := c.owe(books)
+	first.To = c.name
+	c.send(c.name, first)
+	c.settle()
+	c.send(c.name, &oncemq.Message{DuplicateID: first.DuplicateID, To: c.name, Value: c.owe(books).Value})
+	c.retryDeadLetters(1, "--reason", "duplicate-id")
+	c.await("the inbox has made a dead letter", func() bool { return c.dead() == 1 })
+	want(c.t, "bookings", len(c.booked()), 1)
+	followTheDeadLettersStep(c)
+}
+
+func followTheDeadLettersStep(c *cell) {
 	letters := c.receiver("DLQ." + c.name)
 	letter := must(letters.Receive(c.ctx))
 	reason := fmt.Sprint(letter.Message.Annotations["x-opt-oncemq-death"])
@@ -47,7 +65,22 @@ func reusesAnID(c *cell, next func()) {
 	must(c.site.db.Exec(step[1]))
 	c.retryDeadLetters(1)
 	c.settle()
-	send(first)
+}
+
+func TestRetriedDuplicateIDNamesAStepThatGetsItHandled(t *testing.T) {
+	t.Parallel()
+	b, drivers, s := newBroker(t), newDrivers(t, ""), newSiteWithoutSynchronousCommit(t)
+	for _, library := range testkit.ByForm([]string{"pgx"}, []string{"pgx", "psycopg", "jdbc", "node/pg"}) {
+		for kind, subscription := range map[string]string{"queue": "", "topic": "billing"} {
+			t.Run(library+"/"+kind, func(cellT *testing.T) {
+				w := way{library, "postgres"}
+				needs(cellT, w)
+				c := newCell(cellT, b, s, drivers.of(w), w)
+				reusesADuplicateID(c, subscription)
+				c.finish()
+			})
+		}
+	}
 }
 
 // insistOnDisk fails each commit that has booked, or has changed the outbox, and would not wait for the disk.

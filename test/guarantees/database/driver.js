@@ -16,7 +16,8 @@ async function serve(command, signal) {
     }
   });
   try {
-    await client.consume(command.From, work, { concurrency: command.Concurrency, signal });
+    const from = command.Subscription ? `topic://${command.From}::${command.Subscription}` : command.From;
+    await client.consume(from, work, { concurrency: command.Concurrency, signal });
   } finally {
     await Promise.all([client.close(), end()]);
   }
