@@ -7,7 +7,10 @@ import type { Attempt, Transact } from "./service-attempt.js";
 import { framed } from "./service-framed.js";
 import { sqlState } from "./sql-errors.js";
 import { begin, borrow, limited, READ_ONLY, rollBack, SILENCE_MS } from "./sql-pool.js";
-import { type QueryFunction, queryOf } from "./sql-query.js";
+import { type QueryFunction, queryOf, WAIT_FOR_DISK } from "./sql-query.js";
+
+/** A send makes the commit wait too, but not if it was rolled back to a savepoint. */
+const TO_DISK = `SELECT ${WAIT_FOR_DISK}`;
 
 export interface Library {
   /** For the relay and the service's other work. */
@@ -84,7 +87,7 @@ function transactIn(pool: DatabasePool): Transact {
       await beginLimited(loan.db, attempt);
       await ended.race(body({ query: queryOf(db), lend: (work) => guarded(db, work) }));
       attempt.beginCommit();
-      if (await ended.race(loan.commit()) !== "COMMIT") {
+      if (await ended.race(loan.commit(attempt.hasSent ? `${TO_DISK}; COMMIT` : "COMMIT")) !== "COMMIT") {
         attempt.stage = "check"; // the outcome is known
         throw new OncemQError(WENT_ON);
       }
@@ -170,7 +173,7 @@ function withPrisma(prisma: any, databaseUrl?: string): Library {
       const query = queryOf(queryIn(tx));
       try {
         if (!attempt.ended.passed) await attempt.ended.race(body({ query, lend: (lent) => lent(tx) }));
-        await query("SELECT 1"); // Prisma takes the commit of a failed transaction for a success
+        await query(TO_DISK); // it also fails if the transaction has, whose commit Prisma takes for a success
       } finally {
         refusal = new OncemQError("the transaction has ended: its function must await all its work");
         // The later statements of a nested write would follow the end of the transaction, and commit by themselves.

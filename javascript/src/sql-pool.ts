@@ -27,9 +27,9 @@ export class Loan {
 
   /**
    * Commits, and returns the command that the server reports. It throws RetryLater if the wait for a synchronous
-   * standby was cancelled, which PostgreSQL reports as a success with a warning.
+   * standby was cancelled, which PostgreSQL reports as a success with a warning. The script ends with COMMIT.
    */
-  async commit(): Promise<string> {
+  async commit(script = "COMMIT"): Promise<string> {
     const events = this.db as PoolClient & EventEmitter;
     let isCancelled = false;
     const onNotice = ({ routine }: { routine?: string }): void => {
@@ -37,7 +37,7 @@ export class Loan {
     };
     events.on("notice", onNotice);
     try {
-      const { command } = await this.db.query("COMMIT");
+      const [{ command }] = [await this.db.query(script)].flat().slice(-1);
       if (!isCancelled) return command;
       throw new RetryLater("the wait for the database's standby was cancelled, so a failover may undo the commit");
     } finally {

@@ -275,6 +275,24 @@ test("it sends in the caller's own transaction, and not outside one", async (t) 
   assert.equal(await count("oncemq.outbox"), 1);
 });
 
+test("a transaction waits for the disk even if its only send was rolled back", async (t) => {
+  const { service, name, admin, run, nest, book, booked, count } = await setUp(t);
+  // The trigger runs at the commit. It sets local, because the standby is missing.
+  await admin.query(`CREATE FUNCTION insist() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+      ASSERT current_setting('synchronous_commit') = 'on'; SET LOCAL synchronous_commit = local; RETURN NULL; END $$;
+    CREATE CONSTRAINT TRIGGER insist AFTER INSERT ON bookings INITIALLY DEFERRED
+      FOR EACH ROW EXECUTE FUNCTION insist()`);
+  await service.transaction(async (tx) => {
+    await run(tx, "SET LOCAL synchronous_commit = off");
+    await book(tx, "a");
+    await assert.rejects(nest(tx, async (inner) => {
+      await service.send(inner, name, "undone");
+      throw new Error("undo");
+    }), /undo/);
+  });
+  assert.deepEqual([await booked(), await count("oncemq.outbox")], ["a", 0]);
+});
+
 test("a transaction that only reads waits for the standby, and its outcome may be unknown", async (t) => {
   const { service, admin, run, count } = await setUp(t);
   const waiting = "pg_stat_activity WHERE datname = current_database() AND wait_event = 'SyncRep'";

@@ -17,7 +17,8 @@ from .._message import Message
 from .._waiting import blocking
 from ._classify import came_through, has_sqlstate, is_mysql_rollback, is_transient
 from ._connections import Connections, close_connection, is_closed, transaction
-from ._database import Database, Dialect, NoTransaction, SQLAlchemy, adapt
+from ._database import Database, Dialect, NoTransaction, SQLAlchemy, Statement, adapt
+from ._durability import WAIT_FOR_DISK
 from ._inbox import AsyncInbox, Inbox
 from ._ledger import consumer_keys
 from ._rows import Rows
@@ -114,7 +115,7 @@ class Guard(Limit):
                     yield
                 await database.flush()
                 step = "check"
-                await database.execute("RELEASE SAVEPOINT oncemq_service")
+                await self._release_savepoint()
                 if not any(self.sends):
                     await Rows(inbox._table, consumer_keys(inbox._consumer)[1], marks=False).confirm_repeat(database)
                 step = "commit"
@@ -126,6 +127,14 @@ class Guard(Limit):
             if step == "check" and not is_transient(error):
                 raise NoTransaction("the transaction has failed or ended: catch errors around a savepoint") from error
             raise
+
+    async def _release_savepoint(self) -> None:
+        release = "RELEASE SAVEPOINT oncemq_service"
+        if self.database.dialect is Dialect.POSTGRES and any(self.sends):
+            # A send that was rolled back to a savepoint has taken its own setting with it.
+            await self.database.execute_together(Statement(release, []), Statement(f"SELECT {WAIT_FOR_DISK}", []))
+        else:
+            await self.database.execute(release)
 
 
 @contextlib.asynccontextmanager
