@@ -255,6 +255,10 @@ func TestReleasedTablesStayUntilTheManualsStepMovesThem(t *testing.T) {
 	must(db.Exec(must(manual.Read("../../..", "docs/reference/databases.md")).In("sql")[0].Code))
 	want(t, "fresh after the move", startAndRecord(), false)
 	want(t, "tables in public, and messages", [2]int{db.count(tablesInPublic), db.count("oncemq_outbox")}, [2]int{0, 2})
+
+	must(db.Exec(must(manual.Read("../../..", "docs/reference/databases.md")).In("sql")[1].Code))
+	want(t, "fresh without the views", startAndRecord(), false)
+	want(t, "tables in public, and messages", [2]int{db.count(tablesInPublic), db.count("oncemq_outbox")}, [2]int{2, 3})
 }
 
 func TestServicesRefuseToCreateTheirUsersDefaultSchema(t *testing.T) {
