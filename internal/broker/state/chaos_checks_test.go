@@ -214,7 +214,7 @@ func (c *chaos) checkNothingIsLeft() {
 		len(c.m.branches.reserved); n != 0 {
 		c.Fatalf("%d timers or reservations are left", n)
 	}
-	if d := c.m.duplicates; d.ids.Len()+len(d.newest)+len(d.byName)+len(d.due.Items)+len(d.idle.Items)+len(d.spare.Items)+
+	if d := c.m.duplicates; d.ids.Len()+d.newest.count+len(d.byName)+len(d.due.Items)+len(d.idle.Items)+len(d.spare.Items)+
 		len(d.windows)-1-len(d.free) != 0 {
 		c.Fatalf("duplicate ids are left: %+v", *d)
 	}

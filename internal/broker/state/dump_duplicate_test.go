@@ -22,7 +22,7 @@ func (m *Machine) dumpDuplicates(p func(string, ...any)) {
 			w.retention, w.from, w.oldestAt, w.newestAt, d.byName[w.name] == w)
 		for i := w.first; i != 0; i = d.ids.At(i).next {
 			x := d.ids.At(i)
-			p("  %x body %x at %d newest %v", x.hash, x.body, x.at, !w.deleting && d.newest[x.hash] == i)
+			p("  %x body %x at %d newest %v", x.hash, x.body, x.at, !w.deleting && d.newest.find(&d.ids, x.hash) == i)
 		}
 	}
 }
@@ -39,7 +39,7 @@ func (m *Machine) verifyDuplicates() error {
 			if x.window != w.slot || x.at < at {
 				return fmt.Errorf("duplicate ids of %q: %+v is out of place", w.name, *x)
 			}
-			if newest := d.newest[x.hash]; !w.deleting && (newest == 0 || d.ids.At(newest).window != w.slot) {
+			if i := d.newest.find(&d.ids, x.hash); !w.deleting && (i == 0 || d.ids.At(i).window != w.slot) {
 				return fmt.Errorf("duplicate ids of %q: %+v is not indexed", w.name, *x)
 			}
 			last, at = i, x.at
@@ -58,9 +58,9 @@ func (m *Machine) verifyDuplicates() error {
 			return fmt.Errorf("duplicate ids: %+v is not indexed", *w)
 		}
 	}
-	if total != d.ids.Len() || len(d.newest) > total || len(d.byName)+dying != len(m.sortedDuplicates()) {
+	if total != d.ids.Len() || d.newest.count > total || len(d.byName)+dying != len(m.sortedDuplicates()) {
 		return fmt.Errorf("%d duplicate ids, %d in the slab, %d found by sum; %d addresses", total, d.ids.Len(),
-			len(d.newest), len(d.byName))
+			d.newest.count, len(d.byName))
 	}
 	return nil
 }

@@ -33,7 +33,7 @@ type duplicateTable struct {
 	deliveries *deliveryTable
 
 	ids        slab.Slab[duplicateID]
-	newest     map[idHash]uint32                // index in ids of the newest ID with each hash
+	newest     idIndex                          // finds the newest of ids with each hash
 	windows    []*duplicateWindow               // by slot; slot 0 is unused, and free slots are nil
 	free       []uint32                         // free slots of windows
 	byName     map[string]*duplicateWindow      // by address name, without cleared windows
@@ -144,7 +144,7 @@ func (dt *duplicateTable) remembers(hash idHash, r *rules) bool {
 
 // find returns the newest ID with that hash, or nil if there is none or it has been cleared.
 func (dt *duplicateTable) find(hash idHash) *duplicateID {
-	if i := dt.newest[hash]; i != 0 && !dt.windows[dt.ids.At(i).window].deleting {
+	if i := dt.newest.find(&dt.ids, hash); i != 0 && !dt.windows[dt.ids.At(i).window].deleting {
 		return dt.ids.At(i)
 	}
 	return nil
@@ -224,7 +224,7 @@ func (dt *duplicateTable) appendID(w *duplicateWindow, id duplicateID) {
 	i := dt.ids.Alloc()
 	id.window = w.slot
 	*dt.ids.At(i) = id
-	dt.newest[id.hash] = i
+	dt.newest.put(&dt.ids, i)
 	if w.last == 0 {
 		w.first, w.oldestAt = i, id.at
 	} else {
@@ -292,9 +292,7 @@ func (dt *duplicateTable) forgetDuplicates(limit int) {
 func (dt *duplicateTable) forgetFirst(w *duplicateWindow) {
 	i := w.first
 	x := *dt.ids.At(i)
-	if dt.newest[x.hash] == i {
-		delete(dt.newest, x.hash)
-	}
+	dt.newest.remove(x.hash, i)
 	dt.ids.Release(i)
 	if x.body == conflictBody {
 		w.conflicts--

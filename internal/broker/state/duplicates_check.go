@@ -172,7 +172,7 @@ func (dt *duplicateTable) readIDs(sends []command.TxSend) {
 	}
 	for i := range read {
 		if read[i].value != nil {
-			_ = dt.newest[read[i].hash]
+			dt.newest.fetch(read[i].hash)
 		}
 	}
 }

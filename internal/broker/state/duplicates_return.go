@@ -148,7 +148,7 @@ func queuesLeft(overlay msgcodec.Encoded) (names []string) {
 
 // withItinerary returns the overlay with which the message mi is delivered or exported from s, given the stored one.
 func (dt *duplicateTable) withItinerary(overlay []byte, s *subscription, mi uint32) []byte {
-	if len(dt.newest) == 0 || !dt.cluster.has(command.Itineraries) {
+	if dt.newest.count == 0 || !dt.cluster.has(command.Itineraries) {
 		return overlay
 	}
 	_, it := dt.itineraryOf(s, mi)

@@ -131,7 +131,7 @@ func (m *Machine) addMessaging() {
 		addresses: m.addresses, store: m.store, deliveries: m.deliveries,
 		windows: make([]*duplicateWindow, 1), idle: timers.Heap[*duplicateWindow]{Which: idleHeap},
 		spare: timers.Heap[*duplicateWindow]{Which: spareHeap}, maxWindows: maxDuplicateWindows,
-		newest: make(map[idHash]uint32), byName: make(map[string]*duplicateWindow),
+		byName: make(map[string]*duplicateWindow),
 	}
 	m.admission = &admission{
 		entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies, access: m.access, clients: m.clients,
