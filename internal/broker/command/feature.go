@@ -384,6 +384,8 @@ const (
 	OutboxAwaitsSubscription Feature = Level11
 	// ExpiryBeforeDelayIsRefused refuses a message that would expire before it is due, and so reach nobody.
 	ExpiryBeforeDelayIsRefused Feature = Level11
+	// PolicyTTLFollowsDelay counts a policy's TTL from the end of a message's delay, where expiry drops it.
+	PolicyTTLFollowsDelay Feature = Level11
 	// FalseSendersAreStamped stamps a message that names another sender than its own, unless a policy allows that.
 	FalseSendersAreStamped Feature = Level11
 )

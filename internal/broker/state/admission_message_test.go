@@ -38,3 +38,26 @@ func testExpiryBeforeDelay(t testing.TB) {
 	p.wantDepth("q", 1, 0)
 	p.wantDepth("expired", 1, 0)
 }
+
+func TestPolicyTTLCountsFromTheEndOfADelay(t *testing.T) { testPolicyTTLAfterDelay(t) }
+
+func testPolicyTTLAfterDelay(t testing.TB) {
+	for _, setting := range []command.Setting{command.DefaultTTL, command.MaxTTL} {
+		b := newBrokerAt(t, command.Level11)
+		b.queues("before", "after")
+		ttl := command.PolicyValue{Setting: setting, Number: 2000}
+		b.policy("before", ttl)
+		p := b.connect(1, "p")
+		for _, queue := range []string{"before", "after"} {
+			p.send(queue, string(withDelay([]byte("m"), forward.DeliveryDelay, 4000)),
+				string(withDelay([]byte("m"), forward.DeliveryTime, b.wall+4000)))
+		}
+		b.policy("after", ttl)
+		p.tick(5900)
+		p.wantDepth("before", 2, 0)
+		p.wantDepth("after", 2, 0)
+		p.tick(200)
+		p.wantDepth("before", 0, 0)
+		p.wantDepth("after", 0, 0)
+	}
+}

@@ -292,7 +292,7 @@ func TestRetryKeepsTheNewerValueOfARecreatedQueue(t *testing.T) {
 
 func TestMessageThatExpiresWhileDelayedReplacesNothing(t *testing.T) {
 	p := lastValueQueue(t)
-	p.policy("q", number(command.DefaultTTL, 100), text(command.LastValueKey, "colour"))
+	p.policy("q", text(command.ExpiryAddress, "x"), number(command.DefaultTTL, 100), text(command.LastValueKey, "colour"))
 	p.send("q", string(withTTL([]byte(note("a")), 4, hour)), delayed(hour, note("b")))
 	p.tick(100)
 	p.wantContents("q", "a")

@@ -136,7 +136,7 @@ const subscriptionsPerStep = 8
 func (jb *jobs) review(a *address, mi uint32, since int64) {
 	seq := jb.store.messages.At(mi).seq
 	jb.entry.steps += jb.store.weightSteps(mi)
-	jb.store.reviewLifetime(a, mi, since)
+	jb.store.reviewLifetime(a, mi, since, a.topic || jb.deliveries.scheduled(a.queue, mi))
 	if !a.topic {
 		if jb.reviewDelivery(a.queue, mi, since) && !jb.deliveries.purged(a.queue, seq, mi) {
 			jb.backlog.reviewValue(a, mi)

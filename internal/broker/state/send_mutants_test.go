@@ -46,6 +46,7 @@ func TestSendTestsFindMutants(t *testing.T) {
 			for _, test := range []func(testing.TB){
 				testOtherBodyIsOneDeadLetter, testRetryOfOtherBodyTakesRoutes, testOutboxEventAwaitsALastingReader,
 				testOnlyExplicitLimitsOnIDsRemain, testBusiestAddressLosesItsIDs, testExpiryBeforeDelay,
+				testPolicyTTLAfterDelay,
 				testFalseSender, testFollowerThatExpires, testShapingSettings,
 			} {
 				test(expectingFailure{t})

@@ -1,10 +1,13 @@
 package state
 
 import (
+	"cmp"
 	"encoding/binary"
+	"math"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -18,7 +21,7 @@ import (
 // are message times, or 0.
 type lifetime struct {
 	own   int64 // the expiry that the message asked for
-	since int64 // when the address's TTL policy started to count; 0 if none applies
+	since int64 // from when the address's TTL policy counts; 0 if none applies
 	due   int64 // when its delay ends, even if it expires before that
 }
 
@@ -29,12 +32,30 @@ func (l lifetime) expiry(r *rules, t *wallClock) int64 {
 		return at
 	}
 	if at == 0 && r.defaultTTL > 0 {
-		at = l.since - int64(r.defaultTTL) // since is negated, so subtracting the TTL makes it later
+		at = l.after(r.defaultTTL)
 	}
-	if latest := l.since - int64(r.maxTTL); r.maxTTL > 0 && (at == 0 || t.sooner(latest, at)) {
+	if latest := l.after(r.maxTTL); r.maxTTL > 0 && (at == 0 || t.sooner(latest, at)) {
 		at = latest
 	}
 	return at
+}
+
+// after returns the end of a policy's TTL, which is in ms.
+func (l lifetime) after(ttl uint64) int64 {
+	if l.since < 0 { // a steady time is negated, so subtracting makes it later
+		return l.since - int64(ttl)
+	}
+	return l.since + min(int64(ttl), math.MaxInt64-l.since)
+}
+
+// policyStart returns from when a's TTL policy counts, if it has applied since that time. Where expiry drops a message,
+// it leaves out the sender's delay, which could otherwise outlast it, so that nobody would ever get the message.
+func (st *messageStore) policyStart(a *address, since, due int64) int64 {
+	if due != 0 && st.cluster.wall.sooner(since, due) && st.policies.rulesOf(a).expiryAddress == "" &&
+		st.cluster.has(command.PolicyTTLFollowsDelay) && !mutant.On(mutant.PolicyTTLIncludesDelay) {
+		return due
+	}
+	return since
 }
 
 // lifetimeOf returns a message's lifetime.
@@ -49,21 +70,22 @@ func (st *messageStore) lifetimeOf(mi uint32) lifetime {
 func (st *messageStore) startLifetime(a *address, mi uint32, in *incoming) {
 	l := lifetime{own: in.expires}
 	if st.policies.ttlApplies(a, in.overlay) {
-		l.since = st.cluster.wall.after(0)
+		l.since = st.policyStart(a, st.cluster.wall.after(0), in.due)
 		st.schedule(mi, l, l.expiry(st.policies.rulesOf(a), &st.cluster.wall))
 	} else if l.own != 0 {
 		st.schedule(mi, l, l.own)
 	}
 }
 
-// reviewLifetime recomputes a stored message's expiry after a policy change at the time since.
-func (st *messageStore) reviewLifetime(a *address, mi uint32, since int64) {
+// reviewLifetime recomputes a stored message's expiry after a policy change at the time since. isScheduled
+// is false if the message's delay is a back-off.
+func (st *messageStore) reviewLifetime(a *address, mi uint32, since int64, isScheduled bool) {
 	before := st.lifetimeOf(mi)
 	l := before
 	if !st.policies.ttlApplies(a, st.overlays[mi]) {
 		l.since = 0
-	} else if l.since == 0 {
-		l.since = since
+	} else if l.since = cmp.Or(l.since, since); isScheduled {
+		l.since = st.policyStart(a, l.since, l.due)
 	}
 	if expires := l.expiry(st.policies.rulesOf(a), &st.cluster.wall); l != before || expires != st.expiresAt(mi) {
 		st.schedule(mi, l, expires)

@@ -4,6 +4,8 @@ package mutant
 var (
 	// ExpiresBeforeDue confirms a message that will expire before it is due.
 	ExpiresBeforeDue = define("expires-before-due", "C33", bySends)
+	// PolicyTTLIncludesDelay lets a policy's TTL end a message that is still delayed.
+	PolicyTTLIncludesDelay = define("policy-ttl-includes-delay", "C33", bySends)
 	// AnyRouteKeepsEvents accepts an outbox's event for a topic whose routes lead nowhere.
 	AnyRouteKeepsEvents = define("any-route-keeps-events", "C33", bySends)
 	// FalseSenderIsKept lets any user name another as a message's sender.
