@@ -7,6 +7,7 @@ import json
 import math
 import re
 import sys
+import threading
 from collections.abc import Iterator, Mapping
 from datetime import date, time
 from decimal import Decimal
@@ -51,18 +52,17 @@ def read(body: object, kind: Any) -> Any:
     if not isinstance(body, str | bytes):
         raise Reject("the body is not JSON: it is neither text nor bytes")
     words = _UNTYPED if kind is None else _schema_words(kind)
-    fractions = None
+    are_floats = True
     try:
         text = body if isinstance(body, str) else body.decode()
         text = text.removeprefix("\N{BYTE ORDER MARK}")
         if "decimal" in words or (not words.isdisjoint(_UNTYPED) and _may_lose_digits(text)):
-            fractions = _Fractions(keeps_spelling="decimal" in words)
-            value = json.loads(text, parse_float=fractions.parse, parse_constant=_refuse_constant)
+            value, are_floats = _FRACTIONS.decode(text, keeps_spelling="decimal" in words)
         else:
             value = _FLOATS.decode(text)
     except (ValueError, ArithmeticError, RecursionError) as error:
         raise Reject(f"the body is not JSON: {error}") from error
-    return value if kind is None else _validate(text, kind, value, fractions is None or fractions.are_floats)
+    return value if kind is None else _validate(text, kind, value, are_floats)
 
 
 def _may_lose_digits(text: str) -> bool:
@@ -80,20 +80,26 @@ class _Spelt(float):
         return self.text
 
 
-@dataclasses.dataclass
-class _Fractions:
-    """Parses the numbers of one body that are no plain integers."""
+class _Fractions(threading.local):
+    """A decoder that loses no digits. Each thread keeps its own, because making one takes as long as a short body."""
 
-    keeps_spelling: bool
-    are_floats: bool = True
+    def __init__(self) -> None:
+        self._decoder = json.JSONDecoder(parse_float=self._parse, parse_constant=_refuse_constant)
 
-    def parse(self, text: str) -> float | Decimal:
+    def decode(self, text: str, keeps_spelling: bool) -> tuple[Any, bool]:
+        """Return the value, and whether all its fractions are plain floats."""
+        self._keeps_spelling, self._are_floats = keeps_spelling, True
+        return self._decoder.decode(text), self._are_floats
+
+    def _parse(self, text: str) -> float | Decimal:
         number = float(text)
+        if repr(number) == text:
+            return number
         if not _holds(number, text):
-            self.are_floats = False
+            self._are_floats = False
             return _LongFraction(text)
-        if self.keeps_spelling and repr(number) != text:
-            self.are_floats = False
+        if self._keeps_spelling:
+            self._are_floats = False
             number = _Spelt(text)
             number.text = text
         return number
@@ -103,7 +109,8 @@ def _holds(number: float, text: str) -> bool:
     """Return whether the float has the text's value. Some languages write 0.1 with 17 digits, which counts too."""
     if len(text) <= sys.float_info.dig and sys.float_info.min < abs(number) < math.inf:
         return True
-    return repr(number) == text or Decimal(text) in (Decimal(repr(number)), Decimal(f"{number:.17g}"))
+    full = f"{number:.17g}"
+    return text == full or Decimal(text) in (Decimal(full), Decimal(repr(number)))
 
 
 def _refuse_constant(name: str) -> NoReturn:
@@ -111,6 +118,7 @@ def _refuse_constant(name: str) -> NoReturn:
 
 
 _FLOATS = json.JSONDecoder(parse_constant=_refuse_constant)
+_FRACTIONS = _Fractions()
 _SHAPES = bytes.maketrans(b"123456789.E", b"0000000000e")
 # With one of these in Pydantic's schema, the program may see a number that has no declared type.
 _UNTYPED = frozenset({"any", "allow", "function-before", "function-plain", "function-wrap"})

@@ -6,8 +6,8 @@ connection they never suspend, and block runs them.
 
 import contextlib
 import enum
+import functools
 import inspect
-import itertools
 import math
 import re
 import weakref
@@ -22,6 +22,7 @@ from ._silence import Limit
 
 IDLE = 0  # libpq's PQTRANS_IDLE
 _TEXT_FORMAT = 0  # libpq's; a query with binary results can have only one statement
+_ESCAPES = {code: f"\\x{code:02x}" for code in range(128) if not re.match(r"[\w.]", chr(code))}
 
 
 class NoTransaction(Error):
@@ -36,6 +37,7 @@ class Dialect(enum.Enum):
     SQLITE = ("sqlite", "sqlite3")
 
     @staticmethod
+    @functools.lru_cache
     def named(*names: str) -> "Dialect":
         """Return the dialect with one of the names, or raise TypeError."""
         for dialect in Dialect:
@@ -66,7 +68,7 @@ def _literal(value: str | int) -> str:
     """Escape all punctuation, because each driver takes some for placeholders."""
     if isinstance(value, int):
         return str(value)
-    return "E'" + re.sub(r"[^\w.\x80-\U0010ffff]", lambda found: f"\\x{ord(found[0]):02x}", value) + "'"
+    return "E'" + value.translate(_ESCAPES) + "'"
 
 
 def text_of(column: str | bytes) -> str:
@@ -74,14 +76,20 @@ def text_of(column: str | bytes) -> str:
     return column if isinstance(column, str) else bytes(column).decode()
 
 
-def packages_of(value: object) -> list[str]:
+def packages_of(value: object) -> tuple[str, ...]:
     """Return the top-level packages of the value's class and its bases."""
-    return [base.__module__.partition(".")[0] for base in value.__class__.__mro__]
+    kind: type = value.__class__
+    return _packages(kind)
+
+
+@functools.lru_cache
+def _packages(kind: type) -> tuple[str, ...]:
+    return tuple(base.__module__.partition(".")[0] for base in kind.__mro__)
 
 
 async def resolved(value: Any) -> Any:
     """Return the result of a driver's call, whether or not the driver is asynchronous."""
-    return await value if inspect.isawaitable(value) else value
+    return await value if hasattr(value, "__await__") else value
 
 
 def is_connection(db: object) -> bool:
@@ -138,10 +146,10 @@ class Database:
     def _find_dialect(self) -> Dialect:
         return Dialect.named(*packages_of(self._driver_of(self.db)), *self._packages_of_cursor())
 
-    def _packages_of_cursor(self) -> list[str]:
+    def _packages_of_cursor(self) -> tuple[str, ...]:
         """A pool may hide the class of the connection."""
         if _awaits_commit(self.db):
-            return []
+            return ()
         with contextlib.closing(self.db.cursor()) as cursor:
             return packages_of(cursor)
 
@@ -151,7 +159,7 @@ class Database:
     @staticmethod
     def _driver_of(connection: Any) -> Any:
         connection = getattr(connection, "driver_connection", connection)  # SQLAlchemy's pools wrap it
-        return inspect.unwrap(connection)  # and so do tracers
+        return inspect.unwrap(connection) if hasattr(connection, "__wrapped__") else connection  # and so do tracers
 
     def blocking_db(self) -> Any:
         """Return the application's object, without any wrapper that stands for several."""
@@ -384,12 +392,9 @@ class SQLAlchemy(Database):
         return pooled.driver_connection if self.dialect is Dialect.SQLITE else pooled.dbapi_connection
 
     async def execute(self, statement: str, *arguments: object) -> Result:
-        from sqlalchemy import text
-
-        named = text(_numbered(statement, lambda number: f":p{number}"))
         values = {f"p{number}": value for number, value in enumerate(arguments)}
-        result = await resolved((await self._connection()).execute(named, values))
-        return Result([tuple(row) for row in result] if result.returns_rows else [], result.rowcount)
+        result = await resolved((await self._connection()).execute(_clause(statement), values))
+        return Result([tuple(row) for row in result.all()] if result.returns_rows else [], result.rowcount)
 
     async def discard(self) -> None:
         with contextlib.suppress(Exception):
@@ -441,5 +446,13 @@ class Django(Database):
 
 
 def _numbered(statement: str, placeholder: Callable[[int], str]) -> str:
-    numbers = itertools.count()
-    return re.sub(r"\?", lambda _: placeholder(next(numbers)), statement)
+    first, *rest = statement.split("?")
+    return first + "".join([placeholder(number) + text for number, text in enumerate(rest)])
+
+
+@functools.lru_cache(256)
+def _clause(statement: str) -> Any:
+    """SQLAlchemy would otherwise parse the text again each time."""
+    from sqlalchemy import text
+
+    return text(_numbered(statement, lambda number: f":p{number}"))

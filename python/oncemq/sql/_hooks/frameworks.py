@@ -48,16 +48,14 @@ async def follow_sqlalchemy(hooks: Hooks, watch: Watch, database: SQLAlchemy) ->
     direct = hooks.enter_context(Hooks())
     if pooled.driver_connection is pooled.dbapi_connection:
         follow_driver(direct, watch, await database.driver(), database.dialect)
-    for end in ("commit", "rollback"):
-        _listen(hooks, first, end, lambda _: direct.close())
-    _follow_connection(hooks, watch, first)
+    _follow_connection(hooks, watch, first, direct.close)
     if hasattr(db, "get_bind"):
         _listen(hooks, db, "after_begin", began)
         for end in ("commit", "rollback") if database.explicit else ():
             _listen(hooks, first, end, functools.partial(_end_explicitly, database.dialect, end))
 
 
-def _follow_connection(hooks: Hooks, watch: Watch, connection: Any) -> None:
+def _follow_connection(hooks: Hooks, watch: Watch, connection: Any, at_end: Callable[[], object] = bool) -> None:
     database = SQLAlchemy(connection)
 
     def report(statement: str) -> None:
@@ -66,9 +64,13 @@ def _follow_connection(hooks: Hooks, watch: Watch, connection: Any) -> None:
         else:
             block(watch.before, database, statement)
 
+    def end(statement: str) -> None:
+        at_end()
+        report(statement)
+
     _listen(hooks, connection, "before_cursor_execute", lambda _, cursor, statement, *rest: report(statement))
-    _listen(hooks, connection, "commit", lambda _: report("COMMIT"))
-    _listen(hooks, connection, "rollback", lambda _: report("ROLLBACK"))
+    _listen(hooks, connection, "commit", lambda _: end("COMMIT"))
+    _listen(hooks, connection, "rollback", lambda _: end("ROLLBACK"))
 
 
 def _end_explicitly(dialect: Dialect, statement: str, connection: Any) -> None:
