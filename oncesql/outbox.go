@@ -25,7 +25,7 @@ import (
 //	blocked_reason   why it cannot
 //	blocked_group    the order_key of such a row; otherwise NULL
 //
-// A row is deleted once it is sent. The relay keeps no offset, so it cannot skip a row whose transaction commits late.
+// A row is deleted once it is sent. The relay never skips a row whose transaction commits late.
 // On MariaDB there is a second table, with the suffix _locks and 65,537 rows.
 type Outbox struct {
 	// DB is the database that contains the table.
@@ -102,7 +102,8 @@ const maxMessage = 64 << 20
 //
 // Messages with the same To and GroupID arrive in commit order. To ensure that, Add locks the pair until tx ends, like
 // a row, so it can block or deadlock. Messages without a GroupID take no lock and have no guaranteed order. On
-// PostgreSQL, a transaction that adds to 500 groups or more may lock all groups instead.
+// PostgreSQL, a transaction locks all groups instead once half of the server's lock table is in use, which takes about
+// 3,000 groups by default.
 //
 // The encoded message can have up to 64 MiB. On MariaDB it must also be 1 KiB smaller than max_allowed_packet, which is
 // 16 MiB by default, or 64 MiB on MySQL. Add refuses a larger one, and tx stays usable.

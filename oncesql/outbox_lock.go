@@ -12,8 +12,8 @@ const (
 	escalationKey = -3 // held by the one transaction that may wait for allGroupsKey
 )
 
-// escalateAt is the number of group locks from which a PostgreSQL transaction locks all groups at once. The server's
-// lock table has space for 64 locks per allowed connection, which all transactions share.
+// escalateAt is the number of sends after which a PostgreSQL transaction checks whether it must lock all groups at
+// once. The server's lock table has space for 64 locks per allowed connection, which all transactions share.
 const escalateAt = 500
 
 // lock locks a key until tx ends. SQLite needs no lock, because it has only one writer at a time.
@@ -54,16 +54,18 @@ func (t *table) lockGroup(ctx context.Context, tx *sql.Tx, key int64) error {
 	return t.escalate(ctx, tx)
 }
 
-// mustEscalateSQL returns a row if the transaction should lock all groups. Two transactions that both wait for that
-// deadlock, so the second continues with locks of single groups. Once it has half of the server's lock table it accepts
-// the deadlock, which fails only one transaction; a full lock table fails everyone's.
-const mustEscalateSQL = `SELECT 1 FROM pg_locks WHERE pid = pg_backend_pid() AND locktype = 'advisory' HAVING CASE
-	WHEN count(*) < $1 THEN false
-	WHEN count(*) * 2 >= current_setting('max_locks_per_transaction')::bigint * current_setting('max_connections')::int
-		THEN true
+// mustEscalateSQL returns a row if the transaction should lock all groups, because it has many locks and more would
+// fill half of the server's lock table. Two transactions that both wait for that deadlock, so the second continues with
+// locks of single groups. Before the table is full it accepts the deadlock, which fails only one transaction; a full
+// lock table fails everyone's.
+const mustEscalateSQL = `SELECT 1 FROM (SELECT count(*) + $1 AS needed,
+		count(*) FILTER (WHERE pid = pg_backend_pid() AND locktype = 'advisory') AS own,
+		current_setting('max_locks_per_transaction')::bigint * current_setting('max_connections')::int AS room
+	FROM pg_locks WHERE NOT fastpath AND mode <> 'SIReadLock') AS locks
+WHERE CASE WHEN own < $1 OR needed * 2 <= room THEN false WHEN needed > room THEN true
 	ELSE pg_try_advisory_xact_lock($2) END`
 
-// escalate locks all groups if tx holds many locks.
+// escalate locks all groups if the lock table has too little space for tx.
 func (t *table) escalate(ctx context.Context, tx *sql.Tx) error {
 	must, err := hasRow(ctx, tx, mustEscalateSQL, escalateAt, t.advisory(escalationKey))
 	if err != nil || !must {

@@ -28,6 +28,7 @@ type relay struct {
 	courier courier
 	waited  time.Duration // for the database's first answers, since the last prompt one
 
+	floor   floor     // for the new rows on PostgreSQL
 	marks   bool      // the table's rows can be marked
 	warned  bool      // it has logged that they cannot
 	skipTo  int64     // if they cannot, the seq up to which it takes all rows as blocked
@@ -79,7 +80,7 @@ func (o *Outbox) Relay(ctx context.Context, c *oncemq.Client) error {
 		case err != nil:
 			r.warn("the outbox relay will try again", err)
 			r.courier.close(ctx)
-			r.marks = false // the table or the permissions may have changed
+			r.marks, r.floor = false, floor{} // the table or the permissions may have changed
 			_ = pause(ctx, r.poll(), nil)
 		case busy:
 		case r.blocked:
@@ -252,6 +253,12 @@ func (r *relay) move(ctx context.Context, t *table, s selection) (batch []*row, 
 		step = 1
 	}
 	read := func(ctx context.Context, q querier) (err error) {
+		if t.dialect == postgres && s.isNew() {
+			if err := r.floor.review(ctx, t, q); err != nil {
+				return t.wrap(err)
+			}
+			s.after = r.floor.seq
+		}
 		batch, more, err = t.readBatch(ctx, q, s)
 		return t.wrap(err)
 	}

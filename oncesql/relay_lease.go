@@ -38,7 +38,7 @@ type lease struct {
 
 // The statements around a lease. MySQL and MariaDB have no setting that ends with the transaction.
 var (
-	beginLease = [...][]string{postgres: {"BEGIN"}, mysql: {
+	beginLease = [...][]string{postgres: {"BEGIN ISOLATION LEVEL READ COMMITTED"}, mysql: {
 		fmt.Sprintf("SET @oncesql_wait = @@session.wait_timeout, SESSION wait_timeout = %.0f", silenceLimit.Seconds()),
 		"START TRANSACTION",
 	}}

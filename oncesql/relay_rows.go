@@ -44,6 +44,8 @@ type selection struct {
 	unmarked bool
 }
 
+func (s selection) isNew() bool { return s.address == "" && !s.unmarked }
+
 // lockRelaySQL also rules out plans that read blocked rows, and limits how long the server waits for the relay. While
 // it sends a large batch, only tcp_user_timeout applies, which works on Linux since PostgreSQL 12.
 const lockRelaySQL = `SELECT current_setting('transaction_read_only') = 'on', pg_advisory_xact_lock(?)::text,
@@ -78,19 +80,21 @@ func (s selection) query(d dialect) (template string, args []any) {
 			"FROM {table} WHERE seq > ? ORDER BY seq" + limit, []any{s.after, s.after}
 	}
 	earlier := "SELECT 1 FROM {table} AS b {by group} WHERE b.blocked_group = f.order_key"
-	if s.after > 0 {
+	if s.address != "" && s.after > 0 {
 		earlier += " AND b.seq <= ?"
 		args = append(args, s.after)
 	} else if s.address != "" {
 		earlier = "SELECT 0" // nothing comes before them, and MariaDB would read whole groups to find that out
 	}
 	where := "blocked_address = ? AND seq > ? ORDER BY seq"
+	args = append(args, s.address, s.after)
 	if d == postgres { // with the other form, it may scan the primary key
-		where = "(blocked_address, seq) > (?, ?) ORDER BY blocked_address, seq"
+		where = "(blocked_address, seq) > (?, ?) AND blocked_address <= ? ORDER BY blocked_address, seq"
+		args = append(args, s.address)
 	}
 	return "SELECT seq, order_key, size, {now} - added_at, COALESCE((" + earlier + " LIMIT 1), 0) FROM (" +
-		columns + ", added_at, blocked_address FROM {table} {by address} WHERE " + where + limit +
-		") AS f WHERE blocked_address = ? ORDER BY seq", append(args, s.address, s.after, s.address)
+		columns + ", added_at FROM {table} {by address} WHERE " + where + limit +
+		") AS f ORDER BY seq", args
 }
 
 // readBatch returns the first rows of s, and whether more may follow.

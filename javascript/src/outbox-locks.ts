@@ -6,15 +6,19 @@ export const RELAY = -1n;
 const ALL_GROUPS = -2n; // shared with each group's lock, or exclusive
 const ESCALATION = -3n; // held by the one transaction that may wait for ALL_GROUPS
 
-/** From this many locks on, a transaction locks all groups, because PostgreSQL's lock table is small. */
+/** After this many sends, a transaction checks PostgreSQL's small lock table, which all transactions share. */
 const ESCALATE_AT = 500;
 
-/** Two transactions that both wait for all groups deadlock, so the second waits only once it has half of that table. */
-const MUST_ESCALATE = `SELECT 1 FROM pg_locks WHERE pid = pg_backend_pid() AND locktype = 'advisory' HAVING CASE
-  WHEN count(*) < ${ESCALATE_AT} THEN false
-  WHEN count(*) * 2 >= current_setting('max_locks_per_transaction')::bigint * current_setting('max_connections')::int
-    THEN true
-  ELSE pg_try_advisory_xact_lock($1::bigint) END`;
+/**
+ * It returns a row if the transaction has many locks, and more would fill half of that table. Two transactions that
+ * both wait for all groups deadlock, so the second waits only just before the table is full.
+ */
+const MUST_ESCALATE = `SELECT 1 FROM (SELECT count(*) + ${ESCALATE_AT} AS needed,
+    count(*) FILTER (WHERE pid = pg_backend_pid() AND locktype = 'advisory') AS own,
+    current_setting('max_locks_per_transaction')::bigint * current_setting('max_connections')::int AS room
+  FROM pg_locks WHERE NOT fastpath AND mode <> 'SIReadLock') AS locks
+  WHERE CASE WHEN own < ${ESCALATE_AT} OR needed * 2 <= room THEN false WHEN needed > room THEN true
+    ELSE pg_try_advisory_xact_lock($1::bigint) END`;
 
 /** Returns the 64-bit FNV-1a hash of a text, without its lowest bit. */
 export function orderKey(text: string): bigint {

@@ -49,9 +49,9 @@ function list(turn: Turn, address: string, after: bigint): Promise<Head[]> {
   const limit = address ? `AND b.seq <= ${after}` : "";
   return turn.query(`SELECT seq::text, order_key::text AS order, size, GREATEST(${NOW} - added_at, 0)::text AS age,
       (SELECT 1 FROM ${turn.table} AS b WHERE b.blocked_group = f.order_key ${limit} LIMIT 1) IS NOT NULL AS behind
-    FROM (SELECT seq, order_key, length(message) AS size, added_at, blocked_address FROM ${turn.table}
-      WHERE (blocked_address, seq) > ($1, ${after}) ORDER BY blocked_address, seq LIMIT ${BATCH_ROWS}) AS f
-    WHERE blocked_address = $1 ORDER BY f.seq`, [address]);
+    FROM (SELECT seq, order_key, length(message) AS size, added_at FROM ${turn.table}
+      WHERE (blocked_address, seq) > ($1, ${after}) AND blocked_address <= $1
+      ORDER BY blocked_address, seq LIMIT ${BATCH_ROWS}) AS f ORDER BY f.seq`, [address]);
 }
 
 function load({ seq, order, behind, age }: Head, stored: Buffer): Row {

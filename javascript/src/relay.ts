@@ -2,6 +2,7 @@
 import { backOff } from "./deadline.js";
 import { describe, OncemQError } from "./errors.js";
 import type { Pool } from "./pool.js";
+import { Floor } from "./relay-floor.js";
 import { BATCH_ROWS, nextBlocked, readBatch, type Row, settle, writeAndUndo } from "./relay-rows.js";
 import { Courier, MAX_REMEMBERED } from "./relay-send.js";
 import { type Source, takeTurn } from "./relay-turn.js";
@@ -20,6 +21,7 @@ const LONGEST_ROUND_PAUSE_MS = 1000;
  */
 export class Relay {
   readonly #courier: Courier;
+  #floor = new Floor();
   /** When the round goes on, or the next begins. */
   #retryAt = 0;
   /** The address that was retried last in this round. */
@@ -42,6 +44,7 @@ export class Relay {
         failures = 0;
         if (!isBusy) await stopping.sleep(Math.max(0, Math.min(this.poll, this.#retryAt - performance.now())));
       } catch (cause) {
+        this.#floor = new Floor();
         if (!stopping.passed) this.#warn(`the relay of ${table} will try again: ${describe(cause)}`, cause);
         await stopping.sleep(backOff(++failures, LONGEST_PAUSE_MS));
       }
@@ -101,7 +104,9 @@ export class Relay {
   async #move(address: string, after = 0n, confirmed?: Set<string>): Promise<Row[]> {
     this.#courier.closed.delete(address);
     const { batch, isMoved } = await takeTurn(this.source, async (turn) => {
-      const batch = (await readBatch(turn, address, after)).filter(({ seq }) => confirmed?.has(seq) ?? true);
+      if (!address) await this.#floor.review(turn);
+      const found = await readBatch(turn, address, address ? after : this.#floor.seq);
+      const batch = found.filter(({ seq }) => confirmed?.has(seq) ?? true);
       if (turn.hasStandby && batch.length > 0 && !confirmed) {
         await writeAndUndo(turn, batch);
         return { batch, isMoved: false };

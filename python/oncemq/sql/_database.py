@@ -329,7 +329,7 @@ class Asyncpg(Database):
 
     async def execute(self, statement: str, *arguments: object) -> Result:
         statement = _numbered(statement, lambda number: f"${number + 1}")
-        if statement.startswith(("SELECT", "WITH")) or " RETURNING " in statement:
+        if statement.startswith(("SELECT", "WITH", "EXPLAIN")) or " RETURNING " in statement:
             rows = await self.db.fetch(statement, *arguments)
             return Result([tuple(row) for row in rows], len(rows))
         count = (await self.db.execute(statement, *arguments)).rpartition(" ")[2]

@@ -10,7 +10,7 @@ RELAY = -1
 _ALL_GROUPS = -2  # taken shared with each group's lock, or exclusively to lock all groups
 _ESCALATION = -3  # held by the one transaction that may wait for _ALL_GROUPS
 
-_ESCALATE_AT = 500  # group locks; all transactions share PostgreSQL's small lock table
+_ESCALATE_AT = 500  # sends between checks of PostgreSQL's small lock table, which all transactions share
 _NEEDS_PRIVILEGE = 1227
 
 # It counts its calls in a setting that lasts as long as the locks do, and that is -1 once all groups are locked.
@@ -20,11 +20,14 @@ _LOCK_GROUP = """SELECT
     set_config('oncesql.{index}', CAST(CASE WHEN n >= 0 THEN n + 1 ELSE n END AS text), true) AS calls
 FROM (SELECT CAST(COALESCE(NULLIF(current_setting('oncesql.{index}', true), ''), '0') AS int) AS n OFFSET 0) AS c"""
 
-# Two transactions that both wait for all groups deadlock, so the second waits only once it has half of the lock table.
-_MUST_ESCALATE = """SELECT 1 FROM pg_locks WHERE pid = pg_backend_pid() AND locktype = 'advisory' HAVING CASE
-    WHEN count(*) < ? THEN false
-    WHEN count(*) * 2 >= CAST(current_setting('max_locks_per_transaction') AS bigint)
-        * CAST(current_setting('max_connections') AS int) THEN true
+# It returns a row if the transaction has many locks, and more would fill half of the lock table. Two transactions that
+# both wait for all groups deadlock, so the second waits only just before that table is full.
+_MUST_ESCALATE = f"""SELECT 1 FROM (SELECT count(*) + {_ESCALATE_AT} AS needed,
+        count(*) FILTER (WHERE pid = pg_backend_pid() AND locktype = 'advisory') AS own,
+        CAST(current_setting('max_locks_per_transaction') AS bigint)
+            * CAST(current_setting('max_connections') AS int) AS room
+    FROM pg_locks WHERE NOT fastpath AND mode <> 'SIReadLock') AS locks
+WHERE CASE WHEN own < {_ESCALATE_AT} OR needed * 2 <= room THEN false WHEN needed > room THEN true
     ELSE pg_try_advisory_xact_lock(?) END"""
 
 # Each query returns a row if another process may write through a server that does not see this one's locks.
@@ -80,7 +83,7 @@ async def lock_group(database: Database, table: Table, key: int) -> None:
     calls = int((await table.run(database, _LOCK_GROUP, key ^ salt, _ALL_GROUPS ^ salt)).rows[0][2])
     if calls % _ESCALATE_AT != 0:
         return
-    if (await table.run(database, _MUST_ESCALATE, _ESCALATE_AT, _ESCALATION ^ salt)).rows:
+    if (await table.run(database, _MUST_ESCALATE, _ESCALATION ^ salt)).rows:
         await lock(database, table, _ALL_GROUPS)
         await table.run(database, "SELECT set_config('oncesql.{index}', '-1', true)")
 

@@ -11,9 +11,11 @@ from .._deadline import Deadline, back_off
 from .._errors import Refused
 from .._handler import Fatal
 from .._pool import log
+from ._classify import has_sqlstate
 from ._connections import Connections, transaction
 from ._database import Dialect
 from ._outbox_schema import OutboxTable
+from ._relay_floor import Floor
 from ._relay_rows import (
     BATCH_ROWS,
     Batch,
@@ -31,6 +33,10 @@ from ._relay_turn import Turn
 from ._silence import SILENCE
 
 _REST = 4  # how many times as long as an unsuccessful retry took the relay then keeps to other rows
+# PostgreSQL refuses another isolation level after a query. That happens once on a new connection, and always if the
+# program's pool begins each transaction with one. After this many refusals in a row, the relay keeps the pool's level.
+_LEVEL_TRIES = 50
+_LEVEL_REFUSED = "25001"
 
 
 class Relay:
@@ -51,6 +57,8 @@ class Relay:
         self._poll = poll
         self._courier = Courier(client)
         self._holds_pool = False  # whether it has logged that it keeps a pool's connection
+        self._floor = Floor()  # for the new rows on PostgreSQL
+        self._level_tries = _LEVEL_TRIES
         self._marks = False  # whether the table's rows can be marked
         self._warned = False  # whether it has logged that they cannot
         self._skip_to = 0  # if they cannot, the seq up to which it takes all rows as blocked
@@ -69,6 +77,10 @@ class Relay:
             except Fatal:
                 raise
             except Exception as error:
+                self._floor = Floor()
+                if self._level_tries and has_sqlstate(error, _LEVEL_REFUSED):
+                    self._level_tries -= 1
+                    continue
                 failures += 1
                 pause = back_off(failures, longest=2)
                 self._marks = False  # the table or the permissions may have changed
@@ -168,6 +180,9 @@ class Relay:
         """
         step = 1 if selection.address else BATCH_ROWS
         async with self._transaction() as turn, turn.locked(self._table):
+            if turn.database.dialect is Dialect.POSTGRES and not (selection.address or selection.unmarked):
+                await self._floor.review(turn.database, self._table)
+                selection = Selection(after=self._floor.seq)
             batch = await read_batch(turn, self._table, selection)
             if confirmed:
                 batch = Batch([row for row in batch.rows if row.seq in confirmed], batch.more)
@@ -188,6 +203,10 @@ class Relay:
     @contextlib.asynccontextmanager
     async def _transaction(self) -> AsyncIterator[Turn]:
         async with self._connections.use(SILENCE) as database, transaction(database):
+            # At a stricter level, the snapshot would be older than the wait for the lock.
+            if self._level_tries and database.dialect is Dialect.POSTGRES:
+                await database.execute("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
+                self._level_tries = _LEVEL_TRIES
             yield Turn(database)
         if not self._holds_pool and self._connections.takes_whole_pool(database):
             self._holds_pool = True

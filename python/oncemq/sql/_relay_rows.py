@@ -104,18 +104,19 @@ def _query(dialect: Dialect, selection: Selection) -> tuple[str, list[object]]:
         rest = f"FROM {{table}} WHERE seq > ? ORDER BY seq LIMIT {BATCH_ROWS}"
         return f"{_COLUMNS}, 0 AS age, {behind} {rest}", [after, after]
     earlier = "SELECT 1 FROM {table} AS b {by_group} WHERE b.blocked_group = f.order_key"
-    arguments: list[object] = [address, after, address]
-    if after:
+    arguments: list[object] = [address, after]
+    if address and after:
         earlier += " AND b.seq <= ?"
         arguments.insert(0, after)
     elif address:
         earlier = "SELECT 0"  # nothing comes before them, and MariaDB would read whole groups to find that out
     where = "blocked_address = ? AND seq > ? ORDER BY seq"
     if dialect is Dialect.POSTGRES:  # with the other form, it may scan the primary key
-        where = "(blocked_address, seq) > (?, ?) ORDER BY blocked_address, seq"
-    first = f"{_COLUMNS}, added_at, blocked_address FROM {{table}} {{by_address}} WHERE {where} LIMIT {BATCH_ROWS}"
+        where = "(blocked_address, seq) > (?, ?) AND blocked_address <= ? ORDER BY blocked_address, seq"
+        arguments.append(address)
+    first = f"{_COLUMNS}, added_at FROM {{table}} {{by_address}} WHERE {where} LIMIT {BATCH_ROWS}"
     columns = f"seq, order_key, size, {{now}} - added_at AS age, COALESCE(({earlier} LIMIT 1), 0) AS behind"
-    return f"SELECT {columns} FROM ({first}) AS f WHERE blocked_address = ? ORDER BY seq", arguments
+    return f"SELECT {columns} FROM ({first}) AS f ORDER BY seq", arguments
 
 
 async def next_blocked(database: Database, table: OutboxTable, after: str) -> str:

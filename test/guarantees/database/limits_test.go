@@ -57,10 +57,10 @@ func TestOutboxGroupsDoNotFillTheLockTable(t *testing.T) {
 	check(o.CreateTable(ctx))
 	const here = "pg_locks WHERE locktype = 'advisory' AND " +
 		"database = (SELECT oid FROM pg_database WHERE datname = current_database())"
-	groups := testkit.Count(1500, 5000, 50_000)
+	groups := testkit.Count(3600, 5000, 50_000)
 	bulk := must(db.Begin())
 	check(addGroups(ctx, o, bulk, "g", groups))
-	if locks := db.count(here); locks > 1010 {
+	if locks := db.count(here); locks > 3200 {
 		t.Errorf("%d groups hold %d locks", groups, locks)
 	}
 

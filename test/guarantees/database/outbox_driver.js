@@ -26,7 +26,8 @@ const COMMANDS = {
   create: () => Promise.all([outbox.createTable(pool), inbox.createTable(pool)]),
   add: (address, group, first, count) => transact(async (query) => {
     for (let n = Number(first); n < Number(first) + Number(count); n++) {
-      await outbox.add(query, address, null, { subject: String(n), groupId: group === "-" ? undefined : group });
+      const groupId = group === "-" ? undefined : group.replace("*", String(n));
+      await outbox.add(query, address, null, { subject: String(n), groupId });
     }
   }),
   async relay() {

@@ -24,7 +24,7 @@ NO_PRIMARY = os.environ.get("ONCEMQ_TEST_NO_PRIMARY")  # it also asks for the de
 
 def messages(group, first, count):
     numbers = range(int(first), int(first) + int(count))
-    return [oncemq.Message(subject=str(number), group_id=group.strip("-") or None) for number in numbers]
+    return [oncemq.Message(subject=str(n), group_id=group.strip("-").replace("*", str(n)) or None) for n in numbers]
 
 
 def as_json(status):

@@ -31,6 +31,9 @@ type outboxProgram interface {
 	status() oncesql.OutboxStatus
 }
 
+// ownGroups is the group with which add gives each message one of its own. Java's program lacks it.
+const ownGroups = "*"
+
 // outboxSite is where an outbox program runs.
 type outboxSite struct {
 	testing.TB
@@ -142,7 +145,9 @@ func (p goOutbox) status() oncesql.OutboxStatus { return must(p.Status(p.b.ctx))
 func (p goOutbox) add(address, group string, first, count int) {
 	var messages []*oncemq.Message
 	for n := range count {
-		messages = append(messages, &oncemq.Message{To: address, GroupID: group, Subject: strconv.Itoa(first + n)})
+		subject := strconv.Itoa(first + n)
+		groupID := strings.ReplaceAll(group, ownGroups, subject)
+		messages = append(messages, &oncemq.Message{To: address, GroupID: groupID, Subject: subject})
 	}
 	add(p.b.ctx, p.Outbox, messages...)
 }
