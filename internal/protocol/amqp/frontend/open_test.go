@@ -47,6 +47,14 @@ func TestOpenOffers(t *testing.T) {
 	}
 }
 
+func TestOpenNamesTheLoginWithoutTheTimeline(t *testing.T) {
+	r := newRig(t, settings{Dev: true, Cluster: protocol.Topology{ClusterID: "0abct2"}})
+	p := r.open("a", func(o *amqp.Open) { o.Properties = message.Map{{Key: amqp.PropLogin, Value: true}} })
+	if got, _ := p.cl.Remote().Properties.Lookup(string(amqp.PropLogin)); got != gateway.Anonymous+"@0abc" {
+		t.Fatalf("the login is %v", got)
+	}
+}
+
 // Frames that are pipelined after the Open wait until ConnOpen is applied, and are then answered in order
 // [1.4].
 //

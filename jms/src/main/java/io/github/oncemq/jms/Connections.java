@@ -2,17 +2,20 @@ package io.github.oncemq.jms;
 
 import jakarta.jms.JMSException;
 import org.apache.qpid.jms.JmsConnection;
+import org.apache.qpid.jms.JmsNoTxTransactionContext;
 import org.apache.qpid.jms.JmsQueueConnection;
 import org.apache.qpid.jms.JmsSession;
 import org.apache.qpid.jms.JmsTopicConnection;
 import org.apache.qpid.jms.exceptions.JmsExceptionSupport;
+import org.apache.qpid.jms.message.JmsOutboundMessageDispatch;
 import org.apache.qpid.jms.meta.JmsConnectionInfo;
 import org.apache.qpid.jms.meta.JmsSessionInfo;
 import org.apache.qpid.jms.provider.ProviderException;
+import org.apache.qpid.jms.provider.ProviderSynchronization;
 
 /**
- * Qpid's three kinds of connection, with one change: a transacted session gets our {@link Transactions}. Qpid adds a
- * session to its connection before the session begins its first transaction.
+ * Qpid's three kinds of connection. A transacted session gets our {@link Transactions}, and every send passes the
+ * factory's gate. Qpid adds a session to its connection before the session begins its first transaction.
  */
 final class Connections {
     /** The constructor of one kind. */
@@ -46,7 +49,16 @@ final class Connections {
     }
 
     private static void adopt(JmsSessionInfo info, JmsSession session, LayerProvider provider, Outcomes outcomes) {
-        if (session.isTransacted() && !(session.getTransactionContext() instanceof Transactions)) {
+        if (!session.isTransacted()) {
+            session.setTransactionContext(new JmsNoTxTransactionContext() {
+                @Override
+                public void send(JmsConnection connection, JmsOutboundMessageDispatch envelope,
+                        ProviderSynchronization outcome) throws JMSException {
+                    outcomes.factory.awaitGate(envelope);
+                    super.send(connection, envelope, outcome);
+                }
+            });
+        } else if (!(session.getTransactionContext() instanceof Transactions)) {
             session.setTransactionContext(new Transactions(provider, outcomes, info.getId()));
         }
     }

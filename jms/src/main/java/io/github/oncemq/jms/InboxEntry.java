@@ -38,12 +38,12 @@ final class InboxEntry {
     private final String places; // and in all others
     private final Identity message;
     private final String[] own; // the fields of its place row
-    private final String body; // its hash, or ""
+    private final String body; // its hash; "" without an address, when the row stands only for its position
 
     InboxEntry(Table table, String consumer, Identity message) {
         this.table = table;
         this.message = message;
-        body = message.body.get();
+        body = message.hasPlace() && !message.address.isEmpty() ? message.body.get() : "";
         ids = key(consumer);
         places = placesOf(consumer);
         own = new String[] {
@@ -81,9 +81,8 @@ final class InboxEntry {
         return (int) table.number(INSERT_BOTH, ids, key(message.id), now, places, placeId(), now);
     }
 
-    /** Without an address, the row stands only for the message at its position, and so needs no hash of the body. */
     private String placeId() {
-        return String.join(".", own) + (own[ADDRESS].isEmpty() || body.isEmpty() ? "" : "-" + body);
+        return String.join(".", own) + (body.isEmpty() ? "" : "-" + body);
     }
 
     /**

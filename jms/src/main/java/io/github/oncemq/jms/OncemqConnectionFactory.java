@@ -1,6 +1,7 @@
 package io.github.oncemq.jms;
 
 import jakarta.jms.Connection;
+import jakarta.jms.Destination;
 import jakarta.jms.JMSException;
 import jakarta.jms.QueueConnection;
 import jakarta.jms.TopicConnection;
@@ -22,6 +23,7 @@ import org.apache.qpid.jms.JmsConnection;
 import org.apache.qpid.jms.JmsConnectionExtensions;
 import org.apache.qpid.jms.JmsConnectionFactory;
 import org.apache.qpid.jms.exceptions.JmsExceptionSupport;
+import org.apache.qpid.jms.message.JmsOutboundMessageDispatch;
 import org.apache.qpid.jms.meta.JmsConnectionInfo;
 import org.apache.qpid.jms.provider.Provider;
 import org.apache.qpid.jms.tracing.JmsNoOpTracer;
@@ -41,8 +43,15 @@ import org.apache.qpid.jms.util.URISupport;
  * <p>Once configured, the factory is safe for use by several threads.
  */
 public class OncemqConnectionFactory extends JmsConnectionFactory {
+    /** Holds a message of a group back, as until an outbox has sent the earlier ones. */
+    public interface GroupGate {
+        /** Is called on the sending thread. If it throws, the send throws too, and has sent nothing. */
+        void await(Destination destination, String group) throws JMSException;
+    }
+
     private static final long serialVersionUID = 1;
 
+    final transient Reservations reservations = new Reservations(this);
     private final List<ConnectionListener> listeners = new CopyOnWriteArrayList<>();
     private final Map<List<Object>, Queue<Token>> spareTokens = new ConcurrentHashMap<>(); // by URI and user
     private final Set<LayerProvider> providers = Collections.newSetFromMap(new WeakHashMap<>()); // guarded by itself
@@ -51,6 +60,7 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
     private boolean localRecover;
     private String clientName;
     private transient AccessTokens accessTokens; // null without a token source
+    private transient volatile GroupGate gate; // null for none
 
     /** Creates a factory without a URI; set one before connecting. */
     public OncemqConnectionFactory() {
@@ -136,6 +146,19 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
      */
     public void setTokenSource(Callable<String> source) {
         accessTokens = new AccessTokens(this, Objects.requireNonNull(source));
+    }
+
+    /** Makes each send with a JMSXGroupID pass a gate, or none for null. It also applies to open connections. */
+    public void setGroupGate(GroupGate groupGate) {
+        gate = groupGate;
+    }
+
+    void awaitGate(JmsOutboundMessageDispatch send) throws JMSException {
+        GroupGate current = gate;
+        String group = send.getMessage().getFacade().getGroupId();
+        if (current != null && group != null) {
+            current.await(send.getDestination(), group);
+        }
     }
 
     /** Adds a listener for the events of this factory's connections. */

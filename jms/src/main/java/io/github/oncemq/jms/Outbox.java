@@ -2,12 +2,14 @@ package io.github.oncemq.jms;
 
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Objects;
 import java.util.Set;
 import java.util.UUID;
+import java.util.function.Predicate;
 import javax.sql.DataSource;
 
 /**
@@ -31,7 +33,12 @@ public final class Outbox {
     private static final String MYSQL_LOCKS = "CREATE TABLE IF NOT EXISTS {table}_locks (slot INT PRIMARY KEY) "
             + "ENGINE=InnoDB WITH RECURSIVE bytes (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM bytes WHERE n < 255) "
             + "SELECT -1 AS slot UNION ALL SELECT a.n * 256 + b.n FROM bytes AS a, bytes AS b ORDER BY slot";
+    /** With its two halves, it reads no blocked row of another group. */
+    private static final String LAST_OF_GROUP = "SELECT MAX(seq) FROM (SELECT seq FROM {table} {by address} "
+            + "WHERE blocked_address = '' AND order_key = ? AND seq <= ? "
+            + "UNION ALL SELECT seq FROM {table} {by group} WHERE blocked_group = ? AND seq <= ?) AS waiting";
 
+    private static final long MAX_PAUSE_MILLIS = 100;
     private static final int MAX_MESSAGE_BYTES = 64 << 20;
     private static final int SMALL_MESSAGE_BYTES = 4 << 10; // assumed to fit into a packet of MySQL
     private static final int STATEMENT_BYTES = 1 << 10; // the rest of such a packet
@@ -39,6 +46,7 @@ public final class Outbox {
     private final String tableName;
     private final boolean isNamed;
     private final Durability durability = new Durability();
+    private volatile Predicate<String> adopts = name -> false;
 
     /** Creates an outbox on oncemq_outbox, which PostgreSQL stores as for an {@link Inbox#Inbox(String) inbox}. */
     public Outbox() {
@@ -57,6 +65,15 @@ public final class Outbox {
     /** Like {@link Inbox#acceptCrashLoss}. A crash can then undo a transaction whose messages were sent. */
     public Outbox acceptCrashLoss() {
         durability.acceptLoss();
+        return this;
+    }
+
+    /**
+     * Lets the relays that start later also send some rows that are {@linkplain OutboxMessage#reserveFor reserved} for
+     * another broker or login. The test gets the first address of their factory, as USER@HOST:PORT or HOST:PORT.
+     */
+    public Outbox adopt(Predicate<String> test) {
+        adopts = Objects.requireNonNull(test, "test");
         return this;
     }
 
@@ -143,8 +160,12 @@ public final class Outbox {
         NewRow(OutboxMessage message) {
             id = Identity.either(message.duplicateId, message.derivedId, UUID.randomUUID().toString());
             encoded = message.encode(id);
-            order = OutboxLocks.keyOf(message.address + "\0" + Identity.either(message.group, id));
+            order = orderOf(message.address, Identity.either(message.group, id));
         }
+    }
+
+    private static long orderOf(String address, String group) {
+        return OutboxLocks.keyOf(address + "\0" + group);
     }
 
     private static void checkSize(Table table, int size) throws SQLException {
@@ -168,10 +189,31 @@ public final class Outbox {
      * @param broker the factory for the relay's own connection, which does not use the factory's client ID
      */
     public OutboxRelay startRelay(DataSource database, OncemqConnectionFactory broker) {
-        OutboxRelay relay = new OutboxRelay(
-                Objects.requireNonNull(database, "database"), tableName, Objects.requireNonNull(broker, "broker"));
+        OutboxRelay relay = new OutboxRelay(Objects.requireNonNull(database, "database"), tableName,
+                Objects.requireNonNull(broker, "broker"), adopts);
         relay.start();
         return relay;
+    }
+
+    /**
+     * Waits until relays have sent the rows that a group has now, so that a direct send cannot pass them. It returns
+     * false if the limit passes first. It borrows a connection for each look at the table.
+     */
+    public boolean awaitGroup(DataSource database, String address, String group, Duration limit)
+            throws SQLException, InterruptedException {
+        long order = orderOf(address, group);
+        long began = System.nanoTime();
+        long last = Long.MAX_VALUE;
+        while (true) {
+            long upTo = last;
+            last = Table.inTransaction(database, tableName, Table.SLOW_WORK_MILLIS,
+                    table -> table.number(LAST_OF_GROUP, order, upTo, order, upTo));
+            Duration waited = Duration.ofNanos(System.nanoTime() - began);
+            if (last == 0 || waited.compareTo(limit) >= 0) {
+                return last == 0;
+            }
+            Thread.sleep(Math.min(waited.toMillis() / 2 + 1, MAX_PAUSE_MILLIS));
+        }
     }
 
     /** Reports on the table, from any process. It reads every row, so call it at the pace of a metrics scrape. */

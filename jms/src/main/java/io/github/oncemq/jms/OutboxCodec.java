@@ -5,7 +5,9 @@ import java.io.ByteArrayOutputStream;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
 import java.util.Date;
+import java.util.List;
 import java.util.Map;
+import java.util.stream.Collectors;
 import org.apache.qpid.jms.provider.amqp.message.AmqpCodec;
 import org.apache.qpid.proton.amqp.Symbol;
 import org.apache.qpid.proton.amqp.UnsignedInteger;
@@ -55,7 +57,8 @@ final class OutboxCodec {
                 changed = age((Header) section, row.ageMillis);
                 expired = changed && ((Header) section).getTtl() == null;
             } else if (section instanceof MessageAnnotations) {
-                changed = age(((MessageAnnotations) section).getValue(), row.ageMillis);
+                Map<Symbol, Object> annotations = ((MessageAnnotations) section).getValue();
+                changed = annotations != null && (age(annotations, row.ageMillis) | takeReservation(annotations, row));
             } else if (section instanceof Properties && expired) { // a time to live cannot say that none is left
                 ((Properties) section).setAbsoluteExpiryTime(new Date(1));
                 changed = true;
@@ -80,6 +83,14 @@ final class OutboxCodec {
         }
     }
 
+    private static boolean takeReservation(Map<Symbol, Object> annotations, OutboxRow row) {
+        List<?> reservation = (List<?>) annotations.remove(Reservations.ANNOTATION);
+        if (reservation != null && reservation.size() > 1) {
+            row.reservation = reservation.stream().map(String.class::cast).collect(Collectors.toList());
+        }
+        return reservation != null;
+    }
+
     private static boolean age(Header header, long millis) {
         long ttl = header.getTtl() == null ? 0 : header.getTtl().longValue();
         header.setTtl(ttl > millis ? UnsignedInteger.valueOf(ttl - millis) : null);
@@ -87,7 +98,7 @@ final class OutboxCodec {
     }
 
     private static boolean age(Map<Symbol, Object> annotations, long millis) {
-        Object delay = annotations == null ? null : annotations.get(DELAY);
+        Object delay = annotations.get(DELAY);
         if (!(delay instanceof Number)) {
             return false;
         }

@@ -13,6 +13,8 @@ import java.util.Set;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Predicate;
+import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import javax.sql.DataSource;
 import org.slf4j.Logger;
@@ -40,6 +42,7 @@ public final class OutboxRelay implements AutoCloseable {
 
     private final DataSource database;
     private final String tableName;
+    private final UnaryOperator<List<OutboxRow>> sorter;
     private final RelayConnection broker;
     private final Courier courier;
     private final Thread thread = new Thread(this::run, "oncemq-outbox-relay");
@@ -57,9 +60,10 @@ public final class OutboxRelay implements AutoCloseable {
     private final Deque<String> flowing = new ArrayDeque<>(); // the addresses that take their blocked rows again
     private final Map<String, Long> resume = new HashMap<>(); // by address, the seq after which to try later rows
 
-    OutboxRelay(DataSource database, String tableName, OncemqConnectionFactory factory) {
+    OutboxRelay(DataSource database, String tableName, OncemqConnectionFactory factory, Predicate<String> adopts) {
         this.database = database;
         this.tableName = tableName;
+        sorter = batch -> factory.reservations.sort(batch, adopts);
         broker = new RelayConnection(factory);
         courier = new Courier(broker);
         timer.setRemoveOnCancelPolicy(true);
@@ -244,7 +248,7 @@ public final class OutboxRelay implements AutoCloseable {
         List<OutboxRow> moved = inTransaction(table -> {
             long lockedAt = System.nanoTime();
             OutboxLocks.lockRelay(table);
-            List<OutboxRow> batch = OutboxBatches.read(table, address, after);
+            List<OutboxRow> batch = sorter.apply(OutboxBatches.read(table, address, after));
             Set<Long> seqs = batch.stream().map(row -> row.seq).collect(Collectors.toSet());
             if (!confirmed.isEmpty()) {
                 batch = batch.stream().filter(row -> confirmed.contains(row.seq)).collect(Collectors.toList());

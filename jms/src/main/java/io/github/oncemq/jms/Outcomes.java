@@ -34,7 +34,7 @@ final class Outcomes {
     private static final long FIRST_LIMIT = 5000;
     private static final long BETWEEN_ROUNDS = 200;
 
-    private final OncemqConnectionFactory factory;
+    final OncemqConnectionFactory factory;
     private final String username;
     private final String password;
     private final LayerProvider own; // null for resolve()

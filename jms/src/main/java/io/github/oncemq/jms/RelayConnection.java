@@ -39,6 +39,7 @@ final class RelayConnection {
         }
         if (current != wire) {
             wire = current;
+            factory.reservations.noteLogin(wire.provider.getProtonConnection().getRemoteProperties());
             single = new RelaySession(provider, wire, false);
             several = new RelaySession(provider, wire, true);
         }

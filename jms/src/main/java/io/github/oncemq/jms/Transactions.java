@@ -62,7 +62,13 @@ final class Transactions implements JmsTransactionContext {
     }
 
     @Override
-    public synchronized void send(JmsConnection connection, JmsOutboundMessageDispatch envelope,
+    public void send(JmsConnection connection, JmsOutboundMessageDispatch envelope, ProviderSynchronization outcome)
+            throws JMSException {
+        outcomes.factory.awaitGate(envelope);
+        add(connection, envelope, outcome);
+    }
+
+    private synchronized void add(JmsConnection connection, JmsOutboundMessageDispatch envelope,
             ProviderSynchronization outcome) throws JMSException {
         checkConnection();
         join();

@@ -2,7 +2,6 @@ package io.github.oncemq.spring;
 
 import jakarta.jms.ConnectionFactory;
 import java.lang.reflect.Method;
-import java.util.ArrayList;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
@@ -41,6 +40,29 @@ record Beans(ConfigurableListableBeanFactory factory) {
         return named(Stream.of(factory.getDependenciesForBean(nameOf(bean))), type);
     }
 
+    /**
+     * Returns the names of a bean's dependencies. Instead of the bean that has its @Bean method, it names those of that
+     * one's dependencies for which the bean has a field.
+     */
+    Stream<String> givenTo(String name) {
+        String maker = factory.containsBeanDefinition(name)
+                ? factory.getBeanDefinition(name).getFactoryBeanName() : null;
+        return Stream.concat(Stream.of(factory.getDependenciesForBean(name)).filter(other -> !other.equals(maker)),
+                Stream.ofNullable(maker).map(factory::getDependenciesForBean).flatMap(Stream::of)
+                        .filter(other -> hasFieldFor(finished(name), other)));
+    }
+
+    private boolean hasFieldFor(Object bean, String other) {
+        return bean != null && factory.containsBean(other) && fieldsOf(AopUtils.getTargetClass(bean))
+                .anyMatch(type -> type != Object.class && factory.isTypeMatch(other, type));
+    }
+
+    private static Stream<Class<?>> fieldsOf(Class<?> type) {
+        Stream.Builder<Class<?>> fields = Stream.builder();
+        ReflectionUtils.doWithFields(type, field -> fields.add(field.getType()));
+        return fields.build();
+    }
+
     /** Like {@link #injectedInto}, but it also looks into the injected beans, at any depth. */
     <T> List<T> reachableFrom(Object bean, Class<T> type) {
         Set<String> names = new LinkedHashSet<>();
@@ -54,10 +76,9 @@ record Beans(ConfigurableListableBeanFactory factory) {
      */
     boolean mayFindTemplate(Object handler) {
         List<Object> reachable = reachableFrom(handler, Object.class);
-        List<Class<?>> fields = new ArrayList<>();
-        reachable.stream().map(bean -> ClassUtils.getUserClass(AopUtils.getTargetClass(bean)))
+        List<Class<?>> fields = reachable.stream().map(bean -> ClassUtils.getUserClass(AopUtils.getTargetClass(bean)))
                 .filter(type -> !type.getName().startsWith("org.springframework."))
-                .forEach(type -> ReflectionUtils.doWithFields(type, field -> fields.add(field.getType())));
+                .flatMap(Beans::fieldsOf).toList();
         return reachable.isEmpty()
                 || WAYS_TO_SEND.stream().anyMatch(way -> fields.stream().anyMatch(way::isAssignableFrom));
     }
@@ -81,7 +102,7 @@ record Beans(ConfigurableListableBeanFactory factory) {
     }
 
     /** Returns null for a bean in creation. An early reference would keep Spring from giving it its proxies. */
-    private Object finished(String name) {
+    Object finished(String name) {
         return factory.isCurrentlyInCreation(name) ? null : factory.getSingleton(name);
     }
 

@@ -11,12 +11,15 @@ import org.springframework.jdbc.datasource.DelegatingDataSource;
 import org.springframework.jdbc.datasource.lookup.AbstractRoutingDataSource;
 import org.springframework.jms.config.MethodJmsListenerEndpoint;
 import org.springframework.jms.connection.JmsTransactionManager;
+import org.springframework.jms.core.JmsMessageOperations;
+import org.springframework.jms.core.JmsOperations;
 import org.springframework.transaction.PlatformTransactionManager;
 
 /** The rules of {@link WiringCheck} for the database of the inboxes and the outbox. */
 final class DatabaseWiring {
     static final String SOCKET_TIMEOUT = "socket-timeout";
 
+    private static final String JMS_CLIENT = "org.springframework.jms.core.JmsClient"; // Boot 3 lacks it
     private static final Pattern KNOWN_DRIVER = Pattern.compile("jdbc:(postgresql|mysql|mariadb):");
     private static final Pattern MYSQL = Pattern.compile("jdbc:(\\w+:)*(mysql|mariadb):");
     private static final Pattern TIME_LIMIT = Pattern.compile("(?i)socketTimeout=0*[1-9]");
@@ -33,11 +36,13 @@ final class DatabaseWiring {
         this.inboxes = inboxes;
     }
 
-    List<Finding> findings() {
+    List<Finding> findings(boolean divertsTemplates) {
         inboxes.managers.forEach(this::checkManager);
         boolean hasInbox = !inboxes.managers.isEmpty();
         if (hasInbox || isOutboxInjected()) {
             routing(beans, inboxes.database).ifPresent(findings::add);
+            checkDurable();
+        } else if (divertsTemplates && isTemplateInjected()) {
             checkDurable();
         }
         if (hasInbox && targetsOf(inboxes.database).anyMatch(DatabaseWiring::lacksTimeLimit)) {
@@ -65,7 +70,7 @@ final class DatabaseWiring {
     private void checkDurable() {
         try {
             if (targetsOf(inboxes.database).anyMatch(source -> MYSQL.matcher(settingsOf(source)).find())) {
-                inboxes.tables.outbox().checkDurable(inboxes.database);
+                inboxes.tables.outbox.checkDurable(inboxes.database);
             }
         } catch (SQLException e) {
             if ("55000".equals(e.getSQLState())) {
@@ -89,6 +94,19 @@ final class DatabaseWiring {
     private boolean isOutboxInjected() {
         return Stream.of(beans.factory().getDependentBeans(OncemqDatabaseAutoConfiguration.OUTBOX))
                 .anyMatch(user -> !OncemqDatabaseAutoConfiguration.OWN_USERS.contains(user));
+    }
+
+    /** Boot creates its templates in every application, and gives them to each other. */
+    private boolean isTemplateInjected() {
+        List<String> templates = Stream.of(beans.factory().getSingletonNames())
+                .filter(name -> isTemplate(beans.finished(name))).toList();
+        return templates.stream().flatMap(name -> Stream.of(beans.factory().getDependentBeans(name)))
+                .anyMatch(user -> !templates.contains(user));
+    }
+
+    private static boolean isTemplate(Object bean) {
+        return bean instanceof JmsOperations || bean instanceof JmsMessageOperations || bean != null
+                && Stream.of(bean.getClass().getInterfaces()).anyMatch(type -> type.getName().equals(JMS_CLIENT));
     }
 
     private static Stream<DataSource> targetsOf(DataSource source) {

@@ -2,36 +2,39 @@ package io.github.oncemq.spring;
 
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
+import javax.sql.DataSource;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.beans.factory.annotation.BeanFactoryAnnotationUtils;
-import org.springframework.core.annotation.AnnotatedElementUtils;
+import org.springframework.core.annotation.MergedAnnotations;
 import org.springframework.jms.config.MethodJmsListenerEndpoint;
 import org.springframework.transaction.TransactionDefinition;
 import org.springframework.transaction.TransactionManager;
 import org.springframework.transaction.interceptor.TransactionAttribute;
+import org.springframework.util.ClassUtils;
 import org.springframework.util.ReflectionUtils;
 import org.springframework.util.StringUtils;
 
-/** Tells from annotations whether a listener writes in a transaction of a database. */
+/** Tells from annotations and injected beans whether a listener can write in a database. */
 record DatabaseWrites(Beans beans) {
-    private static final Set<Integer> WRITING = Set.of(TransactionDefinition.PROPAGATION_REQUIRED,
+    private static final Set<Integer> BEGINNING = Set.of(TransactionDefinition.PROPAGATION_REQUIRED,
             TransactionDefinition.PROPAGATION_REQUIRES_NEW, TransactionDefinition.PROPAGATION_NESTED);
+    private static final String REPOSITORY = "org.springframework.data.repository.Repository";
+    /** The subject keywords of Spring Data's queries. */
+    private static final Pattern QUERY = Pattern.compile("(find|read|get|query|search|stream|exists|count).*");
 
-    /**
-     * Reports whether the listener has such a transaction, or is given a bean whose methods all have one. The latter
-     * does not count beside a listener with {@link Inbox}, which may be that bean's only caller.
-     */
+    /** A transaction of the listener's own decides. Otherwise its beans must have no way to a data source. */
     boolean areMadeBy(MethodJmsListenerEndpoint endpoint) {
-        Object bean = endpoint.getBean();
-        Method method = endpoint.getMostSpecificMethod();
-        if (AopUtils.isAopProxy(bean) && Beans.transactionOf(method, AopUtils.getTargetClass(bean)) != null) {
-            return writes(bean, method);
+        TransactionAttribute own = transactionOf(endpoint.getBean(), endpoint.getMostSpecificMethod());
+        if (own != null) {
+            return !own.isReadOnly();
         }
-        return methodsOf(bean).noneMatch(each -> AnnotatedElementUtils.hasAnnotation(each, Inbox.class))
-                && beans.injectedInto(bean, Object.class).stream().anyMatch(this::alwaysWrites);
+        Set<String> seen = new HashSet<>();
+        return beans.givenTo(beans.nameOf(endpoint.getBean())).anyMatch(name -> canWrite(name, seen));
     }
 
     static boolean isOfDatabase(TransactionManager manager) {
@@ -43,28 +46,51 @@ record DatabaseWrites(Beans beans) {
         return ReflectionUtils.findField(AopUtils.getTargetClass(bean), null, io.github.oncemq.jms.Inbox.class) != null;
     }
 
-    private boolean alwaysWrites(Object bean) {
-        if (!AopUtils.isAopProxy(bean) || recordsByHand(bean)) { // without a proxy, annotations do nothing
+    private boolean canWrite(String name, Set<String> seen) {
+        Object bean = beans.finished(name);
+        if (!seen.add(name) || bean != null && recordsByHand(bean) || isReadingRepository(name)) {
             return false;
         }
-        List<Method> callable = methodsOf(bean).filter(method -> !Modifier.isPrivate(method.getModifiers())).toList();
-        return !callable.isEmpty() && callable.stream().allMatch(method -> writes(bean, method));
+        if (AopUtils.isAopProxy(bean)) {
+            List<TransactionAttribute> all = methodsOf(bean).map(method -> transactionOf(bean, method)).toList();
+            if (all.stream().anyMatch(each -> each != null && !each.isReadOnly())) {
+                return true;
+            }
+            if (!all.isEmpty() && all.stream().allMatch(each -> each != null)) {
+                return false;
+            }
+        }
+        return bean instanceof DataSource || Beans.property(bean, "dataSource") != null // as JPA's factory has
+                || beans.givenTo(name).anyMatch(next -> canWrite(next, seen));
+    }
+
+    private boolean isReadingRepository(String name) {
+        Class<?> type = beans.factory().containsBeanDefinition(name) ? beans.factory().getType(name, false) : null;
+        return type != null && type.isInterface() && ClassUtils.isPresent(REPOSITORY, type.getClassLoader())
+                && ClassUtils.resolveClassName(REPOSITORY, type.getClassLoader()).isAssignableFrom(type)
+                && Stream.of(type.getMethods()).allMatch(method -> QUERY.matcher(method.getName()).matches()
+                        && MergedAnnotations.from(method).stream()
+                                .noneMatch(each -> each.getType().getSimpleName().matches("Modifying|Procedure")));
     }
 
     private static Stream<Method> methodsOf(Object bean) {
         return Stream.of(ReflectionUtils.getUniqueDeclaredMethods(
                 AopUtils.getTargetClass(bean), ReflectionUtils.USER_DECLARED_METHODS))
-                .filter(method -> !Modifier.isStatic(method.getModifiers()));
+                .filter(method -> !Modifier.isStatic(method.getModifiers()))
+                .filter(method -> !Modifier.isPrivate(method.getModifiers()));
     }
 
-    private boolean writes(Object bean, Method method) {
+    /** Returns null unless the method begins a transaction of a database. Without a proxy, annotations do nothing. */
+    private TransactionAttribute transactionOf(Object bean, Method method) {
         TransactionAttribute attribute = Beans.transactionOf(method, AopUtils.getTargetClass(bean));
-        if (attribute == null || attribute.isReadOnly() || !WRITING.contains(attribute.getPropagationBehavior())) {
-            return false;
+        if (!AopUtils.isAopProxy(bean) || attribute == null
+                || !BEGINNING.contains(attribute.getPropagationBehavior())) {
+            return null;
         }
-        return isOfDatabase(StringUtils.hasText(attribute.getQualifier())
+        TransactionManager manager = StringUtils.hasText(attribute.getQualifier())
                 ? BeanFactoryAnnotationUtils.qualifiedBeanOfType(
                         beans.factory(), TransactionManager.class, attribute.getQualifier())
-                : beans.factory().getBeanProvider(TransactionManager.class).getIfUnique());
+                : beans.factory().getBeanProvider(TransactionManager.class).getIfUnique();
+        return isOfDatabase(manager) ? attribute : null;
     }
 }

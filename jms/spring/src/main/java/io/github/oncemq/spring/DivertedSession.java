@@ -4,6 +4,7 @@ import jakarta.jms.Connection;
 import jakarta.jms.ConnectionFactory;
 import jakarta.jms.JMSException;
 import jakarta.jms.MessageConsumer;
+import jakarta.jms.MessageProducer;
 import jakarta.jms.Session;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -31,19 +32,23 @@ final class DivertedSession {
 
     private final TemplateSends sends;
     private final ConnectionFactory factory;
+    private final TemplateSends.Mark transaction; // null if the real session outlasts it
     private final int mode;
     private final Deferred real;
     private final Set<Object> consumers = ConcurrentHashMap.newKeySet();
 
-    DivertedSession(TemplateSends sends, ConnectionFactory factory, int mode, Opener<Session> real) {
+    DivertedSession(TemplateSends sends, ConnectionFactory factory, TemplateSends.Mark transaction, int mode,
+            Opener<Session> real) {
         this.sends = sends;
         this.factory = factory;
+        this.transaction = transaction;
         this.mode = mode;
         this.real = new Deferred(real);
     }
 
     /** Returns a connection whose sessions are of this class. */
-    static Connection connection(TemplateSends sends, ConnectionFactory factory, Opener<Connection> opener) {
+    static Connection connection(TemplateSends sends, ConnectionFactory factory, TemplateSends.Mark transaction,
+            Opener<Connection> opener) {
         Deferred real = new Deferred(opener);
         return Proxies.of(Connection.class, null, call -> {
             if (!call.name().equals("createSession") || call.arguments().length != 2) { // a template passes two
@@ -51,15 +56,21 @@ final class DivertedSession {
             }
             boolean isTransacted = (Boolean) call.arguments()[0];
             int mode = (Integer) call.arguments()[1];
-            return new DivertedSession(sends, factory, isTransacted ? Session.SESSION_TRANSACTED : mode,
+            return new DivertedSession(sends, factory, transaction, isTransacted ? Session.SESSION_TRANSACTED : mode,
                     () -> ((Connection) real.open()).createSession(isTransacted, mode)).jms;
         });
     }
 
     private Object answer(Proxies.Call call) throws Throwable {
         if (SENDING.matcher(call.name()).matches() && consumers.isEmpty()
-                && ConnectionFactoryUtils.isSessionTransactional(jms, factory) && sends.diverts(factory)) {
-            return call.on(sends.sessionFor(factory));
+                && ConnectionFactoryUtils.isSessionTransactional(jms, factory)) {
+            if (sends.diverts(factory)) {
+                return call.on(sends.sessionFor(factory));
+            }
+            if (call.name().equals("createProducer") && mode == Session.SESSION_TRANSACTED
+                    && transaction != null && transaction.hasEnded) {
+                return lateProducer(call);
+            }
         }
         Object result = switch (call.name()) {
             case "getTransacted" -> mode == Session.SESSION_TRANSACTED;
@@ -67,6 +78,21 @@ final class DivertedSession {
             default -> real.answer(call);
         };
         return result instanceof MessageConsumer ? watch(result, call.method().getReturnType()) : result;
+    }
+
+    /** Spring would close the session without a further commit, and so drop what a callback sends after the end. */
+    private MessageProducer lateProducer(Proxies.Call creation) throws Throwable {
+        Session session = (Session) real.open();
+        if (!transaction.isCommitted) {
+            session.rollback();
+        }
+        return Proxies.of(MessageProducer.class, creation.on(session), call -> {
+            Object result = call.proceed();
+            if (call.name().equals("send")) {
+                session.commit();
+            }
+            return result;
+        });
     }
 
     private Object watch(Object consumer, Class<?> type) {

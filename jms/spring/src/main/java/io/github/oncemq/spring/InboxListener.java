@@ -16,6 +16,7 @@ import java.util.concurrent.locks.LockSupport;
 import org.springframework.dao.OptimisticLockingFailureException;
 import org.springframework.jms.listener.AbstractMessageListenerContainer;
 import org.springframework.jms.listener.SessionAwareMessageListener;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
 
 /** Stands between a container and Spring's listener for an {@link Inbox} method, and repeats its transaction. */
 final class InboxListener implements SessionAwareMessageListener<Message> {
@@ -41,34 +42,11 @@ final class InboxListener implements SessionAwareMessageListener<Message> {
         this.sends = sends;
     }
 
-    /** Templates use the session that is bound to the thread, so this binds one that sends through the outbox. */
     @Override
     public void onMessage(Message message, Session session) throws JMSException {
-        ConnectionFactory factory = container.getConnectionFactory();
-        var diverted = new DivertedSession(sends, factory, Session.SESSION_TRANSACTED, () -> withoutProducers(session));
-        var bound = TemplateSession.bind(factory, diverted.jms);
-        try {
-            retryConflicts(message);
-        } finally {
-            bound.restore();
-        }
-    }
-
-    /** A callback after the commit may send, because Spring would only log the exception. */
-    private Session withoutProducers(Session session) {
-        return Proxies.of(Session.class, session, call -> {
-            if (call.name().equals("createProducer") && !outbox.transactions.hasEnded()) {
-                throw new IllegalStateException("a crash could lose a message that a template sends from an @Inbox "
-                        + "method past the outbox: send it in the method's transaction, or as the return value");
-            }
-            return call.proceed();
-        });
-    }
-
-    private void retryConflicts(Message message) throws JMSException {
         for (int tries = 1; true; tries++) {
             try {
-                outlastDatabaseTrouble(message);
+                outlastDatabaseTrouble(message, session);
                 return;
             } catch (RuntimeException e) {
                 if (tries == CONFLICT_TRIES || !isConflict(e)) {
@@ -93,16 +71,44 @@ final class InboxListener implements SessionAwareMessageListener<Message> {
         return false;
     }
 
-    private void outlastDatabaseTrouble(Message message) throws JMSException {
+    private void outlastDatabaseTrouble(Message message, Session session) throws JMSException {
         AtomicInteger attempts = new AtomicInteger();
         DatabaseRetry.run(() -> {
             if (attempts.incrementAndGet() > 1 && !container.isRunning()) {
                 throw new IllegalStateException("the listener has stopped while it was waiting for the database");
             }
+            attempt(message, session);
+        });
+    }
+
+    /**
+     * Templates use the session that is bound to the thread, so this binds one that sends through the outbox. After the
+     * commit they use their own: the listener's may yet be rolled back, and the inbox would then skip the repeat.
+     */
+    private void attempt(Message message, Session session) throws JMSException {
+        ConnectionFactory factory = container.getConnectionFactory();
+        var diverted = new DivertedSession(
+                sends, factory, null, Session.SESSION_TRANSACTED, () -> withoutProducers(session));
+        var bound = TemplateSession.bind(factory, diverted.jms);
+        try {
             transaction.run(message, () -> {
+                TransactionSynchronizationManager.registerSynchronization(bound);
                 rewind(message);
                 listener.onMessage(message, outbox.session);
             });
+        } finally {
+            bound.restore();
+        }
+    }
+
+    /** A callback after a rollback may send, because Spring would only log the exception. */
+    private Session withoutProducers(Session session) {
+        return Proxies.of(Session.class, session, call -> {
+            if (call.name().equals("createProducer") && !outbox.transactions.hasEnded()) {
+                throw new IllegalStateException("a crash could lose a message that a template sends from an @Inbox "
+                        + "method past the outbox: send it in the method's transaction, or as the return value");
+            }
+            return call.proceed();
         });
     }
 

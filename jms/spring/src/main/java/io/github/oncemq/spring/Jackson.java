@@ -67,10 +67,10 @@ final class Jackson {
         }
     }
 
-    /** Returns whether the text has fields and the type has none, like a class that parses JSON in its constructor. */
-    boolean dropsAll(String text, Type type) {
+    /** Returns whether a type would drop every field, like a class that parses JSON in its constructor. */
+    boolean dropsAll(Type type) {
         try {
-            call(with(readerFor(type), "FAIL_ON_UNKNOWN_PROPERTIES"), "readValue", String.class, text);
+            call(with(readerFor(type), "FAIL_ON_UNKNOWN_PROPERTIES"), "readValue", String.class, "{\"?\": 0}");
             return false;
         } catch (InvocationTargetException e) {
             return databind("exc.UnrecognizedPropertyException").isInstance(e.getCause()) && ObjectUtils.isEmpty(

@@ -18,6 +18,7 @@ import org.springframework.jms.listener.adapter.MessagingMessageListenerAdapter;
 import org.springframework.jms.support.converter.MessageConversionException;
 import org.springframework.jms.support.converter.MessageConverter;
 import org.springframework.jms.support.converter.SimpleMessageConverter;
+import org.springframework.util.function.SingletonSupplier;
 
 /**
  * Reads JSON into the type of a listener's parameter, if the message says that it is JSON, or where Spring's own
@@ -31,6 +32,7 @@ final class JsonReading extends JsonSending {
 
     private final PayloadParameter parameter; // null unless the method names one type
     private final Jackson jackson;
+    private final SingletonSupplier<Boolean> dropsAll;
     private final boolean isPlain;
 
     /** The converter may be null. An application's own MessageHandlerMethodFactory may convert any text. */
@@ -39,6 +41,7 @@ final class JsonReading extends JsonSending {
         super(converter == null ? new SimpleMessageConverter() : converter);
         parameter = PayloadParameter.of(endpoint);
         this.jackson = jackson;
+        dropsAll = SingletonSupplier.of(() -> jackson.dropsAll(parameter.type().getType()));
         isPlain = this.converter.getClass() == SimpleMessageConverter.class && !hasOwnMethodFactory;
     }
 
@@ -75,7 +78,7 @@ final class JsonReading extends JsonSending {
         AmqpJmsMessageFacade fields = OutboxSession.fieldsOf(message);
         return !parameter.isRaw() && fields != null
                 && JSON_TYPE.matcher(String.valueOf(fields.getContentType())).matches()
-                && !jackson.dropsAll(textOf(message), parameter.type().getType());
+                && !(dropsAll.obtain() && textOf(message).stripLeading().startsWith("{"));
     }
 
     private Object read(Message message) throws JMSException {

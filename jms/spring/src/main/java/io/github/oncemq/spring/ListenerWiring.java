@@ -14,6 +14,7 @@ import org.apache.qpid.jms.JmsConnectionFactory;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.core.annotation.MergedAnnotations;
 import org.springframework.jms.config.MethodJmsListenerEndpoint;
+import org.springframework.jms.connection.DelegatingConnectionFactory;
 import org.springframework.jms.connection.JmsTransactionManager;
 import org.springframework.jms.core.JmsTemplate;
 import org.springframework.jms.listener.AbstractMessageListenerContainer;
@@ -199,8 +200,10 @@ final class ListenerWiring {
     }
 
     private void checkClientId() {
-        ConnectionFactory factory = container.getConnectionFactory();
-        ConnectionFactory direct = factory instanceof ListenerConnectionFactory ours ? ours.plain : factory;
+        ConnectionFactory direct = container.getConnectionFactory();
+        while (direct instanceof DelegatingConnectionFactory wrapper) {
+            direct = wrapper.getTargetConnectionFactory();
+        }
         if (!hasManager && container.getClientId() == null
                 && direct instanceof JmsConnectionFactory plain && plain.getClientID() == null) {
             add("client-id", "has a durable subscription but no client ID, so it gets no messages. A caching factory's "
@@ -240,8 +243,8 @@ final class ListenerWiring {
                     .map(product -> "@Inbox does not work on " + product + ", so make a repeat harmless and accept "
                             + "this finding, or use @Inbox on PostgreSQL, MySQL or MariaDB")
                     .orElse("Add @Inbox(\"NAME\") to the method, unless a repeat does no harm");
-            add("inbox", "commits in the database before its message is acknowledged, so a crash or a failover "
-                    + "repeats its work", remedy);
+            add("inbox", "can commit in the database before its message is acknowledged, so a crash or a failover "
+                    + "repeats its work", remedy + ". If it only reads, give it @Transactional(readOnly = true)");
         }
     }
 

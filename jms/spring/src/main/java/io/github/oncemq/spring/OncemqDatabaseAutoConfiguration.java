@@ -53,7 +53,7 @@ public final class OncemqDatabaseAutoConfiguration {
     @DependsOnDatabaseInitialization
     OutboxTransactions oncemqOutboxTransactions(DataSource database, Tables tables, RelayRunner relay) {
         tables.create();
-        return new OutboxTransactions(database, tables.outbox(), relay::noteCommit);
+        return new OutboxTransactions(database, tables.outbox, relay);
     }
 
     /** Boot would give a listener only to its own transaction manager, and not to one of the application. */

@@ -29,15 +29,16 @@ import org.springframework.transaction.support.TransactionSynchronizationManager
  * event listener that runs before the commit is therefore included, and one after it is refused.
  */
 final class OutboxTransactions {
+    final RelayRunner relay;
+
     private final DataSource database;
     private final JdbcTemplate jdbc;
     private final Outbox outbox;
-    private final Runnable onCommit;
 
-    OutboxTransactions(DataSource database, Outbox outbox, Runnable onCommit) {
+    OutboxTransactions(DataSource database, Outbox outbox, RelayRunner relay) {
         this.database = database;
         this.outbox = outbox;
-        this.onCommit = onCommit;
+        this.relay = relay;
         jdbc = new JdbcTemplate(database);
     }
 
@@ -76,29 +77,6 @@ final class OutboxTransactions {
         Pending pending = find();
         if (pending != null) {
             pending.ids = ids;
-        }
-    }
-
-    /** Commits one message on a connection of its own, whatever transaction the thread has. */
-    void commitAlone(DataSource source, OutboxMessage message) throws SQLException {
-        try (Connection connection = source.getConnection()) {
-            connection.setAutoCommit(false);
-            try {
-                outbox.add(connection, message);
-                connection.commit();
-            } catch (SQLException | RuntimeException e) {
-                rollBack(connection, e);
-                throw e;
-            }
-        }
-        onCommit.run();
-    }
-
-    private static void rollBack(Connection connection, Exception cause) {
-        try {
-            connection.rollback();
-        } catch (SQLException e) {
-            cause.addSuppressed(e);
         }
     }
 
@@ -211,7 +189,7 @@ final class OutboxTransactions {
         @Override
         public void afterCompletion(int status) {
             if (hasSent && status != STATUS_ROLLED_BACK) {
-                onCommit.run();
+                relay.noteCommit();
             }
         }
 

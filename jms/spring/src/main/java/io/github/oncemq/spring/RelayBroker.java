@@ -19,7 +19,8 @@ record RelayBroker(BeanFactory beans) {
         return root == applications();
     }
 
-    private OncemqConnectionFactory applications() {
+    /** Returns the factory, without a cache, by which the application itself reaches that broker. */
+    OncemqConnectionFactory applications() {
         return beans.getBeanProvider(OncemqConnectionFactory.class).getIfUnique(() -> {
             ConnectionFactory root = Beans.rootOf(beans.getBeanProvider(ConnectionFactory.class).getIfUnique());
             return root instanceof OncemqConnectionFactory ours ? ours : starters();

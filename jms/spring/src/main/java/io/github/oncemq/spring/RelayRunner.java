@@ -2,60 +2,93 @@ package io.github.oncemq.spring;
 
 import io.github.oncemq.jms.OncemqConnectionFactory;
 import io.github.oncemq.jms.Outbox;
+import io.github.oncemq.jms.OutboxMessage;
 import io.github.oncemq.jms.OutboxRelay;
 import io.github.oncemq.jms.OutboxStatus;
+import jakarta.jms.Destination;
+import jakarta.jms.JMSException;
 import java.sql.SQLException;
 import java.time.Duration;
+import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
 import javax.sql.DataSource;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
+import org.springframework.util.function.SingletonSupplier;
 
 /**
  * Runs the outbox's relay, and reads the table's status for the gauges. An application may have a database and no
  * outbox. So the relay starts once the table is known to exist, and a missing table is left alone until the first send.
  */
-final class RelayRunner extends PeriodicTask {
+final class RelayRunner extends PeriodicTask implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(RelayRunner.class);
     private static final Duration LAST_ROWS = Duration.ofSeconds(5);
+    /** An older row was not sent at its commit, so its relay has trouble or is gone. */
+    private static final Duration FRESH = Duration.ofSeconds(1);
+    private static final long FIRST_LOOK_SECONDS = 5;
 
     private final DataSource database;
     private final Outbox outbox;
     private final boolean sends;
     private final Tables tables;
     private final RelayBroker broker;
-    private OncemqConnectionFactory factory; // known from the start on
+    private final GroupOrder order;
+    private final SingletonSupplier<OncemqConnectionFactory> factory = SingletonSupplier.of(this::findFactory);
+    private final CompletableFuture<Void> firstLook = new CompletableFuture<>();
+    private final Map<DataSource, OutboxRelay> relays = new ConcurrentHashMap<>(); // changed under this object's lock
     private volatile boolean unused;
     private volatile boolean hasCommitted;
     private volatile OutboxStatus status; // null if the last look has failed
-    private volatile OutboxRelay relay; // written under this object's lock
 
     RelayRunner(DataSource database, OncemqProperties.OutboxSettings settings, Tables tables, RelayBroker broker) {
         super("oncemq-outbox-status", Duration.ofSeconds(5));
         this.database = database;
         this.tables = tables;
         this.broker = broker;
-        outbox = new Outbox(settings.table());
+        outbox = tables.outbox;
         sends = settings.relayEnabled();
+        order = new GroupOrder(database, outbox, this);
+    }
+
+    private OncemqConnectionFactory findFactory() {
+        broker.applications().setGroupGate(order);
+        return broker.factory();
     }
 
     Optional<OutboxStatus> status() {
         return Optional.ofNullable(status);
     }
 
+    /** Reports whether the last look has found an old row, as one of an earlier run or of another process. */
+    boolean hasBacklog() {
+        if (!firstLook.isDone() && isRunning()) {
+            firstLook.completeOnTimeout(null, FIRST_LOOK_SECONDS, TimeUnit.SECONDS).join();
+        }
+        return status().filter(known -> known.getOldestAge().compareTo(FRESH) > 0).isPresent();
+    }
+
+    /** Prepares a message for the outbox. An application without a relay leaves its rows to any other. */
+    void prepare(Destination destination, OutboxMessage message) throws JMSException {
+        OncemqConnectionFactory ours = factory.obtain();
+        if (sends) {
+            message.reserveFor(ours);
+        }
+        order.noteRow(destination);
+    }
+
     /** Has the rows of a commit sent at once, or at the start if the application is still creating its beans. */
     void noteCommit() {
         hasCommitted = true;
         noteRows();
-        OutboxRelay running = relay;
-        if (running != null) {
-            running.wake();
-        }
+        relays.values().forEach(OutboxRelay::wake);
     }
 
     @Override
     public synchronized void start() {
-        factory = broker.factory();
+        factory.obtain();
         super.start();
         if (hasCommitted) {
             noteCommit();
@@ -65,14 +98,15 @@ final class RelayRunner extends PeriodicTask {
     /** Notes that the table exists, and starts the relay if none runs. */
     private void noteRows() {
         unused = false;
-        if (sends && relay == null) {
-            startRelay();
+        if (sends && !relays.containsKey(database)) {
+            startOn(database);
         }
     }
 
-    private synchronized void startRelay() {
-        if (relay == null && isRunning()) {
-            relay = outbox.startRelay(database, factory);
+    /** Starts a relay on that way to the database, unless it has one. */
+    synchronized void startOn(DataSource source) {
+        if (sends && isRunning()) {
+            relays.computeIfAbsent(source, key -> outbox.startRelay(source, factory.obtain()));
         }
     }
 
@@ -92,12 +126,13 @@ final class RelayRunner extends PeriodicTask {
         } catch (IllegalArgumentException unsupportedDatabase) {
             noteFailure(unsupportedDatabase, true);
         }
+        firstLook.complete(null);
     }
 
     private void noteFailure(Exception cause, boolean isLasting) {
         status = null;
-        unused = isLasting && relay == null;
-        if (relay == null && !isLasting && isRunning()) {
+        unused = isLasting && relays.isEmpty();
+        if (relays.isEmpty() && !isLasting && isRunning()) {
             LOG.warn("The outbox's relay starts once its table can be read: {}", cause.toString());
         } else {
             LOG.debug("The outbox's table cannot be read", cause); // a relay reports that itself
@@ -107,13 +142,18 @@ final class RelayRunner extends PeriodicTask {
     @Override
     public synchronized void stop() {
         super.stop();
-        if (relay != null) {
+        for (OutboxRelay relay : relays.values()) {
             if (!relay.flush(LAST_ROWS)) {
                 LOG.warn("The outbox's relay stops after {} s. Any unsent rows wait for another relay or the next run",
                         LAST_ROWS.toSeconds());
             }
             relay.close();
-            relay = null;
         }
+        relays.clear();
+    }
+
+    @Override
+    public void close() {
+        order.close();
     }
 }

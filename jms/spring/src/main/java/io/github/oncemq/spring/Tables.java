@@ -29,6 +29,9 @@ final class Tables {
     private static final Pattern REFUSAL = Pattern.compile("42...|3F000|55000");
     private static final Duration PAUSE_AFTER_REFUSAL = Duration.ofMinutes(1);
 
+    /** The application's only one, so that the database's durability is checked once. */
+    final Outbox outbox;
+
     private final DataSource database;
     private final OncemqProperties properties;
     private final boolean acceptsCrashLoss;
@@ -42,8 +45,11 @@ final class Tables {
         this.database = database;
         this.properties = properties;
         isSettled = properties.jdbc().initializeSchema() == OncemqProperties.SchemaMode.NEVER;
-        acceptsCrashLoss = Binder.get(environment).bind("oncemq.accept", Bindable.setOf(String.class)).orElse(Set.of())
-                .stream().anyMatch(name -> name.split(":")[0].equals(CRASH_LOSS));
+        Set<String> accepted = Binder.get(environment).bind("oncemq.accept", Bindable.setOf(String.class))
+                .orElse(Set.of());
+        acceptsCrashLoss = accepted.stream().anyMatch(name -> name.split(":")[0].equals(CRASH_LOSS));
+        outbox = outboxIn(properties.outbox().table())
+                .adopt(name -> accepted.contains("other-broker") || accepted.contains("other-broker:" + name));
     }
 
     Inbox inbox(String name) {
@@ -55,13 +61,8 @@ final class Tables {
         return acceptsCrashLoss ? inbox.acceptCrashLoss() : inbox;
     }
 
-    Outbox outbox() {
-        return outboxIn(properties.outbox().table());
-    }
-
     private Outbox outboxIn(String table) {
-        Outbox outbox = new Outbox(table);
-        return acceptsCrashLoss ? outbox.acceptCrashLoss() : outbox;
+        return acceptsCrashLoss ? new Outbox(table).acceptCrashLoss() : new Outbox(table);
     }
 
     /** Returns the database's product name if it cannot have the tables. It joins the thread's transaction. */

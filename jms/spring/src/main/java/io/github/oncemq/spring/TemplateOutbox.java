@@ -6,10 +6,7 @@ import jakarta.jms.ConnectionFactory;
 import jakarta.jms.Destination;
 import jakarta.jms.JMSException;
 import jakarta.jms.Message;
-import java.sql.SQLException;
 import java.util.Arrays;
-import java.util.Collections;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -20,8 +17,7 @@ import java.util.stream.Stream;
 import javax.sql.DataSource;
 
 /** The outbox as {@link TemplateSends} uses it. Safe for use by several threads. */
-final class TemplateOutbox implements AutoCloseable {
-    private static final int MAX_ADDRESSES = 10_000;
+final class TemplateOutbox {
     private static final List<String> NO_PREFIX = Arrays.asList(null, "", PrefixResolver.QUEUE, PrefixResolver.TOPIC);
 
     private final Beans beans;
@@ -30,15 +26,6 @@ final class TemplateOutbox implements AutoCloseable {
     private final Tables tables;
     private final RelayBroker broker;
     private final Map<ConnectionFactory, Optional<Finding>> obstacles = new ConcurrentHashMap<>();
-    private final SparePools spares = new SparePools();
-    /** The addresses that have got messages of a group through the outbox, each with the way to that outbox. */
-    private final Map<String, DataSource> ordered = Collections.synchronizedMap(new LinkedHashMap<>(16, 0.75f, true) {
-        @Override
-        protected boolean removeEldestEntry(Map.Entry<String, DataSource> eldest) {
-            return size() > MAX_ADDRESSES;
-        }
-    });
-    private volatile boolean hasGroups;
 
     TemplateOutbox(Beans beans, DataSource database, OutboxTemplate outbox, Tables tables, RelayBroker broker) {
         this.beans = beans;
@@ -75,68 +62,15 @@ final class TemplateOutbox implements AutoCloseable {
                 .or(() -> DatabaseWiring.routing(beans, database));
     }
 
-    /** Adds a message to the thread's transaction. */
+    /**
+     * Adds a message to the thread's transaction. Like a direct send, it needs no subscription, and tells the caller
+     * its message's ID. A received message keeps its own ID, by which an inbox that repeats its transaction knows it.
+     */
     void add(Destination destination, Message message, Consumer<OutboxMessage> options) throws JMSException {
-        if (message.getStringProperty("JMSXGroupID") != null && !LateReplies.isTemporary(destination)) {
-            try {
-                ordered.put(OutboxMessages.addressOf(destination), spares.of(database));
-            } catch (SQLException e) {
-                throw failure(e);
-            }
-            hasGroups = true;
-        }
-        addAsDirect(outbox::add, destination, message, options);
-    }
-
-    /** Reports whether {@link #add} has ever had a message of a group. */
-    boolean hasGroups() {
-        return hasGroups;
-    }
-
-    /**
-     * Returns a sink that commits a message behind the rows of its group. It returns null if {@link #add} has had no
-     * message of a group for that destination, or if the factory leads elsewhere.
-     */
-    SinkProducer.Sink follower(ConnectionFactory factory, Destination destination) throws JMSException {
-        String address = OutboxMessages.addressOf(destination);
-        DataSource source = ordered.get(address);
-        if (source == null || !broker.isReachedBy(Beans.rootOf(factory))) {
-            return null;
-        }
-        SinkProducer.Sink alone = (to, message, options) -> {
-            OutboxMessage row = OutboxMessages.copy(message, address);
-            options.accept(row);
-            try {
-                outbox.transactions.commitAlone(source, row);
-            } catch (SQLException e) {
-                throw failure(e);
-            }
-        };
-        return (to, message, options) -> addAsDirect(alone, to, message, options);
-    }
-
-    /**
-     * Like a direct send, it needs no subscription, and tells the caller its message's ID. A received message keeps its
-     * own ID, by which an inbox that repeats its transaction knows it.
-     */
-    private static void addAsDirect(SinkProducer.Sink sink, Destination destination, Message message,
-            Consumer<OutboxMessage> options) throws JMSException {
         String id = "ID:" + UUID.randomUUID();
-        sink.add(destination, message, options.andThen(row -> row.messageId(id).liveOnly()));
+        outbox.add(destination, message, options.andThen(row -> row.messageId(id).liveOnly()));
         if (!OutboxMessages.isReceived(message)) {
             message.setJMSMessageID(id);
         }
-    }
-
-    private static JMSException failure(SQLException cause) {
-        JMSException failure = new JMSException(
-                "this message goes through the outbox to keep its group's order, and the database failed: " + cause);
-        failure.initCause(cause);
-        return failure;
-    }
-
-    @Override
-    public void close() {
-        spares.close();
     }
 }

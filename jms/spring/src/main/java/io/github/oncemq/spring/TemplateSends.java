@@ -28,11 +28,10 @@ import org.springframework.transaction.support.TransactionSynchronizationUtils;
  * It watches every database's transaction manager, because an application may have a database but no outbox.
  */
 final class TemplateSends implements BeanPostProcessor {
-    private static final String KIND = "direct-send";
+    static final String KIND = "direct-send";
 
     private final WiringCheck check;
     private final ObjectProvider<TemplateOutbox> outboxes;
-    private volatile TemplateOutbox used; // null until a template has sent through it
 
     TemplateSends(WiringCheck check, ObjectProvider<TemplateOutbox> outboxes) {
         this.check = check;
@@ -69,16 +68,8 @@ final class TemplateSends implements BeanPostProcessor {
 
     /** Opens a connection. In a database's transaction, that is put off until something needs the broker. */
     Connection connect(ConnectionFactory factory, DivertedSession.Opener<Connection> real) throws JMSException {
-        DivertedSession.Opener<Connection> following = () -> FollowingSession.connection(real.open(), destination ->
-                writing() == null && hasGroups() ? used.follower(factory, destination) : null);
-        if (writing() != null) {
-            return DivertedSession.connection(this, factory, following);
-        }
-        return hasGroups() ? following.open() : real.open();
-    }
-
-    private boolean hasGroups() {
-        return used != null && used.hasGroups();
+        Mark transaction = current();
+        return transaction == null ? real.open() : DivertedSession.connection(this, factory, transaction, real);
     }
 
     /** Reports whether the thread's next send by a template on that factory must not go straight to the broker. */
@@ -94,13 +85,12 @@ final class TemplateSends implements BeanPostProcessor {
             if (obstacle.isPresent()) {
                 throw new IllegalTransactionStateException(obstacle.get().toString());
             }
-            used = outboxes.getObject();
-            used.add(destination, message, options);
+            outboxes.getObject().add(destination, message, options);
         });
     }
 
     private Optional<Finding> obstacle(ConnectionFactory factory) {
-        Writing transaction = writing();
+        Mark transaction = writing();
         TemplateOutbox outbox = outboxes.getIfAvailable();
         if (transaction != null && (outbox == null || !outbox.isInTransaction())) {
             return Optional.of(obstacle(transaction.manager, "does not manage the primary DataSource, which has the "
@@ -110,10 +100,15 @@ final class TemplateSends implements BeanPostProcessor {
     }
 
     /** Returns the thread's writing transaction, or null if it has none, or if that is committed. */
-    private Writing writing() {
+    private Mark writing() {
+        Mark transaction = current();
+        return transaction != null && transaction.writes && !transaction.hasEnded ? transaction : null;
+    }
+
+    private Mark current() {
         if (TransactionSynchronizationManager.isSynchronizationActive()) {
             for (TransactionSynchronization each : TransactionSynchronizationManager.getSynchronizations()) {
-                if (each instanceof Writing transaction && !transaction.isCommitted) {
+                if (each instanceof Mark transaction) {
                     return transaction;
                 }
             }
@@ -124,25 +119,34 @@ final class TemplateSends implements BeanPostProcessor {
     private record Watcher(String manager) implements TransactionExecutionListener {
         @Override
         public void afterBegin(TransactionExecution transaction, Throwable failure) {
-            if (failure == null && transaction.isNewTransaction() && !transaction.isReadOnly()
+            if (failure == null && transaction.isNewTransaction()
                     && TransactionSynchronizationManager.isSynchronizationActive()) {
-                TransactionSynchronizationManager.registerSynchronization(new Writing(manager));
+                TransactionSynchronizationManager.registerSynchronization(new Mark(manager, !transaction.isReadOnly()));
             }
         }
     }
 
     /** Marks a transaction. Spring suspends and resumes it with that transaction. */
-    private static final class Writing implements TransactionSynchronization {
+    static final class Mark implements TransactionSynchronization {
         final String manager;
+        final boolean writes;
+        boolean hasEnded;
         boolean isCommitted;
 
-        Writing(String manager) {
+        Mark(String manager, boolean writes) {
             this.manager = manager;
+            this.writes = writes;
         }
 
         @Override
         public void afterCommit() {
+            hasEnded = true;
             isCommitted = true;
+        }
+
+        @Override
+        public void afterCompletion(int status) {
+            hasEnded = true;
         }
 
         /** It must learn of the commit before the application's own synchronizations, which may send. */

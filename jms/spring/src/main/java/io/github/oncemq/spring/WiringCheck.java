@@ -129,7 +129,8 @@ final class WiringCheck implements BeanPostProcessor, SmartLifecycle, Applicatio
         }
         unchecked.clear();
         if (context.containsLocalBean(OncemqDatabaseAutoConfiguration.INBOXES)) {
-            findings.addAll(find(() -> new DatabaseWiring(beans, context.getBean(Inboxes.class)).findings()));
+            var database = new DatabaseWiring(beans, context.getBean(Inboxes.class));
+            findings.addAll(find(() -> database.findings(!accepts(TemplateSends.KIND))));
             findings.addAll(find(() -> EventWiring.findings(beans)));
         }
         report(findings);

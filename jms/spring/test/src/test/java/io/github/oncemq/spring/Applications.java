@@ -28,6 +28,10 @@ final class Applications {
         return with(JMS + "|" + JDBC, url);
     }
 
+    static ApplicationContextRunner withJpa(String url) {
+        return with(JMS + "|" + JDBC + "|HibernateJpa", url);
+    }
+
     /** It finds the classes by their simple names, which Boot 4 has kept. */
     private static ApplicationContextRunner with(String names, String url) {
         List<Class<?>> classes = new ArrayList<>();

@@ -98,6 +98,8 @@ class DatabaseSetupTest {
         public void on(String text) {}
     }
 
+    record Sender(JmsTemplate jms) {}
+
     @BeforeEach
     void dropTables() {
         if (URL.contains("postgresql")) {
@@ -133,6 +135,10 @@ class DatabaseSetupTest {
         DataSource hasty = new DriverManagerDataSource(System.getenv("HASTY_URL"));
         var onHasty = application.withPropertyValues("spring.datasource.url=" + System.getenv("HASTY_URL"));
         onHasty.run(context -> assertThat(context).hasNotFailed());
+        onHasty.withBean(Sender.class).run(context ->
+                assertThat(context).getFailure().hasStackTraceContaining("crash-loss:dataSource"));
+        onHasty.withBean(Sender.class).withPropertyValues("oncemq.accept=direct-send")
+                .run(context -> assertThat(context).hasNotFailed());
         for (String mode : List.of("always", "never")) {
             onHasty.withBean(Billing.class).withPropertyValues("oncemq.jdbc.initialize-schema=" + mode).run(context ->
                     assertThat(context).getFailure().hasStackTraceContaining("innodb_flush_log_at_trx_commit=1")

@@ -14,10 +14,12 @@ import java.net.URL;
 import java.net.URLClassLoader;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
@@ -30,6 +32,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.context.ApplicationContext;
 import org.springframework.jdbc.datasource.DataSourceTransactionManager;
@@ -179,40 +182,75 @@ class TemplateTest {
         });
     }
 
-    /** Without a relay, a message that does not follow would be the first. The thread holds the whole pool. */
-    @Test
-    void laterSendsOfAGroupFollowThroughTheOutbox() {
-        application.withPropertyValues("oncemq.outbox.relay-enabled=false", "spring.jms.template.priority=7",
-                "spring.datasource.hikari.maximum-pool-size=1").run(context -> {
-                    Consumer<Integer> send = number -> jms(context).convertAndSend(queue, number, message -> {
-                        message.setStringProperty("JMSXGroupID", "g");
-                        return message;
-                    });
-                    send.accept(0);
-                    commit(context, jms -> {
-                        send.accept(1);
-                        TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
-                            @Override
-                            public void afterCommit() {
-                                send.accept(2);
-                            }
-                        });
-                    });
-                    send.accept(3);
-                    TransactionTemplate other = transactions(context);
-                    other.setPropagationBehavior(TransactionDefinition.PROPAGATION_NOT_SUPPORTED);
-                    rollBack(context, jms -> other.executeWithoutResult(status -> send.accept(4)));
-                    TransactionTemplate reading = transactions(context);
-                    reading.setReadOnly(true);
-                    reading.executeWithoutResult(status -> send.accept(5));
-                    jms(context).convertAndSend(queue, "no group");
-                    assertThat(CLUSTER.depth(queue)).isEqualTo(2);
-                });
-        application.run(context -> {
-            for (Object body : List.of(0, "no group", 1, 2, 3, 4, 5)) {
-                Message got = jms(context).receive(queue);
-                assertThat(List.of(got.getBody(Object.class), got.getJMSPriority())).containsExactly(body, 7);
+    private static void afterTheEnd(Runnable afterCommit, Runnable afterCompletion) {
+        TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
+            @Override
+            public void afterCommit() {
+                afterCommit.run();
             }
+
+            @Override
+            public void afterCompletion(int status) {
+                afterCompletion.run();
+            }
+
+            @Override
+            public int getOrder() {
+                return 0; // before Spring closes the template's session
+            }
+        });
+    }
+
+    /** Records whether each message is at the broker when its send returns. */
+    private static Runnable storing(JmsTemplate jms, String queue, List<Boolean> stored) {
+        return () -> {
+            long before = CLUSTER.depth(queue);
+            jms.convertAndSend(queue, "late");
+            stored.add(CLUSTER.depth(queue) == before + 1);
+        };
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void sendAfterTheEndIsStoredWhenItReturns(boolean transacted) {
+        application.withPropertyValues("spring.jms.template.session.transacted=" + transacted).run(context -> {
+            List<Boolean> stored = new ArrayList<>();
+            Runnable send = storing(jms(context), queue, stored);
+            jms(context).convertAndSend(queue, "first");
+            commit(context, jms -> afterTheEnd(send, send));
+            Consumer<JmsTemplate> withASession = jms -> {
+                jms.convertAndSend(queue + ".early", "early");
+                afterTheEnd(send, send);
+            };
+            commit(context, withASession);
+            rollBack(context, withASession);
+            TransactionTemplate reading = transactions(context);
+            reading.setReadOnly(true);
+            reading.executeWithoutResult(status -> withASession.accept(jms(context)));
+            assertThat(stored).hasSize(7).containsOnly(true);
+        });
+    }
+
+    /** It sends after its commit. */
+    static class Notifier {
+        final List<Boolean> stored = new CopyOnWriteArrayList<>();
+        @Autowired
+        private JmsTemplate jms;
+
+        @JmsListener(destination = "${queue}.in")
+        @Inbox("notifier")
+        void on(String queue) {
+            afterTheEnd(storing(jms, queue, stored), storing(jms, queue, stored));
+        }
+    }
+
+    @Test
+    void sendAfterTheCommitOfAnInboxIsStoredWhenItReturns() {
+        application.withBean(Notifier.class).run(context -> {
+            jms(context).convertAndSend(queue, "first");
+            jms(context).convertAndSend(queue + ".in", queue);
+            Nodes.await(() -> CLUSTER.depth(queue + ".in") == 0);
+            assertThat(context.getBean(Notifier.class).stored).containsExactly(true, true);
         });
     }
 

@@ -193,6 +193,21 @@ class WiringTest {
     }
 
     @Test
+    void durableContainerOnTheFactoryWithoutACacheNeedsAClientId() {
+        assertFinds(Applications.withJms("amqp://127.0.0.1:1").withPropertyValues("spring.jms.cache.enabled=false")
+                .withUserConfiguration(Durable.class), "client-id:prices");
+    }
+
+    static class Durable {
+        @Bean
+        DefaultMessageListenerContainer prices(ConnectionFactory broker) {
+            var container = container(broker, null);
+            container.setSubscriptionDurable(true);
+            return container;
+        }
+    }
+
+    @Test
     void transactionManagerIsAFaultOnlyWithACachedSession() {
         var manager = new JmsTransactionManager();
         Consumer<DefaultJmsListenerContainerFactory> managed = factory -> factory.setTransactionManager(manager);
@@ -403,55 +418,6 @@ class WiringTest {
         assertThat(log).contains("has no socketTimeout");
         assertFinds(withRows().withBean("plain", Plain.class).withUserConfiguration(DatabaseContainers.class),
                 "inbox:plain.on");
-    }
-
-    static class Ledger {
-        @Transactional
-        public void book() {}
-    }
-
-    @Transactional
-    static class Accounts {
-        public void open() {}
-
-        @Transactional(readOnly = true)
-        public void find() {}
-    }
-
-    static class Booker {
-        @Autowired
-        Ledger ledger;
-
-        @JmsListener(destination = "orders")
-        void books(String text) {}
-    }
-
-    static class Finder {
-        @Autowired
-        Accounts accounts;
-
-        @JmsListener(destination = "orders")
-        void rightIfItOnlyReads(String text) {}
-    }
-
-    static class BookerWithInbox {
-        @Autowired
-        Ledger ledger;
-
-        @JmsListener(destination = "orders")
-        @Inbox("ledger")
-        void rightWithInbox(String text) {}
-
-        @JmsListener(destination = "news")
-        void rightBeside(String text) {}
-    }
-
-    @Test
-    void listenerThatCallsAWriterNeedsAnInbox() {
-        withRows().withBean(Ledger.class).withBean(Accounts.class).withBean("booker", Booker.class)
-                .withBean(Finder.class).withBean(BookerWithInbox.class)
-                .run(context -> assertThat(context).getFailure().rootCause()
-                        .hasMessageContaining("inbox:booker.books").hasMessageNotContaining("right"));
     }
 
     /** Only one of its listeners has no transaction for the outbox. */

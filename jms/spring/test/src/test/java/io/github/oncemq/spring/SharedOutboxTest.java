@@ -1,0 +1,186 @@
+package io.github.oncemq.spring;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.github.oncemq.jms.OncemqConnectionFactory;
+import io.github.oncemq.jms.Outbox;
+import io.github.oncemq.jms.OutboxMessage;
+import io.github.oncemq.jms.OutboxStatus;
+import io.github.oncemq.junit.OncemqCluster;
+import jakarta.jms.Message;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.util.List;
+import java.util.UUID;
+import java.util.stream.IntStream;
+import javax.sql.DataSource;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
+import org.springframework.boot.test.context.runner.ApplicationContextRunner;
+import org.springframework.context.ApplicationContext;
+import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.jdbc.datasource.DriverManagerDataSource;
+import org.springframework.jms.annotation.JmsListener;
+import org.springframework.jms.connection.JmsTransactionManager;
+import org.springframework.jms.core.JmsTemplate;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
+import org.springframework.transaction.support.TransactionTemplate;
+
+/** Tests the rows of other senders in an outbox. The variable SPRING_DATASOURCE_URL names the database. */
+class SharedOutboxTest {
+    @RegisterExtension
+    static final OncemqCluster CLUSTER = new OncemqCluster(1);
+    @RegisterExtension
+    static final OncemqCluster OTHER = new OncemqCluster(1);
+
+    private static final String TABLE = "shared_outbox";
+
+    private final DataSource database = new DriverManagerDataSource(System.getenv("SPRING_DATASOURCE_URL"));
+    private final JdbcTemplate jdbc = new JdbcTemplate(database);
+    private final Outbox outbox = new Outbox(TABLE);
+    private final String queue = UUID.randomUUID().toString();
+    private final ApplicationContextRunner application = Applications.withDatabase(CLUSTER.uri())
+            .withPropertyValues("queue=" + queue, "oncemq.outbox.table=" + TABLE);
+
+    @BeforeEach
+    void emptyTable() throws SQLException {
+        outbox.createTable(database);
+        jdbc.update("DELETE FROM " + TABLE);
+    }
+
+    private static void send(JmsTemplate jms, String queue, Object body) {
+        jms.convertAndSend(queue, body, message -> {
+            message.setStringProperty("JMSXGroupID", "g");
+            return message;
+        });
+    }
+
+    private void send(ApplicationContext context, Object body) {
+        send(context.getBean(JmsTemplate.class), queue, body);
+    }
+
+    private void commit(ApplicationContext context, Object body) {
+        context.getBean(TransactionTemplate.class).executeWithoutResult(status -> send(context, body));
+    }
+
+    private void assertReceives(ApplicationContext context, Object... bodies) {
+        for (Object body : bodies) {
+            assertThat(context.getBean(JmsTemplate.class).receiveAndConvert(queue)).isEqualTo(body);
+        }
+    }
+
+    /** Leaves a row as an application with that factory would, a minute ago. */
+    private void leave(OncemqConnectionFactory factory, String text) throws SQLException {
+        try (Connection connection = database.getConnection()) {
+            connection.setAutoCommit(false);
+            outbox.add(connection, OutboxMessage.to(queue).text(text).reserveFor(factory));
+            connection.commit();
+        }
+        jdbc.update("UPDATE " + TABLE + " SET added_at = added_at - 60000");
+    }
+
+    /** Returns a factory whose relay has logged in. */
+    private OncemqConnectionFactory loggedIn(OncemqConnectionFactory factory) throws SQLException {
+        leave(factory, "first");
+        try (var relay = outbox.startRelay(database, factory)) {
+            Nodes.await(() -> outbox.status(database).getRows() == 0);
+        }
+        return factory;
+    }
+
+    @Test
+    void eachApplicationsMessagesReachOnlyItsOwnBroker() {
+        application.run(first -> application.withPropertyValues("oncemq.url=" + OTHER.uri()).run(second -> {
+            for (int i = 0; i < 20; i++) {
+                commit(first, i);
+                commit(second, -i);
+            }
+            assertReceives(first, IntStream.range(0, 20).boxed().toArray());
+            assertReceives(second, IntStream.range(0, 20).map(i -> -i).boxed().toArray());
+        }));
+    }
+
+    @Test
+    void rowFollowsItsClusterAndLoginButNotItsAddress() throws SQLException {
+        Nodes.admin(CLUSTER, "PUT", "/users/shop", "{\"password\": \"long-enough-secret\"}");
+        Nodes.admin(CLUSTER, "PUT", "/users/shop/access", "{\"roles\": [\"client\"]}");
+        String address = CLUSTER.nodes().get(0).address();
+        String alias = address.replace("127.0.0.1", "localhost");
+        var sameLogin = loggedIn(new OncemqConnectionFactory("amqp://" + alias));
+        var otherLogin = loggedIn(new OncemqConnectionFactory("shop", "long-enough-secret", "amqp://" + address));
+        leave(otherLogin, "other login");
+        leave(new OncemqConnectionFactory("amqp://127.0.0.1:1"), "mistyped");
+        leave(sameLogin, "other address");
+        leave(new OncemqConnectionFactory("failover:(amqp://127.0.0.1:1,amqp://" + address + ")"), "not connected");
+        application.run(context -> {
+            Nodes.await(() -> outbox.status(database).getRows() == 2);
+            assertReceives(context, "first", "first", "other address", "not connected");
+        });
+        List<String> reasons = outbox.status(database).getBlocked().stream()
+                .map(OutboxStatus.Blockage::getReason).toList();
+        assertThat(reasons).satisfiesExactly(
+                reason -> assertThat(reason).contains("other-broker:shop@" + address + " to oncemq.accept"),
+                reason -> assertThat(reason).contains("other-broker:127.0.0.1:1 to oncemq.accept"));
+        application.withPropertyValues("oncemq.accept=other-broker:127.0.0.1:1")
+                .run(context -> assertReceives(context, "mistyped"));
+        assertThat(outbox.status(database).getRows()).isOne();
+    }
+
+    /** It sends in the broker's transaction. */
+    record Forwarder(JmsTemplate jms) {
+        @JmsListener(destination = "${queue}.in")
+        void on(Message message) {
+            send(jms, Nodes.text(message), "of a listener");
+        }
+    }
+
+    /** Nobody wakes the other process's relay, so a send that does not wait for it would be the first. */
+    @Test
+    void directSendsWaitForTheRowsOfTheirGroup() {
+        application.withBean(Forwarder.class).withPropertyValues("oncemq.outbox.relay-enabled=false").run(context -> {
+            JmsTemplate jms = context.getBean(JmsTemplate.class);
+            var ofBroker = new TransactionTemplate(new JmsTransactionManager(jms.getConnectionFactory()));
+            try (var relay = outbox.startRelay(database, new OncemqConnectionFactory(CLUSTER.uri()))) {
+                commit(context, 1);
+                send(context, 2);
+                commit(context, 3);
+                ofBroker.executeWithoutResult(status -> send(context, 4));
+                commit(context, 5);
+                jms.convertAndSend(queue + ".in", queue);
+                assertReceives(context, 1, 2, 3, 4, 5, "of a listener");
+            }
+        });
+    }
+
+    @Test
+    void directSendWaitsForARowOfAnEarlierRun() {
+        var withoutRelay = application.withPropertyValues("oncemq.outbox.relay-enabled=false");
+        withoutRelay.run(context -> commit(context, 1));
+        jdbc.update("UPDATE " + TABLE + " SET added_at = added_at - 60000");
+        withoutRelay.run(context -> {
+            context.getBean(JmsTemplate.class).convertAndSend(queue, "no group");
+            try (var relay = outbox.startRelay(database, new OncemqConnectionFactory(CLUSTER.uri()))) {
+                send(context, 2);
+                assertReceives(context, "no group", 1, 2);
+            }
+        });
+    }
+
+    @Test
+    void sendAfterTheCommitWaitsEvenIfItsThreadHoldsTheWholePool() {
+        application.withPropertyValues("spring.datasource.hikari.maximum-pool-size=1").run(context -> {
+            context.getBean(TransactionTemplate.class).executeWithoutResult(status -> {
+                send(context, 1);
+                TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
+                    @Override
+                    public void afterCommit() {
+                        send(context, 2);
+                    }
+                });
+            });
+            assertReceives(context, 1, 2);
+        });
+    }
+}
