@@ -85,7 +85,7 @@ func checkTableName(name string) error {
 type lazyTable struct{ found atomic.Pointer[table] }
 
 func (l *lazyTable) get(ctx context.Context, q querier, name, byDefault string, acceptCrashLoss bool) (*table, error) {
-	if conn, ok := lent.Load(q); ok && hasUnreadRows(conn.(*sql.Conn)) {
+	if tx := lenderOf(q); tx != nil && tx.dialect == mysql && hasUnreadRows(tx.conn) {
 		return nil, ErrRowsOpen
 	}
 	if t := l.found.Load(); t != nil {
@@ -197,8 +197,13 @@ func discard(conn *sql.Conn) {
 // cleanupContext returns a context that ends 5 s after ctx. It is for work that must be tried even after ctx
 // has ended, so that nothing stays locked.
 func cleanupContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	return outlive(ctx, 5*time.Second)
+}
+
+// outlive returns a context that ends d after ctx does.
+func outlive(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	stop := context.AfterFunc(ctx, func() { time.AfterFunc(5*time.Second, cancel) })
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(d, cancel) })
 	return longer, func() { stop(); cancel() }
 }
 

@@ -27,6 +27,7 @@ type hook struct {
 	driverConn
 	slot    *driver.Conn // nil unless it is installed
 	tx      driver.Tx
+	ctx     context.Context // of tx
 	dialect dialect
 	rule    commitRule
 
@@ -92,8 +93,37 @@ func (h *hook) BeginTx(ctx context.Context, options driver.TxOptions) (_ driver.
 	if h.returned {
 		return h.tx, nil
 	}
-	h.tx, err = h.driverConn.BeginTx(ctx, options)
+	h.ctx = ctx
+	if h.tx, err = h.driverConn.BeginTx(ctx, options); h.dialect == mysql {
+		h.tx = limitedTx{ctx, h.driverConn}
+	}
 	return h, err
+}
+
+// limit makes a statement of Tx.Exec or Tx.Query, which take no context, end with the transaction.
+func (h *hook) limit(ctx context.Context) context.Context {
+	if ctx == context.Background() && h.ctx != nil {
+		return h.ctx
+	}
+	return ctx
+}
+
+// limitedTx replaces go-sql-driver's transaction, whose end takes no context, and so waits for a host that has vanished.
+type limitedTx struct {
+	ctx  context.Context
+	conn driver.ExecerContext
+}
+
+func (tx limitedTx) Commit() error {
+	_, err := tx.conn.ExecContext(tx.ctx, "COMMIT", nil)
+	return err
+}
+
+func (tx limitedTx) Rollback() error {
+	ctx, cancel := cleanupContext(tx.ctx)
+	defer cancel()
+	_, err := tx.conn.ExecContext(ctx, "ROLLBACK", nil)
+	return err
 }
 
 func (h *hook) Commit() error {
@@ -123,7 +153,7 @@ func (h *hook) ExecContext(ctx context.Context, text string, args []driver.Named
 	case commits && h.admitCommit(ctx, h.rule.anyTime) != nil, !rollsBack && h.admit() != nil:
 		return nil, h.seen.err
 	}
-	result, err := h.driverConn.ExecContext(ctx, text, args)
+	result, err := h.driverConn.ExecContext(h.limit(ctx), text, args)
 	h.seen.committed = commits && err == nil
 	h.saw(ctx, err, rollsBack || (commits && err != nil))
 	return result, err
@@ -133,7 +163,7 @@ func (h *hook) QueryContext(ctx context.Context, text string, args []driver.Name
 	if err := h.admit(); err != nil {
 		return nil, err
 	}
-	rows, err := h.driverConn.QueryContext(ctx, text, args)
+	rows, err := h.driverConn.QueryContext(h.limit(ctx), text, args)
 	h.saw(ctx, err, false)
 	return rows, err
 }

@@ -35,8 +35,15 @@ func explainOpenRows(ctx context.Context, q querier, err error) error {
 	return err
 }
 
-// lent maps the *sql.Tx of each running function on MariaDB or MySQL to its *sql.Conn.
+// lent maps the *sql.Tx of each running function to its *transaction.
 var lent sync.Map
+
+// lenderOf returns the transaction in which a function runs that was given q, or nil.
+func lenderOf(q querier) *transaction {
+	found, _ := lent.Load(q)
+	tx, _ := found.(*transaction)
+	return tx
+}
 
 // hasUnreadRows asks go-sql-driver, which would answer a statement by closing the connection. The only other reason for
 // an invalid connection is an error that the function has ignored.

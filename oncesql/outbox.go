@@ -172,6 +172,9 @@ func (o *Outbox) add(ctx context.Context, tx *sql.Tx, own oncemq.Message, row *r
 			return err
 		}
 	}
+	if o.owner != nil {
+		o.owner.noteSend(tx, order, encoded)
+	}
 	return o.insert(ctx, t, tx, order, encoded)
 }
 

@@ -58,10 +58,9 @@ var upgrades = [...][]string{
 
 // upgradeLocks make concurrent upgrades take turns. MariaDB's single statement needs no lock.
 var upgradeLocks = [...]string{
-	postgres: "SELECT pg_advisory_xact_lock(hashtext('oncesql {table}')); " +
-		"SET LOCAL lock_timeout = '2s'", // writers queue up behind a waiting ALTER
-	mysql:  "SELECT 1",
-	sqlite: "DELETE FROM {table} WHERE seq IS NULL",
+	postgres: lockCreation + "; SET LOCAL lock_timeout = '2s'", // writers queue up behind a waiting ALTER
+	mysql:    "SELECT 1",
+	sqlite:   "DELETE FROM {table} WHERE seq IS NULL",
 }
 
 // upgradedSQL returns a row if the table has been upgraded. It takes no lock on the table.
@@ -93,18 +92,20 @@ func (t *table) upgrade(ctx context.Context, db *sql.DB) error {
 	if done, err := t.isUpgraded(ctx, db); err != nil || done {
 		return t.wrap(err)
 	}
-	return t.wrap(inTx(ctx, db, func(tx *sql.Tx) error {
-		if _, err := tx.ExecContext(ctx, t.sql(upgradeLocks[t.dialect])); err != nil {
+	return t.wrap(inTx(ctx, db, func(tx *sql.Tx) error { return t.upgradeIn(ctx, tx) }))
+}
+
+func (t *table) upgradeIn(ctx context.Context, tx *sql.Tx) error {
+	if _, err := tx.ExecContext(ctx, t.sql(upgradeLocks[t.dialect])); err != nil {
+		return err
+	}
+	if done, err := t.isUpgraded(ctx, tx); err != nil || done {
+		return err
+	}
+	for _, template := range upgrades[t.dialect] {
+		if _, err := tx.ExecContext(ctx, t.outboxSQL(template)); err != nil {
 			return err
 		}
-		if done, err := t.isUpgraded(ctx, tx); err != nil || done {
-			return err
-		}
-		for _, template := range upgrades[t.dialect] {
-			if _, err := tx.ExecContext(ctx, t.outboxSQL(template)); err != nil {
-				return err
-			}
-		}
-		return nil
-	}))
+	}
+	return nil
 }

@@ -37,9 +37,13 @@ func (t *table) create(ctx context.Context, db *sql.DB, objects ...object) error
 	return nil
 }
 
+// lockCreation must begin its transaction. At a stricter level, that would not see what the lock's last holder has made.
+const lockCreation = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; " +
+	"SELECT pg_advisory_xact_lock(hashtext('oncesql {table}'))"
+
 func (t *table) createMissing(ctx context.Context, tx *sql.Tx, o object) error {
 	if t.dialect == postgres { // PostgreSQL refuses the second of two concurrent CREATEs
-		if _, err := t.exec(ctx, tx, "SELECT pg_advisory_xact_lock(hashtext('oncesql {table}'))"); err != nil {
+		if _, err := t.exec(ctx, tx, lockCreation); err != nil {
 			return err
 		}
 		if exists, err := t.has(ctx, tx, o); err != nil || exists {

@@ -25,6 +25,10 @@ type Service[Tx any] struct{ core *service }
 type ServiceOptions struct {
 	// Timeout limits each call of a handler, and each Transaction. The default is 30 s.
 	Timeout time.Duration
+	// StopGrace is how long running handlers can go on when the service stops. The default is 8 s.
+	StopGrace time.Duration
+	// Isolation is the level of the transactions of handlers and of Transaction. The default is the database's.
+	Isolation sql.IsolationLevel
 	// NoRelay leaves the sending of stored messages to other processes.
 	NoRelay bool
 	// NoCreateTables leaves the tables to a migration tool; see [Service.DDL].
@@ -54,9 +58,13 @@ type service struct {
 	tables     serviceTables
 	life       life
 	reporting  sync.Mutex
+	sends      sync.Map // maps the *sql.Tx of each call of Deliver to its *[]row
 }
 
-const defaultTimeout = 30 * time.Second
+const (
+	defaultTimeout   = 30 * time.Second
+	defaultStopGrace = 8 * time.Second
+)
 
 // NewService returns a service on a pool of database/sql, which it neither changes nor closes. name is that of its
 // inbox and of its subscriptions, so all instances must use the same. urls is as for [oncemq.Dial].
@@ -94,14 +102,15 @@ func (s *service) complete() error {
 	if s.name == "" {
 		return errors.New("oncesql: the service needs a name, which is the same in all its instances")
 	}
-	if o.Timeout < 0 || o.CleanAfter < 0 {
-		return errors.New("oncesql: ServiceOptions.Timeout and CleanAfter must not be negative (0 is the default)")
+	if o.Timeout < 0 || o.StopGrace < 0 || o.CleanAfter < 0 {
+		return errors.New("oncesql: ServiceOptions.Timeout, StopGrace and CleanAfter must not be negative (0 is the default)")
 	}
-	err := cmp.Or(checkTableName(cmp.Or(o.InboxTable, inboxTable)), checkTableName(cmp.Or(o.OutboxTable, outboxTable)))
+	err := cmp.Or(checkIsolation(o.Isolation),
+		checkTableName(cmp.Or(o.InboxTable, inboxTable)), checkTableName(cmp.Or(o.OutboxTable, outboxTable)))
 	if err != nil {
 		return err
 	}
-	o.Timeout = cmp.Or(o.Timeout, defaultTimeout)
+	o.Timeout, o.StopGrace = cmp.Or(o.Timeout, defaultTimeout), cmp.Or(o.StopGrace, defaultStopGrace)
 	o.Client.Name = cmp.Or(o.Client.Name, s.name)
 	if o.Tracing != nil {
 		o.Client.Tracing = o.Tracing
@@ -113,6 +122,15 @@ func (s *service) complete() error {
 		return err
 	}
 	return nil
+}
+
+func checkIsolation(level sql.IsolationLevel) error {
+	switch level {
+	case sql.LevelDefault, sql.LevelReadCommitted, sql.LevelRepeatableRead, sql.LevelSerializable:
+		return nil
+	default:
+		return fmt.Errorf("oncesql: the isolation level is %v: want Read Committed, Repeatable Read or Serializable", level)
+	}
 }
 
 func (s *service) report(err error) {
@@ -127,7 +145,7 @@ func (s *service) report(err error) {
 
 // Send stores a message in tx, so that it is sent once if tx commits. tx is that of a handler or of
 // [Service.Transaction], or one that the caller has begun in the same database. Send needs neither the broker nor
-// Start.
+// Start, and once the tables exist no other connection than that of tx.
 //
 // The body is value as JSON. fields, which may be nil, has the rest of the message, such as its GroupID. A value of the
 // type *oncemq.Message is sent as it is instead, and fields must then be nil. [Outbox.Add] describes IDs and the order.
@@ -137,12 +155,12 @@ func (s *Service[Tx]) Send(ctx context.Context, tx Tx, address string, value any
 		return err
 	}
 	m.To = address
-	t, err := s.core.prepare(ctx)
-	if err != nil {
-		return err
-	}
 	return s.core.pool.AsSQL(ctx, tx, func(ctx context.Context, view *sql.Tx) error {
-		err := t.outbox.Add(ctx, view, m)
+		outbox, err := s.core.outboxFor(ctx, view)
+		if err != nil {
+			return err
+		}
+		err = outbox.Add(ctx, view, m)
 		if w := workIn(ctx); err == nil && w != nil && w.view == view {
 			w.hasSent.Store(true)
 		}
@@ -190,8 +208,19 @@ var errSecondTransaction = errors.New("oncesql: a service's transaction cannot b
 // nil, the error is [ErrTxEnded]. Calling Transaction with the context of a handler or of another transaction is an
 // error.
 func (s *Service[Tx]) Transaction(ctx context.Context, fn func(ctx context.Context, tx Tx) error) error {
+	return s.TransactionAt(ctx, s.core.opts.Isolation, fn)
+}
+
+// TransactionAt is Transaction at an isolation level. After a failure to serialize, the error matches
+// oncemq.ErrRetryLater, and the caller can try again.
+func (s *Service[Tx]) TransactionAt(
+	ctx context.Context, level sql.IsolationLevel, fn func(ctx context.Context, tx Tx) error,
+) error {
 	if w := workIn(ctx); w != nil {
 		return errSecondTransaction
+	}
+	if err := checkIsolation(level); err != nil {
+		return err
 	}
 	core := s.core
 	t, err := core.prepare(ctx)
@@ -202,11 +231,11 @@ func (s *Service[Tx]) Transaction(ctx context.Context, fn func(ctx context.Conte
 	defer cancel()
 	w := new(work)
 	call := func(ctx context.Context, view *sql.Tx) error {
-		return core.pool.Call(ctx, view, func(tx any) error {
+		return core.call(ctx, view, func(tx any) error {
 			return w.run(ctx, view, func(ctx context.Context) error { return fn(ctx, tx.(Tx)) })
 		})
 	}
-	return inCheckedTx(ctx, core.pool.Work(), commitRule{}, call, func(tx *transaction) error {
+	return inCheckedTx(ctx, core.pool.Work(), level, commitRule{}, call, func(tx *transaction) error {
 		if !w.hasSent.Load() {
 			if err := newEntry(t.inbox, core.name, "").confirmRepeat(ctx, tx); err != nil {
 				return err
@@ -234,6 +263,8 @@ func (p sqlPool) DB() *sql.DB   { return p.db }
 func (p sqlPool) Work() *sql.DB { return p.db }
 func (p sqlPool) Size() int     { return p.db.Stats().MaxOpenConnections }
 func (sqlPool) Close()          {}
+
+func (sqlPool) Grow(int) error { return nil }
 
 func (sqlPool) Call(_ context.Context, view *sql.Tx, fn func(tx any) error) error { return fn(view) }
 

@@ -20,39 +20,52 @@ type HandlerOptions struct {
 	Concurrency int
 	// Timeout replaces ServiceOptions.Timeout.
 	Timeout time.Duration
+	// Isolation replaces ServiceOptions.Isolation. A failure to serialize is retried, and counts no failure.
+	Isolation sql.IsolationLevel
 	// Inbox is the name under which it records messages, as in [Inbox.Consumer]. The default is the service's name.
 	Inbox string
 }
 
 // Handle makes a service call fn for each message of a queue, or of the subscription topic://TOPIC::NAME. With
 // topic://TOPIC, the subscription has the service's name. Handle panics after Start, for a second handler of an
-// address or of a subscription's name, and for a negative option.
+// address or of a subscription's name, and for an invalid option.
 //
 // value is the body, read by [oncemq.Message.ReadJSON]. If V is *oncemq.Message, it is the message itself instead.
+// [AttemptOf] gives both.
 //
 // If fn returns nil, its work in tx and its calls of [Service.Send] commit, once for each message. Otherwise all is
 // rolled back, and the error acts as that of an [oncemq.Handler]. An outage or a conflict of the database counts no
 // failure. fn must leave the end of tx to the service; [Inbox.Handle] says what happens if it does not.
 //
-// ctx ends at the time limit, and when the message is lost. The transaction then ends too, even if fn goes on.
+// ctx ends at the time limit, and when the grace of a stop does. The transaction then ends too, even if fn goes on. An
+// instance calls no second handler for a message until the first has returned.
 func Handle[Tx, V any](
 	s *Service[Tx], address string, opts *HandlerOptions, fn func(ctx context.Context, tx Tx, value V) error,
 ) {
 	core := s.core
-	h := &handler{service: core, address: address, opts: *cmp.Or(opts, new(HandlerOptions))}
-	if strings.HasPrefix(address, "topic://") && !strings.Contains(address, "::") {
-		h.address += "::" + core.name
-	}
+	h := &handler{service: core, address: core.withSubscription(address), opts: *cmp.Or(opts, new(HandlerOptions))}
 	if h.opts.Concurrency < 0 || h.opts.Timeout < 0 {
 		panic("oncesql: HandlerOptions.Concurrency and Timeout must not be negative (0 is the default)")
 	}
+	if err := checkIsolation(h.opts.Isolation); err != nil {
+		panic(err)
+	}
 	h.opts.Timeout = cmp.Or(h.opts.Timeout, core.opts.Timeout)
+	h.opts.Isolation = cmp.Or(h.opts.Isolation, core.opts.Isolation)
 	h.opts.Inbox = cmp.Or(h.opts.Inbox, core.name)
 	h.bind = func(m *oncemq.Message) (func(context.Context, any) error, error) {
 		value, err := valueOf[V](m)
 		return func(ctx context.Context, tx any) error { return fn(ctx, tx.(Tx), value) }, err
 	}
 	core.life.add(h)
+}
+
+// withSubscription completes a topic's address that names no subscription.
+func (s *service) withSubscription(address string) string {
+	if strings.HasPrefix(address, "topic://") && !strings.Contains(address, "::") {
+		return address + "::" + s.name
+	}
+	return address
 }
 
 func valueOf[V any](m *oncemq.Message) (value V, err error) {
@@ -88,85 +101,60 @@ func (h *handler) subscription() string {
 	return name
 }
 
-// timeoutGrace is how long a transaction outlasts its handler's time limit. A driver closes a connection whose
-// statement is interrupted. The rollback then shows whether the time went to the database.
-const timeoutGrace = time.Second
-
 // consume works until ctx ends, or the broker refuses the workers.
 func (h *handler) consume(ctx context.Context, c *oncemq.Client) error {
 	defer h.attached.Store(false)
+	grace := h.service.opts.StopGrace
+	running, end := outlive(ctx, grace)
+	defer end()
 	return oncemq.ConsumeWith(ctx, c, h.address, &oncemq.ConsumeOptions{
 		Workers:        h.workers,
 		OnError:        func(err *oncemq.ConsumeError) { h.service.report(err) },
 		OnSubscribed:   func() { h.attached.Store(true) },
+		ShutdownGrace:  grace,
 		HandlerTimeout: connectionWait + h.lifetime() + timeoutGrace,
-	}, h.handle)
+	}, func(ctx context.Context, _ *oncemq.Tx, d *oncemq.Delivery) error {
+		// The worker's context ends when the message is lost. The work is still of use then, because its redelivery waits
+		// for the inbox's row.
+		ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+		defer cancel()
+		defer context.AfterFunc(running, cancel)()
+		err := h.handle(ctx, d)
+		if err != nil && running.Err() != nil && !errors.Is(err, oncemq.ErrRejected) {
+			return oncemq.RetryLater(fmt.Errorf("oncesql: the service stops, and its grace of %v is over: %w", grace, err))
+		}
+		return err
+	})
 }
 
-// connectionWait limits the wait for a transaction to begin. The inbox tries other connections meanwhile, and needs
-// minutes to get through a busy pooler.
-const connectionWait = 10 * time.Minute
-
-// lifetime limits a transaction that has begun. The inbox's own statements get as much time as the function.
-func (h *handler) lifetime() time.Duration {
-	return h.opts.Timeout + timeoutGrace + max(h.opts.Timeout, defaultTimeout)
-}
-
-// handle implements oncemq.Handler.
-func (h *handler) handle(ctx context.Context, _ *oncemq.Tx, d *oncemq.Delivery) error {
+func (h *handler) handle(ctx context.Context, d *oncemq.Delivery) error {
 	if err := checkID(d.Message); err != nil {
 		return oncemq.Reject(err)
 	}
-	fn, err := h.bind(d.Message)
-	if err != nil {
-		return err
-	}
-	lasting, end := context.WithCancel(ctx) // that of the transaction
-	defer end()
-	limit := time.AfterFunc(connectionWait, end)
-	defer limit.Stop()
-	wasSlow := false
-	call := func(ctx context.Context, view *sql.Tx) error {
-		defer time.AfterFunc(h.opts.Timeout+timeoutGrace, end).Stop()
-		return h.service.pool.Call(ctx, view, func(tx any) (err error) {
-			wasSlow, err = h.callWithin(otherdb.With(ctx, nil), view, func(ctx context.Context) error { return fn(ctx, tx) })
-			return err
-		})
-	}
-	err = h.inbox.once(otherdb.With(lasting, h.service.pool.Work()), d, call, func() { limit.Reset(h.lifetime()) })
-	if err != nil && !limit.Stop() && !wasSlow && !errors.Is(err, oncemq.ErrRejected) {
-		return oncemq.RetryLater(fmt.Errorf("oncesql: the database did not answer in time: %w", err))
-	}
-	return err
+	return h.run(ctx, Attempt{d.Message, d.Attempt()}, func(ctx context.Context, call txFunc, onBegin func()) error {
+		return h.inbox.once(otherdb.With(ctx, h.service.pool.Work()), d, call, onBegin)
+	})
 }
 
-// callWithin calls fn with the time limit, and reports whether that has passed.
-func (h *handler) callWithin(ctx context.Context, view *sql.Tx, fn func(context.Context) error) (bool, error) {
-	tooSlow := &slowError{h.opts.Timeout}
-	limited, cancel := context.WithTimeoutCause(ctx, h.opts.Timeout, tooSlow)
-	defer cancel()
-	err := new(work).run(limited, view, fn)
-	switch {
-	case !errors.Is(context.Cause(limited), tooSlow):
-		return false, err
-	case err == nil:
-		return true, tooSlow
-	case errors.Is(err, tooSlow):
-		return true, err
+// Attempt is one call of a handler.
+type Attempt struct {
+	// Message is the received message.
+	Message *oncemq.Message
+	// Number is that of [oncemq.Delivery.Attempt], which starts at 1.
+	Number uint32
+}
+
+// AttemptOf returns the attempt to which a handler's context belongs. Elsewhere it returns the zero value.
+func AttemptOf(ctx context.Context) Attempt {
+	if w, ok := ctx.Value(workKey{}).(*work); ok {
+		return w.attempt
 	}
-	return true, fmt.Errorf("%w: %w", tooSlow, err)
+	return Attempt{}
 }
-
-// slowError says that a handler has exceeded its time limit.
-type slowError struct{ limit time.Duration }
-
-func (e *slowError) Error() string {
-	return fmt.Sprint("oncesql: the handler did not finish within ", e.limit)
-}
-func (*slowError) Unwrap() error { return context.DeadlineExceeded }
 
 // work is a running function of the program, in a transaction of a service.
 type work struct {
+	attempt         Attempt
 	view            *sql.Tx
 	hasSent, isOver atomic.Bool
 }
@@ -189,9 +177,8 @@ func workIn(ctx context.Context) *work {
 
 const defaultConcurrency = 4
 
-// divide sets the number of workers of each handler. They leave reserved connections of a pool of that size, which is
-// 0 if it has no limit.
-func divide(handlers []*handler, size, reserved int) error {
+// divide sets the number of workers of each handler. They leave reserved connections of the pool.
+func divide(handlers []*handler, pool otherdb.Pool, reserved int) error {
 	needed, flexible := reserved, 0
 	for _, h := range handlers {
 		needed += max(h.opts.Concurrency, 1)
@@ -199,6 +186,10 @@ func divide(handlers []*handler, size, reserved int) error {
 			flexible++
 		}
 	}
+	if err := pool.Grow(needed); err != nil {
+		return err
+	}
+	size := pool.Size()
 	if size != 0 && len(handlers) > 0 && needed > size {
 		return fmt.Errorf("oncesql: the pool has %d connections, and the handlers need %d, so that they never take the "+
 			"last: enlarge the pool (pool_max_conns in a URL of pgx), or lower their Concurrency", size, needed)

@@ -19,11 +19,10 @@ const (
 	restartPause = 5 * time.Second
 	// dialTimeout is how often the service reports that it cannot reach the broker.
 	dialTimeout = 10 * time.Second
-	// handlersTimeout is how long a stopping service waits for its workers. They get 8 s, and 3 s for their commits.
-	handlersTimeout = 11 * time.Second
+	// commitsTimeout is how long a stopping service waits for its workers after their grace.
+	commitsTimeout = 3 * time.Second
 	// closeTimeout is how long it then waits for each of the relay, the client and the pool.
-	closeTimeout  = time.Second
-	healthTimeout = 5 * time.Second
+	closeTimeout = time.Second
 )
 
 // life is the state of a service between its creation and its end.
@@ -55,6 +54,16 @@ func (l *life) add(h *handler) {
 	l.handlers = append(l.handlers, h)
 }
 
+// find returns the handler of an address, or nil.
+func (l *life) find(address string) *handler {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if i := slices.IndexFunc(l.handlers, func(h *handler) bool { return h.address == address }); i >= 0 {
+		return l.handlers[i]
+	}
+	return nil
+}
+
 // Start prepares the tables, and starts the handlers and the relay. It does not wait for the broker. From then on, the
 // service reports each error to ServiceOptions.OnError and tries again, until Stop. ctx limits only the call itself.
 //
@@ -77,11 +86,11 @@ func (s *service) start(ctx context.Context) error {
 	if !s.opts.NoRelay && t.inbox.dialect == postgres {
 		reserved++ // the relay keeps one for LISTEN
 	}
-	if err := divide(l.handlers, s.pool.Size(), reserved); err != nil {
+	if err := divide(l.handlers, s.pool, reserved); err != nil {
 		return err
 	}
 	for _, h := range l.handlers {
-		h.inbox = &Inbox{DB: s.pool.DB(), Consumer: h.opts.Inbox, Table: t.inbox.name}
+		h.inbox = &Inbox{DB: s.pool.DB(), Consumer: h.opts.Inbox, Table: t.inbox.name, isolation: h.opts.Isolation}
 		h.inbox.AcceptCrashLoss = s.opts.AcceptCrashLoss
 	}
 	l.isStarted = true
@@ -126,7 +135,7 @@ func (s *service) serve(ctx context.Context, t *preparedTables) error {
 		relay.Go(func() { s.repeat(relaying, "relaying", func() error { return t.outbox.Relay(relaying, c) }) })
 	}
 	<-ctx.Done()
-	s.life.hangs.Store(!endsWithin(workers.Wait, handlersTimeout))
+	s.life.hangs.Store(!endsWithin(workers.Wait, s.opts.StopGrace+commitsTimeout))
 	endRelay()
 	endsWithin(relay.Wait, closeTimeout)
 	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
@@ -193,13 +202,13 @@ func (s *service) clean(ctx context.Context, t *preparedTables) {
 	}
 }
 
-// Stop takes no more messages, and gives running handlers 8 s before it ends their transactions. It then stops the
-// relay, and closes the client and any pool that the service has opened. Messages that are still stored wait for the
-// next relay.
+// Stop takes no more messages, and gives running handlers ServiceOptions.StopGrace before it ends their contexts and
+// transactions. It then stops the relay, and closes the client and any pool that the service has opened. Messages that
+// are still stored wait for the next relay.
 //
-// Stop returns within 15 s, with an error if a handler is still running. If ctx ends meanwhile, it returns that error,
-// and the service stops in the background. A context that has already ended sets no limit, so you can pass that of
-// your signal. Further calls do nothing.
+// Stop returns within 7 s after the grace, with an error if a handler is still running. If ctx ends meanwhile, it
+// returns that error, and the service stops in the background. A context that has already ended sets no limit, so you
+// can pass that of your signal. Further calls do nothing.
 func (s *Service[Tx]) Stop(ctx context.Context) error {
 	if ctx.Err() != nil {
 		ctx = context.WithoutCancel(ctx)
@@ -223,7 +232,7 @@ func (s *service) stop() error {
 	if end != nil {
 		end()
 	}
-	endsWithin(l.parts.Wait, handlersTimeout+2*closeTimeout)
+	endsWithin(l.parts.Wait, s.opts.StopGrace+commitsTimeout+2*closeTimeout)
 	endsWithin(s.pool.Close, closeTimeout)
 	if l.hangs.Swap(false) {
 		return errors.New("oncesql: the service has stopped, but a handler ignores its context and is still running")
@@ -238,29 +247,4 @@ func (s *Service[Tx]) Run(ctx context.Context) error {
 		<-ctx.Done()
 	}
 	return errors.Join(err, s.core.stop())
-}
-
-// Health is the state of a Service. It takes transactions while Database is true, even if Broker is not.
-type Health struct {
-	// Database is true if the database answers.
-	Database bool
-	// Broker is true if the service is connected, and all its handlers have attached.
-	Broker bool
-	// Outbox is zero unless the database answers.
-	Outbox OutboxStatus
-}
-
-// Health returns the service's state within 5 s. It reads every row of the outbox.
-func (s *Service[Tx]) Health(ctx context.Context) (h Health) {
-	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
-	defer cancel()
-	if t, err := s.core.prepare(ctx); err == nil {
-		h.Outbox, err = t.outbox.Status(ctx)
-		h.Database = err == nil || errors.Is(err, errOldTable)
-	}
-	l := &s.core.life
-	if c := l.client.Load(); c != nil && c.IsConnected() { // the handlers no longer change
-		h.Broker = !slices.ContainsFunc(l.handlers, func(h *handler) bool { return !h.attached.Load() })
-	}
-	return h
 }

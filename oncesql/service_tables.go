@@ -22,6 +22,7 @@ const (
 type serviceTables struct {
 	preparing chan struct{} // a lock for which a caller can stop waiting
 	prepared  atomic.Pointer[preparedTables]
+	found     atomic.Pointer[Outbox] // a send has seen that its table exists
 }
 
 type preparedTables struct {
@@ -85,6 +86,50 @@ func (s *service) prepare(ctx context.Context) (*preparedTables, error) {
 	return t, nil
 }
 
+// outboxFor returns the outbox for a send in tx. It needs no second connection unless it must create a table on a
+// server, because all of a pool's connections may be those of such callers.
+func (s *service) outboxFor(ctx context.Context, tx *sql.Tx) (*Outbox, error) {
+	if t := s.tables.prepared.Load(); t != nil {
+		return t.outbox, nil
+	}
+	if outbox := s.tables.found.Load(); outbox != nil {
+		return outbox, nil
+	}
+	database, err := databaseOf(ctx, tx)
+	if err != nil {
+		return nil, explainOpenRows(ctx, tx, err)
+	}
+	_, outbox := s.tablesIn(database)
+	t := newTable(database, outbox.Table)
+	if database == SQLite { // nothing is remembered, because a rollback would remove the table again
+		if !s.opts.NoCreateTables {
+			err = t.createOutboxIn(ctx, tx)
+		}
+		return outbox, err
+	}
+	switch exists, err := t.has(ctx, tx, object{}); {
+	case err != nil:
+		return nil, err
+	case exists:
+		s.tables.found.Store(outbox)
+		return outbox, nil
+	}
+	_, err = s.prepare(ctx) // not in tx: MySQL would commit that, and PostgreSQL would make other processes wait for it
+	return outbox, err
+}
+
+// createOutboxIn creates a missing outbox on SQLite, where tx may have the only right to write. It writes before it
+// reads, because a transaction that has read does not wait for another writer.
+func (t *table) createOutboxIn(ctx context.Context, tx *sql.Tx) error {
+	_, err := tx.ExecContext(ctx, t.sql(upgradeLocks[sqlite]))
+	if err != nil {
+		if err = t.createMissing(ctx, tx, outboxObjects(sqlite)[0]); err == nil {
+			err = t.wrap(t.upgradeIn(ctx, tx))
+		}
+	}
+	return classifyOwn(ctx, err)
+}
+
 func (s *service) prepareTables(ctx context.Context, db *sql.DB) (*preparedTables, error) {
 	database, err := databaseOf(ctx, db)
 	if err == nil {
@@ -135,7 +180,7 @@ func createTables(ctx context.Context, database Database, inbox *Inbox, outbox *
 
 // createServiceSchema asks the catalogue first, because even IF NOT EXISTS needs the permission to create schemas.
 func createServiceSchema(ctx context.Context, tx *sql.Tx) error {
-	if _, err := tx.ExecContext(ctx, "SELECT pg_advisory_xact_lock(hashtext('oncesql "+serviceSchema+"'))"); err != nil {
+	if _, err := newTable(PostgreSQL, serviceSchema).exec(ctx, tx, lockCreation); err != nil {
 		return err
 	}
 	exists, err := hasRow(ctx, tx, "SELECT 1 FROM pg_namespace WHERE nspname = '"+serviceSchema+"'")
@@ -173,33 +218,19 @@ func (s *service) checkNoOtherTables(ctx context.Context, db *sql.DB) error {
 			continue
 		}
 		others, err := queryAll(ctx, db, oneText, findByColumns, append(kind.columns, kind.own)...)
-		isUsed := false
+		exists := false // only a service, or its DDL, creates the default tables
 		if len(others) > 0 {
-			isUsed, err = hasUsedOwnTables(ctx, db)
+			exists, err = newTable(PostgreSQL, kind.own).has(ctx, db, object{})
 		}
 		if err != nil {
 			return classifyOwn(ctx, fmt.Errorf("oncesql: looking for earlier tables: %w", err))
 		}
-		if len(others) > 0 && !isUsed {
+		if len(others) > 0 && !exists {
 			return fmt.Errorf("oncesql: the database has the table %s already: to keep it, set ServiceOptions.%s to its "+
 				"name, spelled as before; if it is another program's, set that to %s", others[0], kind.option, kind.own)
 		}
 	}
 	return nil
-}
-
-// hasUsedOwnTables reports whether the default tables have certainly had a row.
-func hasUsedOwnTables(ctx context.Context, db *sql.DB) (bool, error) {
-	hasSent, err := hasRow(ctx, db, "SELECT 1 FROM pg_sequences WHERE schemaname = '"+serviceSchema+
-		"' AND sequencename = 'outbox_seq_seq' AND last_value IS NOT NULL")
-	if hasSent || err != nil {
-		return hasSent, err
-	}
-	hasHandled, err := hasRow(ctx, db, "SELECT 1 FROM "+serviceInbox+" LIMIT 1")
-	if code, _ := codeOf(err); code.missingOrForbidden() {
-		return false, nil
-	}
-	return hasHandled, err
 }
 
 // checkDriver reports a PostgreSQL driver that hides a cancelled wait for the standby, if there is a standby.

@@ -31,19 +31,19 @@ var ErrTxEnded = errors.New("oncesql: the database transaction ended before its 
 //
 // If the connection is lost or ctx ends during the commit, InTx can return an error although the commit has happened.
 func InTx(ctx context.Context, db *sql.DB, fn func(context.Context, *sql.Tx) error) error {
-	return inCheckedTx(ctx, db, commitAtEnd, fn, func(tx *transaction) error { return tx.commit(ctx) })
+	return inCheckedTx(ctx, db, sql.LevelDefault, commitAtEnd, fn, func(tx *transaction) error { return tx.commit(ctx) })
 }
 
-// inCheckedTx is InTx with another rule for fn, and with the caller's way to commit.
+// inCheckedTx is InTx with an isolation level, another rule for fn, and the caller's way to commit.
 func inCheckedTx(
-	ctx context.Context, db *sql.DB, rule commitRule,
+	ctx context.Context, db *sql.DB, level sql.IsolationLevel, rule commitRule,
 	fn func(context.Context, *sql.Tx) error, commit func(*transaction) error,
 ) error {
 	d, err := cachedDialect(ctx, db)
 	if err != nil {
 		return err
 	}
-	tx, err := begin(ctx, db, d)
+	tx, err := begin(ctx, db, d, level)
 	if err != nil {
 		return err
 	}
@@ -99,16 +99,31 @@ type transaction struct {
 }
 
 // begin starts a transaction. The caller must call rollback, also after commit.
-func begin(ctx context.Context, db *sql.DB, d dialect) (*transaction, error) {
+func begin(ctx context.Context, db *sql.DB, d dialect, level sql.IsolationLevel) (*transaction, error) {
 	if d == sqlite { // BEGIN may wait for a lock
-		return beginWithin(ctx, ctx, db, d)
+		return beginWithin(ctx, ctx, db, d, level)
 	}
-	try := func(limited context.Context) (*transaction, error) { return beginWithin(ctx, limited, db, d) }
+	try := func(limited context.Context) (tx *transaction, err error) {
+		for range maxDeadConnections {
+			tx, err = beginWithin(ctx, limited, db, d, level)
+			code, answered := codeOf(err)
+			if !errors.Is(err, errBegin) || limited.Err() != nil || (answered && !code.transient()) {
+				break
+			}
+		}
+		return tx, err
+	}
 	return firstAnswer(ctx, 0, try, func(tx *transaction) { tx.rollback(ctx) })
 }
 
+// maxDeadConnections is how many connections begin tries. A pool does not test those that it has just used, so it lends
+// them even if the server has closed them all.
+const maxDeadConnections = 100
+
+var errBegin = errors.New("oncesql: beginning a database transaction")
+
 // beginWithin gives up when limited ends. Once begun, the transaction lasts as long as ctx.
-func beginWithin(ctx, limited context.Context, db *sql.DB, d dialect) (*transaction, error) {
+func beginWithin(ctx, limited context.Context, db *sql.DB, d dialect, level sql.IsolationLevel) (*transaction, error) {
 	conn, err := db.Conn(limited)
 	if err != nil {
 		return nil, markEnvironmental(ctx, fmt.Errorf("oncesql: connecting to the database: %w", err))
@@ -121,7 +136,7 @@ func beginWithin(ctx, limited context.Context, db *sql.DB, d dialect) (*transact
 		_, err = conn.ExecContext(lasting, "SET @oncesql_autocommit = @@autocommit, autocommit = 0")
 	}
 	if err == nil {
-		tx.Tx, err = conn.BeginTx(lasting, nil)
+		tx.Tx, err = conn.BeginTx(lasting, &sql.TxOptions{Isolation: level})
 	}
 	if !stop() && err == nil {
 		tx.rollback(ctx)
@@ -129,7 +144,7 @@ func beginWithin(ctx, limited context.Context, db *sql.DB, d dialect) (*transact
 	}
 	if err != nil {
 		tx.release(ctx, false)
-		return nil, markEnvironmental(ctx, fmt.Errorf("oncesql: beginning a database transaction: %w", err))
+		return nil, markEnvironmental(ctx, fmt.Errorf("%w: %w", errBegin, err))
 	}
 	return tx, nil
 }
@@ -148,10 +163,8 @@ func (tx *transaction) call(ctx context.Context, fn func(context.Context, *sql.T
 		return markEnvironmental(ctx, fmt.Errorf("oncesql: reading the session's status: %w", err))
 	}
 	tx.hook.rule = rule
-	if tx.dialect == mysql {
-		lent.Store(tx.Tx, tx.conn)
-		defer lent.Delete(tx.Tx)
-	}
+	lent.Store(tx.Tx, tx)
+	defer lent.Delete(tx.Tx)
 	err = fn(ctx, tx.Tx)
 	tx.Tx = tx.hook.closeRows(ctx, tx.conn, tx.Tx)
 	switch tx.seen = tx.hook.remove(tx.conn); {
@@ -166,7 +179,7 @@ func (tx *transaction) call(ctx context.Context, fn func(context.Context, *sql.T
 // fail rolls back, and classifies the error of the function.
 func (tx *transaction) fail(ctx context.Context, cause error) error {
 	code, _ := codeOf(cause)
-	tx.spoiled = code.readOnly()                                       // a new connection may reach the new primary
+	tx.spoiled = tx.spoiled || code.readOnly()                         // a new connection may reach the new primary
 	disconnected := tx.rollback(ctx) && !errors.Is(cause, ErrRowsOpen) // open rows can fail the rollback too
 	switch {
 	case ctx.Err() != nil:

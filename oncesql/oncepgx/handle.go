@@ -6,6 +6,7 @@ import (
 	"database/sql/driver"
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -22,7 +23,7 @@ func Handle(
 	ctx context.Context, inbox *oncesql.Inbox, pool *pgxpool.Pool, d *oncemq.Delivery,
 	fn func(context.Context, pgx.Tx) error,
 ) error {
-	db := lend(pool)
+	db := lend(func() *pgxpool.Pool { return pool })
 	defer func() { _ = db.Close() }()
 	return inbox.Handle(otherdb.With(ctx, db), d, func(ctx context.Context, view *sql.Tx) error {
 		return inSession(ctx, view, func(tx pgx.Tx) error { return fn(otherdb.With(ctx, nil), tx) })
@@ -30,7 +31,7 @@ func Handle(
 }
 
 // lend returns a sql.DB that borrows a connection of pool for each transaction.
-func lend(pool *pgxpool.Pool) *sql.DB {
+func lend(pool func() *pgxpool.Pool) *sql.DB {
 	db := sql.OpenDB(lender{pool: pool})
 	db.SetMaxIdleConns(0)
 	return db
@@ -47,7 +48,7 @@ func inSession(ctx context.Context, view *sql.Tx, fn func(pgx.Tx) error) error {
 	if err := ctx.Err(); err != nil { // the session may be back in the pool
 		return err
 	}
-	err := fn(handledTx{s.tx, view})
+	err := fn(handledTx{countedTx{s.tx, &s.statements}, view})
 	if s.Conn().PgConn().IsBusy() {
 		return errors.Join(err, oncesql.ErrRowsOpen)
 	}
@@ -56,7 +57,7 @@ func inSession(ctx context.Context, view *sql.Tx, fn func(pgx.Tx) error) error {
 
 // handledTx is the transaction of Handle's function, or one that is nested in it.
 type handledTx struct {
-	pgx.Tx
+	countedTx
 	view *sql.Tx // by which the outbox knows the inbox's work
 }
 
@@ -65,17 +66,17 @@ func (tx handledTx) Begin(ctx context.Context) (pgx.Tx, error) {
 	if err != nil {
 		return nil, err
 	}
-	return handledTx{nested, tx.view}, nil
+	return handledTx{countedTx{nested, tx.count}, tx.view}, nil
 }
 
 // lender gives a pool's connections to database/sql.
 type lender struct {
 	adapter
-	pool *pgxpool.Pool
+	pool func() *pgxpool.Pool
 }
 
 func (l lender) Connect(ctx context.Context) (driver.Conn, error) {
-	conn, err := l.pool.Acquire(ctx)
+	conn, err := l.pool().Acquire(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -88,6 +89,8 @@ type session struct {
 	conn *pgxpool.Conn
 	tx   pgx.Tx
 	ctx  context.Context // of the transaction
+
+	statements atomic.Int64
 
 	// working is held while Handle's function runs. When a context ends, database/sql rolls back in another goroutine.
 	working sync.Mutex
@@ -104,9 +107,14 @@ func (s *session) ExecContext(ctx context.Context, text string, args []driver.Na
 	return s.adapter.ExecContext(ctx, text, args)
 }
 
-func (s *session) BeginTx(ctx context.Context, _ driver.TxOptions) (_ driver.Tx, err error) {
-	s.tx, err = s.conn.Conn().Begin(ctx)
-	s.target = s.tx
+var levels = map[sql.IsolationLevel]pgx.TxIsoLevel{
+	sql.LevelReadCommitted: pgx.ReadCommitted, sql.LevelRepeatableRead: pgx.RepeatableRead,
+	sql.LevelSerializable: pgx.Serializable,
+}
+
+func (s *session) BeginTx(ctx context.Context, options driver.TxOptions) (_ driver.Tx, err error) {
+	s.tx, err = s.conn.Conn().BeginTx(ctx, pgx.TxOptions{IsoLevel: levels[sql.IsolationLevel(options.Isolation)]})
+	s.target = countedTx{s.tx, &s.statements}
 	s.ctx = ctx
 	return s, err
 }

@@ -21,15 +21,15 @@ import (
 	"github.com/oncemq/oncemq/oncesql/internal/otherdb"
 )
 
-// Open is sql.Open for pgx's driver, with [OnNotice] set. It does not connect, and fails only if it cannot parse url.
-// The caller closes the result.
+// Open is sql.Open for pgx's driver, with [OnNotice] set. It also works behind a pooler such as PgBouncer. It does not
+// connect, and fails only if it cannot parse url. The caller closes the result.
 func Open(url string) (*sql.DB, error) {
 	config, err := pgx.ParseConfig(url)
 	if err != nil {
 		return nil, err
 	}
 	config.OnNotice = OnNotice
-	return stdlib.OpenDB(*config), nil
+	return stdlib.OpenDB(*config, stdlib.OptionBeforeConnect(allowForPooler(url))), nil
 }
 
 // OnNotice lets package oncesql see that a COMMIT was cancelled while it waited for a synchronous standby, as by

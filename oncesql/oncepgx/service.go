@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -20,25 +23,27 @@ import (
 // NewService is [oncesql.NewService] for pgx. database is a connection string, or a pool that the service neither
 // changes nor closes.
 //
-// From a connection string it opens a pool with [OnNotice]. Unless the string says otherwise, that has up to 20
-// connections, and gives each 10 s to connect.
+// From a connection string it opens a pool with [OnNotice], which also works behind a pooler such as PgBouncer. Unless
+// the string says otherwise, that has up to 20 connections or as many as the handlers need, gives each 10 s to connect,
+// and closes it after about 10 s without use.
 func NewService[D string | *pgxpool.Pool](
 	name, urls string, database D, opts *oncesql.ServiceOptions,
 ) (*oncesql.Service[pgx.Tx], error) {
 	p := new(servicePool)
 	switch database := any(database).(type) {
 	case *pgxpool.Pool:
-		p.pool = database
+		p.current.Store(database)
 	case string:
 		if err := p.open(database); err != nil {
 			return nil, err
 		}
 	}
-	if p.pool == nil {
+	if p.current.Load() == nil {
 		return nil, errors.New("oncesql: the service's database is nil")
 	}
-	p.db = stdlib.OpenDBFromPool(p.pool)
-	p.work = lend(p.pool)
+	p.db = sql.OpenDB(p)
+	p.db.SetMaxIdleConns(0)
+	p.work = lend(p.current.Load)
 	s := new(oncesql.Service[pgx.Tx])
 	if err := otherdb.InitService(s, name, urls, p, opts); err != nil {
 		p.Close()
@@ -47,17 +52,18 @@ func NewService[D string | *pgxpool.Pool](
 	return s, nil
 }
 
-// servicePool implements otherdb.Pool.
+// servicePool implements otherdb.Pool, and the driver.Connector of its db.
 type servicePool struct {
-	pool     *pgxpool.Pool
-	isOwn    bool
-	db, work *sql.DB
+	current        atomic.Pointer[pgxpool.Pool] // a pool cannot grow, so a larger one replaces it
+	isOwn, mayGrow bool
+	db, work       *sql.DB
 }
 
 // The defaults of a pool that a service opens.
 const (
 	defaultSize           = 20
 	defaultConnectTimeout = 10 * time.Second
+	idleCheckPeriod       = 10 * time.Second
 )
 
 func (p *servicePool) open(url string) error {
@@ -68,19 +74,49 @@ func (p *servicePool) open(url string) error {
 	if err != nil {
 		return fmt.Errorf("oncesql: the service's database: %w", err)
 	}
-	if !strings.Contains(url, "pool_max_conns") {
+	if p.mayGrow = !strings.Contains(url, "pool_max_conns"); p.mayGrow {
 		config.MaxConns = defaultSize
+	}
+	if !strings.Contains(url, "pool_max_conn_idle_time") {
+		// A check also reorders the pool, so frequent ones would make the relay's polls keep several connections in use.
+		config.MaxConnIdleTime = idleCheckPeriod / 2
+		config.HealthCheckPeriod = min(config.HealthCheckPeriod, idleCheckPeriod)
 	}
 	config.ConnConfig.ConnectTimeout = cmp.Or(config.ConnConfig.ConnectTimeout, defaultConnectTimeout)
 	config.ConnConfig.OnNotice = OnNotice
-	p.pool, err = pgxpool.NewWithConfig(context.Background(), config)
+	config.BeforeConnect = allowForPooler(url)
 	p.isOwn = true
-	return err
+	return p.replace(config)
 }
 
-func (p *servicePool) DB() *sql.DB   { return p.db }
-func (p *servicePool) Work() *sql.DB { return p.work }
-func (p *servicePool) Size() int     { return int(p.pool.Stat().MaxConns()) }
+func (p *servicePool) replace(config *pgxpool.Config) error {
+	pool, err := pgxpool.NewWithConfig(context.Background(), config)
+	if err != nil {
+		return fmt.Errorf("oncesql: the service's database: %w", err)
+	}
+	if old := p.current.Swap(pool); old != nil {
+		time.AfterFunc(defaultConnectTimeout, old.Close) // a transaction may be just about to take a connection of it
+	}
+	return nil
+}
+
+func (p *servicePool) Grow(n int) error {
+	if !p.mayGrow || n <= p.Size() {
+		return nil
+	}
+	config := p.current.Load().Config()
+	config.MaxConns = int32(min(n, math.MaxInt32))
+	return p.replace(config)
+}
+
+func (p *servicePool) Connect(ctx context.Context) (driver.Conn, error) {
+	return stdlib.GetPoolConnector(p.current.Load()).Connect(ctx)
+}
+
+func (*servicePool) Driver() driver.Driver { return stdlib.GetDefaultDriver() }
+func (p *servicePool) DB() *sql.DB         { return p.db }
+func (p *servicePool) Work() *sql.DB       { return p.work }
+func (p *servicePool) Size() int           { return int(p.current.Load().Stat().MaxConns()) }
 
 func (*servicePool) Call(ctx context.Context, view *sql.Tx, fn func(tx any) error) error {
 	return inSession(ctx, view, func(tx pgx.Tx) error {
@@ -99,6 +135,6 @@ func (p *servicePool) Close() {
 	_ = p.db.Close() // these two have no connections of their own
 	_ = p.work.Close()
 	if p.isOwn {
-		p.pool.Close()
+		p.current.Load().Close()
 	}
 }

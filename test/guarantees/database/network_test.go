@@ -27,7 +27,7 @@ type network struct {
 // wire is one connection. If it is silent, it loses all data, and neither end learns that the other has closed.
 type wire struct {
 	client, server net.Conn
-	silent         atomic.Bool
+	silent, closed atomic.Bool
 	asked          atomic.Bool // the client has sent something since the last answer
 }
 
@@ -44,6 +44,12 @@ func newNetwork(t *testing.T, db database) (*network, database) {
 		front = must(net.Listen("unix", dir+"/socket"))
 		target = must(mysql.ParseDSN(db.DSN)).Addr
 	}
+	db.DSN = strings.Replace(db.DSN, target, front.Addr().String(), 1)
+	return serveNetwork(t, front, front.Addr().Network(), target), db
+}
+
+// serveNetwork connects the clients of front with a server.
+func serveNetwork(t *testing.T, front net.Listener, kind, target string) *network {
 	n := &network{}
 	t.Cleanup(func() {
 		check(front.Close())
@@ -51,11 +57,10 @@ func newNetwork(t *testing.T, db database) (*network, database) {
 	})
 	go func() {
 		for client, err := front.Accept(); err == nil; client, err = front.Accept() {
-			n.connect(&wire{client: client, server: must(net.Dial(front.Addr().Network(), target))})
+			n.connect(&wire{client: client, server: must(net.Dial(kind, target))})
 		}
 	}()
-	db.DSN = strings.Replace(db.DSN, target, front.Addr().String(), 1)
-	return n, db
+	return n
 }
 
 func (n *network) connect(w *wire) {
@@ -88,6 +93,7 @@ func (w *wire) carry(from, to net.Conn, inspect func([]byte)) {
 }
 
 func (w *wire) close() {
+	w.closed.Store(true)
 	_ = w.client.Close() // either may be closed already
 	_ = w.server.Close()
 }
@@ -153,6 +159,16 @@ func (n *network) cutSilent() {
 			w.close()
 		}
 	})
+}
+
+// open counts the connections that have not been closed.
+func (n *network) open() (count int) {
+	n.each(func(w *wire) {
+		if !w.closed.Load() {
+			count++
+		}
+	})
+	return count
 }
 
 func (n *network) each(do func(*wire)) {

@@ -45,6 +45,10 @@ func TestMain(m *testing.M) {
 		drive(os.Stdin, os.Stdout)
 		return
 	}
+	if os.Getenv(probeVariable) != "" {
+		runGoProbe(os.Args[1])
+		return
+	}
 	if os.Getenv(relayVariable) != "" {
 		runGoRelay(os.Args[1], os.Args[2], os.Args[3], os.Args[4])
 		return

@@ -1,0 +1,120 @@
+package oncesql
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+
+	"github.com/oncemq/oncemq"
+)
+
+// Outcome is what would become of a message after a call of its handler.
+type Outcome string
+
+// The outcomes.
+const (
+	Committed Outcome = "committed" // it is consumed
+	Failed    Outcome = "failed"    // it comes again, and counts a failure
+	Retry     Outcome = "retry"     // it comes again, and counts none
+	Rejected  Outcome = "rejected"  // it becomes a dead letter
+)
+
+// Result is the result of [Service.Deliver].
+type Result struct {
+	Outcome Outcome
+	// Err is nil only if the outcome is Committed.
+	Err error
+	// Sent has the messages that have committed, in their order, each with its address in To.
+	Sent []*oncemq.Message
+}
+
+// Deliver calls the handler of an address once, for a unit test. It needs neither the broker nor Start. value is as for
+// [Service.Send]. The handler's rows commit or roll back in the service's database as usual. What it sends is returned,
+// and never reaches a broker. The inbox records nothing, so each call is a new message.
+//
+// Deliver fails if the address has no handler, if value has no JSON form, or if the tables cannot be prepared.
+func (s *Service[Tx]) Deliver(ctx context.Context, address string, value any) (Result, error) {
+	core := s.core
+	h := core.life.find(core.withSubscription(address))
+	if h == nil {
+		return Result{}, fmt.Errorf("oncesql: the service has no handler for %q", address)
+	}
+	m, err := asReceived(value)
+	if err != nil {
+		return Result{}, err
+	}
+	t, err := core.prepare(ctx)
+	if err != nil {
+		return Result{}, err
+	}
+	var sent []*oncemq.Message
+	err = h.run(ctx, Attempt{m, 1}, func(ctx context.Context, call txFunc, onBegin func()) error {
+		var added []row
+		noting := func(ctx context.Context, view *sql.Tx) error {
+			onBegin()
+			core.sends.Store(view, &added)
+			defer core.sends.Delete(view)
+			return call(ctx, view)
+		}
+		return inCheckedTx(ctx, core.pool.Work(), h.opts.Isolation, commitRule{}, noting, func(tx *transaction) (err error) {
+			if sent, err = newTable(t.inbox.database, t.outbox.Table).takeBack(ctx, tx, added); err != nil {
+				return err
+			}
+			return tx.commit(ctx)
+		})
+	})
+	switch {
+	case err == nil:
+		return Result{Outcome: Committed, Sent: sent}, nil
+	case errors.Is(err, oncemq.ErrRejected):
+		return Result{Outcome: Rejected, Err: err}, nil
+	case oncemq.IsRetryLater(err):
+		return Result{Outcome: Retry, Err: err}, nil
+	}
+	return Result{Outcome: Failed, Err: err}, nil
+}
+
+// asReceived returns the message for a value, with the types that its fields have after a transfer.
+func asReceived(value any) (*oncemq.Message, error) {
+	m, err := compose(value, nil)
+	if err != nil {
+		return nil, err
+	}
+	encoded, err := m.MarshalBinary()
+	if err != nil {
+		return nil, err
+	}
+	return oncemq.ParseMessage(encoded)
+}
+
+// noteSend remembers a row of the outbox if tx is that of Deliver.
+func (s *service) noteSend(tx *sql.Tx, order int64, encoded []byte) {
+	if found, ok := s.sends.Load(tx); ok {
+		added := found.(*[]row)
+		*added = append(*added, row{order: order, encoded: encoded})
+	}
+}
+
+// takeBack deletes rows that q has added, and returns the messages of those that no rollback has removed.
+func (t *table) takeBack(ctx context.Context, q querier, added []row) (sent []*oncemq.Message, err error) {
+	const find = "SELECT seq FROM {table} WHERE order_key = ? AND message = ? ORDER BY seq DESC LIMIT 1"
+	for _, x := range added {
+		seqs, err := queryAll(ctx, q, oneNumber, t.sql(find), x.order, x.encoded)
+		if err != nil {
+			return nil, t.wrap(err)
+		}
+		if len(seqs) == 0 {
+			continue
+		}
+		if _, err := t.exec(ctx, q, "DELETE FROM {table} WHERE seq = ?", seqs[0]); err != nil {
+			return nil, err
+		}
+		m, err := oncemq.ParseMessage(x.encoded)
+		if err != nil {
+			return nil, err
+		}
+		sent = append(sent, m)
+	}
+	return sent, nil
+}

@@ -1,0 +1,57 @@
+package oncesql
+
+import (
+	"context"
+	"database/sql"
+	"slices"
+	"time"
+)
+
+// Health is the state of a Service. It takes transactions while Database is true, even if Broker is not.
+type Health struct {
+	// Database is true if a transaction that sends would commit: the outbox exists, the user may insert into it, and the
+	// server takes writes.
+	Database bool
+	// Broker is true if the service is connected, and all its handlers have attached.
+	Broker bool
+	// Outbox is zero unless the table can be read.
+	Outbox OutboxStatus
+}
+
+const healthTimeout = 5 * time.Second
+
+// Health returns the service's state within 5 s. It writes nothing, and reads every row of the outbox.
+func (s *Service[Tx]) Health(ctx context.Context) (h Health) {
+	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
+	defer cancel()
+	if t, err := s.core.prepare(ctx); err == nil {
+		h.Database = newTable(t.inbox.database, t.outbox.Table).takesRows(ctx, s.core.pool.DB())
+		h.Outbox, _ = t.outbox.Status(ctx) // a user who only sends need not read the table
+	}
+	l := &s.core.life
+	if c := l.client.Load(); c != nil && c.IsConnected() { // the handlers no longer change
+		h.Broker = !slices.ContainsFunc(l.handlers, func(h *handler) bool { return !h.attached.Load() })
+	}
+	return h
+}
+
+// insertNothing passes all of a server's checks for an insert.
+const insertNothing = "INSERT INTO {table} (order_key, message) SELECT 0, '' FROM (SELECT 1) AS one WHERE 1 = 0"
+
+// takesRows reports whether the database would insert a row into an outbox.
+func (t *table) takesRows(ctx context.Context, db *sql.DB) bool {
+	if t.dialect == sqlite { // where even that insert would wait for the one writer
+		isReadOnly := true
+		_, err := hasRow(ctx, db, "EXPLAIN "+t.sql(insertNothing))
+		return err == nil && db.QueryRowContext(ctx, "PRAGMA query_only").Scan(&isReadOnly) == nil && !isReadOnly
+	}
+	tx, err := begin(ctx, db, t.dialect, sql.LevelDefault)
+	if err != nil {
+		return false
+	}
+	defer tx.rollback(ctx)
+	_, err = tx.ExecContext(ctx, t.sql(insertNothing))
+	code, _ := codeOf(err)
+	tx.spoiled = code.readOnly() // a new connection may reach the new primary
+	return err == nil
+}

@@ -1,0 +1,152 @@
+package oncesql
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/oncesql/internal/otherdb"
+)
+
+// This file keeps a service's time limits, and decides whose fault it is when a handler exceeds its own.
+
+const (
+	// timeoutGrace is how long a transaction outlasts its handler's time limit, so that a handler which heeds its context
+	// ends with a plain rollback.
+	timeoutGrace = time.Second
+	// connectionWait limits the wait for a transaction to begin. The inbox tries other connections meanwhile, and needs
+	// minutes to get through a busy pooler.
+	connectionWait = 10 * time.Minute
+)
+
+// lifetime limits a transaction that has begun. The inbox's own statements get as much time as the function.
+func (h *handler) lifetime() time.Duration {
+	return h.opts.Timeout + timeoutGrace + max(h.opts.Timeout, defaultTimeout)
+}
+
+type txFunc = func(context.Context, *sql.Tx) error
+
+// run makes an attempt within the limits. transact must begin a transaction, call onBegin and call, and commit.
+func (h *handler) run(
+	ctx context.Context, a Attempt, transact func(ctx context.Context, call txFunc, onBegin func()) error,
+) error {
+	fn, err := h.bind(a.Message)
+	if err != nil {
+		return err
+	}
+	lasting, end := context.WithCancel(ctx) // that of the transaction
+	defer end()
+	limit := time.AfterFunc(connectionWait, end)
+	defer limit.Stop()
+	var overrun error
+	call := func(ctx context.Context, view *sql.Tx) error {
+		defer time.AfterFunc(h.opts.Timeout+timeoutGrace, end).Stop()
+		return h.service.call(ctx, view, func(tx any) (err error) {
+			limited, cancel := context.WithTimeoutCause(otherdb.With(ctx, nil), h.opts.Timeout, slowError{h.opts.Timeout})
+			defer cancel()
+			isStalled := watchStatements(limited, view, tx, h.opts.Timeout/2)
+			err = (&work{attempt: a}).run(limited, view, func(ctx context.Context) error { return fn(ctx, tx) })
+			if hasWaited := isStalled(); errors.Is(limited.Err(), context.DeadlineExceeded) {
+				overrun = h.explainOverrun(hasWaited, err)
+				return errors.Join(overrun, err)
+			}
+			return err
+		})
+	}
+	err = transact(lasting, call, func() { limit.Reset(h.lifetime()) })
+	switch {
+	case err == nil, errors.Is(err, oncemq.ErrRejected):
+		return err
+	case overrun != nil:
+		return overrun
+	case !limit.Stop():
+		return oncemq.RetryLater(fmt.Errorf("oncesql: the database did not answer in time: %w", err))
+	}
+	return err
+}
+
+// explainOverrun returns the outcome of a handler that has returned err after its time limit. It keeps only the text of
+// err, whose marks may be those of an interrupted statement.
+func (h *handler) explainOverrun(isStalled bool, err error) error {
+	var overrun error = slowError{h.opts.Timeout}
+	if isStalled {
+		return oncemq.RetryLater(fmt.Errorf("%w, because a statement waited for the database", overrun))
+	}
+	if err != nil && !errors.Is(err, overrun) {
+		return fmt.Errorf("%w: %s", overrun, err.Error())
+	}
+	return overrun
+}
+
+// slowError says that a handler has exceeded its time limit.
+type slowError struct{ limit time.Duration }
+
+func (e slowError) Error() string {
+	return fmt.Sprint("oncesql: the handler did not finish within ", e.limit)
+}
+func (slowError) Unwrap() error { return context.DeadlineExceeded }
+
+// watchStatements returns a function to call once the handler has returned. It reports whether one statement has
+// lasted from the given time until ctx ended.
+func watchStatements(ctx context.Context, view *sql.Tx, native any, from time.Duration) (isStalled func() bool) {
+	if counter, ok := native.(otherdb.Counter); ok {
+		var before atomic.Int64
+		timer := time.AfterFunc(from, func() { before.Store(counter.Statements()) })
+		return func() bool { return !timer.Stop() && counter.Statements() == before.Load() && counter.WasCutOff() }
+	}
+	var wasIdle atomic.Bool
+	conn := lenderOf(view).conn
+	timer := time.AfterFunc(from, func() {
+		_ = conn.Raw(func(any) error { // it waits for a running statement, and fails only if conn is closed
+			wasIdle.Store(ctx.Err() == nil)
+			return nil
+		})
+	})
+	return func() bool { return !timer.Stop() && !wasIdle.Load() }
+}
+
+// call calls fn with the native form of view. The transaction ends when ctx does, even if fn goes on.
+func (s *service) call(ctx context.Context, view *sql.Tx, fn func(tx any) error) (err error) {
+	if tx := lenderOf(view); tx.dialect == mysql {
+		var session mysqlSession
+		if err := view.QueryRowContext(ctx, selectSession).Scan(&session.server, &session.id); err != nil {
+			return classifyOwn(ctx, err)
+		}
+		stop := context.AfterFunc(ctx, func() { session.kill(s.pool.DB()) })
+		defer func() {
+			// The driver closes the connection of an interrupted statement, which looks like unread rows.
+			if stop() && errors.Is(err, context.DeadlineExceeded) && hasUnreadRows(tx.conn) {
+				tx.spoiled = true
+				go session.kill(s.pool.DB())
+			}
+		}()
+	}
+	return s.pool.Call(ctx, view, fn)
+}
+
+// mysqlSession is a session of MySQL or MariaDB. When its client leaves, it goes on with its statement, and keeps its
+// locks until that ends.
+type mysqlSession struct {
+	server string
+	id     uint64
+}
+
+const selectSession = "SELECT CONCAT_WS(' ', @@hostname, @@port, @@server_id), CONNECTION_ID()"
+
+// kill ends the session if it can. Otherwise the session has ended already, or its server is gone.
+func (x mysqlSession) kill(db *sql.DB) {
+	ctx, cancel := context.WithTimeout(context.Background(), silenceLimit)
+	defer cancel()
+	_ = inTx(ctx, db, func(tx *sql.Tx) error {
+		var own mysqlSession
+		err := tx.QueryRowContext(ctx, selectSession).Scan(&own.server, &own.id)
+		if err == nil && own.server == x.server { // after a failover, the number is that of another session
+			_, err = tx.ExecContext(ctx, fmt.Sprint("KILL ", x.id))
+		}
+		return err
+	})
+}
