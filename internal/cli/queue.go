@@ -3,7 +3,9 @@ package cli
 import (
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -35,7 +37,10 @@ func addressCommand(kind, columns string) *cobra.Command {
 		}
 	}
 	return noun(kind, "Create, inspect, pause and purge "+kind+"s",
-		lister("queues", "List the "+kind+"s", columns, "kind="+kind),
+		listing("List the "+kind+"s\nA table has one line for all temporary ones, unless you filter or sort it.",
+			columns, []string{"kind=" + kind}, func(c *call, query url.Values) (shown, total int, err error) {
+				return listAddresses(c, kind, columns, query)
+			}),
 		withWatch(onCluster("info"+arg, "Show a "+kind+"'s statistics", func(c *call) error {
 			q, err := c.address(kind, c.args[0])
 			if err != nil {
@@ -59,6 +64,30 @@ func addressCommand(kind, columns string) *cobra.Command {
 		retryCommand(kind),
 		onCluster("why"+arg, "Explain why messages are waiting, and show the policies that apply",
 			func(c *call) error { return why(c, kind) }))
+}
+
+// listAddresses folds the clients' temporary addresses, which would crowd a table.
+func listAddresses(c *call, kind, columns string, query url.Values) (shown, total int, err error) {
+	isTable := c.text("output") == "table" || c.text("output") == "wide"
+	if !isTable || len(query["where"]) > 1 || query.Get("sort") != "" {
+		return c.showList("queues", columns, query)
+	}
+	temporary, err := list[admin.Queue](c, "queues", "kind="+kind, "temporary=true")
+	if err != nil {
+		return 0, 0, err
+	}
+	lasting := maps.Clone(query)
+	lasting.Add("where", "temporary=false")
+	if shown, total, err = c.showList("queues", columns, lasting); err != nil || len(temporary) == 0 {
+		return shown, total, err
+	}
+	var depth uint64
+	for _, q := range temporary {
+		depth += q.Depth
+	}
+	_, err = fmt.Fprintf(c.OutOrStdout(), "(temporary %ss: %d, with a depth of %d; --where temporary=true lists them)\n",
+		kind, len(temporary), depth)
+	return shown, total, err
 }
 
 // createAddress sets the policy first, so that a refused setting leaves no address that works without it.

@@ -243,6 +243,19 @@ func TestOpenTransactionsAndLinksAreListed(t *testing.T) {
 	sh(t, `says 'transactions":..,"unreachable":..}' oncemq tx open -o json --where id=`+tx.ID().String())
 }
 
+func TestQueueListFoldsTemporaryQueues(t *testing.T) {
+	n := start(t)
+	n.user("u", "client")
+	_, s := n.session(t, "u")
+	check(must(s.Sender(ctx, "in")).Send(ctx, oncemq.NewText("x")))
+	for range 2 {
+		must(s.NewReceiver(ctx, "", &oncemq.ReceiverOptions{Temporary: true}))
+	}
+	sh(t, `says '^NAME[^:]* in [^:]*temporary queues: 2, with a depth of 0[^:]*$' oncemq queue ls
+		says 'temp-queue:.*temp-queue:' oncemq queue ls --where temporary=true
+		says 'temp-queue:.*temp-queue:' oncemq queue ls -o json`)
+}
+
 func TestOneSubscriptionIsPausedAndPurged(t *testing.T) {
 	n := start(t)
 	n.user("u", "client")

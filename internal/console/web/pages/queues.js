@@ -1,10 +1,12 @@
 // The list of queues and topics.
 
-import { change } from "../lib/api.js";
+import { change, get } from "../lib/api.js";
 import { loadReasons, reasonsOf } from "../lib/attention.js";
 import { command } from "../lib/command.js";
-import { bytes, duration, rate } from "../lib/format.js";
-import { go, href } from "../lib/route.js";
+import { h } from "../lib/dom.js";
+import { bytes, duration, number, rate } from "../lib/format.js";
+import { region } from "../lib/live.js";
+import { go, href, param, withParams } from "../lib/route.js";
 import { lacks, me } from "../lib/session.js";
 import { reasonBadge } from "../ui/attention.js";
 import { ask } from "../ui/dialog.js";
@@ -60,6 +62,12 @@ function askCreate() {
 /** Clients have temporary queues of their own, which would crowd the list. */
 const lasting = "temporary=false";
 
+async function temporaryLine() {
+  const { total } = await get(["queues"], { where: ["temporary=true"], limit: 1, fields: "name" });
+  return total > 0 && param("show") !== "Temporary" && h("p", {},
+    h("a", { href: withParams({ show: "Temporary", page: "" }) }, `Temporary queues and topics: ${number(total)}`));
+}
+
 export function queuesPage() {
   return [
     heading("Queues and topics", {
@@ -74,5 +82,6 @@ export function queuesPage() {
       },
       none: ["No queues yet", "Create one here. By default, a queue is also created when a client first uses it."],
     }),
+    region(temporaryLine),
   ];
 }

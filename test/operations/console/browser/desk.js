@@ -33,7 +33,8 @@ function browseTests(page) {
 
   it("shows temporary queues only on request", longOnly, async () => {
     await client("idle");
-    await open(page, "queues?show=Temporary");
+    await open(page, "queues");
+    await page.click("text=Temporary queues and topics: ");
     await see(page, "temp-queue:", "tbody");
     await open(page, "queues?search=temp-queue");
     await see(page, "No queues match");
