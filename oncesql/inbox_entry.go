@@ -12,7 +12,6 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/client/received"
-	"github.com/oncemq/oncemq/internal/compat"
 )
 
 // entry is the rows of one message in an inbox. docs/format/sql.md describes them for all languages.
@@ -270,7 +269,7 @@ func (e *entry) isAmong(ctx context.Context, q querier, places []sideRow) (bool,
 			return false, e.inPart(place.handledAt, nil)
 		}
 		switch {
-		case same && (body == "" || body == e.body || compat.V05()):
+		case same && (body == "" || body == e.body):
 			found = true
 		case same || !sure:
 			doubt = true
@@ -302,8 +301,6 @@ func compare(own, other []string) (same, sure bool) {
 	switch {
 	case len(other) != len(own):
 		return false, true
-	case compat.V05(): // which compared only IDs
-		return true, true
 	case own[fieldFirst] != other[fieldFirst] && own[fieldFirst] != other[fieldHere]:
 		// A program may have sent the other on to a retry queue, from which it has come back.
 		return false, own[fieldHere] != other[fieldHere]
@@ -317,7 +314,7 @@ func compare(own, other []string) (same, sure bool) {
 // acceptBareID returns nil if an ID row without places, which says nothing about its message, stands for this one. The
 // ID alone identifies a message that was sent straight to a queue with an inbox name of its own.
 func (e *entry) acceptBareID() error {
-	if e.place.IsDirect() || compat.V05() {
+	if e.place.IsDirect() {
 		return nil
 	}
 	return oncemq.Reject(fmt.Errorf("oncesql: an earlier release recorded the ID %q, perhaps for another address or "+

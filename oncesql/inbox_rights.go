@@ -7,7 +7,6 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/client/received"
-	"github.com/oncemq/oncemq/internal/compat"
 )
 
 // rights is what a database user may do with an inbox's table, besides INSERT. Without both rights an entry has no
@@ -33,7 +32,7 @@ func (b *Inbox) rightsOn(ctx context.Context, t *table, q querier) (r rights, er
 
 // acceptUnread returns nil if an ID row that the user may not read stands for this message.
 func (e *entry) acceptUnread(ctx context.Context, q querier) error {
-	if !e.notes.NameARow() && (!e.hasPlace() || compat.V05()) {
+	if !e.notes.NameARow() && !e.hasPlace() {
 		return nil
 	}
 	if !e.notes.NameARow() && e.source() != "" {

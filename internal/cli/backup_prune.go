@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq/internal/cluster/backup"
-	"github.com/oncemq/oncemq/internal/compat"
 	"github.com/oncemq/oncemq/internal/config"
 )
 
@@ -78,8 +77,6 @@ func pruneBackups(c *call) error {
 	kept, byOrigin := c.groupBackups(dir, names)
 	if c.is("one-cluster") && len(kept) > 0 {
 		byOrigin = map[string][]string{"this cluster": kept}
-	} else if compat.V05() {
-		countUnknownOrigin(byOrigin)
 	}
 	old := []string{}
 	for _, origin := range slices.Sorted(maps.Keys(byOrigin)) {
@@ -125,22 +122,6 @@ func (c *call) groupBackups(dir string, names []string) (all []string, byOrigin 
 		byOrigin[origin] = append(byOrigin[origin], name)
 	}
 	return all, byOrigin
-}
-
-// countUnknownOrigin gives the backups that name no cluster to the only cluster that others name, or else to one of
-// their own. v0.5.0 counted all backups together, but that could delete the last one of a cluster.
-func countUnknownOrigin(byOrigin map[string][]string) {
-	unknown, found := byOrigin[""]
-	if !found {
-		return
-	}
-	delete(byOrigin, "")
-	origin := "an unknown cluster"
-	if named := slices.Collect(maps.Keys(byOrigin)); len(named) == 1 {
-		origin = named[0]
-	}
-	byOrigin[origin] = append(byOrigin[origin], unknown...)
-	slices.Sort(byOrigin[origin])
 }
 
 // surplusBackups returns those of one cluster's backups that sort before firstKept, except for its best one.

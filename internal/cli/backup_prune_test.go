@@ -13,7 +13,6 @@ import (
 	"filippo.io/age"
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/compat"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 
@@ -143,20 +142,6 @@ func (d backupDir) createWithoutOrigin(n testNode, day int) {
 	content, err := os.ReadFile(d.file(day))
 	testkit.Must(d.t, err)
 	testkit.Must(d.t, os.WriteFile(d.file(day), bytes.Replace(content, []byte("oncemq-origin"), []byte("x"), 1), 0o600))
-}
-
-func TestScriptOfV05PrunesBackupsOfAnUnknownCluster(t *testing.T) {
-	t.Setenv(compat.Variable, "0.5")
-	n, other := startNode(t, t.TempDir()), startNode(t, t.TempDir())
-	d := newBackupDir(t, true)
-	for day := 1; day <= 4; day++ {
-		d.createWithoutOrigin(n, day)
-	}
-	d.wantAfterPrune("3", 2, 3, 4)
-	d.create(n, 5)
-	d.wantAfterPrune("3", 3, 4, 5)
-	d.create(other, 6)
-	d.wantAfterPrune("1", 4, 5, 6)
 }
 
 func TestBackupsOfAnUnknownClusterArePrunedOnlyOnRequest(t *testing.T) {

@@ -14,7 +14,6 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
 	"github.com/oncemq/oncemq/internal/admin/trace"
-	"github.com/oncemq/oncemq/internal/compat"
 	"github.com/oncemq/oncemq/internal/config"
 )
 
@@ -95,9 +94,6 @@ func (c *call) chain(q admin.ChainQuery) (trace.Chain, error) {
 }
 
 func (c *call) search(q admin.ChainQuery) (traced, error) {
-	if compat.V05() {
-		return c.scanWaiting(q)
-	}
 	chain, err := c.chain(q)
 	// An older node lacks the route. A user who may browse nothing learns from the scan which queues it would need.
 	if status := admin.StatusOf(err); status == http.StatusNotFound || status == http.StatusForbidden || q.ID == "" {

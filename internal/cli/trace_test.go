@@ -8,7 +8,6 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin/trace"
-	"github.com/oncemq/oncemq/internal/compat"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 
@@ -83,22 +82,4 @@ func browseTakesTimesAndSubscriptions(o operator, _ testNode) {
 		}
 	}
 	wantText(o.T, "a topic", o.run(exitFailed, "msg browse desk --since now"), "only a history")
-}
-
-func TestScriptOfV05TracesOnlyWaitingMessages(t *testing.T) {
-	n := startNode(t, t.TempDir())
-	run := func(status int, line string) {
-		t.Helper()
-		execute(t, status, append(strings.Fields(line), "--admin", n.admin)...)
-	}
-	t.Setenv(compat.Variable, "0.5")
-	run(exitOK, "policy set jobs history=1h")
-	run(exitOK, "queue create jobs")
-	run(exitOK, "queue create parked")
-	run(exitOK, "msg send jobs figs --id job-1")
-	run(exitOK, "trace job-1 --in jobs")
-	run(exitOK, "msg move jobs parked --limit 1")
-	run(exitFailed, "trace job-1 --in jobs")
-	t.Setenv(compat.Variable, "")
-	run(exitOK, "trace job-1 --in jobs")
 }

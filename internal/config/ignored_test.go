@@ -76,7 +76,6 @@ func TestUnknownVariablesAreReportedWithoutTheirValues(t *testing.T) {
 	got := UnknownVariables([]string{
 		"ONCEMQ_LOG_LEVL=secret", "oncemq_data=secret", "ONCEMQ_PORT=5672", "ONCEMQ_PASSWORD=secret",
 		"PATH=/bin", "ONCEMQ_UNSET=", "ONCEMQ_LOG_LEVEL=warn", "ONCEMQ_BOOTSTRAP=a", "ONCEMQ_CONTEXT=c", "ONCEMQ_LONG=1",
-		"ONCEMQ_COMPAT=0.5",
 		"ONCEMQ_SERVICE_HOST=10.0.0.1", "ONCEMQ_SERVICE_PORT=5671", "ONCEMQ_NODES_SERVICE_PORT_AMQPS=5671",
 		"ONCEMQ_NODES_PORT=tcp://10.0.0.1:5671", "ONCEMQ_PORT_5671_TCP=tcp://10.0.0.1:5671", "ONCEMQ_PORT_5671_TCP_PROTO=tcp",
 	})

@@ -35,7 +35,6 @@ func UnknownVariables(environ []string) (all []string) {
 		known = append(known, s.Names()...)
 	}
 	known = append(known, commandFlags...)
-	known = append(known, "compat") // for the clients and commands that share a node's environment
 	known = append(known, InImage)
 	for _, pair := range slices.Sorted(slices.Values(environ)) {
 		name, value, _ := strings.Cut(pair, "=")

@@ -4,7 +4,6 @@ import math
 from datetime import timedelta
 from typing import NamedTuple, TypeVar
 
-from ._compat import like_0_5
 
 UNAUTHORIZED = "amqp:unauthorized-access"
 FULL = "amqp:resource-limit-exceeded"
@@ -187,22 +186,11 @@ def is_blameless(error: BaseException) -> bool:
         return True
     if isinstance(error, ExceptionGroup):  # as from an asyncio.TaskGroup
         return all(map(is_blameless, error.exceptions))
-    if like_0_5():
-        error = _own_cause(error)
     if isinstance(error, RetryLater | Unavailable | OutcomeUnknown | NoReply):
         return True
     if not isinstance(error, Error) or isinstance(error, Reject):
         return False
     return error.condition in ENVIRONMENTAL and not is_temporary_gone(error)
-
-
-def _own_cause(error: BaseException) -> BaseException:
-    """Return the outermost of this package's exceptions in a chain of "raise ... from", or else the chain's end."""
-    seen = set()
-    while not isinstance(error, Error) and error.__cause__ is not None and id(error) not in seen:
-        seen.add(id(error))
-        error = error.__cause__
-    return error
 
 
 def is_temporary_gone(error: Error) -> bool:

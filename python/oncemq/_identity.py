@@ -57,8 +57,6 @@ class Sending(NamedTuple):
     outbox: bool = False
     kept: bool = False
     """Whether the program has passed the ID as its own."""
-    compat: bool = False
-    """Whether the rule of v0.5.0 applies, which derives no IDs."""
 
 
 class Onward(NamedTuple):
@@ -79,9 +77,6 @@ def decide(sending: Sending) -> Onward:
     goes_back = place.includes(to)
     if sending.kept:
         return Onward(id, _notes_for_return(sending))
-    if sending.compat:
-        is_put_off = sending.outbox and is_queue_of(place.here, to)
-        return Onward("") if is_put_off else Onward(id, _notes_for_return(sending))
     if sending.outbox and (sending.working or sending.recorded or is_queue_of(place.here, to)):
         return Onward("")
     if sending.loose:

@@ -3,7 +3,6 @@
 from collections.abc import Callable
 from dataclasses import replace
 
-from ._compat import like_0_5
 from ._delivery import Delivery, Row, delivery_of
 from ._identity import Onward, Sending, decide, digest, is_queue_of, name_of
 from ._message import Message, is_default_id
@@ -87,8 +86,6 @@ def for_outbox(
         content = content_of(address, message)
         loose = delivery.sent.get(name_of(address), [])[:1] not in ([], [content])
         onward = decide(_sending(address, message, delivery)._replace(outbox=True, loose=loose))
-        if onward.id and like_0_5():
-            return _apply(message, onward), None
         if onward.id:
             return _apply(message, onward), Row(content, delivery.rows.setdefault(name_of(address), []))
     elif message.duplicate_id and not is_queue_of(message._source, address):
@@ -124,7 +121,7 @@ def _id(message: Message) -> str:
 def _sending(address: str, message: Message, delivery: Delivery) -> Sending:
     checked = bool(checked_id(message))
     place = place_of(message)
-    return Sending(_id(message), place, address, delivery.working, delivery.recorded, checked, compat=like_0_5())
+    return Sending(_id(message), place, address, delivery.working, delivery.recorded, checked)
 
 
 def _apply(message: Message, onward: Onward) -> Message:

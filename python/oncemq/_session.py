@@ -9,7 +9,6 @@ import uuid
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
-from ._compat import like_0_5
 from ._connection import Connection, Source
 from ._deadline import POLL, Deadline, back_off
 from ._driver import sleep
@@ -207,7 +206,7 @@ class Session:
 
     async def _give_token_back(self, connection: Connection, deadline: Deadline) -> None:
         token = self._token
-        if not token or token.in_doubt() or like_0_5():
+        if not token or token.in_doubt():
             return
         self._token = None  # without an answer, it may be closed
         if not await connection.close_token(token.text, deadline):

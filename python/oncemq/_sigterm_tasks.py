@@ -14,7 +14,6 @@ import signal
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from ._compat import like_0_5
 from ._deadline import POLL
 from ._sigterm import StopOnSigterm, take_signal
 
@@ -31,7 +30,7 @@ def stop_on_sigterm(stop: Callable[[], None]) -> Iterator[None]:
         yield
     finally:
         sigterm.remove()
-        if sigterm.signalled and not like_0_5():
+        if sigterm.signalled:
             _watch_main_task(take_signal())
 
 

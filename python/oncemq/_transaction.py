@@ -5,7 +5,6 @@ import copy
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 
-from ._compat import like_0_5
 from ._connection import Connection, Send, Source
 from ._deadline import Deadline
 from ._delivery import delivery_of
@@ -103,7 +102,7 @@ class TransactionCore:
         def read(source: Source) -> Awaitable[list[Message]]:
             return self.borrowed.run(lambda job: state.receive(job, ticket, source, limit, deadline), state.ended)
 
-        topics = None if like_0_5() else self._topics
+        topics = self._topics
         source = Source(address, selector, queue_only=bool(topics))
         if source in self._sources or topics and topics.has(source):
             source = await self._subscription(source)

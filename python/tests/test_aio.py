@@ -312,12 +312,6 @@ async def main():
         main = "await worker\n        await asyncio.Event().wait()"
         self.assertEqual(await self.exit_code_after_sigterm(main, run), -signal.SIGTERM)
 
-    async def test_sigterm_only_stops_the_worker_of_a_program_for_0_5(self):
-        self.enterContext(mock.patch.dict(os.environ, ONCEMQ_COMPAT="0.5"))
-        main = "await asyncio.create_task(clean_up_after(worker))"
-        run = "async def clean_up_after(worker): await worker; await asyncio.sleep(0.3)\nasyncio.run(main())"
-        self.assertEqual(await self.exit_code_after_sigterm(main, run), 0)
-
     async def test_sigterm_stops_the_workers_of_every_client(self):
         async def handle(tx, message):
             signal.raise_signal(signal.SIGTERM)

@@ -31,7 +31,7 @@ class Examples(unittest.TestCase):
         return examples
 
     def test_identity_of_a_message_that_is_sent_on(self):
-        for example in self.read("identity.json") + self.read("identity-0.5.json"):
+        for example in self.read("identity.json"):
             name, want = example.pop("name"), example.pop("want")
             example["place"] = Place(**{"address": ""} | example["place"])
             self.assertEqual(decide(Sending(**example)), Onward(**want), name)

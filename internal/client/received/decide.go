@@ -26,8 +26,6 @@ type Sending struct {
 	Checked bool
 	// Outbox is set if it goes through an outbox, and Kept if the program has made the ID its own.
 	Outbox, Kept bool
-	// Compat asks for the rule of v0.5.0, which derived no ID and refused no part.
-	Compat bool
 }
 
 // Onward says how a received message goes on.
@@ -42,7 +40,7 @@ type Onward struct {
 }
 
 // Decide is the rule of docs/reference/identity.md. It is a pure function, whose error is ErrLoosePart. The clients of
-// all languages are tested with the examples in testdata/identity*.json.
+// all languages are tested with the examples in testdata/identity.json.
 func Decide(s Sending) (Onward, error) {
 	p := s.Place
 	goesBack := p.includes(s.To)
@@ -50,9 +48,8 @@ func Decide(s Sending) (Onward, error) {
 	idIsSpent := s.Working != "" || len(s.Recorded) > 0 || p.isQueueOf(s.To)
 	brokerWouldSkip := s.Outbox || (s.Checked && !goesBack)
 	onward := Onward{Readdress: s.Named != "" && NameOf(s.Named) == p.Address && !goesBack}
-	postponed := s.Outbox && p.isQueueOf(s.To)
 	switch {
-	case s.Kept, s.Compat && !postponed: // for example, after KeepID
+	case s.Kept: // for example, after KeepID
 		return Onward{ID: s.ID, Notes: s.notesForReturn()}, nil
 	case s.Outbox && idIsSpent: // an inbox's function writes the received order to an outbox
 		return Onward{}, nil

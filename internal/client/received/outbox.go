@@ -4,8 +4,6 @@ import (
 	"crypto/sha256"
 	"slices"
 	"sync/atomic"
-
-	"github.com/oncemq/oncemq/internal/compat"
 )
 
 // Row is a row of an outbox that has a received ID. Its transaction may have been rolled back.
@@ -26,7 +24,7 @@ func (u *Uses) AddToOutbox(id, address string, content []byte) (onward Onward, r
 	defer u.mu.Unlock()
 	row = &Row{uses: u, address: NameOf(address), content: sha256.Sum256(content)}
 	onward, err = u.decide(Sending{ID: id, To: address, Outbox: true, Loose: u.sentOther(row.address, 0, row.content)})
-	if onward.ID == "" || compat.V05() {
+	if onward.ID == "" {
 		return onward, nil, err
 	}
 	u.rows = append(u.rows, row)

@@ -7,8 +7,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-
-	"github.com/oncemq/oncemq/internal/compat"
 )
 
 // ErrLoosePart refuses a further part of a received message that is not committed together with the first. Another
@@ -197,7 +195,6 @@ func (u *Uses) decide(s Sending) (Onward, error) {
 	s.Place = u.place
 	s.Working = u.working
 	s.Recorded = u.recorded
-	s.Compat = compat.V05()
 	return Decide(s)
 }
 

@@ -6,7 +6,6 @@ the messages that share an ID. While work is unfinished, the rows that the messa
 time.
 """
 
-from .._compat import like_0_5
 from .._delivery import delivery_of
 from .._errors import Reject
 from .._identity import ONWARD, digest, hash_name, row_note
@@ -162,7 +161,7 @@ class Entry:
         if times and max(times) >= UNFINISHED:
             raise self.in_part(max(times))
         bodies = {id.partition("-")[2] for id in places if verdicts[id]}
-        if bodies & {"", self._body} or (bodies and (not self._body or like_0_5())):
+        if bodies & {"", self._body} or (bodies and not self._body):
             return True
         if (bodies or None in verdicts.values()) and not await self._rows.read(database, self._new_row()):
             raise self._used_id()
@@ -189,8 +188,6 @@ class Entry:
 
     def _is_same(self, place: str) -> bool | None:
         """Return whether the id of a place row is that of this message, or None if that is unknown."""
-        if like_0_5():  # which compared only IDs
-            return True
         address, first, here, position = self._place()
         _, other, *queues, at = place.split(".")
         if first not in queues:
@@ -200,7 +197,7 @@ class Entry:
 
     def _accept_bare_id(self) -> bool:
         """Decide for an ID row without places, which says nothing about where its message came from."""
-        if is_direct(self._message) or like_0_5():
+        if is_direct(self._message):
             return True
         raise Reject(
             f"an earlier release recorded the ID {self.id!r}, perhaps for another address or subscription: "

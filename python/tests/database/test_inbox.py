@@ -366,10 +366,8 @@ def test_key_may_have_a_tenant_column(site, client, prepare_threshold):
 
 
 @on_postgres
-@pytest.mark.parametrize(("version", "is_new"), [("0.5", False), ("0.6", True)])
-def test_queues_that_share_an_inbox_share_their_ids_only_as_in_0_5(site, client, monkeypatch, version, is_new):
-    monkeypatch.setenv("ONCEMQ_COMPAT", version)
-    for queue, expected in [(site.queue, True), (site.queue + ".other", is_new)]:
+def test_queues_that_share_an_inbox_do_not_share_their_ids(site, client):
+    for queue in [site.queue, site.queue + ".other"]:
         client.send(queue, "1", duplicate_id=site.queue)
         with client.transaction() as tx:
-            assert site.inbox.handle(site.db, tx.receive(queue, timeout=600), lambda *_: None) is expected
+            assert site.inbox.handle(site.db, tx.receive(queue, timeout=600), lambda *_: None) is True

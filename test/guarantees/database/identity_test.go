@@ -116,16 +116,13 @@ func TestAMessageThatAnInboxFunctionSendsBackIsForAnotherInbox(t *testing.T) {
 	want(t, "rows", w.db.count("done"), 1)
 }
 
-func TestQueuesThatShareAnInboxShareTheirIDsOnlyAsInV05(t *testing.T) {
+func TestQueuesThatShareAnInboxDoNotShareTheirIDs(t *testing.T) {
+	t.Parallel()
 	w := newWorker(newBroker(t), newDatabase(t, "sqlite"), "inbox")
-	for version, times := range map[string]int{"0.5": 1, "0.6": 2} {
-		t.Setenv("ONCEMQ_COMPAT", version)
-		must(w.db.Exec("DELETE FROM done"))
-		for range 2 {
-			queue := newName()
-			w.send(queue, &oncemq.Message{ID: version})
-			check(w.inbox.Handle(w.ctx, must(w.receiver(queue).Receive(w.ctx)), work))
-		}
-		want(t, "work done as in "+version, w.db.count("done"), times)
+	for range 2 {
+		queue := newName()
+		w.send(queue, &oncemq.Message{ID: "order-1"})
+		check(w.inbox.Handle(w.ctx, must(w.receiver(queue).Receive(w.ctx)), work))
 	}
+	want(t, "work done", w.db.count("done"), 2)
 }

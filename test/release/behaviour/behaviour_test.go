@@ -74,7 +74,7 @@ func testCommand(t *testing.T, dir, form string, flags ...string) *exec.Cmd {
 	args := []string{"test", "-trimpath", "-vet=off", "-count=1", "-parallel=3"}
 	cmd := exec.CommandContext(t.Context(), "go", append(args, flags...)...)
 	cmd.Dir = dir
-	cmd.Env = append(cmd.Environ(), form, "ONCEMQ="+cluster.Binary(t), "ONCEMQ_NIGHTLY=", "ONCEMQ_COMPAT=")
+	cmd.Env = append(cmd.Environ(), form, "ONCEMQ="+cluster.Binary(t), "ONCEMQ_NIGHTLY=")
 	return cmd
 }
 

@@ -140,7 +140,7 @@ final class InboxEntry {
         }
         checkFinished(handledAt);
         checkNotSentBack(ids + " " + key(message.id) + " " + handledAt);
-        if (message.hasPlace() && !message.isDirect() && !Compat.isV05()) {
+        if (message.hasPlace() && !message.isDirect()) {
             throw mayBeRepeat(); // an ID row alone does not say where its message came from
         }
         return true;
@@ -155,10 +155,10 @@ final class InboxEntry {
             boolean sameQueue = own[FIRST].equals(other[FIRST]) || own[FIRST].equals(other[HERE]);
             boolean addressed = !own[ADDRESS].isEmpty() && !other[ADDRESS].isEmpty();
             int deciding = addressed ? ADDRESS : POSITION;
-            if (sameQueue && own[deciding].equals(other[deciding]) || Compat.isV05()) { // v0.5.0 compared only IDs
+            if (sameQueue && own[deciding].equals(other[deciding])) {
                 checkFinished(place.getValue());
                 doubtful = true;
-                found |= other.length == BODY || other[BODY].equals(body) || body.isEmpty() || Compat.isV05();
+                found |= other.length == BODY || other[BODY].equals(body) || body.isEmpty();
             } else if (sameQueue) {
                 doubtful |= !addressed;
             } else {

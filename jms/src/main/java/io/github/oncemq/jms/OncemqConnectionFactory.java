@@ -180,8 +180,7 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
      * Returns the outcome of a transaction of the factory's user. It works from any process, for at least 24 h. An
      * undecided transaction is rolled back first, so that a delayed commit cannot change the answer.
      *
-     * <p>Closing a connection lets the broker forget the outcomes that were never unknown, unless the environment has
-     * {@code ONCEMQ_COMPAT=0.5}.
+     * <p>Closing a connection lets the broker forget the outcomes that were never unknown.
      *
      * @param id the ID from {@link TransactionOutcomeUnknownException#getTransactionId()}
      * @return true if the transaction is committed, false if it is rolled back
@@ -238,9 +237,7 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
             throw JmsExceptionSupport.create(e);
         }
         Outcomes outcomes = new Outcomes(this, username, password, provider);
-        if (!Compat.isV05()) {
-            provider.beforeClose(outcomes::closeSpareTokens);
-        }
+        provider.beforeClose(outcomes::closeSpareTokens);
         JmsConnection connection = kind.create(provider, outcomes);
         connection.setExceptionListener(getExceptionListener());
         connection.addConnectionListener(new Watch(provider, outcomes, addresses, listeners));

@@ -1,39 +1,13 @@
 package qpid
 
 import (
-	"encoding/json"
 	"regexp"
 	"slices"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
-	"github.com/oncemq/oncemq/test/harness/jms"
 )
-
-func TestCompatKeepsTheTokenAtACleanClose(t *testing.T) {
-	testkit.LongOnly(t) // each value needs a JVM
-	t.Parallel()
-	for value, want := range map[string]bool{"0.5": true, "v0.5": false} {
-		t.Run(value, func(t *testing.T) {
-			broker := cluster.Start(t, 1)
-			m := startJVM(t, "ONCEMQ_COMPAT="+value)
-			t.Cleanup(m.stop)
-			r := m.newRemote(t)
-			r.do("main", "connect-layer", jms.FailoverURI(broker)+"?"+longIdleTimeout)
-			r.do("tx", "session", "transacted")
-			r.do("tx", "fill", "out", 1)
-			r.closeIntact()
-			var list struct{ Leftovers []admin.Leftovers }
-			out := cluster.CLI(t, broker.Nodes[0].Admin, "", "leftover", "ls", "-o", "json")
-			broker.Check(json.Unmarshal([]byte(out), &list))
-			if kept := len(list.Leftovers) == 1 && list.Leftovers[0].Tokens == 1; kept != want {
-				t.Errorf("the broker has kept %+v; want a token: %v", list.Leftovers, want)
-			}
-		})
-	}
-}
 
 func TestIDFromAnExceptionResolvesAfterACleanClose(t *testing.T) {
 	testkit.LongOnly(t)
