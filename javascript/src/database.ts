@@ -4,6 +4,8 @@ import { BadHandler } from "./errors.js";
 
 /** A pool or a connection. Its query is that of pg. */
 export interface Database {
+  /** @internal The number of a connection's session, with which Knex cancels a statement. */
+  processID?: number;
   query<Row = any>(query: string | { text: string; name?: string; values?: unknown[] }, values?: unknown[]):
     Promise<{ rows: Row[]; rowCount: number | null; command: string }>;
 }
@@ -64,8 +66,8 @@ export async function guarded(db: Database, work: (db: InboxConnection) => Promi
   const running = new Set<unknown>();
   let refusal: Error | undefined;
   let hasReturned = false;
-  const query = (query: string | { text: string }, ...rest: unknown[]) => {
-    const text = typeof query === "string" ? query : query.text;
+  const query = (query: string | { text?: string }, ...rest: unknown[]) => {
+    const text = typeof query === "string" ? query : query.text ?? ""; // a stream hides its text
     if (hasReturned) {
       refusal = new BadHandler("the inbox's transaction has ended: its function must await all its work");
     } else {
@@ -74,7 +76,7 @@ export async function guarded(db: Database, work: (db: InboxConnection) => Promi
     return refusal ? Promise.reject(refusal) : start(db, [query, ...rest], running);
   };
   try {
-    await work({ query } as InboxConnection);
+    await work({ query, processID: db.processID } as InboxConnection);
   } finally {
     hasReturned = true;
   }

@@ -48,7 +48,6 @@ export class Entry {
   readonly #replay: string;
   /** The hashes of its address, its first queue and its last one, and its position. */
   readonly #place: string[];
-  readonly #body: string;
   readonly #idRow: [string, string];
   readonly #placeRow: [string, string];
 
@@ -70,9 +69,9 @@ export class Entry {
     const [ids, places] = consumerKeys(consumer);
     this.#place = [...[sentTo, first, here].map((name) => name && hashName(name)), position.toString(16)];
     this.#idRow = [ids, key(this.#id)];
-    this.#body = bodyHash(this.origin.sections);
     // Without an address, the row stands only for the message at its position, and so needs no hash of the body.
-    this.#placeRow = [places, [digest(this.#id), ...this.#place].join(".") + (sentTo && `-${this.#body}`)];
+    const body = sentTo && `-${bodyHash(this.origin.sections)}`;
+    this.#placeRow = [places, [digest(this.#id), ...this.#place].join(".") + body];
     this.origin.inboxCalls++;
     this.lineage = new Lineage(consumer, this.#id, this.origin);
     this.#mayRepeat = Boolean(this.#replay || message.redelivered || this.origin.expired || this.lineage.time);
@@ -210,7 +209,7 @@ export class Entry {
     for (const { id } of places) this.#checkSentBack(this.#placeRow[0], id);
     const same = places.filter(({ id }) => this.#isSame(id));
     for (const row of same) this.#checkFinished(row);
-    if (same.some(({ id }) => !id.includes("-") || id.endsWith(this.#body))) return true;
+    if (same.some(({ id }) => !id.includes("-") || id.endsWith(bodyHash(this.origin.sections)))) return true;
     if (places.every(({ id }) => this.#isSame(id) === false)) return false;
     // By this row, an operator says that this very message is no repeat.
     const row = [this.#placeRow[0], `new.${digest(`${this.#id} ${this.origin.first} ${this.origin.position}`, 16)}`];

@@ -14,7 +14,8 @@ export type { DeadLetter, MessageFields, MessageId, Property } from "./message.j
 export { Outbox } from "./outbox.js";
 export type { Blockage, OutboxStatus, RelayOptions } from "./outbox.js";
 export { Service } from "./service.js";
-export type { HandlerOptions, Health, ServiceOptions } from "./service.js";
+export type { HandlerOptions, Health, ServiceOptions, TransactionOptions } from "./service.js";
+export type { DeliveryResult, HandlerAttempt } from "./service-handler.js";
 export type { ConnectOptions } from "./settings.js";
 export { classify } from "./sql-errors.js";
 export type { QueryFunction } from "./sql-query.js";

@@ -11,7 +11,9 @@ import { checkAddress } from "./receiver.js";
 import { Relay } from "./relay.js";
 import { NOW } from "./relay-rows.js";
 import { encode } from "./sections.js";
-import { checkTable, joinTransaction, notUndone, type QueryFunction, queryOf } from "./sql-query.js";
+import {
+  checkTable, joinTransaction, notUndone, type Query, type QueryFunction, queryOf, type Share,
+} from "./sql-query.js";
 import { shelter } from "./sql-shelter.js";
 import { Tracing } from "./tracing.js";
 
@@ -41,6 +43,20 @@ export interface Blockage {
   reason: string;
   rows: number;
   firstSeq: number;
+}
+
+/** @internal How a message is added. */
+export interface Adding {
+  /** The duplicate ID among the fields of the call. */
+  passedId?: string;
+  /** The message belongs to a handler's work, which gives it its lineage and its default ID. */
+  ids?: WorkIds;
+  /** The caller lets no statement outlast the transaction, and makes its commit wait for the disk. */
+  isGuarded?: boolean;
+  /** Creates the table if that is missing. */
+  create?: () => Promise<void>;
+  /** It gets the address, by the row's bytes. */
+  rows?: Map<Buffer, string>;
 }
 
 /** Stores messages in the SQL transaction of the change that they describe, until a relay sends them. */
@@ -109,18 +125,17 @@ export class Outbox {
    * transaction ends. The ttl and the delay count from this call, so a ttl must be the longer one.
    */
   async add(db: Database | QueryFunction, address: string, message: unknown, fields?: MessageFields): Promise<string> {
-    return this.addFor(db, address, asMessage(message, fields), fields?.duplicateId);
+    return this.addFor(db, address, asMessage(message, fields), { passedId: fields?.duplicateId });
   }
 
-  /** @internal With ids, the message belongs to a handler's work, which gives it its lineage and its default ID. */
-  addFor(db: Database | QueryFunction, to: string, given: Message, passedId?: string, ids?: WorkIds): Promise<string> {
+  /** @internal */
+  addFor(db: Database | QueryFunction, to: string, given: Message, how: Adding): Promise<string> {
     checkAddress(to);
-    return this.#spans.sending(to, given, (traced) => this.#insert(db, to, traced, passedId, ids));
+    return this.#spans.sending(to, given, (traced) => this.#insert(db, to, traced, how));
   }
 
-  async #insert(
-    db: Database | QueryFunction, address: string, given: Message, passedId?: string, ids?: WorkIds,
-  ): Promise<string> {
+  async #insert(db: Database | QueryFunction, address: string, given: Message, how: Adding): Promise<string> {
+    const { passedId, ids, isGuarded, create, rows } = how;
     if (given.ttl && given.delay && given.ttl <= given.delay) {
       throw new RangeError("the message would expire before it is due: make its ttl longer than its delay");
     }
@@ -134,12 +149,19 @@ export class Outbox {
     });
     const sections = parts.add(address, { ...given, duplicateId }, duplicateId);
     const order = orderKey(`${address}\0${given.groupId || duplicateId}`);
-    const share = await joinTransaction(db, this.#table);
+    rows?.set(sections, address);
+    const share: Share =
+      isGuarded ? { query: queryOf(db), mark: ["0", "0"] } : await joinTransaction(db, this.#table, create);
     // Each call inserts after as many statements as any other, so concurrent calls keep their order on a connection.
     const insert = `INSERT INTO ${this.#table} (order_key, message) SELECT $1::bigint, $2::bytea WHERE ${notUndone(3)}`;
     if (given.groupId) await insertInGroup(share, this.#table, order, sections);
     else await share.query(insert, [String(order), sections, ...share.mark]);
     return duplicateId;
+  }
+
+  /** @internal Deletes the rows with those bytes, and returns an item for each. */
+  takeBack(query: Query, sections: Buffer): Promise<unknown[]> {
+    return query(`DELETE FROM ${this.#table} WHERE message = $1::bytea RETURNING 1`, [sections]);
   }
 
   /**

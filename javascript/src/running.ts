@@ -2,6 +2,7 @@
 import { Deadline } from "./deadline.js";
 import { OncemQError } from "./errors.js";
 import type { Delivery } from "./receiver.js";
+import type { Work } from "./transaction.js";
 
 /** How long a redelivery waits for a handler that still runs and does not hang. */
 export const RECHECK_MS = 500;
@@ -11,6 +12,7 @@ const HANGS_AFTER_MS = 2000;
 
 /** One call of a handler. */
 export interface Call {
+  tx: Work;
   /** Whether it has outlasted the settle-timeout. One that has only met a failover may be healthy. */
   hangs: boolean;
   /** Notes that the node has taken its message back. */
@@ -35,11 +37,12 @@ export class Running {
   }
 
   /** Notes a call. The caller must end it. */
-  begin(delivery: Delivery): Call {
+  begin(delivery: Delivery, tx: Work): Call {
     const key = keyOf(delivery);
     const { settleTimeout, source } = delivery.receiver;
     const patience = new Deadline(settleTimeout + HANGS_AFTER_MS);
     const call = {
+      tx,
       hangs: false,
       timeIsUp: () => patience.passIn(HANGS_AFTER_MS),
       end: () => {

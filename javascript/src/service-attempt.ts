@@ -1,6 +1,6 @@
 // One SQL transaction of a service, whichever library runs it: its time limit, its statements and its outcome.
 import { callFor } from "./caller.js";
-import { type Deadline, LONGEST } from "./deadline.js";
+import { Deadline, LONGEST } from "./deadline.js";
 import { checkResult, CommitUnknown, describe, OncemQError, RetryLater, WENT_ON } from "./errors.js";
 import type { WorkIds } from "./outbox-ids.js";
 import { classify, sqlState } from "./sql-errors.js";
@@ -9,8 +9,25 @@ import type { Query } from "./sql-query.js";
 const ABORTED = "25P02";
 /** The SQLSTATEs with which a commit has certainly failed: conflicts, bad data, constraints and triggers. */
 const REFUSES_COMMIT = /^(40(?!003)|22|23|P0)/;
-/** The methods that begin a nested transaction: that of Drizzle and Knex, and that of Prisma. */
-const NESTING = new Set<string | symbol>(["transaction", "$transaction"]);
+/** The methods that begin a nested transaction: those of Drizzle and Knex, and that of Prisma. */
+const NESTING = new Set<string | symbol>(["transaction", "savepoint", "$transaction"]);
+const LEVELS = ["Read Uncommitted", "Read Committed", "Repeatable Read", "Serializable"];
+
+/** How a transaction runs. */
+export interface Rules {
+  /** The ms that the program's function may take. */
+  timeout: number;
+  /** As from levelOf. Without it, the library's default applies. */
+  level?: string;
+}
+
+/** Returns one spelling for those of SQL and of each library. It throws RangeError for an unknown level. */
+export function levelOf(isolation?: string): string | undefined {
+  const bare = (name: unknown) => String(name).replace(" ", "").toLowerCase();
+  const level = LEVELS.find((each) => bare(each) === bare(isolation));
+  if (level || isolation === undefined) return level;
+  throw new RangeError(`the isolation is ${isolation}: want one of ${LEVELS.join(", ").toLowerCase()}`);
+}
 
 /** An open transaction. */
 export interface OpenTransaction {
@@ -34,20 +51,40 @@ export class Attempt {
   /** Only a handler's attempt has them. */
   ids?: WorkIds;
   hasSent = false;
+  /** Only a unit test's attempt has them: the addresses of its outbox rows, by their bytes. */
+  rows?: Map<Buffer, string>;
+  /** The call of the program's function, which may outlast the attempt. */
+  running: Promise<unknown> = Promise.resolve();
+  /** Once it has passed, the library sends no commit, and gives the transaction up. */
+  readonly ended: Deadline;
   /** The statements and the sends that are running. */
   readonly statements = new Set<Promise<unknown>>();
   readonly sends = new Set<Promise<unknown>>();
   #timer?: NodeJS.Timeout;
+  /** When the oldest running statement got its turn on the connection. */
+  #waitingSince = 0;
+  #signal?: AbortSignal;
 
-  /** Once ended has passed, the library sends no commit, and gives the transaction up. The function has timeout ms. */
-  constructor(readonly ended: Deadline, readonly timeout: number) {}
+  constructor(halted: Deadline, readonly rules: Rules) {
+    this.ended = new Deadline(Infinity, halted);
+  }
 
-  /** Replaces the time limit with one that passes in ms. */
+  /** It aborts if the attempt ends early. It is made on demand, because most handlers do not ask for it. */
+  get signal(): AbortSignal {
+    if (this.#signal) return this.#signal;
+    const controller = new AbortController();
+    this.ended.onPassed(() => this.ended.reason instanceof Error && controller.abort(this.ended.reason));
+    this.#signal = controller.signal;
+    return this.#signal;
+  }
+
+  /** Replaces the time limit with one that passes in ms. The database is to blame if one statement takes half of it. */
   limit(ms: number): void {
     clearTimeout(this.#timer);
     if (ms > LONGEST || this.ended.passed) return;
     this.#timer = setTimeout(() => {
-      const isWaiting = this.stage !== "work" || this.statements.size > 0;
+      const isStalled = this.statements.size > 0 && performance.now() - this.#waitingSince >= ms / 2;
+      const isWaiting = this.stage !== "work" || isStalled;
       if (isWaiting) this.ended.pass(new RetryLater(`the limit of ${ms} ms has passed during a wait for the database`));
       else this.ended.pass(new OncemQError(`the function did not finish within ${ms} ms`));
     }, ms);
@@ -55,6 +92,7 @@ export class Attempt {
 
   /** Notes a running statement, and returns its result. */
   async track<T>(statement: Promise<T>): Promise<T> {
+    if (this.statements.size === 0) this.#waitingSince = performance.now();
     this.statements.add(statement);
     try {
       const result = await statement;
@@ -65,6 +103,7 @@ export class Attempt {
       throw error;
     } finally {
       this.statements.delete(statement);
+      if (this.statements.size > 0) this.#waitingSince = performance.now();
     }
   }
 
@@ -73,7 +112,9 @@ export class Attempt {
     let result!: T;
     this.stage = "work";
     await open.lend(async (tx) => {
-      result = checkResult(await callFor(this, async () => await work(this.#adopt(tx) as never)));
+      if (this.ended.passed) throw this.ended.reason;
+      this.running = callFor(this, async () => await work(this.#adopt(tx) as never));
+      result = checkResult(await this.running as T);
       while (this.sends.size > 0) await Promise.all(this.sends);
     });
     this.stage = "check";

@@ -22,10 +22,12 @@ export function framed(transact: Transact, frame: Frame): Transact {
       if (typeof next !== "function") return run(next);
       return run().then((result) => next(null, result), next);
     };
-    await frame({ query }, (tx) => transact(attempt, (open) => body({
+    const connection: Partial<Record<keyof Database, unknown>> = { query };
+    await frame(connection, (tx) => transact(attempt, (open) => body({
       query: open.query,
       lend: (work) => open.lend((guard) => {
         db = guard as Database;
+        connection.processID = db.processID;
         isLent = true;
         return work(tx);
       }),

@@ -1,5 +1,6 @@
 // The kinds of database that a service takes. All their packages are optional, and so are their types.
 /* eslint-disable @typescript-eslint/no-explicit-any, @typescript-eslint/no-require-imports */
+import { randomUUID } from "node:crypto";
 import { type Database, type DatabasePool, guarded, refusalOf } from "./database.js";
 import { LONGEST } from "./deadline.js";
 import { OncemQError, WENT_ON } from "./errors.js";
@@ -11,12 +12,18 @@ import { type QueryFunction, queryOf, WAIT_FOR_DISK } from "./sql-query.js";
 
 /** A send makes the commit wait too, but not if it was rolled back to a savepoint. */
 const TO_DISK = `SELECT ${WAIT_FOR_DISK}`;
+/** What the server does about a transaction that its client has given up. Only Linux is sure to check the socket. */
+const SERVER_LIMITS = `SELECT current_setting('statement_timeout') <> '0' AS has_timeout,
+  current_setting('client_connection_check_interval', true) = '0' AND version() LIKE '%linux%' AS can_check`;
+const END_SESSION = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = $1";
 
 export interface Library {
   /** For the relay and the service's other work. */
   pool: DatabasePool;
   /** The connections that handlers share with that work, unless the library hides its pool. */
   size?: number;
+  /** Gives the service's own pool at least that size. */
+  grow?(size: number): void;
   transact: Transact;
   /** Returns the way to run a statement in a transaction of the library. */
   queryIn(tx: any): Database | QueryFunction;
@@ -49,14 +56,20 @@ function withUrl(connectionString?: string): Library {
     throw new TypeError("a service needs the package pg to open a database's URL", { cause });
   }
   const pool = new pg.Pool({ connectionString, max: 20, connectionTimeoutMillis: 10_000 });
-  pool.on("error", () => {}); // the pool has dropped an idle connection
-  return { ...withPool(pool), close: () => pool.end() };
+  return {
+    ...withPool(pool),
+    grow(size) {
+      this.size = pool.options.max = Math.max(pool.options.max, size);
+    },
+    close: () => pool.end(),
+  };
 }
 
 function withPool(pool: any): Library {
   const { max, query_timeout, pipeline } = pool.options;
+  // The pool has dropped an idle connection. Without a listener, that would end the process.
+  if (pool.listenerCount("error") === 0) pool.on("error", () => {});
   const check = (report: (advice: string) => void) => {
-    if (pool.listenerCount("error") === 0) report('a database restart will end the process: call pool.on("error")');
     if (query_timeout && !pipeline) report("the pool can commit half of a transaction: query_timeout needs pipeline");
   };
   return { pool, size: max, transact: transactIn(pool), queryIn: (tx) => tx, check };
@@ -64,27 +77,34 @@ function withPool(pool: any): Library {
 
 /** When an attempt ends early, this closes its connection, so nothing that the function does later can commit. */
 function transactIn(pool: DatabasePool): Transact {
-  let hasOwnLimit: boolean | undefined;
-  // The server does not notice a closed socket while a statement waits, so such sessions would pile up behind a lock.
-  const beginLimited = async (db: Database, { ended, timeout }: Attempt) => {
-    const limit = `SET LOCAL statement_timeout = ${Math.min(timeout + 1000, LONGEST)}`;
-    if (hasOwnLimit !== undefined) return begin(pool, db, hasOwnLimit ? "BEGIN" : `BEGIN; ${limit}`, ended);
-    await begin(pool, db, "BEGIN", ended);
-    const { rows } = await limited(db.query("SHOW statement_timeout"), SILENCE_MS, ended);
-    hasOwnLimit = rows[0].statement_timeout !== "0";
-    if (!hasOwnLimit) await limited(db.query(limit), SILENCE_MS, ended);
+  let server: { has_timeout: boolean; can_check: boolean } | undefined;
+  // By default the server does not notice a closed socket while a statement runs, and keeps its locks.
+  const beginLimited = async (db: Database, { ended, rules: { timeout, level } }: Attempt) => {
+    server ??= (await limited(db.query(SERVER_LIMITS), SILENCE_MS, ended)).rows[0];
+    let script = level ? `BEGIN ISOLATION LEVEL ${level}` : "BEGIN";
+    if (!server?.has_timeout) script += `; SET LOCAL statement_timeout = ${Math.min(timeout + 1000, LONGEST)}`;
+    if (server?.can_check) script += "; SET LOCAL client_connection_check_interval = 500";
+    await begin(pool, db, script, ended);
   };
-  return async (attempt, body) => {
+  const transact = async (attempt: Attempt, body: Parameters<Transact>[1], others: number): Promise<void> => {
     const { ended } = attempt;
     const loan = await borrow(pool, ended);
+    try {
+      await beginLimited(loan.db, attempt);
+    } catch (error) {
+      loan.giveBack(false);
+      // The pool may not have noticed yet that the server has closed its connections.
+      const isClosed = loan.isLost || sqlState(error).startsWith("57P");
+      if (isClosed && others > 0 && !ended.passed) return transact(attempt, body, others - 1);
+      throw error;
+    }
     const query = (...args: unknown[]): unknown => {
       const result = Reflect.apply(loan.db.query, loan.db, args);
       return result instanceof Promise ? attempt.track(result) : result;
     };
-    const db = { query } as Database;
+    const db = { query, processID: loan.db.processID } as Database;
     let isReusable = false;
     try {
-      await beginLimited(loan.db, attempt);
       await ended.race(body({ query: queryOf(db), lend: (work) => guarded(db, work) }));
       attempt.beginCommit();
       if (await ended.race(loan.commit(attempt.hasSent ? `${TO_DISK}; COMMIT` : "COMMIT")) !== "COMMIT") {
@@ -101,6 +121,7 @@ function transactIn(pool: DatabasePool): Transact {
       loan.giveBack(isReusable);
     }
   };
+  return (attempt, body) => transact(attempt, body, pool.totalCount);
 }
 
 function withDrizzle(orm: any): Library {
@@ -149,40 +170,49 @@ function withKnex(knex: any): Library {
       db.end(() => setImmediate(() => client.releaseConnection(db)));
       db.connection.stream.destroy(); // a silent server would never confirm the end
     };
-    return { query: db.query.bind(db), on: db.on.bind(db), off: db.off.bind(db), release };
+    const { processID } = db;
+    return { query: db.query.bind(db), processID, on: db.on.bind(db), off: db.off.bind(db), release };
   };
-  const pool = { totalCount: 0, connect } as unknown as DatabasePool; // the service and the relay only borrow
+  const size = client.config.connectionPool?.options?.max ?? client.config.pool?.max ?? 10;
+  const pool = { totalCount: size, connect } as unknown as DatabasePool; // the service and the relay only borrow
   return {
     pool,
-    size: client.config.connectionPool?.options?.max ?? client.config.pool?.max ?? 10,
+    size,
     transact: framed(transactIn(pool), (connection, work) => knex.transaction(work, { connection })),
     queryIn: (tx) => (text, values) => tx.raw(text.replace(/\$\d+/g, "?"), values),
   };
 }
 
 function withPrisma(prisma: any, databaseUrl?: string): Library {
+  const own = withUrl(databaseUrl);
   const queryIn = (tx: any): QueryFunction => (text, values) => tx.$queryRawUnsafe(text, ...values);
   const transact: Transact = (attempt, body) => {
+    const { ended, statements, rules: { level } } = attempt;
+    const name = `oncemq ${randomUUID()}`;
     let refusal: unknown;
     const $allOperations = async ({ model, args, query }: any) => {
       if (!model) refusal ??= refusalOf(String(args.sql ?? args[0]));
       if (refusal) throw refusal;
-      return attempt.track(Promise.resolve(query(args)));
+      return ended.race(attempt.track(Promise.resolve(query(args))));
     };
     const work = async (tx: object) => {
       const query = queryOf(queryIn(tx));
       try {
-        if (!attempt.ended.passed) await attempt.ended.race(body({ query, lend: (lent) => lent(tx) }));
+        await query(`SET LOCAL application_name = '${name}'`); // unlike a query, it leaves the isolation level open
+        await ended.race(body({ query, lend: (lent) => lent(tx) }));
         await query(TO_DISK); // it also fails if the transaction has, whose commit Prisma takes for a success
       } finally {
         refusal = new OncemQError("the transaction has ended: its function must await all its work");
+        // Prisma can neither cancel a statement nor close its connection. If this fails, the server is gone.
+        if (ended.passed && statements.size > 0) own.pool.query(END_SESSION, [name]).catch(() => {});
         // The later statements of a nested write would follow the end of the transaction, and commit by themselves.
-        await Promise.allSettled(attempt.statements);
+        await Promise.allSettled(statements);
       }
       attempt.beginCommit();
     };
     // The attempt has the time limit. Prisma's own would roll back in the middle of a nested write.
-    return prisma.$extends({ query: { $allOperations } }).$transaction(work, { maxWait: SILENCE_MS, timeout: LONGEST });
+    const options = { maxWait: SILENCE_MS, timeout: LONGEST, isolationLevel: level?.replace(" ", "") };
+    return prisma.$extends({ query: { $allOperations } }).$transaction(work, options);
   };
-  return { ...withUrl(databaseUrl), size: undefined, transact, queryIn };
+  return { pool: own.pool, close: own.close, transact, queryIn };
 }

@@ -28,8 +28,6 @@ const FIND_BY_COLUMNS = `SELECT c.oid::regclass::text AS name FROM pg_class c
   JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_attribute a ON a.attrelid = c.oid
   WHERE c.relkind IN ('r', 'p', 'v') AND a.attname IN ($1, $2, $3) AND n.nspname || '.' || c.relname <> $4
   GROUP BY c.oid HAVING count(*) = 3 ORDER BY max(c.relkind::text) DESC, 1 LIMIT 1`;
-const HAS_SENT = `SELECT FROM pg_sequences
-  WHERE schemaname = '${SCHEMA}' AND sequencename = 'outbox_seq_seq' AND last_value IS NOT NULL`;
 
 export interface TableOptions extends Pick<ConnectOptions, "tracing"> {
   /** With false, the tables must exist; see Service.ddl. */
@@ -67,35 +65,60 @@ export class Tables {
     return new Deadline(ms, this.halted).during((end) => withLoan(this.pool, end, ({ db }) => end.race(work(db))));
   }
 
+  /** Runs work at READ COMMITTED. A stricter snapshot would be older than the wait for another instance's lock. */
+  #transact<T>(work: (db: Database) => Promise<T>): Promise<T> {
+    return this.use(SILENCE_MS, async (db) => {
+      await db.query("BEGIN ISOLATION LEVEL READ COMMITTED");
+      const result = await work(db);
+      await db.query("COMMIT");
+      return result;
+    });
+  }
+
   /** Checks the tables and creates those that are missing, until that has succeeded once. */
   prepare(): Promise<void> {
-    this.#prepared ??= this.use(SILENCE_MS, (db) => this.#prepare(db)).catch((cause) => {
+    this.#prepared ??= this.#prepare().catch((cause) => {
       this.#prepared = undefined;
       throw new OncemQError(`preparing the service's tables: ${describe(cause)}`, { cause });
     });
     return this.#prepared;
   }
 
-  async #prepare(db: Database): Promise<void> {
-    await this.#checkNoOthers(db);
-    if (this.options.createTables) {
-      if (this.#usesSchema) await db.query(CREATE_SCHEMA);
-      await this.inbox("").createTable(db);
-      return this.outbox.createTable(db);
+  async #prepare(): Promise<void> {
+    await this.use(SILENCE_MS, (db) => this.#check(db));
+    if (!this.options.createTables) return;
+    if (this.#usesSchema) await this.#transact((db) => db.query(CREATE_SCHEMA));
+    await this.#transact((db) => this.inbox("").createTable(db));
+    await this.#transact((db) => this.outbox.createTable(db));
+  }
+
+  /**
+   * With new tables, a program would repeat the work of redelivered messages, and leave stored ones behind. Default
+   * tables that exist are no new ones: only a service, or its DDL, creates them.
+   */
+  async #check(db: Database): Promise<void> {
+    for (const { option, own, columns } of KINDS.filter((kind) => !this.options[kind.option])) {
+      const [other] = (await db.query(FIND_BY_COLUMNS, [...columns, own])).rows;
+      if (!other || await exists(db, own)) continue;
+      throw new Error(`the database has the table ${other.name} already: to keep it, set the option ${option} to its ` +
+        `name, spelled as before; if it is another program's, set that to ${own}`);
     }
-    for (const name of this.#names) {
+    for (const name of this.options.createTables ? [] : this.#names) {
       if (!await exists(db, name)) throw new Error(`${name} is missing: run the statements of ddl()`);
     }
   }
 
-  /** With new tables, a program would repeat the work of redelivered messages, and leave stored ones behind. */
-  async #checkNoOthers(db: Database): Promise<void> {
-    for (const { option, own, columns } of KINDS.filter((kind) => !this.options[kind.option])) {
-      const [other] = (await db.query(FIND_BY_COLUMNS, [...columns, own])).rows;
-      if (!other || await hasUsedOwnTables(db)) continue;
-      throw new Error(`the database has the table ${other.name} already: to keep it, set the option ${option} to its ` +
-        `name, spelled as before; if it is another program's, set that to ${own}`);
-    }
+  /** Throws unless a transaction that sends would commit. It writes nothing. */
+  async checkWritable(db: Database): Promise<void> {
+    const { rowCount } = await db.query(`SELECT WHERE current_setting('transaction_read_only') = 'off'
+      AND to_regclass($1) IS NOT NULL AND has_column_privilege(to_regclass($2), 'message', 'INSERT')`, this.#names);
+    if (!rowCount) throw new Error("the database takes no messages");
+  }
+
+  /** Does Inbox.clean, with a transaction for each statement. */
+  clean(consumer: string, before: Date): Promise<number> {
+    const each: Database = { query: (...statement) => this.#transact((db) => db.query(...statement)) };
+    return this.inbox(consumer).clean(each, before);
   }
 
   /** Writes a row and undoes that, so that the commit waits until a synchronous standby has all that was read. */
@@ -108,9 +131,4 @@ export class Tables {
 
 async function exists(db: Database, table: string): Promise<boolean> {
   return Boolean((await db.query("SELECT WHERE to_regclass($1) IS NOT NULL", [table])).rowCount);
-}
-
-async function hasUsedOwnTables(db: Database): Promise<boolean> {
-  if ((await db.query(HAS_SENT)).rowCount) return true;
-  return await exists(db, KINDS[0].own) && Boolean((await db.query(`SELECT FROM ${KINDS[0].own} LIMIT 1`)).rowCount);
 }

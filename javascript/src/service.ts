@@ -3,30 +3,39 @@ import { caller } from "./caller.js";
 import { Client } from "./client.js";
 import type { InboxConnection } from "./database.js";
 import { Deadline } from "./deadline.js";
-import { checkOptions, CommitUnknown, describe, OncemQError, RetryLater } from "./errors.js";
-import { retryLater } from "./inbox.js";
-import { jsonMessage, orReject, readJson } from "./json.js";
+import { checkOptions, describe, OncemQError, RetryLater } from "./errors.js";
+import { jsonMessage } from "./json.js";
 import { asMessage, type Message, type MessageFields, ORIGIN } from "./message.js";
 import type { OutboxStatus } from "./outbox.js";
-import { WorkIds } from "./outbox-ids.js";
 import { Pool } from "./pool.js";
 import { checkAddress } from "./receiver.js";
-import { Attempt, attempts } from "./service-attempt.js";
+import { Attempt, attempts, levelOf, type Rules } from "./service-attempt.js";
+import { type DeliveryResult, type HandlerAttempt, ServiceHandler } from "./service-handler.js";
 import { type Library, libraryOf } from "./service-libraries.js";
 import { type TableOptions, Tables } from "./service-tables.js";
 import { type ConnectOptions, readSettings, type Settings } from "./settings.js";
-import { isTransient } from "./sql-errors.js";
-import { limited, SILENCE_MS } from "./sql-pool.js";
+import { limited } from "./sql-pool.js";
+import type { Work } from "./transaction.js";
 import type { Handler } from "./worker.js";
 
 const RESTART_MS = 5000;
 const HEALTH_MS = 5000;
 const HOUR_MS = 3_600_000;
 
+export interface TransactionOptions {
+  /**
+   * The isolation level, such as "serializable" or "repeatable read", also as Prisma spells it. By default it is that
+   * of the service, or else of the database. A handler that fails to serialize is called again, and counts no failure.
+   */
+  isolation?: string;
+}
+
 /** Those of connect go to the client. onError gets every error that the service recovers from. */
-export interface ServiceOptions extends TableOptions, Omit<ConnectOptions, "timeout" | "signal"> {
+export interface ServiceOptions extends TableOptions, TransactionOptions, Omit<ConnectOptions, "timeout" | "signal"> {
   /** The ms that a handler or a transaction may take; 30,000 by default. */
   timeout?: number;
+  /** The ms that stop gives to running handlers and transactions; 8,000 by default. */
+  stopGrace?: number;
   /** With false, other processes send the stored messages. */
   relay?: boolean;
   /** The age in ms at which the inbox forgets a message, as with Inbox.clean. By default it never does. */
@@ -35,7 +44,7 @@ export interface ServiceOptions extends TableOptions, Omit<ConnectOptions, "time
   databaseUrl?: string;
 }
 
-export interface HandlerOptions<Value = unknown> {
+export interface HandlerOptions<Value = unknown> extends TransactionOptions {
   /** How many messages it handles at once. The default is 4, or less if the pool is small. */
   concurrency?: number;
   /** In ms; by default that of the service. */
@@ -46,16 +55,15 @@ export interface HandlerOptions<Value = unknown> {
   parse?: (message: Message) => Value;
 }
 
-/** A service takes transactions while its database answers, even without the broker. */
+/** A service takes transactions even without the broker. */
 export interface Health {
+  /** Whether a transaction that sends would commit: the tables exist, the user may insert, and the server writes. */
   database: boolean;
   /** Whether it is connected, and all its handlers have attached. */
   broker: boolean;
-  /** Absent unless the database answers. */
+  /** Absent unless database is true, and the table can be read. */
   outbox?: OutboxStatus;
 }
-
-type Consumer = { handle: Handler; inbox: string; concurrency?: number; isAttached?: boolean };
 
 /** The transaction of a PrismaClient, of Drizzle or Knex, or else of pg. */
 type TransactionOf<Db> =
@@ -65,12 +73,12 @@ type TransactionOf<Db> =
 /** Handles messages and runs transactions on PostgreSQL. The rows and the messages of each commit together, once. */
 export class Service<Db extends string | object = string> {
   readonly #name: string;
-  readonly #options: { timeout: number; relay: boolean; cleanAfter?: number };
+  readonly #options: Rules & { stopGrace: number; relay: boolean; cleanAfter?: number };
   readonly #settings: Settings;
   readonly #library: Library;
   readonly #tables: Tables;
   /** By address. */
-  readonly #handlers = new Map<string, Consumer>();
+  readonly #handlers = new Map<string, ServiceHandler>();
   /** The loops of the handlers, and the running transactions. */
   readonly #working = new Set<Promise<unknown>>();
   readonly #stopping = new AbortController();
@@ -82,16 +90,16 @@ export class Service<Db extends string | object = string> {
 
   /**
    * name is that of the inbox and of subscriptions, so all instances need the same. urls is as for connect. database is
-   * a URL, or a pg.Pool, a PrismaClient, Drizzle or Knex, which the service neither changes nor closes.
+   * a URL, or a pg.Pool, a PrismaClient, Drizzle or Knex, which the service does not close.
    * This connects to nothing, and throws TypeError or RangeError for a bad argument.
    */
   constructor(name: string, urls: string | readonly string[], database: Db, options: ServiceOptions = {}) {
-    const { timeout = 30_000, relay = true, cleanAfter, databaseUrl, ...rest } = options;
+    const { timeout = 30_000, stopGrace = 8000, isolation, relay = true, cleanAfter, databaseUrl, ...rest } = options;
     const { createTables = true, inboxTable, outboxTable, ...forClient } = rest;
     if (typeof name !== "string" || !name) throw new TypeError("a service needs a name");
-    checkPositive({ timeout, cleanAfter });
+    checkPositive({ timeout, stopGrace, cleanAfter });
     this.#name = name;
-    this.#options = { timeout, relay, cleanAfter };
+    this.#options = { timeout, level: levelOf(isolation), stopGrace, relay, cleanAfter };
     this.#settings = readSettings(urls, { name, ...forClient });
     this.#library = libraryOf(database, databaseUrl);
     const forTables = { createTables, inboxTable, outboxTable, tracing: options.tracing };
@@ -102,16 +110,19 @@ export class Service<Db extends string | object = string> {
    * Calls handler for each message of a queue or a subscription. topic://TOPIC means topic://TOPIC::SERVICE-NAME.
    * value is the body, as from readJson. If handler returns, its work in tx and its sends commit. If it throws or runs
    * out of time, they roll back, as in consume. An outage or a conflict of the database counts no failure.
+   * A handler that outlasts its transaction keeps its place, and no second one gets its message until it returns.
    * It throws TypeError after start, and for a second handler of an address.
    */
   handle<Value = unknown>(
-    address: string, handler: (tx: TransactionOf<Db>, value: Value, message: Message) => unknown,
+    address: string,
+    handler: (tx: TransactionOf<Db>, value: Value, message: Message, attempt: HandlerAttempt) => unknown,
     options: HandlerOptions<Value> = {},
   ): void {
-    checkOptions(options, ["concurrency", "timeout", "inbox", "parse"]);
+    checkOptions(options, ["concurrency", "timeout", "isolation", "inbox", "parse"]);
     checkAddress(address);
     const { concurrency, timeout = this.#options.timeout, inbox = this.#name, parse } = options;
-    const source = /^topic:\/\/(?!.*::)/s.test(address) ? `${address}::${this.#name}` : address;
+    const level = levelOf(options.isolation) ?? this.#options.level;
+    const source = this.#sourceOf(address);
     checkPositive({ concurrency, timeout });
     if (typeof handler !== "function") throw new TypeError("the handler must be a function of (tx, value, message)");
     if (this.#broker || this.#handlers.has(source)) throw new TypeError(`handle ${source} only once, and before start`);
@@ -120,24 +131,27 @@ export class Service<Db extends string | object = string> {
       throw new TypeError(`another topic has the subscription ${name}: name each, as in topic://TOPIC::NAME`);
     }
     const records = this.#tables.inbox(inbox);
-    const patience = Math.max(timeout, SILENCE_MS); // for the inbox's statements, and for the commit
-    const handle: Handler = async ({ signal }, message) => {
-      const value = parse ? orReject("the message does not parse", () => parse(message)) : readJson<Value>(message);
-      const attempt = new Attempt(new Deadline(Infinity, this.#halted, signal), timeout);
-      await attempt.run(this.#library.transact, (open) => {
-        attempt.limit(patience);
-        return records.once(open.query, message, async (entry) => {
-          attempt.ids = new WorkIds(entry, message.redelivered);
-          attempt.limit(timeout);
-          await attempt.call(open, (tx) => handler(tx, value, message));
-          attempt.limit(patience);
-        });
-      }).catch((error) => {
-        const isOutage = attempt.stage === "begin" || attempt.hasOutage || error instanceof CommitUnknown;
-        throw isOutage || isTransient(error) ? retryLater(error) : error;
-      });
-    };
-    this.#handlers.set(source, { handle, inbox, concurrency });
+    const { transact } = this.#library;
+    const definition = { call: handler, parse, timeout, level, records, transact, halted: this.#halted };
+    this.#handlers.set(source, new ServiceHandler(definition, inbox, concurrency));
+  }
+
+  #sourceOf(address: string): string {
+    return /^topic:\/\/(?!.*::)/s.test(address) ? `${address}::${this.#name}` : address;
+  }
+
+  /**
+   * Calls the handler of an address once, for a unit test. It needs neither the broker nor start. value and fields are
+   * as for send. The handler's rows commit or roll back as usual. What it sends is returned, and reaches no broker.
+   * The inbox records nothing, so each call is a new message. It throws TypeError if the address has no handler.
+   */
+  async deliver(address: string, value: unknown, fields?: MessageFields): Promise<DeliveryResult> {
+    const source = this.#sourceOf(address);
+    const handler = this.#handlers.get(source);
+    if (!handler) throw new TypeError(`the service has no handler for ${address}`);
+    const message = messageOf(value, fields);
+    await this.#tables.prepare();
+    return this.#note(handler.deliver(source, message, this.#tables.outbox));
   }
 
   /**
@@ -146,12 +160,12 @@ export class Service<Db extends string | object = string> {
    */
   async send(tx: TransactionOf<Db>, address: string, value: unknown, fields?: MessageFields): Promise<void> {
     const attempt = attempts.get(tx as object);
-    const message = asMessage(ORIGIN in Object(value) ? value : jsonMessage(value), fields);
-    const db = this.#library.queryIn(tx);
     const owner = attempt ?? caller(); // tx may be a nested transaction
-    const ids = owner instanceof Attempt ? owner.ids : undefined;
-    const sending = this.#tables.prepare().then(() =>
-      this.#tables.outbox.addFor(db, address, message, fields?.duplicateId, ids));
+    const { ids, rows } = owner instanceof Attempt ? owner : {} as Partial<Attempt>;
+    // All of a pool's connections may be those of such callers, so only a missing table takes a second one.
+    const create = () => this.#tables.prepare();
+    const how = { passedId: fields?.duplicateId, ids, rows, isGuarded: Boolean(attempt), create };
+    const sending = this.#tables.outbox.addFor(this.#library.queryIn(tx), address, messageOf(value, fields), how);
     attempt?.sends.add(sending);
     await sending.finally(() => attempt?.sends.delete(sending));
     if (attempt) attempt.hasSent = true;
@@ -162,12 +176,17 @@ export class Service<Db extends string | object = string> {
    * has read and written. After any error but CommitUnknown, nothing is committed. It needs neither the broker nor
    * start, and throws TypeError inside a handler or another transaction.
    */
-  async transaction<T>(work: (tx: TransactionOf<Db>) => T | PromiseLike<T>): Promise<T> {
+  async transaction<T>(
+    work: (tx: TransactionOf<Db>) => T | PromiseLike<T>, options: TransactionOptions = {},
+  ): Promise<T> {
+    checkOptions(options, ["isolation"]);
+    const { timeout, level } = this.#options;
+    const rules = { timeout, level: levelOf(options.isolation) ?? level };
     if (caller() instanceof Attempt) throw new TypeError("a transaction cannot begin inside another: use the open one");
     await this.#tables.prepare();
-    const attempt = new Attempt(new Deadline(Infinity, this.#halted), this.#options.timeout);
+    const attempt = new Attempt(this.#halted, rules);
     let result!: T;
-    attempt.limit(this.#options.timeout);
+    attempt.limit(timeout);
     await this.#note(attempt.run(this.#library.transact, async (open) => {
       result = await attempt.call(open, work);
       if (!attempt.hasSent) await this.#tables.confirmReads(open.query);
@@ -187,7 +206,7 @@ export class Service<Db extends string | object = string> {
 
   /**
    * Prepares the tables, and starts the handlers and the relay without waiting for the broker. Later errors go to
-   * onError. It throws if the database is not usable within 30 s, or if the pool is too small for the handlers.
+   * onError. It throws if the database is not usable within 30 s, or if the program's pool is too small.
    */
   async start(): Promise<void> {
     const { relay, cleanAfter } = this.#options;
@@ -202,7 +221,8 @@ export class Service<Db extends string | object = string> {
     for (const [address, each] of this.#handlers) {
       const onSubscribed = () => each.isAttached = true;
       const options = { concurrency: each.concurrency ?? usual, onSubscribed, signal };
-      const consume = () => client.consume(address, each.handle, options).finally(() => each.isAttached = false);
+      const handle: Handler = (tx, message) => each.handle(tx as Work, message);
+      const consume = () => client.consume(address, handle, options).finally(() => each.isAttached = false);
       void this.#note(this.#repeat(`handling ${address}`, consume));
     }
     this.#halted.onPassed(() => client.stop()); // until then, the relay sends what the last handlers store
@@ -210,17 +230,18 @@ export class Service<Db extends string | object = string> {
     void this.#repeat("connecting", () => client.connected || broker.connect(signal));
     if (!cleanAfter) return;
     for (const name of new Set([this.#name, ...[...this.#handlers.values()].map(({ inbox }) => inbox)])) {
-      const inbox = this.#tables.inbox(name);
-      const clean = () => this.#tables.use(HOUR_MS, (db) => inbox.clean(db, new Date(Date.now() - cleanAfter)));
+      const clean = () => this.#tables.clean(name, new Date(Date.now() - cleanAfter));
       void this.#repeat(`cleaning the inbox ${name}`, clean, Math.min(Math.max(cleanAfter / 10, 1000), HOUR_MS));
     }
   }
 
   /** The handlers leave the pool's last connection, and the relay's. A hidden pool probably has the 10 of pg. */
   #defaultConcurrency(): number {
-    const { size } = this.#library;
     const chosen = [...this.#handlers.values()].map(({ concurrency }) => concurrency);
-    const needed = chosen.reduce((sum: number, each = 1) => sum + each, size && this.#options.relay ? 2 : 1);
+    const reserve = this.#library.size && this.#options.relay ? 2 : 1;
+    const needed = chosen.reduce((sum: number, each = 1) => sum + each, reserve);
+    this.#library.grow?.(needed);
+    const { size } = this.#library;
     if (size && needed > size && chosen.length > 0) {
       throw new RangeError(`the pool has ${size} connections, and the handlers need ${needed} to leave one free: ` +
         "give the service a larger pool, or lower their concurrency");
@@ -243,8 +264,8 @@ export class Service<Db extends string | object = string> {
   }
 
   /**
-   * Takes no more messages, and gives running handlers and transactions 8 s before it ends them. It then stops the
-   * relay, and closes what it has opened. It returns within 15 s. Stored messages wait for the next relay.
+   * Takes no more messages, and gives running handlers and transactions stopGrace before it ends them. It then stops
+   * the relay, and closes what it has opened. It returns within 7 s more. Stored messages wait for the next relay.
    */
   stop(): Promise<void> {
     this.#stopped ??= this.#stop();
@@ -254,7 +275,7 @@ export class Service<Db extends string | object = string> {
   async #stop(): Promise<void> {
     const wait = (ms: number, ...parts: unknown[]) => limited(Promise.allSettled(parts), ms).catch(() => {});
     this.#stopping.abort();
-    await wait(8000, ...this.#working);
+    await wait(this.#options.stopGrace, ...this.#working);
     this.#halted.pass(new RetryLater("the service has stopped"));
     await wait(3000, ...this.#working, this.#relaying); // for the broker's commits
     await wait(1000, this.#broker?.close(), this.#library.close?.());
@@ -278,11 +299,20 @@ export class Service<Db extends string | object = string> {
   /** Returns the service's state within 5 s, and never throws. It reads every row of the outbox. */
   async health(): Promise<Health> {
     const tables = this.#tables;
-    const status = tables.prepare().then(() => tables.use(HEALTH_MS, (db) => tables.outbox.status(db)));
+    let database = false;
+    const status = tables.prepare().then(() => tables.use(HEALTH_MS, async (db) => {
+      await tables.checkWritable(db); // its error closes the connection, and a new one may lead to the primary
+      database = true;
+      return tables.outbox.status(db);
+    }));
     const outbox = await limited(status, HEALTH_MS).catch(() => undefined);
     const areAttached = [...this.#handlers.values()].every(({ isAttached }) => isAttached);
-    return { database: outbox !== undefined, broker: areAttached && Boolean(this.#broker?.isConnected()), outbox };
+    return { database, broker: areAttached && Boolean(this.#broker?.isConnected()), outbox };
   }
+}
+
+function messageOf(value: unknown, fields?: MessageFields): Message {
+  return asMessage(ORIGIN in Object(value) ? value : jsonMessage(value), fields);
 }
 
 /** Throws RangeError unless each option is absent, or a whole number above 0. */

@@ -47,7 +47,7 @@ export interface Share {
   query: Query;
   /**
    * The values for the placeholders of notUndone: the transaction's ID, and the number of this call in it. Both are 0
-   * if the program's query function drops the rows, which is enough for an add without a group.
+   * if the call has only one statement, or if the program's query function drops the rows.
    */
   mark: [id: string, call: string];
 }
@@ -69,10 +69,20 @@ export function notUndone(first: number): string {
     FROM (SELECT $${first}::bigint AS id, $${first + 1}::int AS call) AS mark)`;
 }
 
-/** It throws BadHandler if each statement would commit by itself. The caller will write to table. */
-export async function joinTransaction(db: Database | QueryFunction, table: string): Promise<Share> {
+/**
+ * It throws BadHandler if each statement would commit by itself. The caller will write to table. If that is missing,
+ * it calls create.
+ */
+export async function joinTransaction(
+  db: Database | QueryFunction, table: string, create?: () => Promise<void>,
+): Promise<Share> {
   const query = queryOf(db);
-  const [joined] = await query<{ id?: string; call?: string; begun?: unknown } | undefined>(JOIN);
+  const text = create ? `${JOIN}, to_regclass('${table}') IS NULL AS missing` : JOIN;
+  const [joined] = await query<{ id?: string; call?: string; begun?: unknown; missing?: unknown } | undefined>(text);
+  if (joined?.missing) {
+    await create?.();
+    await query("SELECT 1 FROM pg_class LIMIT 0"); // opening a table makes the session forget that ours was missing
+  }
   if (joined?.begun !== true) await requireTransaction(query, table);
   return { query, mark: [joined?.id ?? "0", joined?.call ?? "0"] };
 }

@@ -70,6 +70,10 @@ export class Work implements Transaction {
   replyRefused = false;
   /** How many of an inbox's handlers are running for it. */
   inboxCalls = 0;
+  /** A handler that sets it commits elsewhere, so a redelivery should wait for that. It gets the reason of signal. */
+  onLoss?: (reason: RolledBack) => unknown;
+  /** The error of abortEarly. */
+  reported?: Error;
   readonly #pool: Pool;
   readonly #job?: Job;
   readonly #parts = new Parts(encode);
@@ -106,6 +110,7 @@ export class Work implements Transaction {
   lose(reason: RolledBack): void {
     this.#loss ??= new AbortController();
     this.#loss.abort(reason);
+    this.onLoss?.(reason);
   }
 
   /** A handler that takes its first parameter for the message would otherwise consume the queue unread. */
@@ -322,6 +327,14 @@ export class Work implements Transaction {
     const failure = error instanceof Error ? error : new Error(describe(error));
     return this.#result ??
       this.#end(() => this.#giveBack(rolledBack(error), error instanceof BadHandler ? undefined : failure));
+  }
+
+  /** Rolls back and reports that, while the handler goes on. The handler then throws the same error. */
+  async abortEarly(error: Error): Promise<void> {
+    this.onLoss = undefined;
+    this.reported = error;
+    await this.abort(error);
+    this.#pool.settings.onError(error);
   }
 
   #giveBack(result: RolledBack, failure?: Error): RolledBack {

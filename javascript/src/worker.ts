@@ -1,5 +1,5 @@
 // The loop of consume.
-import { backOff, type Deadline, LONGEST } from "./deadline.js";
+import { backOff, Deadline, LONGEST } from "./deadline.js";
 import { nameOf } from "./decide.js";
 import {
   BadHandler, checkResult, describe, ENVIRONMENTAL, FULL, isBlameless, lost, NAME_A_SUBSCRIPTION, OutcomeExpired,
@@ -140,6 +140,7 @@ export class Worker {
       receiver.giveBack(headers, failure);
       return this.#report(failure);
     }
+    if (earlier?.tx.onLoss) return this.#awaitCommit(delivery);
     if (earlier && mayBePassed(headers)) return receiver.postpone(headers, RECHECK_MS, STILL_HANDLED);
     const key = headers["oncemq-position"];
     const { attempts = 0, due = 0 } = this.#retries.get(key) ?? {};
@@ -158,6 +159,16 @@ export class Worker {
     if (error) return this.#retryLater(delivery, error, serialAttempt(headers) || attempts + 1);
     this.#setbacks = 0;
     this.#waitingGroups = 0;
+  }
+
+  /** Holds a redelivery while its earlier handler may still commit. The broker would send it again and again. */
+  async #awaitCommit(delivery: Delivery): Promise<void> {
+    const { receiver, headers } = delivery;
+    const { running, stopping } = this.task;
+    const hold = new Deadline(receiver.settleTimeout / 4, stopping, receiver.connection.ended);
+    while (running.find(delivery)?.tx.onLoss && !hold.passed) await hold.sleep(RECHECK_MS);
+    hold.release();
+    receiver.giveBack(headers);
   }
 
   /** Plans the next attempt, unless the broker does. If every message fails, the worker slows down. */
@@ -200,7 +211,7 @@ export class Worker {
       failure = this.#failureOf(error);
       await tx.abort(failure);
       if (failure instanceof BadHandler) throw failure;
-      this.#report(failure);
+      if (failure !== tx.reported) this.#report(failure);
     }
     let result = await tx.finish({}, !stopping.passed);
     while (result instanceof OutcomeUnknown && !(result instanceof OutcomeExpired) && !stopping.passed) {
@@ -219,7 +230,7 @@ export class Worker {
   async #call(tx: Work, delivery: Delivery): Promise<unknown> {
     const { receiver, message } = delivery;
     const { ended } = receiver.connection;
-    const call = this.task.running.begin(delivery);
+    const call = this.task.running.begin(delivery, tx);
     const cancel = ended.onPassed(() => {
       if (tx.id) return; // a commit reports its own outcome
       const cause = ended.reason;

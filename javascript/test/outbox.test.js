@@ -154,7 +154,7 @@ test("a group's lock lasts until the commit, also for more groups than PostgreSQ
     await outbox.add(db, name, "x", { groupId: "g" });
     await assert.rejects(addBeside("g"), { code: "55P03" });
     await addBeside("other");
-    for (let n = 0; n < 510; n++) await outbox.add(db, name, "x", { groupId: String(n) });
+    for (let n = 0; n < 3010; n++) await outbox.add(db, name, "x", { groupId: String(n) });
     await assert.rejects(addBeside("other"), { code: "55P03" });
   });
 });

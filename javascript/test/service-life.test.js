@@ -25,6 +25,7 @@ test("bad arguments are refused at once", () => {
   assert.throws(() => service.handle("topic://paid::shop", () => {}), /only once/);
   assert.throws(() => service.handle("topic://refunded", () => {}), /name each/);
   assert.throws(() => service.handle("other", () => {}, { concurrency: 0 }), /above 0/);
+  assert.throws(() => service.handle("other", () => {}, { isolation: "serialisable" }), /want one of read/);
 });
 
 test("it starts and takes transactions while the broker is down, and cleans its inbox", async (t) => {
@@ -80,7 +81,7 @@ test("it never begins with empty tables beside released ones", async (t) => {
   assert.equal(await count("oncemq_outbox"), 1);
   assert.equal(await count("pg_namespace WHERE nspname = 'oncemq'"), 0);
   await use({ inboxTable: "oncemq.inbox", outboxTable: "oncemq.outbox" });
-  await use({}); // its own tables are in use now
+  await use({}); // its own tables exist now
 });
 
 test("handlers leave the last connection of a program's pool, whose missing settings are reported", async (t) => {
@@ -97,7 +98,8 @@ test("handlers leave the last connection of a program's pool, whose missing sett
   for (let n = 0; n < 9; n++) await service.transaction((tx) => service.send(tx, name, n));
   await until(async () => running >= 2 && await count("oncemq.outbox") === 0);
   assert.equal(running, 2);
-  assert.match(errors.join(), /pool.on\("error"\).*needs pipeline/);
+  assert.match(errors.join(), /needs pipeline/);
+  pool.emit("error", new Error("an idle connection is lost")); // without a listener, this would throw
   bank.open();
 });
 

@@ -1,5 +1,6 @@
 // A service's handlers and transactions, with each kind of database.
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { test } from "node:test";
 import { CommitUnknown, Message, readJson, RetryLater } from "oncemq";
 import pg from "pg";
@@ -161,7 +162,7 @@ test("a stalled statement counts no failure, and no later transaction commits ha
     await run(tx, "INSERT INTO credits DEFAULT VALUES");
   }), /200 ms/);
   const waiting = "pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'";
-  if (site.library !== "prisma") await until(async () => await count(waiting) === 0);
+  await until(async () => await count(waiting) === 0);
   service.handle(name, (tx) => run(tx, "INSERT INTO credits DEFAULT VALUES"), { timeout: 200 });
   await place(name);
   await service.start();
@@ -172,12 +173,17 @@ test("a stalled statement counts no failure, and no later transaction commits ha
   assert.equal(await booked(), "next");
 });
 
-test("a handler that loses its message loses its transaction", async (t) => {
+test("a handler that loses its message at the settle-timeout loses its transaction, and is told", async (t) => {
   const { service, name, book, booked, count, place, errors } = await setUp(t);
   await cli("policy", "set", name, "settle-timeout=1s", "max-failures=1");
-  service.handle(name, (tx) => Promise.all([book(tx, "a"), gate().opened]), { timeout: 3_600_000 });
+  const told = gate();
+  service.handle(name, (tx, _value, _message, { signal }) => {
+    signal.addEventListener("abort", told.open);
+    return Promise.all([book(tx, "a"), gate().opened]);
+  }, { timeout: 3_600_000 });
   await place(name);
   await service.start();
+  await told.opened;
   await until(() => errors.some((each) => each.includes("has lost its message")));
   await until(async () => await count(OPEN) === 0);
   assert.equal(await booked(), "");
@@ -254,6 +260,36 @@ test("Drizzle keeps its schema and the classes of its errors", ofDrizzle, async 
   const found = await service.transaction((/** @type {any} */ tx) => tx.query.bookings.findMany());
   assert.deepEqual(found, [{ Account: "a", Cents: 5 }]);
   await assert.rejects(service.transaction((tx) => book(tx, "a")), DrizzleQueryError);
+});
+
+test("Knex can cancel a statement", { skip: site.library !== "knex" }, async (t) => {
+  const { service, count } = await setUp(t);
+  const sleep = (/** @type {any} */ tx) => tx.raw("SELECT pg_sleep(3600)").timeout(500, { cancel: true });
+  await assert.rejects(service.transaction(sleep), /timeout of 500ms/);
+  assert.equal(await count("pg_stat_activity WHERE datname = current_database() AND wait_event = 'PgSleep'"), 0);
+});
+
+// Like a stream of pg-query-stream, this query submits itself and has no text.
+test("a query can be a stream", { skip: !["url", "pg"].includes(site.library) }, async (t) => {
+  const { service } = await setUp(t);
+  const rows = await service.transaction(async (/** @type {any} */ tx) => {
+    const inner = new pg.Query("SELECT 1 AS n");
+    const stream = Object.create(inner, { text: { value: undefined }, submit: { value: inner.submit.bind(inner) } });
+    return (await once(tx.query(stream), "end"))[0].rows;
+  });
+  assert.deepEqual(rows, [{ n: 1 }]);
+});
+
+test("a unit test gets the values and addresses that a handler sends, and needs a handler", async (t) => {
+  const { service, name, nest } = await setUp(t);
+  service.handle("topic://paid", async (tx, /** @type {{ at: string }} */ { at }, { groupId }) => {
+    await nest(tx, (inner) => service.send(inner, "topic://shipped", at, { groupId }));
+  });
+  const { sent } = await service.deliver("topic://paid", { at: new Date(0) }, { groupId: "g" });
+  assert.deepEqual(sent.map((each) => [each.address, each.groupId, readJson(each)]),
+    [["topic://shipped", "g", "1970-01-01T00:00:00.000Z"]]);
+  assert.equal((await service.deliver(`topic://paid::${name}`, new Message("{"))).outcome, "rejected");
+  await assert.rejects(service.deliver("paid", 1), /no handler for paid/);
 });
 
 test("Knex cannot end the transaction early", { skip: site.library !== "knex" }, async (t) => {
