@@ -4,7 +4,6 @@ import (
 	"errors"
 	"regexp"
 	"strings"
-	"testing"
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin/trace"
