@@ -24,23 +24,19 @@ func wide(text string, order binary.ByteOrder, width int) string {
 
 func TestEveryEncodingGivesTheSameText(t *testing.T) {
 	// It is longer than every buffer, so characters and line breaks straddle their ends.
-	want := strings.Repeat("a: Köln \U0001F600\ufffd\n\n", 5000)
+	want := strings.Repeat("a: Köln \U0001F600\n\n", 5000)
 	crlf := strings.ReplaceAll(want, "\n", "\r\n")
 	for name, saved := range map[string]string{
-		"clean": want, "CRLF": crlf, "CR": strings.ReplaceAll(want, "\n", "\r"),
-		"marks":                 "\ufeff\ufeff" + strings.Replace(want, "\n", "\n\ufeff", 1),
-		"UTF-16LE":              wide("\ufeff"+crlf, binary.LittleEndian, 2),
-		"UTF-16BE":              wide("\ufeff"+crlf, binary.BigEndian, 2),
-		"UTF-16LE without mark": wide(want, binary.LittleEndian, 2),
-		"UTF-16BE without mark": wide(want, binary.BigEndian, 2),
-		"UTF-32LE":              wide("\ufeff"+want, binary.LittleEndian, 4),
-		"UTF-32BE":              wide("\ufeff"+want, binary.BigEndian, 4),
+		"clean": want, "CRLF": crlf,
+		"marks":    "\ufeff\ufeff" + strings.Replace(want, "\n", "\n\ufeff", 1),
+		"UTF-16LE": wide("\ufeff"+crlf, binary.LittleEndian, 2),
+		"UTF-16BE": wide("\ufeff"+crlf, binary.BigEndian, 2),
 	} {
 		if got, err := Read(strings.NewReader(saved), 1<<20); err != nil || string(got) != want {
 			t.Errorf("%s: %.40q, %v", name, got, err)
 		}
 		lines := NewLines(iotest.OneByteReader(strings.NewReader(saved)), 100)
-		for _, want := range []string{"a: Köln \U0001F600\ufffd", "", "a: Köln \U0001F600\ufffd"} {
+		for _, want := range []string{"a: Köln \U0001F600", "", "a: Köln \U0001F600"} {
 			if got, err := lines.Next(); err != nil || string(got) != want {
 				t.Errorf("%s, byte by byte: %q, %v; want %q", name, got, err, want)
 			}
@@ -48,12 +44,10 @@ func TestEveryEncodingGivesTheSameText(t *testing.T) {
 	}
 }
 
-func TestUTF16WithoutMarkMayBeginWithAnAccent(t *testing.T) {
-	for _, want := range []string{"Köln\n", "été\n"} {
-		for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-			if got, err := Read(strings.NewReader(wide(want, order, 2)), 100); err != nil || string(got) != want {
-				t.Errorf("%q, %v: %q, %v", want, order, got, err)
-			}
+func TestReplacementCharacterInUTF8IsText(t *testing.T) {
+	for _, saved := range []string{"a\ufffd\n", "\ufeffa\ufffd\n"} {
+		if got, err := Read(strings.NewReader(saved), 100); err != nil || string(got) != "a\ufffd\n" {
+			t.Errorf("%q: %q, %v", saved, got, err)
 		}
 	}
 }
@@ -61,10 +55,13 @@ func TestUTF16WithoutMarkMayBeginWithAnAccent(t *testing.T) {
 func TestCorruptTextIsRefusedWithItsLine(t *testing.T) {
 	head := wide("\ufeffa\nb", binary.LittleEndian, 2)
 	for saved, wantText := range map[string]string{
-		"a\nK\xf6ln\n":         "line 2: not UTF-8 at column 2",
-		"a\n" + head:           "line 2: not UTF-8 text: it has zero bytes",
-		head + "\x3d\xd8c\x00": "line 2: not UTF-8", // half a surrogate pair
-		head + "c":             "line 2: not UTF-8", // half a code unit
+		"a\nK\xf6ln\n":                            "line 2: not UTF-8 at column 2",
+		"a\nb\rc\n":                               "line 2: not UTF-8 text: it has a CR without an LF",
+		wide("a\n", binary.LittleEndian, 2):       "line 1: not UTF-8 text: it has zero bytes",
+		wide("\ufeffa\n", binary.LittleEndian, 4): "line 1: not UTF-8 text: it has zero bytes",
+		"a\n" + head:                              "line 2: not UTF-8 text: it has zero bytes",
+		head + "\x3d\xd8c\x00":                    "line 2: not UTF-8", // half a surrogate pair
+		head + "c":                                "line 2: not UTF-8", // half a code unit
 	} {
 		_, err := Read(strings.NewReader(saved), 100)
 		if !errors.Is(err, ErrEncoding) || !strings.Contains(err.Error(), wantText) {
