@@ -42,8 +42,8 @@ const insertNothing = "INSERT INTO {table} (order_key, message) SELECT 0, '' FRO
 func (t *table) takesRows(ctx context.Context, db *sql.DB) bool {
 	if t.dialect == sqlite { // where even that insert would wait for the one writer
 		isReadOnly := true
-		_, err := hasRow(ctx, db, "EXPLAIN "+t.sql(insertNothing))
-		return err == nil && db.QueryRowContext(ctx, "PRAGMA query_only").Scan(&isReadOnly) == nil && !isReadOnly
+		exists, _ := t.has(ctx, db, object{})
+		return exists && db.QueryRowContext(ctx, "PRAGMA query_only").Scan(&isReadOnly) == nil && !isReadOnly
 	}
 	tx, err := begin(ctx, db, t.dialect, sql.LevelDefault)
 	if err != nil {

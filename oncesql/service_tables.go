@@ -107,7 +107,7 @@ func (s *service) outboxFor(ctx context.Context, tx *sql.Tx) (*Outbox, error) {
 		}
 		return outbox, err
 	}
-	switch exists, err := t.has(ctx, tx, object{}); {
+	switch exists, err := t.isVisibleIn(ctx, tx); {
 	case err != nil:
 		return nil, err
 	case exists:
@@ -116,6 +116,17 @@ func (s *service) outboxFor(ctx context.Context, tx *sql.Tx) (*Outbox, error) {
 	}
 	_, err = s.prepare(ctx) // not in tx: MySQL would commit that, and PostgreSQL would make other processes wait for it
 	return outbox, err
+}
+
+// isVisibleIn reports whether the table exists. It looks for the schema first, because PostgreSQL's lookup of a name
+// would remember a missing one for the rest of tx.
+func (t *table) isVisibleIn(ctx context.Context, tx *sql.Tx) (bool, error) {
+	if t.dialect == postgres && t.schema() != "" {
+		if exists, err := hasRow(ctx, tx, "SELECT 1 FROM pg_namespace WHERE nspname = $1", t.schema()); !exists {
+			return false, classifyOwn(ctx, t.wrap(err))
+		}
+	}
+	return t.has(ctx, tx, object{})
 }
 
 // createOutboxIn creates a missing outbox on SQLite, where tx may have the only right to write. It writes before it
