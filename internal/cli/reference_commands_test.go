@@ -90,18 +90,9 @@ func describeFlag(f *pflag.Flag) string {
 	return fmt.Sprintf("%s: %s (default: %s)", inCode(name), prose(usage), inCode(f.DefValue))
 }
 
-// formerAnchors has the released anchors of the commands whose arguments have changed.
-var formerAnchors = map[string]string{
-	"oncemq queue create": "queue-create-queue",
-	"oncemq topic create": "topic-create-topic",
-}
-
 func (p *commandPage) writeCommand(c *cobra.Command, heading string) {
 	if c.Hidden {
 		return
-	}
-	if anchor, ok := formerAnchors[c.CommandPath()]; ok {
-		fmt.Fprintf(p, "\n<a id=%q></a>\n", anchor)
 	}
 	fmt.Fprintf(p, "\n%s `%s`\n", heading, commandTitle(c))
 	p.writeDescription(c)

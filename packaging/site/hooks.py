@@ -1,6 +1,5 @@
 """MkDocs hooks that build the site from the repository's own layout, so that each link also works on GitHub."""
 
-import json
 import posixpath
 import re
 from pathlib import Path
@@ -12,21 +11,6 @@ ROOT = Path(__file__).resolve().parents[2]
 SOURCE_URL = "https://github.com/oncemq/oncemq/tree/HEAD/"
 LINK = re.compile(r"\[([^\]]*)\]\(([^)\s#:]+)(#[^)\s]*)?\)")
 OWN_INDEXES = {"Reference": "docs/reference/README.md", "Internals": "docs/internals/README.md"}
-REDIRECT = """<!doctype html>
-<html lang="en"><meta charset="utf-8"><title>Moved</title>
-<script>location.replace({headings}[location.hash] || "{url}")</script>
-<p>This page has <a href="{url}">moved</a>.</p></html>
-"""
-
-
-def has_moved(path: Path) -> bool:
-    """Reports whether a file only points to the pages that replaced it."""
-    return path.suffix == ".md" and path.read_text("utf-8").startswith("Moved to [")
-
-
-def html_path(page: str) -> str:
-    """Returns the path in the site of a Markdown file."""
-    return page.replace("README.md", "index.md").removesuffix(".md") + ".html"
 
 
 def resolve(page: str, target: str) -> str:
@@ -65,7 +49,7 @@ def on_files(files: Any, config: Any) -> None:
     for entries in navigation.values():
         paths.update(path for entry in entries for path in entry.values())
     for path in sorted(paths):
-        if (ROOT / path).is_file() and not has_moved(ROOT / path):
+        if (ROOT / path).is_file():
             files.append(File(path, str(ROOT), config.site_dir, config.use_directory_urls))
 
 
@@ -86,18 +70,3 @@ def on_page_markdown(markdown: str, page: Any, files: Any, **_: Any) -> str:
     # MkDocs needs four spaces before a list inside a numbered item, and GitHub only three.
     markdown = re.sub(r"(?m)^   - ", "    - ", markdown)
     return LINK.sub(redirect, markdown)
-
-
-def on_post_build(config: Any) -> None:
-    """Redirects each moved page to its first link. A link to a heading goes to the first linked page that has it."""
-    site = Path(config.site_dir)
-    for path in filter(has_moved, (ROOT / "docs").rglob("*.md")):
-        name = path.relative_to(ROOT).as_posix()
-        links = [(html_path(target), anchor) for _, target, anchor in LINK.findall(path.read_text("utf-8"))]
-        headings: dict[str, str] = {}
-        for target, _ in links:
-            for heading in re.findall(r'<(?:h\d|a) id="([^"]+)"', (site / resolve(name, target)).read_text("utf-8")):
-                headings.setdefault(f"#{heading}", f"{target}#{heading}")
-        old = site / html_path(name)
-        old.parent.mkdir(parents=True, exist_ok=True)
-        old.write_text(REDIRECT.format(headings=json.dumps(headings), url="".join(links[0])), "utf-8")

@@ -97,9 +97,6 @@ func Guides(root string) ([]Page, error) {
 	return pages, nil
 }
 
-// Moved reports whether the page only points to the pages that replaced it. The site turns it into a redirect.
-func (p Page) Moved() bool { return strings.HasPrefix(p.Prose, "Moved to [") }
-
 // In returns the page's blocks in one language.
 func (p Page) In(language string) (blocks []Block) {
 	for _, b := range p.Blocks {

@@ -53,18 +53,10 @@ func resolve(files fs.FS, dir, target string) error {
 		return nil
 	}
 	text := must(fs.ReadFile(files, name))
-	if page := manual.Parse(name, string(text)); page.Moved() {
-		return fmt.Errorf("%s has moved to %s", name, page.Links()[0])
-	} else if fragment != "" && !page.Anchors()[fragment] {
+	if fragment != "" && !manual.Parse(name, string(text)).Anchors()[fragment] {
 		return fmt.Errorf("%s has no heading #%s", name, fragment)
 	}
 	return nil
-}
-
-// isOldAnchor reports whether a target that resolves is the invisible anchor of a section that was renamed or moved.
-func isOldAnchor(files fs.FS, dir, target string) bool {
-	name, fragment, ok := strings.Cut(target, "#")
-	return ok && bytes.Contains(must(fs.ReadFile(files, path.Join(dir, name))), []byte(`<a id="`+fragment+`"`))
 }
 
 // brokenLinks checks the links of one page. Links to other sites are not followed.
@@ -78,8 +70,6 @@ func brokenLinks(files fs.FS, name string) (broken []error) {
 		}
 		if err := resolve(files, path.Dir(name), target); err != nil {
 			broken = append(broken, err)
-		} else if isOldAnchor(files, path.Dir(name), target) {
-			broken = append(broken, fmt.Errorf("%s is only kept for old links: name its section's heading", target))
 		}
 	}
 	return broken
@@ -89,13 +79,11 @@ func TestBrokenLinksAreFound(t *testing.T) {
 	t.Parallel()
 	files := fstest.MapFS{
 		"a/one.md": {Data: []byte("# Top\n[.](#top) [.](../two.md#two) [.](../a) [.](https://example.org/x.md)\n" +
-			"[.](two.md) [.](#two) [.](../two.md#top) [.](../../two.md) [.](../old.md) [.](../two.md#gone)\n")},
-		"old.md": {Data: []byte("Moved to [Two](two.md).\n")},
-		"two.md": {Data: []byte("# Two\n<a id=\"gone\"></a>\n")},
+			"[.](two.md) [.](#two) [.](../two.md#top) [.](../../two.md)\n")},
+		"two.md": {Data: []byte("# Two\n")},
 	}
 	const want = "[there is no a/two.md a/one.md has no heading #two two.md has no heading #top " +
-		"there is no ../two.md old.md has moved to two.md " +
-		"../two.md#gone is only kept for old links: name its section's heading]"
+		"there is no ../two.md]"
 	if got := fmt.Sprint(brokenLinks(files, "a/one.md")); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
@@ -150,8 +138,7 @@ func TestEveryPageIsInTheIndex(t *testing.T) {
 		}
 	}
 	for _, name := range sources() {
-		if strings.HasPrefix(name, "docs/") && path.Ext(name) == ".md" && !indexed[name] &&
-			!must(manual.Read(root, name)).Moved() {
+		if strings.HasPrefix(name, "docs/") && path.Ext(name) == ".md" && !indexed[name] {
 			t.Errorf("no index links %s", name)
 		}
 	}
