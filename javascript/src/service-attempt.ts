@@ -37,8 +37,10 @@ export interface OpenTransaction {
   lend(work: (tx: object) => Promise<void>): Promise<void>;
 }
 
+export type Body = (open: OpenTransaction) => Promise<void>;
+
 /** Begins a transaction, calls body, and commits unless that or a statement has failed, or the attempt has ended. */
-export type Transact = (attempt: Attempt, body: (open: OpenTransaction) => Promise<void>) => Promise<void>;
+export type Transact = (attempt: Attempt, body: Body) => Promise<void>;
 
 /** By the transaction that each has lent. */
 export const attempts = new WeakMap<object, Attempt>();
@@ -152,7 +154,7 @@ export class Attempt {
   }
 
   /** Runs the transaction. It throws as soon as the attempt ends, even if body goes on. */
-  async run(transact: Transact, body: (open: OpenTransaction) => Promise<void>): Promise<void> {
+  async run(transact: Transact, body: Body): Promise<void> {
     try {
       await this.ended.race(transact(this, body));
     } catch (cause) {

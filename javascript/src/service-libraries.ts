@@ -4,9 +4,9 @@ import { randomUUID } from "node:crypto";
 import { type Database, type DatabasePool, guarded, refusalOf } from "./database.js";
 import { LONGEST } from "./deadline.js";
 import { OncemQError, WENT_ON } from "./errors.js";
-import type { Attempt, Transact } from "./service-attempt.js";
+import type { Attempt, Body, Transact } from "./service-attempt.js";
 import { framed } from "./service-framed.js";
-import { sqlState } from "./sql-errors.js";
+import { isClosed, sqlState } from "./sql-errors.js";
 import { begin, borrow, limited, READ_ONLY, rollBack, SILENCE_MS } from "./sql-pool.js";
 import { type QueryFunction, queryOf, WAIT_FOR_DISK } from "./sql-query.js";
 
@@ -16,6 +16,8 @@ const TO_DISK = `SELECT ${WAIT_FOR_DISK}`;
 const SERVER_LIMITS = `SELECT current_setting('statement_timeout') <> '0' AS has_timeout,
   current_setting('client_connection_check_interval', true) = '0' AND version() LIKE '%linux%' AS can_check`;
 const END_SESSION = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = $1";
+/** The connections that Prisma's hidden pool probably has, which is the default of pg. */
+export const PRISMA_POOL = 10;
 
 export interface Library {
   /** For the relay and the service's other work. */
@@ -86,7 +88,7 @@ function transactIn(pool: DatabasePool): Transact {
     if (server?.can_check) script += "; SET LOCAL client_connection_check_interval = 500";
     await begin(pool, db, script, ended);
   };
-  const transact = async (attempt: Attempt, body: Parameters<Transact>[1], others: number): Promise<void> => {
+  const transact = async (attempt: Attempt, body: Body, others: number): Promise<void> => {
     const { ended } = attempt;
     const loan = await borrow(pool, ended);
     try {
@@ -94,8 +96,7 @@ function transactIn(pool: DatabasePool): Transact {
     } catch (error) {
       loan.giveBack(false);
       // The pool may not have noticed yet that the server has closed its connections.
-      const isClosed = loan.isLost || sqlState(error).startsWith("57P");
-      if (isClosed && others > 0 && !ended.passed) return transact(attempt, body, others - 1);
+      if ((loan.isLost || isClosed(error)) && others > 0 && !ended.passed) return transact(attempt, body, others - 1);
       throw error;
     }
     const query = (...args: unknown[]): unknown => {
@@ -186,10 +187,11 @@ function withKnex(knex: any): Library {
 function withPrisma(prisma: any, databaseUrl?: string): Library {
   const own = withUrl(databaseUrl);
   const queryIn = (tx: any): QueryFunction => (text, values) => tx.$queryRawUnsafe(text, ...values);
-  const transact: Transact = (attempt, body) => {
+  const transact = (attempt: Attempt, body: Body, others = PRISMA_POOL): Promise<void> => {
     const { ended, statements, rules: { level } } = attempt;
     const name = `oncemq ${randomUUID()}`;
     let refusal: unknown;
+    let hasBegun = false;
     const $allOperations = async ({ model, args, query }: any) => {
       if (!model) refusal ??= refusalOf(String(args.sql ?? args[0]));
       if (refusal) throw refusal;
@@ -199,6 +201,7 @@ function withPrisma(prisma: any, databaseUrl?: string): Library {
       const query = queryOf(queryIn(tx));
       try {
         await query(`SET LOCAL application_name = '${name}'`); // unlike a query, it leaves the isolation level open
+        hasBegun = true;
         await ended.race(body({ query, lend: (lent) => lent(tx) }));
         await query(TO_DISK); // it also fails if the transaction has, whose commit Prisma takes for a success
       } finally {
@@ -212,7 +215,10 @@ function withPrisma(prisma: any, databaseUrl?: string): Library {
     };
     // The attempt has the time limit. Prisma's own would roll back in the middle of a nested write.
     const options = { maxWait: SILENCE_MS, timeout: LONGEST, isolationLevel: level?.replace(" ", "") };
-    return prisma.$extends({ query: { $allOperations } }).$transaction(work, options);
+    return prisma.$extends({ query: { $allOperations } }).$transaction(work, options).catch((error: unknown) => {
+      if (hasBegun || !isClosed(error) || others === 0 || ended.passed) throw error;
+      return transact(attempt, body, others - 1); // its pool may have more closed connections
+    });
   };
   return { pool: own.pool, close: own.close, transact, queryIn };
 }

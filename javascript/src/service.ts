@@ -11,7 +11,7 @@ import { Pool } from "./pool.js";
 import { checkAddress } from "./receiver.js";
 import { Attempt, attempts, levelOf, type Rules } from "./service-attempt.js";
 import { type DeliveryResult, type HandlerAttempt, ServiceHandler } from "./service-handler.js";
-import { type Library, libraryOf } from "./service-libraries.js";
+import { type Library, libraryOf, PRISMA_POOL } from "./service-libraries.js";
 import { type TableOptions, Tables } from "./service-tables.js";
 import { type ConnectOptions, readSettings, type Settings } from "./settings.js";
 import { limited } from "./sql-pool.js";
@@ -235,7 +235,7 @@ export class Service<Db extends string | object = string> {
     }
   }
 
-  /** The handlers leave the pool's last connection, and the relay's. A hidden pool probably has the 10 of pg. */
+  /** The handlers leave the pool's last connection, and the relay's. */
   #defaultConcurrency(): number {
     const chosen = [...this.#handlers.values()].map(({ concurrency }) => concurrency);
     const reserve = this.#library.size && this.#options.relay ? 2 : 1;
@@ -246,7 +246,7 @@ export class Service<Db extends string | object = string> {
       throw new RangeError(`the pool has ${size} connections, and the handlers need ${needed} to leave one free: ` +
         "give the service a larger pool, or lower their concurrency");
     }
-    const spare = Math.max((size ?? 10) - needed, 0);
+    const spare = Math.max((size ?? PRISMA_POOL) - needed, 0);
     return Math.min(4, 1 + Math.floor(spare / chosen.filter((each) => !each).length));
   }
 

@@ -70,6 +70,12 @@ export function isTransient(error: unknown): boolean {
   return chainOf(error).some((each) => each instanceof Error && GIVEN_UP.test(each.message));
 }
 
+/** Returns whether the server has closed the connection. */
+export function isClosed(error: unknown): boolean {
+  return sqlState(error).startsWith("57P") || chainOf(error).some(({ code, kind, message }) =>
+    code === "ECONNRESET" || kind === "ConnectionClosed" || message === "Connection terminated unexpectedly");
+}
+
 /** Returns whether a socket, Prisma or Sequelize reports an outage in its own terms. */
 function isOutage({ code, kind, name, message }: Failure): boolean {
   if (code === "P2028") return PRISMA_TIMEOUT.test(String(message));

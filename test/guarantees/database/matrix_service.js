@@ -107,12 +107,9 @@ async function play(tx, steps, signal) {
   }
 }
 
-/** The IDs of the messages that have had a call. An outage counts no failure, so the attempt's number may not say. */
-const seen = new Set();
 service.handle(config.queue, async (tx, /** @type {any} */ { steps, later }, _, { message, number, signal }) => {
   print({ event: "began", attempt: number, message: message.id });
-  const isFirst = number === 1 && !message.redelivered && !seen.has(message.id);
-  seen.add(message.id);
+  const isFirst = !message.redelivered; // an outage counts no failure, so the number can stay at 1
   await play(tx, isFirst ? steps : later ?? steps, signal).finally(() => print({ event: "ended" }));
 }, { concurrency: config.concurrency || undefined, isolation: config.isolation || undefined });
 
