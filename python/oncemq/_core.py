@@ -108,7 +108,7 @@ class WorkerGroup:
         awaited = not client.pool.waiter.threads
         self._bind = client.pool.settings.tracing.processing(source.address, source.subscription, bind, awaited)
         self._prefetch = prefetch
-        self._running = Running(self._source, size)
+        self.running = Running(self._source, size)
         self._on_subscribed = on_subscribed
         self._workers_to_come = itertools.count(size - 1, -1)  # next is a single step for threads
 
@@ -119,7 +119,7 @@ class WorkerGroup:
         borrowed = None
         try:
             borrowed = BorrowedSession(self._client.pool, reuse=False)
-            arguments = (borrowed, self._source, self._bind, self._client.timeout, self._stopping, self._running)
+            arguments = (borrowed, self._source, self._bind, self._client.timeout, self._stopping, self.running)
             worker = Worker(*arguments) if self._prefetch == 1 else PrefetchingWorker(*arguments, self._prefetch)
             if self._on_subscribed and await worker.subscribe() and next(self._workers_to_come) == 0:
                 await self._call(self._on_subscribed)

@@ -4,7 +4,6 @@ import math
 from datetime import timedelta
 from typing import NamedTuple, TypeVar
 
-
 UNAUTHORIZED = "amqp:unauthorized-access"
 FULL = "amqp:resource-limit-exceeded"
 FORCED = "amqp:connection:forced"

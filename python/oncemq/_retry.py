@@ -15,9 +15,14 @@ _SERIAL = 2
 _UNORDERED = 4
 
 
+def attempt_of(tag: bytes) -> int:
+    """Return the number of a delivery, from 1."""
+    return int.from_bytes(tag[_ATTEMPT])
+
+
 def serial_attempt(tag: bytes) -> int:
     """Return the number of a delivery, from 1, if its message is in a serial group. Otherwise return 0."""
-    return int.from_bytes(tag[_ATTEMPT]) if int.from_bytes(tag[_FLAGS]) & _SERIAL else 0
+    return attempt_of(tag) if int.from_bytes(tag[_FLAGS]) & _SERIAL else 0
 
 
 def may_be_passed(tag: bytes) -> bool:

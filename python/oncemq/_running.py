@@ -35,6 +35,8 @@ class Running:
     """The calls of size workers. Each change is a single step, so their threads need no lock."""
 
     def __init__(self, source: Source, size: int) -> None:
+        self.holds = False
+        """Whether a redelivery waits in a worker for the earlier call, whose work an inbox will still commit."""
         self.calls: dict[bytes, Call] = {}
         """By the key of their message."""
         self._source = source

@@ -38,6 +38,7 @@ Bind = Callable[[TransactionCore, Message], Callable[[], Any]]
 Stopping = Callable[[], bool]
 
 _BYPASS_PAUSE = 0.1  # an exclusive queue or an older broker sends the same request again
+_LONGEST_HOLD = 30  # seconds, well below the time for which a broker keeps an idle transaction
 _FEW_GROUPS = 20  # serial groups in a row that may begin to wait before the worker concludes that every message fails
 _GROUP_PAUSE = 0.1  # after each further one; if it grew, a batch of failing groups would hold up the others for minutes
 _BARE_TOPIC = (
@@ -137,6 +138,13 @@ class Worker:
             return
         key = state.subject.key
         earlier = self._running.calls.get(key)
+        if earlier and self._running.holds and not earlier.hangs():
+            has_ended = Deadline(None, lambda: self._stopping() or key not in self._running.calls)
+            await self._borrowed.waiter.sleep(min(_LONGEST_HOLD, state.subject.settle_timeout / 4), has_ended)
+            if self._stopping() or key in self._running.calls:
+                await tx.abort(None)
+                return
+            earlier = None
         if earlier and earlier.hangs():
             await tx.abort(Failure(STILL_HANDLED))
             log.warning("consuming %r: %s", self._source.address, STILL_HANDLED)

@@ -9,6 +9,18 @@ from ._inbox import Inbox
 from ._outbox import Outbox
 from ._outbox_status import Blockage, OutboxStatus
 from ._service import Health, Service
-from ._service_work import CommitUnknown
+from ._service_deliver import Delivered
+from ._service_work import Attempt, CommitUnknown
 
-__all__ = ["Blockage", "CommitUnknown", "Health", "Inbox", "NoTransaction", "Outbox", "OutboxStatus", "Service"]
+__all__ = [
+    "Attempt",
+    "Blockage",
+    "CommitUnknown",
+    "Delivered",
+    "Health",
+    "Inbox",
+    "NoTransaction",
+    "Outbox",
+    "OutboxStatus",
+    "Service",
+]

@@ -65,7 +65,6 @@ class Attempt:
     async def _transact(self, database: Database) -> bool:
         entry, watch = self._entry, self.watch
         is_new = await entry.claim(database)
-        database.limit.cancel()  # the work may end the transaction, which would look as if it had not begun
         if not is_new:
             self.lost_sends = await entry.lost_sends(database)
             return False
@@ -90,6 +89,7 @@ class Attempt:
 
     async def _call(self, database: Database, driver: object) -> None:
         entry = self._entry
+        database.limit.cancel()  # the work may end the transaction, which would look as if it had not begun
         with Hooks() as hooks, ids_for(entry.work_name, entry.work):
             if entry.delivery:
                 hooks.enter_context(entry.delivery.in_function(entry.note(), entry.work))

@@ -66,7 +66,7 @@ class Connections:
                 database = adapt(await slot.open(self._connect, self._awaited), self._awaited)
             except Exception as error:
                 raise excuse(error, "cannot connect to the database", self._has_worked) from error
-            driver = await self._driver_of(database)
+            driver = await self._driver_of(database, seconds)
             database.source = self._connect
             with self._limit(driver, seconds) as database.limit:
                 yield database
@@ -81,10 +81,12 @@ class Connections:
             with Limit(driver, _FIRST_ANSWER):  # a pool may reset it
                 await slot.close(None)
 
-    async def _driver_of(self, database: Database) -> object:
+    async def _driver_of(self, database: Database, seconds: float) -> object:
         """SQLAlchemy and Django connect only now. Until that has worked, the caller judges their errors."""
         try:
-            driver = await database.connected_driver()
+            # The drivers of MySQL for asyncio limit neither their login nor a pool's ping.
+            async with asyncio.timeout(seconds) if self._awaited and seconds < math.inf else contextlib.nullcontext():
+                driver = await database.connected_driver()
         except Exception as error:
             if isinstance(error, Fatal) or not self._has_worked:
                 raise
@@ -151,6 +153,8 @@ async def transaction(database: Database) -> AsyncIterator[None]:
     async with contextlib.AsyncExitStack() as past_commit, database.transaction():
         past_commit.enter_context(confirmed_commit(await database.driver()))
         try:
+            if database.opening:
+                await database.execute_together(*database.opening)
             yield
         except Exception as error:
             if (database.source or database.pooled) and is_read_only(error):  # the caller may need its own again
@@ -167,7 +171,8 @@ def is_closed(connection: Any) -> bool:
         getattr(connection, "total_changes", None)  # sqlite3 has no other way to ask
     except Exception:
         return True
-    return bool(getattr(connection, "closed", False)) or getattr(connection, "open", True) is False
+    is_open = getattr(connection, "open", getattr(connection, "connected", True))  # the second is asyncmy's
+    return bool(getattr(connection, "closed", False)) or is_open is False
 
 
 async def close_connection(db: Any) -> None:

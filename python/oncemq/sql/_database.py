@@ -11,7 +11,7 @@ import inspect
 import math
 import re
 import weakref
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from .._errors import Error
@@ -134,6 +134,8 @@ class Database:
     """Whether the last transaction had to be begun by a statement, because the connection is in autocommit mode."""
     max_packet = 0
     """MySQL's max_allowed_packet, once an inbox has asked for it."""
+    opening: Sequence[Statement] = ()
+    """What a service runs first in each transaction."""
 
     def __init__(self, db: Any, dialect: Dialect | None = None) -> None:
         self.db = db
@@ -181,7 +183,7 @@ class Database:
                 self.db.invalidate()
             elif getattr(self.db, "pool_name", None):  # close would only give it back
                 self.db.reconnect()
-            else:
+            elif self.dialect is Dialect.POSTGRES:  # mysqlclient still names a socket that it has closed
                 line.cut()
 
     async def _dbapi(self) -> Any:
@@ -210,7 +212,7 @@ class Database:
         return cursor
 
     async def execute_together(self, *statements: Statement) -> None:
-        """Run statements on PostgreSQL, in one round trip if the driver can."""
+        """Run statements in one round trip if the driver can. Only PostgreSQL takes several, or arguments."""
         if await self._prepares_all():
             for text, arguments in statements:
                 await self.execute(text, *arguments)
@@ -304,10 +306,13 @@ class Database:
         if getattr(connection, "prepare_threshold", None) is None or connection in _examined:
             return
         threshold = connection.prepare_threshold
+        was_idle = connection.info.transaction_status == IDLE
         connection.prepare_threshold = None
         # A pooler gives its clients process IDs of its own.
         if (await self.execute("SELECT pg_backend_pid()")).rows[0][0] == connection.info.backend_pid:
             connection.prepare_threshold = threshold
+        if was_idle:  # after a query, the transaction could not choose its isolation level
+            await resolved(connection.rollback())
         _examined.add(connection)
 
 
@@ -357,10 +362,15 @@ class Asyncpg(Database):
         connection = await self.driver()
         if connection in _examined:
             return
-        # Without arguments, execute prepares nothing.
-        if await self.db.execute(f"SELECT WHERE pg_backend_pid() = {self.db.get_server_pid():d}") == "SELECT 0":
+        if await is_behind_pooler(self.db):
             stop_asyncpg_cache(connection)
         _examined.add(connection)
+
+
+async def is_behind_pooler(connection: Any) -> bool:
+    """Ask a connection of asyncpg. Without arguments, its execute prepares nothing."""
+    status = await connection.execute(f"SELECT WHERE pg_backend_pid() = {connection.get_server_pid():d}")
+    return bool(status == "SELECT 0")
 
 
 class SQLAlchemy(Database):

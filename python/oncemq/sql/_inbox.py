@@ -95,9 +95,13 @@ class _Core:
 
     async def _create_table(self, db: Any) -> None:
         database = adapt(db, self._awaited)
+        async with database.transaction():
+            await self._create_missing(database)
+
+    async def _create_missing(self, database: Database) -> None:
         definitions = _definitions(self._table, database.dialect)
         definitions.setdefault("{index}_age", "CREATE INDEX /*M! IF NOT EXISTS */ " + _INDEX)  # for a table without it
-        await self._table.create(database, definitions)
+        await self._table.create_missing(database, definitions)
 
     def _handler(self, connect: Callable[[], Any], work: _Work[Any]) -> Callable[[object, Message], Any]:
         check_handler(work, self._awaited, "(db, message)")
@@ -167,17 +171,20 @@ class _Core:
         return deleted
 
     async def _delete_old(self, database: Database, consumer: str, before: datetime) -> int:
+        total = 0
+        while True:
+            async with database.transaction():
+                deleted = await self._delete_batch(database, consumer, before)
+            if deleted <= 0:
+                return total
+            total += deleted
+
+    async def _delete_batch(self, database: Database, consumer: str, before: datetime) -> int:
         old = " FROM {table} WHERE consumer = ? AND handled_at < ? ORDER BY handled_at LIMIT 1000"
         delete = "DELETE FROM {table} WHERE (consumer, id) IN (SELECT consumer, id" + old + ")"
         if database.dialect is Dialect.MYSQL:
             delete = "DELETE" + old
-        total = 0
-        while True:
-            async with database.transaction():
-                deleted = (await self._table.run(database, delete, consumer, unix_millis(before))).changed
-            if deleted <= 0:
-                return total
-            total += deleted
+        return (await self._table.run(database, delete, consumer, unix_millis(before))).changed
 
 
 class Inbox(_Core):

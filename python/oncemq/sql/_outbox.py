@@ -1,6 +1,7 @@
 """The outbox, in its blocking form and for asyncio."""
 
 from collections.abc import Callable
+from contextvars import ContextVar
 from dataclasses import replace
 from typing import Any
 
@@ -27,6 +28,9 @@ from ._relay import Relay
 
 _SMALL = 4 << 10  # bytes of a message that is assumed to fit into a MySQL packet
 _STATEMENT = 1 << 10  # bytes of such a packet for the rest of the statement
+
+stored: ContextVar[Callable[[OutboxTable, int, object, str, Message], None]] = ContextVar("oncemq_outbox")
+"""If set, it gets the table, the order key, the column message, the address and the message of each new row."""
 
 
 class OutboxCore:
@@ -105,6 +109,8 @@ class OutboxCore:
         # Some drivers send bytes as text, and MySQL then warns that it is not UTF-8.
         value = sections.hex() if database.dialect is Dialect.MYSQL else sections
         await self._table.run(database, insert, order, value)
+        if note := stored.get(None):
+            note(self._table, order, value, address, message)
 
 
 class Outbox(OutboxCore):

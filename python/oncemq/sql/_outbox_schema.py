@@ -111,10 +111,14 @@ class OutboxTable(Table):
     async def set_up(self, database: Database) -> None:
         """Create or upgrade the table if necessary, and commit."""
         async with database.transaction():  # only one, because SQLAlchemy's engine.begin allows no second
-            shelter = self.shelter(database.dialect, _templates(database.dialect))
-            await self.create_missing(database, shelter or _definitions(database.dialect))
-            if not await self.is_upgraded(database):
-                await self._try_upgrade(database)
+            await self.create_or_upgrade(database)
+
+    async def create_or_upgrade(self, database: Database) -> None:
+        """Do set_up in the caller's transaction."""
+        shelter = self.shelter(database.dialect, _templates(database.dialect))
+        await self.create_missing(database, shelter or _definitions(database.dialect))
+        if not await self.is_upgraded(database):
+            await self._try_upgrade(database)
 
     async def is_upgraded(self, database: Database) -> bool:
         """Return whether the table has its current form. This takes no lock on it."""

@@ -19,25 +19,46 @@ from .._handler import check_handler
 from .._loop import Suspending
 from .._message import Message, json_message
 from .._pool import log
+from .._retry import attempt_of
 from .._sigterm import StopOnSigterm
 from .._waiting import Blocking, block, blocking
-from ._connections import Connections
-from ._database import Dialect, resolved
+from ._connections import Connections, close_connection
+from ._database import Dialect, adapt, resolved
+from ._ledger import consumer_keys
 from ._outbox_status import OutboxStatus, read_status
 from ._relay import Relay
-from ._service_database import Pool, Tables, missing_limits
-from ._service_work import Handler, divide, guarded, kind_of, latest
+from ._service_deliver import Delivered, deliver
+from ._service_guard import Guard, guarded, latest
+from ._service_pool import Pool, check_level, missing_limits
+from ._service_tables import Tables
+from ._service_work import Attempt, Handler, count_needed, current, divide, kind_of, transact
+from ._silence import SILENCE
 
 _F = TypeVar("_F", bound=Callable[..., Any])
+_RESTART_PAUSE = 5  # seconds after which a part that has failed starts again
 
 
 @dataclass(frozen=True)
 class Health:
-    """Whether the database answers; whether the broker does, with all handlers attached; and the outbox, if known."""
+    """The state of a service."""
 
     database: bool
+    """Whether a transaction that sends would commit."""
     broker: bool
+    """Whether the broker answers, and all handlers have attached."""
     outbox: OutboxStatus | None
+    """It is None unless database is true and the user may read the table."""
+
+
+def _message_of(value: object, fields: dict[str, Any]) -> Message:
+    if isinstance(value, Message) and fields:
+        raise TypeError("want either a message, or a value and its fields")
+    return value if isinstance(value, Message) else json_message(value, **fields)
+
+
+def _refuse_nesting() -> None:
+    if (outer := latest.get()) and outer.is_running:
+        raise Error("a transaction cannot begin inside a handler or another transaction: use the db of that one")
 
 
 class _Core:
@@ -50,11 +71,14 @@ class _Core:
         database: Any,
         *,
         timeout: float = 30,
+        stop_grace: float = 8,
+        isolation: str | None = None,
         relay: bool = True,
         create_tables: bool = True,
         inbox_table: str | None = None,
         outbox_table: str | None = None,
         accept_crash_loss: bool = False,
+        accept_no_time_limit: bool = False,
         clean_after: float | None = None,
         on_error: Callable[[BaseException], object] = bool,
         tracing: bool = False,
@@ -63,45 +87,62 @@ class _Core:
         """name is that of the inbox and the subscriptions. urls, tracing and options are as for oncemq.connect.
 
         database is a URL, an Engine, a sessionmaker or Django's connection. timeout limits a handler or a transaction,
-        and the inbox forgets a message after clean_after, both in seconds. Any thread may call on_error with an error
-        from which the service recovers. It connects to nothing, and raises ValueError or TypeError for a bad argument.
-        accept_crash_loss is as for an Inbox.
+        stop waits stop_grace for handlers, and the inbox forgets a message after clean_after, all in seconds. isolation
+        is a level such as "SERIALIZABLE", or None for the pool's. Any thread may call on_error with an error from which
+        the service recovers. It connects to nothing, and raises ValueError or TypeError for a bad argument.
+
+        accept_crash_loss is as for an Inbox. accept_no_time_limit allows a driver whose wait the service cannot end.
         """
         if not name or not isinstance(name, str):
             raise ValueError("the service needs a name, which is the same in all its instances")
+        if not 0 <= stop_grace < math.inf:
+            raise ValueError(f"stop_grace is {stop_grace} s: want a finite number from 0")
         options.setdefault("heartbeat_thread", self._awaited)
         settings = aio.connect(urls, name=name, tracing=tracing, **options)._core.pool.settings  # no I/O
         self._name = name
         self._timeout = check_timeout(timeout)
+        self._stop_grace = stop_grace
+        self._level = check_level(isolation)
+        self._needs_limit = not accept_no_time_limit
         self._clean_after = None if clean_after is None else check_timeout(clean_after)
         self._relays = relay
         self._may_create = create_tables
         self._on_error = on_error
-        self._pool = Pool(database, self._awaited)
+        self._pool = Pool(database, self._awaited, timeout)
+        self._reserved = 2 if relay and self._pool.alias else 1  # with Django, the relay keeps its connection
         named = {"inbox": inbox_table, "outbox": outbox_table}
         self._tables_in = partial(Tables, named, self._awaited, tracing, accept_crash_loss)
         self._tables = self._tables_in(self._pool.dialect)
         self._is_prepared = False
+        self._has_tables = False
         self._handlers: dict[str, Handler] = {}
         self._client = ClientCore(settings, 30, Suspending() if self._awaited else Blocking())
         self._started_in: int | None = None  # a process, because a forked child has none of its parent's threads
-        self._parts: list[Any] = []  # results of spawn
+        self._consumers: list[Any] = []  # results of spawn
+        self._parts: list[Any] = []  # the others
+        self._groups: dict[str, WorkerGroup] = {}
         self._attached: set[str] = set()
-        self._end = math.inf  # that of the handlers' transactions
+        self._end = math.inf  # that of the handlers' transactions, once the service stops
 
     def handle(
-        self, address: str, *, concurrency: int | None = None, timeout: float | None = None, inbox: str | None = None
+        self,
+        address: str,
+        *,
+        concurrency: int | None = None,
+        timeout: float | None = None,
+        isolation: str | None = None,
+        inbox: str | None = None,
     ) -> Callable[[_F], _F]:
         """Decorate a function of (db, value), whose rows and sends then commit together, once for each message.
 
         value is the result of Message.read_json for the parameter's annotation, or the message if that is Message.
         concurrency is 4, or less in a small pool. Raises ValueError after start, and for an address's second handler.
         """
-        if address.startswith("topic://") and "::" not in address:
-            address += "::" + self._name
+        address = self._full(address)
         if concurrency is not None and (not isinstance(concurrency, int) or concurrency < 1):
             raise ValueError(f"the concurrency is {concurrency!r}: want a whole number from 1")
         seconds = self._timeout if timeout is None else check_timeout(timeout)
+        level = check_level(isolation) or self._level
 
         def add(function: _F) -> _F:
             check_handler(function, self._awaited, "(db, value)")
@@ -111,17 +152,34 @@ class _Core:
             if name and any(other.partition("::")[2] == name for other in self._handlers):
                 raise ValueError(f"another topic has the subscription {name!r}: name each, as in topic://TOPIC::NAME")
             own_inbox = self._tables.inbox(inbox or self._name)
-            self._handlers[address] = Handler(function, kind_of(function), concurrency, seconds, own_inbox)
+            self._handlers[address] = Handler(
+                function, kind_of(function), concurrency, seconds, level, own_inbox, self._pool
+            )
+            longest = max(self._timeout, *(each.timeout for each in self._handlers.values()))
+            self._pool.fit(count_needed(self._handlers, self._reserved), longest)
             return function
 
         return add
+
+    def _full(self, address: str) -> str:
+        return f"{address}::{self._name}" if address.startswith("topic://") and "::" not in address else address
+
+    @property
+    def attempt(self) -> Attempt:
+        """What the calling handler may know about its call. Elsewhere it raises Error."""
+        if attempt := current.get(None):
+            return attempt
+        raise Error("only a handler has an attempt: read it there, and pass it to other threads")
 
     def ddl(self, database: str) -> list[str]:
         """Return the statements that create the schema and both tables, as Inbox.ddl does."""
         return self._tables_in(Dialect.named(database)).ddl(database)
 
     def _is_running(self) -> bool:
-        return self._started_in == os.getpid() and not self._client.stopping
+        return self._started_in == os.getpid() and not self._is_stopping()
+
+    def _is_stopping(self) -> bool:
+        return self._end < math.inf
 
     def _report(self, error: BaseException, is_logged: bool = False) -> None:
         if not is_logged:
@@ -133,11 +191,11 @@ class _Core:
 
     async def _prepare(self) -> None:
         async def prepare() -> None:
-            async with guarded(self._pool, 30) as guard:
-                if missing := missing_limits(await guard.database.driver()):
-                    self._report(Error(f"the pool can hang if the database's host vanishes: set {', '.join(missing)}"))
+            async with guarded(self._pool, 30, self._pool.own_level) as guard:
+                await self._check_driver(guard)
+                await self._pool.examine(guard.database)
                 await self._tables.prepare(guard.database, self._may_create)
-            self._is_prepared = True
+            self._is_prepared = self._has_tables = True
 
         if not self._is_prepared:
             done = await self._pool.wait([self._pool.spawn(prepare)], 30)  # apart from any transaction of the caller
@@ -145,72 +203,126 @@ class _Core:
                 raise TimeoutError("the database has not answered within 30 s")
             done.pop().result()
 
+    async def _check_driver(self, guard: Guard) -> None:
+        driver, own = await guard.database.driver(), self._pool.own
+        has_limit = guard.can_cut() or self._pool.dialect is Dialect.SQLITE or (own and own.limits_reads)
+        if self._needs_limit and not has_limit:
+            raise Error(
+                f"the service cannot end a wait of the driver {type(driver).__module__}: "
+                "pass a URL, use psycopg, PyMySQL or mysqlclient, or set accept_no_time_limit=True"
+            )
+        if missing := missing_limits(driver):
+            self._report(Error(f"the pool can hang if the database's host vanishes: set {', '.join(missing)}"))
+
+    async def _prepare_for(self, db: Any) -> None:
+        """Prepare for a transaction that the program has begun. Its pool may have no second connection."""
+        if self._has_tables:
+            return
+        database = adapt(db, self._awaited)
+        if database.dialect is Dialect.SQLITE:  # a rollback may undo the tables, so the next call looks again
+            await database.require_transaction()
+            await self._tables.prepare(database, self._may_create)
+            return
+        await database.suit_pooler()
+        if await self._tables.exist(database):
+            self._has_tables = True
+        else:
+            await self._prepare()
+
+    async def _prepare_here(self) -> None:
+        """Prepare for a transaction in this thread, which Django's TestCase may have put into an atomic block."""
+        if self._pool.alias and self._pool.dialect is Dialect.SQLITE and self._pool.connect().in_atomic_block:
+            await self._prepare_for(self._pool.connect())
+        else:
+            await self._prepare()
+
     def _send(self, db: Any, address: str, value: object, **fields: Any) -> Coroutine[Any, Any, None]:
         """Do Outbox.add for a Message, or for json_message(value, **fields). It needs neither the broker nor start."""
-        if isinstance(value, Message) and fields:
-            raise TypeError("send takes either a message, or a value and its fields")
-        message = value if isinstance(value, Message) else json_message(value, **fields)
+        message = _message_of(value, fields)
         guard = latest.get()
         sends = guard.sends if guard and guard.database.db is db else []
         sends.append(None)
 
         async def add(number: int) -> None:
             sends[number] = False
-            await self._prepare()
+            await self._prepare_for(db)
             await resolved(self._tables.outbox.add(db, address, message))
             sends[number] = True
 
         return add(len(sends) - 1)
 
     @contextlib.asynccontextmanager
-    async def _transaction(self) -> AsyncIterator[Any]:
-        if (outer := latest.get()) and outer.is_running:
-            raise Error("a transaction cannot begin inside a handler or another transaction: use the db of that one")
-        await self._prepare()
-        async with guarded(self._pool, self._timeout) as guard, guard.transaction(self._tables.inbox(self._name)):
-            yield guard.database.db
+    async def _transaction(self, *, isolation: str | None = None) -> AsyncIterator[Any]:
+        level = check_level(isolation) or self._level
+        _refuse_nesting()
+        await self._prepare_here()
+        async with transact(self._pool, self._timeout, level, self._tables.inbox(self._name)) as db:
+            yield db
+
+    async def _deliver(self, address: str, value: object, **fields: Any) -> Delivered:
+        """Call the address's handler once, for a unit test, with what send would send. It needs no broker or start.
+
+        The transaction commits or rolls back as usual, but its messages are returned instead of sent. The inbox skips a
+        repeated ID. Raises ValueError if the address has no handler.
+        """
+        handler = self._handlers.get(self._full(address))
+        if not handler:
+            raise ValueError(f"the service has no handler for {address!r}, only for {list(self._handlers)}")
+        message = _message_of(value, fields)
+        _refuse_nesting()
+        await self._prepare_here()
+        return await deliver(handler, address, message)
 
     async def _start(self) -> Self:
         """Prepare the tables within 30 s, or raise. Then start the handlers and the relay, and wait for no broker."""
-        reserved = 2 if self._relays and self._pool.alias else 1  # with Django, the relay keeps its connection
-        counts = divide(self._handlers, self._pool.size(), reserved)
+        counts = divide(self._handlers, self._pool.size(), self._reserved)
         await self._prepare()
         if self._is_running():
             raise Error("the service has started already")
-        self._client = ClientCore(self._client.pool.settings, 30, self._client.pool.waiter)
+        client = self._client = ClientCore(self._client.pool.settings, 30, self._client.pool.waiter)
         self._started_in = os.getpid()
         self._end = math.inf
-        loops = [partial(self._repeat, 1, self._consume, each, self._handlers[each], counts[each]) for each in counts]
-        if self._relays:
-            loops.append(partial(self._repeat, 1, self._relay))
+
+        def repeat(pause: float, routine: Callable[[], Awaitable[None]]) -> Any:
+            return self._pool.spawn(partial(self._repeat, client, pause, routine))
+
+        self._consumers = [repeat(_RESTART_PAUSE, partial(self._consume, *each)) for each in counts.items()]
+        self._parts = [repeat(_RESTART_PAUSE, self._relay)] if self._relays else []
         if age := self._clean_after:
-            loops.append(partial(self._repeat, min(max(age / 10, 1), 3600), self._clean, age))
-        self._parts = [self._pool.spawn(each) for each in loops]
+            self._parts.append(repeat(min(max(age / 10, 1), 3600), partial(self._clean, age)))
         return self
 
-    async def _repeat(self, pause: float, routine: Callable[..., Awaitable[None]], *arguments: object) -> None:
-        client = self._client
-        while not client.stopping:
+    async def _repeat(self, client: ClientCore, pause: float, routine: Callable[[], Awaitable[None]]) -> None:
+        stopped = Deadline(None, lambda: client.stopping or self._is_stopping())
+        while not stopped.passed():
             try:
-                await client.connect(lambda: client.stopping)
-                await routine(*arguments)
+                await client.connect(stopped.passed)
+                await routine()
             except (Exception, SystemExit) as error:
-                if not client.stopping:
+                if not stopped.passed():
                     self._report(error)
-            await client.pool.waiter.sleep(pause, Deadline(None, lambda: client.stopping))
+            await client.pool.waiter.sleep(pause, stopped)
 
-    async def _consume(self, address: str, handler: Handler, count: int) -> None:
-        connections = Connections(self._pool.connect, self._awaited)
+    async def _consume(self, address: str, count: int) -> None:
+        handler = self._handlers[address]
+        borrow = partial(Connections(self._pool.connect, self._awaited).use, max(handler.timeout, SILENCE))
 
         async def handle(tx: Any, message: Message) -> None:
-            try:
-                await handler.handle(connections, message, lambda: tx.lost or time.monotonic() > self._end)
+            number = attempt_of(tx._core.state.subject.tag)
+            try:  # the work of a lost message is still of use, because its redelivery waits for the inbox's row
+                await handler.handle(borrow, message, number, lambda: time.monotonic() > self._end)
             except Exception as error:
                 self._report(error, is_logged=True)
                 raise
+            finally:
+                self._pool.renew_others()
 
         bind = partial(aio._bind, handle) if self._awaited else partial(_client._bind, blocking(handle))
         group = WorkerGroup(self._client, Source(address), bind, count, 1, partial(self._attached.add, address))
+        group.running.holds = True
+        self._groups[address] = group
+        if self._is_stopping():
+            return
         workers = await self._pool.wait([self._pool.spawn(group.work) for _ in range(count)], None)
         self._attached.discard(address)
         for each in workers:
@@ -222,17 +334,26 @@ class _Core:
         await relay.run()
 
     async def _clean(self, age: float) -> None:
-        before = datetime.now(UTC) - timedelta(seconds=age)
+        before, inbox = datetime.now(UTC) - timedelta(seconds=age), self._tables.inbox(self._name)
         for name in {self._name, *(each.inbox._consumer for each in self._handlers.values())}:
-            async with guarded(self._pool, 3600, closes=True) as guard:
-                await resolved(self._tables.inbox(name).clean(guard.database.db, before))
+            for consumer in consumer_keys(name):  # in this order, as Inbox.clean
+                deleted = 1
+                while deleted > 0 and not self._is_stopping():
+                    async with guarded(self._pool, 300, self._pool.own_level) as guard:
+                        deleted = await inbox._delete_batch(guard.database, consumer, before)
+        await close_connection(self._pool.connect())  # Django would keep it until the next round
 
     async def _stop(self, *_: object) -> None:
-        """Give running handlers 8 s, end their transactions, and return within 15 s. It may be called again."""
+        """Give running handlers stop_grace, end their transactions, and return within 7 s. It may be called again."""
         if self._started_in == os.getpid():
-            self._end = min(self._end, time.monotonic() + 8)
-            self._client.stopping = True
-            await self._pool.wait(self._parts, 11)
+            self._end = min(self._end, time.monotonic() + self._stop_grace)
+            for group in self._groups.copy().values():
+                group.halted = True
+            try:
+                await self._pool.wait(self._consumers, max(self._end + 3 - time.monotonic(), 0))
+            finally:
+                self._client.stopping = True  # until now, the relay has sent what the last handlers stored
+            await self._pool.wait(self._parts, 1)
             await self._client.pool.waiter.sleep(1, Deadline(None, lambda: not self._client.pool.close()))
         await self._pool.wait([self._pool.spawn(self._pool.close)], 1)
 
@@ -255,7 +376,8 @@ class _Core:
         async def ask_database() -> OutboxStatus | None:
             await self._prepare()
             async with guarded(self._pool, 4) as guard:
-                with contextlib.suppress(Error):  # the table has its old form
+                await self._tables.check_writable(guard.database)
+                with contextlib.suppress(Exception):  # the table has its old form, or the user only sends
                     return await read_status(guard.database, self._tables.outbox._table)
             return None
 
@@ -277,15 +399,16 @@ class Service(_Core):
     run = blocking(_Core._run)
     health = blocking(_Core._health)
     send = blocking(_Core._send)
+    deliver = blocking(_Core._deliver)
 
     @contextlib.contextmanager
-    def transaction(self) -> Iterator[Any]:
+    def transaction(self, *, isolation: str | None = None) -> Iterator[Any]:
         """Give db, and commit after the block. A synchronous standby then has all that the block has read or written.
 
         After any error but CommitUnknown, nothing is committed: TimeoutError, NoTransaction if the transaction has
         failed or ended in the block, and Error inside a handler or another transaction.
         """
-        manager = self._transaction()
+        manager = self._transaction(isolation=isolation)
         with contextlib.ExitStack() as stack:
             db = block(manager.__aenter__)
             stack.push(blocking(manager.__aexit__))
@@ -302,3 +425,4 @@ class AsyncService(_Core):
     health = _Core._health
     transaction = _Core._transaction
     send = _Core._send
+    deliver = _Core._deliver

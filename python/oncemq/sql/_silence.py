@@ -1,7 +1,7 @@
 """Giving up a database connection that has fallen silent, as after a failover.
 
 A thread shuts down the connection's socket, so that the driver's call fails as for any lost connection, and its pool
-replaces it. Only psycopg, psycopg2 and asyncpg have a public way to do that. With other drivers a limit does nothing.
+replaces it. A limit does nothing with SQLite, or with a driver that hides its socket in C.
 """
 
 import asyncio
@@ -16,6 +16,8 @@ import time
 from collections.abc import Callable
 from typing import Any, Self
 
+from ._hooks.private import socket_of
+
 SILENCE = 30
 """The seconds that a relay waits for the database, and the database for a relay that has the lock."""
 _TICK = 0.25
@@ -26,7 +28,7 @@ class Limit:
     """Ends a driver's connection after some seconds, unless its with block has ended. Any thread may call it.
 
     first limits only the wait for the answer to BEGIN. A driver sends that with a statement which may wait for a lock.
-    With psycopg and psycopg2, only Linux tells whether anything has arrived, and only for TCP.
+    With a socket, only Linux tells whether anything has arrived, and only for TCP.
     """
 
     def __init__(self, driver: Any, seconds: float, first: float = math.inf) -> None:
@@ -40,19 +42,23 @@ class Limit:
         self._terminate: Callable[[], object] | None = None
 
     def __enter__(self) -> Self:
-        if hasattr(self._driver, "is_in_transaction") and hasattr(self._driver, "terminate"):  # asyncpg
-            self._terminate = functools.partial(asyncio.get_running_loop().call_soon_threadsafe, self._driver.terminate)
-        elif hasattr(getattr(self._driver, "info", None), "transaction_status"):  # psycopg and psycopg2
+        if close := _way_to_close(self._driver):
+            self._terminate = functools.partial(asyncio.get_running_loop().call_soon_threadsafe, close)
+        elif hasattr(line := socket_of(self._driver), "fileno"):
             with contextlib.suppress(Exception):  # it may be closed
-                self._socket = socket.dup(self._driver.fileno())
+                self._socket = socket.dup(line.fileno())
         if self._first_end < math.inf:
             self._received_before = self._received()
-        if self._terminate or self._socket is not None:
-            _watchdog.add(self)
+        if self.can_cut():
+            watchdog.add(self)
         return self
 
     def __exit__(self, *_: object) -> None:
         self.cancel()
+
+    def can_cut(self) -> bool:
+        """Return whether it has a way to end the connection."""
+        return bool(self._terminate) or self._socket is not None
 
     def renew(self, seconds: float) -> None:
         """Start again. The time for the first answer stays."""
@@ -60,8 +66,8 @@ class Limit:
 
     def cancel(self) -> None:
         """Leave the connection alone from now on."""
-        with _watchdog.lock:
-            _watchdog.limits.discard(self)
+        with watchdog.lock:
+            watchdog.limits.discard(self)
             if self._socket is not None:
                 socket.close(self._socket)
                 self._socket = None
@@ -79,7 +85,7 @@ class Limit:
 
     def _lacks_first_answer(self) -> bool:
         if self._terminate:
-            return not self._driver.is_in_transaction()
+            return hasattr(self._driver, "is_in_transaction") and not self._driver.is_in_transaction()
         return bool(self._received_before) and self._received() == self._received_before
 
     def _received(self) -> bytes | None:
@@ -100,6 +106,13 @@ class Limit:
     def _open_socket(self) -> socket.socket:
         assert self._socket is not None
         return socket.socket(fileno=socket.dup(self._socket))
+
+
+def _way_to_close(driver: Any) -> Callable[[], object] | None:
+    """Return the method by which a driver for asyncio ends its connection without waiting."""
+    if hasattr(driver, "is_in_transaction"):  # asyncpg
+        return getattr(driver, "terminate", None)
+    return driver.close if hasattr(driver, "ensure_closed") else None  # aiomysql and asyncmy
 
 
 class _Watchdog:
@@ -132,6 +145,6 @@ class _Watchdog:
                     return
 
 
-_watchdog = _Watchdog()
+watchdog = _Watchdog()
 if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_watchdog.reset)
+    os.register_at_fork(after_in_child=watchdog.reset)

@@ -110,11 +110,6 @@ class Table:
                 return Result([], 0)
             raise
 
-    async def create(self, database: Database, definitions: dict[str, str]) -> None:
-        """Call create_missing, and commit."""
-        async with database.transaction():
-            await self.create_missing(database, definitions)
-
     async def create_missing(self, database: Database, definitions: dict[str, str]) -> None:
         """Create the tables and indexes that are missing. Their names and definitions are templates.
 

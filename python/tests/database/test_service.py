@@ -294,10 +294,18 @@ async def test_the_time_limit_ends_the_transaction_of_a_handler_that_hangs(shop)
 
 
 @on("", long=["url", "asyncpg", "django"])
-async def test_a_lost_message_ends_its_transaction(shop):
-    release = await hang(shop, shop.service(), shop.queue("sales", "settle-timeout=1s"), timeout=2 * PATIENCE)
-    await release()
-    assert not shop.count("done")
+async def test_the_work_of_a_lost_message_commits_once(shop):
+    service, queue, calls = shop.service(), shop.queue("sales", "settle-timeout=1s"), []
+
+    @shop.handle(service, queue, concurrency=1, timeout=PATIENCE)
+    async def book(db, sale):
+        calls.append(sale)
+        await shop.run(db, "INSERT INTO done SELECT 1 FROM pg_sleep(4)")
+
+    await shop.place(service, queue)
+    async with entered(service):
+        await shop.until(lambda: not shop.cluster.depth(queue))
+    assert (len(calls), shop.count("done")) == (1, 1)
 
 
 @on("", long=["url", "async-url"])
@@ -445,6 +453,9 @@ async def test_handlers_leave_the_pools_last_connection(shop):
         "must be a URL": {"database": sqlalchemy.orm.sessionmaker()},
         "lower-case": {"inbox_table": "Inbox"},
         "positive": {"timeout": -1},
+        "finite": {"stop_grace": -1},
+        "one of SERIALIZABLE": {"isolation": "AUTOCOMMIT"},
+        "name a file": {"database": "sqlite://"},
         "pasword": {"pasword": "secret"},
     }.items(),
 )

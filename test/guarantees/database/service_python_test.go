@@ -37,7 +37,7 @@ func TestPythonGuidesProgramsRunInTheirServers(t *testing.T) {
 	must(db.Exec("CREATE TABLE orders (id TEXT PRIMARY KEY); CREATE TABLE bills (id TEXT, cents INT)"))
 	check(os.CopyFS(dir, os.DirFS("testdata/django")))
 	blocks := must(manual.Read("../../..", "docs/clients/python-databases.md")).In("python")
-	for i, name := range []string{"billing.py", "api.py", "shop/views.py", "gunicorn.conf.py"} {
+	for i, name := range []string{"billing.py", "api.py", "shop/views.py", "gunicorn.conf.py", "test_bill.py"} {
 		check(os.WriteFile(filepath.Join(dir, name), []byte(blocks[i].Code), 0o600))
 	}
 	env := append(cluster.Python(t).Env, "BROKER_URL="+b.URLs(), "DATABASE_URL="+db.DSN)
@@ -80,6 +80,7 @@ func TestPythonGuidesProgramsRunInTheirServers(t *testing.T) {
 	until("all are billed", func() bool { return b.depth("orders") == 0 })
 	stop(billing, "")
 	want(t, "bills", db.count("bills"), orders)
+	runPython(t, env, "-m", "pytest", dir+"/test_bill.py")
 }
 
 func TestPythonServiceConfirmsNoReadThatTheStandbyLacks(t *testing.T) {
@@ -113,6 +114,14 @@ func TestPythonServiceChecksItsTransactionsInOtherDatabases(t *testing.T) {
 		runPython(t, nil, "service_tasks.py", "check", scheme+db.forPython())
 		want(t, kind+": rows and messages", fmt.Sprint(db.count("done"), db.count("oncemq_outbox")), "1 1")
 	}
+}
+
+func TestPythonServiceRefusesADriverThatItCannotInterrupt(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	cluster.NeedSetup(t, pythonDrivers)
+	out := runPython(t, nil, "service_tasks.py", "hidden_socket", newDatabase(t, "mysql").forPython())
+	want(t, out, strings.Contains(out, "driver mariadb") && strings.HasSuffix(out, "=True\naccepted\n"), true)
 }
 
 func TestAlembicLeavesOurTablesAlone(t *testing.T) {

@@ -39,6 +39,17 @@ def check():
         db.execute(insert)
 
 
+def hidden_socket():
+    """Pass an engine whose driver the service cannot interrupt."""
+    engine = sqlalchemy.create_engine(url.replace("+pymysql", "+mariadbconnector"))
+    for accepts in (False, True):
+        try:
+            with oncemq.sql.Service("shop", NO_BROKER, engine, accept_no_time_limit=accepts).transaction():
+                print("accepted")
+        except oncemq.Error as error:
+            print(error)
+
+
 def alembic():
     """Store a message in a service's outbox and in a separate one. Then apply Alembic's migration for no models."""
     from alembic.autogenerate import produce_migrations

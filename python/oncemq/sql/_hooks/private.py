@@ -15,6 +15,11 @@ def behind_pool_proxy(db: object) -> Any:
     return getattr(db, name, db) if name else db
 
 
+def socket_of(driver: object) -> Any:
+    """Return the socket of pg8000 or PyMySQL, without which nothing can end their wait, or else the driver."""
+    return getattr(driver, "_usock", None) or getattr(driver, "_sock", driver)
+
+
 def stop_asyncpg_cache(connection: Any) -> None:
     """Have the effect of statement_cache_size=0, for the scenario race with asyncpg behind PgBouncer."""
     with contextlib.suppress(AttributeError):

@@ -1,0 +1,130 @@
+"""The engine that a service opens for a URL."""
+
+import asyncio
+import contextlib
+import math
+import re
+import time
+from collections.abc import Callable
+from functools import partial
+from typing import Any, NamedTuple
+from urllib.parse import unquote
+
+import sqlalchemy
+
+from ._database import is_behind_pooler, resolved
+from ._silence import SILENCE, Limit
+
+_SIZE = 20
+_IDLE = 10  # seconds after which it closes an unused connection
+_LONGEST_WAIT = 365 * 24 * 3600  # that drivers accept, in seconds
+_TCP = {"connect_timeout": 10, "tcp_user_timeout": 30_000, "keepalives_idle": 10, "keepalives_interval": 5}
+# A pooler may run each transaction on another server connection, which lacks the statements that have names.
+_UNNAMED = {"statement_cache_size": 0, "prepared_statement_cache_size": 0, "prepared_statement_name_func": str}
+_LIBPQ_HOSTS = re.compile(r"(postgres[\w+]*://(?:[^/?]*@)?)([^/?@]*[,%][^/?@]*)([/?][^@]*)?")
+_HOST = re.compile(r"\[?([^,]+?)]?(?::(\d+))?(?:,|$)")
+
+
+class _Idle(NamedTuple):
+    since: float
+    record: Any  # its place in the pool
+    driver: Any
+
+
+class OwnEngine:
+    """Opens engines for one URL, and closes their idle connections. spawn is that of Pool."""
+
+    def __init__(self, text: str, awaited: bool, spawn: Callable[[Any], Any]) -> None:
+        url = _parse(text)
+        self._size = int(url.normalized_query.get("pool_size", ["0"])[0])
+        self._url = url.difference_update_query(["pool_size"])
+        self._awaited = awaited
+        self._spawn = spawn
+        self._idle: dict[object, _Idle] = {}  # by DB-API connection; whoever pops an entry owns that connection
+        self._closer: Any = None
+        self.limits_reads = "read_timeout" in _limits(url.get_driver_name(), 0)
+        """Whether the driver itself gives up a silent host."""
+
+    def open(self, needed: int, seconds: float) -> Any:
+        """Return an engine for work of some seconds. It has the needed connections, unless the URL has a size."""
+        limits = _limits(self._url.get_driver_name(), math.ceil(min(max(seconds, SILENCE) + 5, _LONGEST_WAIT)))
+        limits = {name: value for name, value in limits.items() if name not in self._url.query}
+        size = self._size or max(needed, _SIZE)
+        create: Any = sqlalchemy.create_engine
+        if self._awaited:
+            from sqlalchemy.ext.asyncio import create_async_engine as create
+        engine = create(self._url, connect_args=limits, pool_size=size, max_overflow=0, pool_use_lifo=True)
+        listen = partial(sqlalchemy.event.listen, getattr(engine, "sync_engine", engine))
+        listen("connect", self._note_idle)
+        listen("checkin", self._note_idle)
+        listen("checkout", self._take)
+        if engine.driver == "asyncpg":
+            listen("do_connect", _connect_asyncpg)
+        return engine
+
+    def _note_idle(self, connection: object, record: Any) -> None:
+        if connection is None:
+            return
+        self._idle[connection] = _Idle(time.monotonic(), record, record.driver_connection)
+        if not self._closer or self._closer.done():
+            with contextlib.suppress(RuntimeError):  # the event loop or the interpreter has ended
+                self._closer = self._spawn(self._keep_closing)
+
+    def _take(self, connection: object, record: Any, proxy: Any) -> None:
+        if not self._idle.pop(connection, None):
+            record.dbapi_connection = proxy.dbapi_connection = None
+            raise sqlalchemy.exc.DisconnectionError("the connection was idle, and is being closed")
+
+    async def _keep_closing(self) -> None:
+        while self._idle:
+            await resolved((asyncio.sleep if self._awaited else time.sleep)(1))
+            await self.close_idle(_IDLE)
+
+    async def close_idle(self, seconds: float) -> None:
+        """Close the connections that nobody has used for that long."""
+        for connection in self._idle.copy():
+            idle = self._idle.get(connection)
+            if not idle or time.monotonic() - idle.since < seconds or not self._idle.pop(connection, None):
+                continue
+            if idle.record.dbapi_connection is connection:
+                idle.record.dbapi_connection = None  # the pool then connects again
+            with contextlib.suppress(Exception), Limit(idle.driver, 1):
+                await resolved(getattr(idle.driver, "ensure_closed", idle.driver.close)())
+
+    def forget(self) -> None:
+        """Leave the present connections alone, as a forked child must."""
+        if self._closer and self._awaited:
+            with contextlib.suppress(RuntimeError):  # its event loop is closed
+                self._closer.cancel()
+        self._idle = {}
+        self._closer = None
+
+
+def _parse(text: str) -> sqlalchemy.URL:
+    """SQLAlchemy takes several hosts, or a socket's directory, only in the query."""
+    query = {}
+    if found := _LIBPQ_HOSTS.fullmatch(text):
+        hosts, ports = zip(*_HOST.findall(found[2]), strict=True)
+        query = {"host": unquote(",".join(hosts))} | ({"port": ",".join(ports)} if any(ports) else {})
+        text = found[1] + (found[3] or "")
+    url = sqlalchemy.make_url(text).update_query_dict(query)
+    if url.get_backend_name() == "sqlite" and url.database in (None, "", ":memory:"):
+        raise ValueError("each connection would have a database of its own: name a file, as in sqlite:///shop.db")
+    return url.set(drivername="postgresql+psycopg") if url.drivername in ("postgres", "postgresql") else url
+
+
+def _limits(driver: str, wait: int) -> dict[str, int]:
+    """Return the driver's own time limits. Those that cut any statement must be longer than every handler's."""
+    if driver in ("pymysql", "mysqldb", "mysqlconnector", "mariadbconnector"):
+        return {"connect_timeout": 10, "read_timeout": wait, "write_timeout": wait}
+    limits = {"psycopg": _TCP, "psycopg2": _TCP, "asyncpg": {"timeout": 10}, "pg8000": {"timeout": wait}}
+    return {"connect_timeout": 10} if driver in ("aiomysql", "asyncmy") else limits.get(driver, {})
+
+
+def _connect_asyncpg(dialect: Any, _: object, arguments: list[object], options: dict[str, object]) -> object:
+    """Only a pooler makes it worth the further round trip that each statement takes without a cache."""
+    connection = dialect.connect(*arguments, **options)
+    if not connection.run_async(is_behind_pooler):
+        return connection
+    connection.close()
+    return dialect.connect(*arguments, **options | _UNNAMED)

@@ -1,0 +1,185 @@
+"""The connections of a service, and the threads or tasks that use them."""
+
+import asyncio
+import concurrent.futures
+import contextlib
+import math
+import os
+import re
+import threading
+from collections.abc import AsyncIterator, Callable, Coroutine
+from importlib import import_module
+from typing import Any
+
+from .._waiting import block
+from ._classify import is_transient
+from ._connections import close_connection, is_closed
+from ._database import Database, Dialect, Statement, adapt
+from ._service_statements import report_statements
+
+READ_COMMITTED = "READ COMMITTED"
+_LEVELS = ("SERIALIZABLE", "REPEATABLE READ", READ_COMMITTED, "READ UNCOMMITTED")
+
+# Without one of these settings, PostgreSQL does not notice a closed socket while a statement waits, and keeps the
+# transaction's locks. Only the first is no query, after which the program could not choose an isolation level.
+_CHECK_SOCKET = "SET LOCAL client_connection_check_interval = 250"
+_LIMIT_STATEMENTS = (
+    "SELECT set_config('statement_timeout', '{}', true) WHERE current_setting('statement_timeout') = '0'"
+)
+_CAN_CHECK_SOCKET = """SELECT 1 WHERE position('linux' IN version()) > 0
+    AND current_setting('client_connection_check_interval', true) > ''"""
+_LONGEST_LIMIT = 2**31 - 1  # ms
+
+
+class Pool:
+    """An engine of SQLAlchemy, or a database of Django."""
+
+    def __init__(self, database: Any, awaited: bool, seconds: float) -> None:
+        """seconds is the time limit of the work."""
+        self.awaited = awaited
+        self.alias = database.alias if hasattr(database, "in_atomic_block") and not awaited else None
+        self.own = None
+        """It is set for a URL."""
+        self._process = os.getpid()
+        self._checks_socket = False
+        if not self.alias:
+            _check_sqlalchemy()
+            if isinstance(database, str):
+                self.own = import_module("._service_engine", __package__).OwnEngine(database, awaited, self.spawn)
+                database = self.own.open(0, seconds)
+            module = import_module("sqlalchemy.ext.asyncio" if awaited else "sqlalchemy.orm")
+            maker = module.async_sessionmaker if awaited else module.sessionmaker
+            self._sessions = database if isinstance(database, maker) else maker(database, expire_on_commit=False)
+            self._engine = self._sessions.kw.get("bind")
+            if not hasattr(self._engine, "dispose") or hasattr(self._engine, "sync_engine") != awaited:
+                others = "or an AsyncEngine" if awaited else "django.db.connection, or a blocking Engine"
+                raise TypeError(f"the database must be a URL, {others} or its {maker.__name__}")
+            report_statements(self._engine)
+        self.dialect = Dialect.named(database.vendor if self.alias else self._engine.dialect.name)
+        self.own_level = READ_COMMITTED if self.dialect is Dialect.POSTGRES else None
+        """That of the service's own transactions, whose snapshot must not be older than their wait for a lock."""
+
+    def fit(self, needed: int, seconds: float) -> None:
+        """Give the engine of a URL the needed connections, for work of some seconds."""
+        if self.own:
+            self._engine = self.own.open(needed, seconds)
+            self._sessions.configure(bind=self._engine)
+            report_statements(self._engine)
+
+    def connect(self) -> Any:
+        """Return a new session, or Django's connection for this thread."""
+        if self.alias:
+            return import_module("django.db").connections[self.alias]
+        if self._process != os.getpid():  # the pool may hold connections of the parent process
+            self._forget()
+            self._process = os.getpid()
+        return self._sessions(close_resets_only=False)  # or work after its end would be lost without an error
+
+    def _forget(self) -> None:
+        if self.own:
+            self.own.forget()
+        getattr(self._engine, "sync_engine", self._engine).dispose(close=False)
+
+    @contextlib.asynccontextmanager
+    async def lend(self) -> AsyncIterator[Database]:
+        """Lend a connection. Django's stays open, unless it may be broken."""
+        database = adapt(self.connect(), self.awaited)
+        database.source = self.connect
+        closes = database.pooled
+        try:
+            await database.connected_driver()
+            yield database
+        except Exception as error:
+            closes = closes or (is_transient(error) and not database.db.in_atomic_block)
+            raise
+        finally:
+            if closes or is_closed(database.db.connection):
+                await close_connection(database.db)
+
+    async def examine(self, database: Database) -> None:
+        """Find out what the server can do for opening."""
+        self._checks_socket = self.dialect is Dialect.POSTGRES and bool(
+            (await database.execute(_CAN_CHECK_SOCKET)).rows
+        )
+
+    def opening(self, level: str | None, seconds: float) -> list[Statement]:
+        """Return the first statements of a transaction with that isolation level and time limit."""
+        texts = [set_level(level)] if level and self.dialect is not Dialect.SQLITE else []  # which is serializable
+        if self.dialect is Dialect.POSTGRES:
+            ms = int(min((seconds + 1) * 1000, _LONGEST_LIMIT))
+            texts.append(_CHECK_SOCKET if self._checks_socket else _LIMIT_STATEMENTS.format(ms))
+        return [Statement(each, []) for each in texts]
+
+    def renew_others(self) -> None:
+        """Do for this thread's other databases what Django does after a request."""
+        for each in import_module("django.db").connections.all(initialized_only=True) if self.alias else ():
+            if each.alias != self.alias:
+                each.close_if_unusable_or_obsolete()
+
+    def size(self) -> float:
+        """Return the number of connections, which may be infinite. SQLAlchemy does not tell a pool's max_overflow."""
+        if self.alias:
+            return getattr(getattr(self.connect(), "pool", None), "max_size", math.inf)
+        return (hasattr(self._engine.pool, "overflow") and self._engine.pool.size()) or math.inf
+
+    async def close(self) -> None:
+        """Close the idle connections of an engine that it has opened."""
+        if self.own and self._process == os.getpid():
+            await self.own.close_idle(0)
+            self._forget()
+
+    def spawn(self, routine: Callable[[], Coroutine[Any, Any, Any]]) -> Any:
+        """Return a new task, or the future of a new thread, which closes its connections of Django at its end."""
+        if self.awaited:
+            return asyncio.get_running_loop().create_task(routine())
+        part: concurrent.futures.Future[object] = concurrent.futures.Future()
+        part.set_running_or_notify_cancel()
+
+        def run() -> None:
+            try:
+                with contextlib.ExitStack() as stack:
+                    if self.alias:
+                        stack.callback(import_module("django.db").connections.close_all)
+                    result = block(routine)
+                part.set_result(result)
+            except BaseException as error:
+                part.set_exception(error)
+
+        threading.Thread(target=run, name="oncemq-service", daemon=True).start()
+        return part
+
+    async def wait(self, parts: list[Any], seconds: float | None) -> set[Any]:
+        """Wait for results of spawn, cancel the tasks that take longer, and return the parts that are done."""
+        try:
+            if self.awaited and parts:
+                return (await asyncio.wait(parts, timeout=seconds))[0]
+            return concurrent.futures.wait(parts, seconds).done
+        finally:
+            for part in parts:
+                part.cancel()
+
+
+def _check_sqlalchemy() -> None:
+    version = import_module("sqlalchemy").__version__
+    if [int(each) for each in re.findall(r"\d+", version)] < [2, 0, 22]:
+        raise ImportError(f"the service needs SQLAlchemy 2.0.22 or later, not {version}")
+
+
+def check_level(isolation: str | None) -> str | None:
+    """Return an isolation level as SQL spells it, or raise ValueError."""
+    level = isolation and str(isolation).upper().replace("_", " ")
+    if isolation is not None and level not in _LEVELS:
+        raise ValueError(f"the isolation is {isolation!r}: want one of {', '.join(_LEVELS)}")
+    return level
+
+
+def set_level(level: str) -> str:
+    """Return the statement that gives the transaction a level. The server refuses it if it comes too late."""
+    return "SET TRANSACTION ISOLATION LEVEL " + level
+
+
+def missing_limits(driver: Any) -> list[str]:
+    """Return the time limits that a connection lacks. Only psycopg and psycopg2 show theirs."""
+    info = getattr(driver, "info", None)
+    given = getattr(info, "dsn_parameters", None) or getattr(info, "get_parameters", dict)()
+    return [name for name in ("connect_timeout", "tcp_user_timeout") if given and name not in given]

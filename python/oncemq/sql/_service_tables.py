@@ -1,0 +1,97 @@
+"""The tables of a service. Go's oncesql has the same rules."""
+
+import contextlib
+from functools import partial
+
+from .._errors import Error
+from ._classify import ReadOnly
+from ._database import Database, Dialect
+from ._inbox import AsyncInbox, Inbox
+from ._outbox import AsyncOutbox, Outbox
+
+_CREATE_SCHEMA = "CREATE SCHEMA IF NOT EXISTS oncemq"  # generated migrations look only at the default schema
+_COLUMNS = {"inbox": ("consumer", "id", "handled_at"), "outbox": ("seq", "order_key", "message")}
+_FIND_OTHER = """SELECT CAST(CAST(c.oid AS regclass) AS text) FROM pg_class c
+JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_attribute a ON a.attrelid = c.oid
+WHERE c.relkind IN ('r', 'p', 'v') AND a.attname IN (?, ?, ?) AND n.nspname || '.' || c.relname <> ?
+GROUP BY c.oid HAVING count(*) = 3 ORDER BY max(CAST(c.relkind AS text)) DESC, 1 LIMIT 1"""  # views come first
+# After a read, a transaction cannot wait for the lock to write. This takes it, and needs no table.
+_LOCK_SQLITE = "PRAGMA incremental_vacuum(1)"
+# It passes all of a server's checks for an insert.
+_INSERT_NOTHING = "INSERT INTO {table} (order_key, message) SELECT 0, '' FROM (SELECT 1) AS one WHERE 1 = 0"
+
+
+class Tables:
+    """The inbox, and an outbox without NOTIFY, whose lock would serialize commits. named has their names, or None."""
+
+    def __init__(
+        self, named: dict[str, str | None], awaited: bool, tracing: bool, accept_crash_loss: bool, dialect: Dialect
+    ) -> None:
+        prefix = "oncemq." if dialect is Dialect.POSTGRES else "oncemq_"
+        self._names = {kind: name or prefix + kind for kind, name in named.items()}
+        self.inbox = partial(  # it takes a consumer
+            AsyncInbox if awaited else Inbox, table=self._names["inbox"], accept_crash_loss=accept_crash_loss
+        )
+        self.outbox = (AsyncOutbox if awaited else Outbox)(
+            table=self._names["outbox"], notify=False, tracing=tracing, accept_crash_loss=accept_crash_loss
+        )
+        self._inbox = self.inbox("")
+        self._unnamed = [kind for kind in named if not named[kind] and dialect is Dialect.POSTGRES]
+        self._has_schema = dialect is Dialect.POSTGRES and any(each.startswith(prefix) for each in self._names.values())
+
+    def ddl(self, database: str) -> list[str]:
+        """Return the statements for the schema and both tables."""
+        return ([_CREATE_SCHEMA] if self._has_schema else []) + self._inbox.ddl(database) + self.outbox.ddl(database)
+
+    async def exist(self, database: Database) -> bool:
+        """Return whether both tables exist. Raises Fatal if a crash can undo the database's commits."""
+        await self.outbox._table.check(database)
+        return not await self._missing(database)
+
+    async def _missing(self, database: Database) -> list[str]:
+        tables = {"inbox": self._inbox._table, "outbox": self.outbox._table}
+        return [kind for kind, table in tables.items() if not await table._exists(database, "{base}")]
+
+    async def prepare(self, database: Database, may_create: bool) -> None:
+        """Create what is missing, without a commit. Raises Error if it may not, or beside earlier tables."""
+        if database.dialect is Dialect.SQLITE:
+            with contextlib.suppress(Exception):  # without the lock, it can still find that nothing is missing
+                await database.execute(_LOCK_SQLITE)
+        await self.outbox._table.check(database)
+        missing = await self._missing(database)
+        for kind in (each for each in missing if each in self._unnamed):
+            others = (await database.execute(_FIND_OTHER, *_COLUMNS[kind], self._names[kind])).rows
+            if others:
+                raise Error(
+                    f"the database has the table {others[0][0]} already: to keep it, set {kind}_table to its name, "
+                    f"spelled as before; if it is another program's, set that to {self._names[kind]}"
+                )
+        if missing and not may_create:
+            raise Error(f"the table {self._names[missing[0]]} is missing: run the statements of ddl")
+        if missing and self._has_schema:
+            await _create_schema(database)
+        if may_create:
+            await self._inbox._create_missing(database)
+            await self.outbox._table.create_or_upgrade(database)
+
+    async def check_writable(self, database: Database) -> None:
+        """Raise unless the database would take a handler's rows and sends. It writes nothing."""
+        if not await self.exist(database):
+            raise Error("a table of the service is missing")
+        if database.dialect is not Dialect.SQLITE:  # where even that insert would wait for the one writer
+            await self.outbox._table.run(database, _INSERT_NOTHING)
+        elif (await database.execute("PRAGMA query_only")).rows[0][0]:
+            raise ReadOnly("the database is read-only")
+
+
+async def _create_schema(database: Database) -> None:
+    """Even IF NOT EXISTS needs the permission to create schemas."""
+    await database.execute("SELECT pg_advisory_xact_lock(hashtext('oncesql oncemq'))")
+    if (await database.execute("SELECT 1 FROM pg_namespace WHERE nspname = 'oncemq'")).rows:
+        return
+    await database.execute(_CREATE_SCHEMA)
+    if (await database.execute("SELECT 1 WHERE current_schema() = 'oncemq'")).rows:
+        raise Error(
+            "oncemq would become the user's default schema, where generated migrations drop our "
+            "tables: give the user another name or search_path, or run the statements of ddl"
+        )
