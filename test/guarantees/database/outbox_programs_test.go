@@ -31,7 +31,7 @@ type outboxProgram interface {
 	status() oncesql.OutboxStatus
 }
 
-// ownGroups is the group with which add gives each message one of its own. Java's program lacks it.
+// ownGroups is the group with which add gives each message one of its own.
 const ownGroups = "*"
 
 // outboxSite is where an outbox program runs.

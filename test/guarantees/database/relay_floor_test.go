@@ -22,7 +22,7 @@ type floorSite struct {
 // The database's default level is SERIALIZABLE. The relay's user has only the manual's grants.
 func TestRelaysSkipDeletedRowsButNoLateOne(t *testing.T) {
 	t.Parallel()
-	for _, kind := range []string{"go", "python", "asyncpg", "sqlalchemy", "node-pg", "node-knex"} {
+	for _, kind := range []string{"go", "python", "asyncpg", "sqlalchemy", "node-pg", "node-knex", "java"} {
 		t.Run(kind, func(t *testing.T) {
 			testkit.LongOnly(t) // a relay reviews its floor only once a second
 			t.Parallel()
@@ -111,7 +111,7 @@ func (s floorSite) pollsCheaply() {
 func TestLargeTransactionsLockAllGroupsOnlyAtHalfOfTheLockTable(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
-	for _, kind := range []string{"go", "python", "node-pg"} {
+	for _, kind := range []string{"go", "python", "node-pg", "java"} {
 		t.Run(kind, func(t *testing.T) {
 			_, db := ownPostgres(t)
 			p := outboxSite{t, newBroker(t), db, "jobs"}.start(kind)

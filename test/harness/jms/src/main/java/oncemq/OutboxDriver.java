@@ -56,9 +56,10 @@ public final class OutboxDriver {
     private static void add(Outbox outbox, DataSource pool, String[] words) throws SQLException {
         try (Connection db = pool.getConnection()) {
             db.setAutoCommit(false);
-            OutboxMessage message = OutboxMessage.to(words[1]).group(words[2].equals("-") ? null : words[2]);
             for (int i = 0; i < Integer.parseInt(words[4]); i++) {
-                outbox.add(db, message.type(Integer.toString(Integer.parseInt(words[3]) + i)));
+                String number = Integer.toString(Integer.parseInt(words[3]) + i);
+                String group = words[2].equals("-") ? null : words[2].replace("*", number);
+                outbox.add(db, OutboxMessage.to(words[1]).group(group).type(number));
             }
             db.commit();
         }

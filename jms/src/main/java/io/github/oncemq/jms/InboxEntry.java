@@ -38,7 +38,7 @@ final class InboxEntry {
     private final String places; // and in all others
     private final Identity message;
     private final String[] own; // the fields of its place row
-    private final String body; // its hash; "" without an address, when the row stands only for its position
+    private final String body; // the hash in its row: none without an address, as the position then decides
 
     InboxEntry(Table table, String consumer, Identity message) {
         this.table = table;
@@ -158,7 +158,7 @@ final class InboxEntry {
             if (sameQueue && own[deciding].equals(other[deciding])) {
                 checkFinished(place.getValue());
                 doubtful = true;
-                found |= other.length == BODY || other[BODY].equals(body) || body.isEmpty();
+                found |= other.length == BODY || hasBody(other[BODY]);
             } else if (sameQueue) {
                 doubtful |= !addressed;
             } else {
@@ -175,6 +175,11 @@ final class InboxEntry {
             throw usedId(row);
         }
         return false;
+    }
+
+    private boolean hasBody(String hash) {
+        String received = body.isEmpty() ? message.body.get() : body;
+        return received.isEmpty() || received.equals(hash);
     }
 
     /** The step comes first, because a dead letter keeps only the start of its reason. */

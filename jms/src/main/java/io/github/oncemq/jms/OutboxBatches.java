@@ -41,17 +41,15 @@ final class OutboxBatches {
     /** Uses a single statement, which sees each row together with all earlier rows of its group. */
     private static List<OutboxRow> list(Table table, String address, long after) throws SQLException {
         String earlier = "SELECT 1 FROM {table} AS b {by group} WHERE b.blocked_group = f.order_key";
-        if (after > 0) {
-            earlier += " AND b.seq <= " + after;
-        } else if (!address.isEmpty()) {
-            earlier = "SELECT 0"; // nothing comes before them, and MariaDB would read whole groups to find that out
+        if (!address.isEmpty()) { // nothing precedes the first, and MariaDB would read whole groups to find that out
+            earlier = after > 0 ? earlier + " AND b.seq <= " + after : "SELECT 0";
         }
         String range = table.isPostgres() // which may scan the primary key for the other form
-                ? "(blocked_address, seq) > (?, ?) ORDER BY blocked_address, seq"
-                : "blocked_address = ? AND seq > ? ORDER BY seq";
+                ? "(blocked_address, seq) > (?, ?) AND blocked_address <= ? ORDER BY blocked_address, seq"
+                : "blocked_address = ? AND seq > ? AND blocked_address <= ? ORDER BY seq";
         return table.query("SELECT seq, order_key, size, {now} - added_at, (" + earlier + " LIMIT 1) FROM ("
-                + "SELECT seq, order_key, length(message) AS size, added_at, blocked_address FROM {table} {by address} "
-                + "WHERE " + range + " LIMIT " + MAX_ROWS + ") AS f WHERE blocked_address = ? ORDER BY seq",
+                + "SELECT seq, order_key, length(message) AS size, added_at FROM {table} {by address} "
+                + "WHERE " + range + " LIMIT " + MAX_ROWS + ") AS f ORDER BY seq",
                 OutboxRow::new, address, after, address);
     }
 

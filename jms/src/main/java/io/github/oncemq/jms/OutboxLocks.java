@@ -14,7 +14,7 @@ final class OutboxLocks {
     private static final long ALL_GROUPS = -2; // shared with each group's lock, or exclusive
     private static final long ESCALATION = -3; // held by the one transaction that may wait for ALL_GROUPS
 
-    /** From this many locks on, a transaction locks all groups, because PostgreSQL's lock table is small. */
+    /** After this many groups, a transaction asks whether it must lock all, as PostgreSQL's lock table is small. */
     private static final int ESCALATE_AT = 500;
     private static final int SLOTS = 1 << 16;
     private static final String LOCK_SLOT = "INSERT INTO {table}_locks VALUES (?) ON DUPLICATE KEY UPDATE slot = slot";
@@ -30,13 +30,16 @@ final class OutboxLocks {
             + "COALESCE(NULLIF(current_setting('oncesql.{index}', true), ''), '0')::int AS n OFFSET 0) AS calls";
 
     /**
-     * Two transactions that both wait for all groups deadlock, so the second goes on with single ones. With half of the
-     * lock table it accepts the deadlock, which fails only one transaction; a full lock table fails everyone's.
+     * Finds a row if the transaction has many locks, and more would fill half of the server's lock table. Two that both
+     * wait for all groups deadlock, so the second goes on with single ones. Before the table is full it accepts the
+     * deadlock, which fails only one transaction; a full lock table fails everyone's.
      */
-    private static final String MUST_ESCALATE = "SELECT 1 FROM pg_locks "
-            + "WHERE pid = pg_backend_pid() AND locktype = 'advisory' HAVING CASE WHEN count(*) < ? THEN false "
-            + "WHEN count(*) * 2 >= current_setting('max_locks_per_transaction')::bigint "
-            + "* current_setting('max_connections')::int THEN true ELSE pg_try_advisory_xact_lock(?) END";
+    private static final String MUST_ESCALATE = "SELECT 1 FROM (SELECT count(*) + " + ESCALATE_AT + " AS needed, "
+            + "count(*) FILTER (WHERE pid = pg_backend_pid() AND locktype = 'advisory') AS own, "
+            + "current_setting('max_locks_per_transaction')::bigint * current_setting('max_connections')::int AS room "
+            + "FROM pg_locks WHERE NOT fastpath AND mode <> 'SIReadLock') AS locks "
+            + "WHERE CASE WHEN own < " + ESCALATE_AT + " OR needed * 2 <= room THEN false WHEN needed > room THEN true "
+            + "ELSE pg_try_advisory_xact_lock(?) END";
 
     /** How long a relay waits for its lock, and how long the server waits for the relay that has it. */
     private static final int WAIT_SECONDS = 10;
@@ -78,7 +81,7 @@ final class OutboxLocks {
         }
         long salt = keyOf(table.name);
         long calls = table.number(LOCK_GROUP, key ^ salt, ALL_GROUPS ^ salt);
-        if (calls % ESCALATE_AT == 0 && table.number(MUST_ESCALATE, ESCALATE_AT, ESCALATION ^ salt) == 1) {
+        if (calls % ESCALATE_AT == 0 && table.number(MUST_ESCALATE, ESCALATION ^ salt) == 1) {
             table.execute("SELECT pg_advisory_xact_lock(?), set_config('oncesql.{index}', '-1', true)",
                     ALL_GROUPS ^ salt);
         }

@@ -51,6 +51,7 @@ public final class OutboxRelay implements AutoCloseable {
     private final Semaphore probes = new Semaphore(POOL_PROBES);
     private final Wakeups wakeups = new Wakeups();
     private volatile boolean closed;
+    private RelayFloor floor = new RelayFloor();
     private long failedNanos; // how long the failed transactions have taken since the last prompt one
 
     // The relay marks a row that cannot go. It retries such rows in rounds, with one batch for each address.
@@ -140,6 +141,7 @@ public final class OutboxRelay implements AutoCloseable {
                 return;
             }
             LOG.warn("The relay of {} will try again after {}", tableName, e.toString());
+            floor = new RelayFloor(); // the database may be another one now
             broker.endSessions();
             if (e instanceof SQLException) {
                 probePool();
@@ -248,7 +250,8 @@ public final class OutboxRelay implements AutoCloseable {
         List<OutboxRow> moved = inTransaction(table -> {
             long lockedAt = System.nanoTime();
             OutboxLocks.lockRelay(table);
-            List<OutboxRow> batch = sorter.apply(OutboxBatches.read(table, address, after));
+            long start = address.isEmpty() ? floor.seq(table) : after;
+            List<OutboxRow> batch = sorter.apply(OutboxBatches.read(table, address, start));
             Set<Long> seqs = batch.stream().map(row -> row.seq).collect(Collectors.toSet());
             if (!confirmed.isEmpty()) {
                 batch = batch.stream().filter(row -> confirmed.contains(row.seq)).collect(Collectors.toList());

@@ -21,12 +21,15 @@ final class Table {
     /** The limit of silence for work on very many rows, or behind a busy PgBouncer, whose clients wait up to 120 s. */
     static final int SLOW_WORK_MILLIS = 130_000;
 
+    /** With a stricter level, a statement after the wait for a lock would miss what its holder has committed. */
+    private static final String OWN_LEVEL = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; ";
+
     /** These names leave space for a suffix within PostgreSQL's 63 bytes. */
     private static final Pattern NAME = Pattern.compile("([a-z_][a-z0-9_]*\\.)?[a-z_][a-z0-9_]{0,49}");
 
     /**
-     * Creates a table, moves it to a schema of its own, and leaves a view in its place. Its query of pg_type takes a
-     * new lock, without which to_regclass could miss what another process has just created.
+     * Creates a table, moves it to a schema of its own, and leaves a view in its place. Here and in {@link #exists},
+     * pg_type takes a new lock, without which to_regclass could miss what another process has just created.
      */
     private static final String SHELTER = String.join("\n",
             "DO $$ DECLARE home text := quote_ident('oncemq_' || current_schema()); BEGIN",
@@ -50,10 +53,12 @@ final class Table {
     final Dialect dialect;
     private final Connection connection;
     private final List<String> undo; // see changeSession
+    private boolean lacksLevel; // the first statement brings it, which saves a round trip
 
     /** Joins the connection's transaction. */
     Table(Connection connection, String name) throws SQLException {
         this(connection, name, List.of());
+        lacksLevel = false;
     }
 
     private Table(Connection connection, String name, List<String> undo) throws SQLException {
@@ -65,6 +70,7 @@ final class Table {
         this.name = name;
         this.undo = undo;
         dialect = Dialect.of(connection.getMetaData().getDatabaseProductName());
+        lacksLevel = isPostgres();
     }
 
     static String checkName(String name) {
@@ -165,7 +171,7 @@ final class Table {
 
     private boolean exists(String suffix) throws SQLException {
         if (isPostgres()) {
-            return number("SELECT count(to_regclass('{table}" + suffix + "'))") > 0;
+            return number("SELECT count(*) FROM pg_type WHERE typrelid = to_regclass('{table}" + suffix + "')") > 0;
         }
         String schema = name.contains(".") ? "'" + name.substring(0, name.indexOf('.')) + "'" : "DATABASE()";
         return number("SELECT count(*) FROM information_schema.tables WHERE table_schema = " + schema
@@ -174,11 +180,7 @@ final class Table {
 
     /** Runs a statement, and returns the number of rows that it has changed. */
     int execute(String template, Object... arguments) throws SQLException {
-        return prepare(template, statement -> {
-            bind(statement, arguments);
-            statement.execute();
-            return statement.getUpdateCount();
-        });
+        return run(template, arguments, Statement::getUpdateCount);
     }
 
     /**
@@ -198,10 +200,9 @@ final class Table {
     }
 
     <R> List<R> query(String template, Use<ResultSet, R> reader, Object... arguments) throws SQLException {
-        return prepare(template, statement -> {
-            bind(statement, arguments);
+        return run(template, arguments, statement -> {
             List<R> all = new ArrayList<>();
-            try (ResultSet rows = statement.executeQuery()) {
+            try (ResultSet rows = statement.getResultSet()) {
                 while (rows.next()) {
                     all.add(reader.apply(rows));
                 }
@@ -214,6 +215,19 @@ final class Table {
     long number(String template, Object... arguments) throws SQLException {
         List<Long> found = query(template, row -> row.getLong(1), arguments);
         return found.isEmpty() ? 0 : found.get(0);
+    }
+
+    private <R> R run(String template, Object[] arguments, Use<Statement, R> result) throws SQLException {
+        boolean setsLevel = lacksLevel;
+        lacksLevel = false;
+        return prepare(setsLevel ? OWN_LEVEL + template : template, statement -> {
+            bind(statement, arguments);
+            statement.execute();
+            if (setsLevel) {
+                statement.getMoreResults();
+            }
+            return result.apply(statement);
+        });
     }
 
     <R> R prepare(String template, Use<PreparedStatement, R> use) throws SQLException {

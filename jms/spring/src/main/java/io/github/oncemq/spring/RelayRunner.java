@@ -39,6 +39,7 @@ final class RelayRunner extends PeriodicTask implements AutoCloseable {
     private final SingletonSupplier<OncemqConnectionFactory> factory = SingletonSupplier.of(this::findFactory);
     private final CompletableFuture<Void> firstLook = new CompletableFuture<>();
     private final Map<DataSource, OutboxRelay> relays = new ConcurrentHashMap<>(); // changed under this object's lock
+    private volatile OncemqConnectionFactory gated; // null until the relay's factory is known
     private volatile boolean unused;
     private volatile boolean hasCommitted;
     private volatile OutboxStatus status; // null if the last look has failed
@@ -54,7 +55,8 @@ final class RelayRunner extends PeriodicTask implements AutoCloseable {
     }
 
     private OncemqConnectionFactory findFactory() {
-        broker.applications().setGroupGate(order);
+        gated = broker.applications();
+        gated.setGroupGate(order);
         return broker.factory();
     }
 
@@ -154,6 +156,9 @@ final class RelayRunner extends PeriodicTask implements AutoCloseable {
 
     @Override
     public void close() {
+        if (gated != null) { // a bean that is destroyed later may still send
+            gated.setGroupGate(null);
+        }
         order.close();
     }
 }

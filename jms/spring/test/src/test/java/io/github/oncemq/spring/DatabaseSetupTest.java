@@ -15,13 +15,19 @@ import java.sql.DatabaseMetaData;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CyclicBarrier;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.logging.Level;
 import javax.sql.DataSource;
@@ -33,6 +39,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledIfEnvironmentVariable;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.boot.test.system.CapturedOutput;
@@ -42,6 +50,7 @@ import org.springframework.core.io.ClassPathResource;
 import org.springframework.core.io.DefaultResourceLoader;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
+import org.springframework.jdbc.datasource.SingleConnectionDataSource;
 import org.springframework.jms.annotation.JmsListener;
 import org.springframework.jms.core.JmsTemplate;
 import org.springframework.jms.support.SimpleJmsHeaderMapper;
@@ -244,6 +253,34 @@ class DatabaseSetupTest {
                         Nodes.await(() -> jdbc.queryForObject(tables, Integer.class) == 1);
                     });
         }
+    }
+
+    /** Each connection has cached that the table is missing, as a pooled one may have. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void manyInstancesCreateTheTablesTogetherAtAnyLevel(boolean isNamed) throws Exception {
+        int instances = 8;
+        var together = new CyclicBarrier(instances);
+        Callable<Long> instance = () -> {
+            var outbox = new io.github.oncemq.jms.Outbox(isNamed ? "oncemq_outbox" : null);
+            try (Connection connection = database.getConnection()) {
+                connection.setTransactionIsolation(Connection.TRANSACTION_SERIALIZABLE);
+                DataSource pool = new SingleConnectionDataSource(connection, true);
+                if (URL.contains("postgresql")) {
+                    new JdbcTemplate(pool).execute("SELECT count(to_regclass('oncemq_outbox'))");
+                }
+                together.await();
+                outbox.createTable(pool);
+                new io.github.oncemq.jms.Inbox("billing", isNamed ? "oncemq_inbox" : null).createTable(pool);
+                assertThat(connection.getTransactionIsolation()).isEqualTo(Connection.TRANSACTION_SERIALIZABLE);
+                return outbox.status(pool).getRows();
+            }
+        };
+        ExecutorService threads = Executors.newCachedThreadPool();
+        for (Future<Long> rows : threads.invokeAll(Collections.nCopies(instances, instance))) {
+            assertThat(rows.get()).isZero();
+        }
+        threads.shutdown();
     }
 
     @Test

@@ -273,7 +273,7 @@ class DatabaseTest {
         }
         Table table = new Table(db, "oncemq_outbox");
         if (table.isPostgres()) {
-            assertTrue(table.number("SELECT count(*) FROM pg_locks WHERE pid = pg_backend_pid()") < 600);
+            assertTrue(table.number("SELECT count(*) FROM pg_locks WHERE pid = pg_backend_pid()") > 600);
         }
         commitAndRelay();
         receive(name + ".599");
