@@ -14,6 +14,7 @@ import { type QueryFunction, queryOf, WAIT_FOR_DISK } from "./sql-query.js";
 const TO_DISK = `SELECT ${WAIT_FOR_DISK}`;
 /** What the server does about a transaction that its client has given up. Only Linux is sure to check the socket. */
 const SERVER_LIMITS = `SELECT current_setting('statement_timeout') <> '0' AS has_timeout,
+  current_setting('idle_in_transaction_session_timeout') <> '0' AS has_idle_limit,
   current_setting('client_connection_check_interval', true) = '0' AND version() LIKE '%linux%' AS can_check`;
 const END_SESSION = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = $1";
 /** The connections that Prisma's hidden pool probably has, which is the default of pg. */
@@ -79,12 +80,14 @@ function withPool(pool: any): Library {
 
 /** When an attempt ends early, this closes its connection, so nothing that the function does later can commit. */
 function transactIn(pool: DatabasePool): Transact {
-  let server: { has_timeout: boolean; can_check: boolean } | undefined;
-  // By default the server does not notice a closed socket while a statement runs, and keeps its locks.
+  let server: Record<"has_timeout" | "has_idle_limit" | "can_check", boolean> | undefined;
+  // By default the server keeps the locks of a client that is cut off, or that leaves while a statement runs.
   const beginLimited = async (db: Database, { ended, rules: { timeout, level } }: Attempt) => {
     server ??= (await limited(db.query(SERVER_LIMITS), SILENCE_MS, ended)).rows[0];
     let script = level ? `BEGIN ISOLATION LEVEL ${level}` : "BEGIN";
     if (!server?.has_timeout) script += `; SET LOCAL statement_timeout = ${Math.min(timeout + 1000, LONGEST)}`;
+    const idleMs = Math.min(timeout + SILENCE_MS, LONGEST); // the function may block the event loop past its limit
+    if (!server?.has_idle_limit) script += `; SET LOCAL idle_in_transaction_session_timeout = ${idleMs}`;
     if (server?.can_check) script += "; SET LOCAL client_connection_check_interval = 500";
     await begin(pool, db, script, ended);
   };
@@ -207,7 +210,7 @@ function withPrisma(prisma: any, databaseUrl?: string): Library {
       } finally {
         refusal = new OncemQError("the transaction has ended: its function must await all its work");
         // Prisma can neither cancel a statement nor close its connection. If this fails, the server is gone.
-        if (ended.passed && statements.size > 0) own.pool.query(END_SESSION, [name]).catch(() => {});
+        if (ended.passed) await limited(own.pool.query(END_SESSION, [name])).catch(() => {});
         // The later statements of a nested write would follow the end of the transaction, and commit by themselves.
         await Promise.allSettled(statements);
       }
