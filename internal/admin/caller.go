@@ -211,7 +211,7 @@ func (a *api) require(r *http.Request, right command.Permission, address string)
 func (a *api) deny(r *http.Request, right command.Permission, address string) error {
 	user, address := callerOf(r).name, fmt.Sprintf("%.300s", address)
 	a.Logger.Warn("permission denied", "event", "audit.denied", "user", user, "permission", right.String(),
-		"right", right.String(), "address", address, "peer", r.RemoteAddr)
+		"address", address, "peer", r.RemoteAddr)
 	if address != anyAddress {
 		address = strconv.Quote(address)
 	}

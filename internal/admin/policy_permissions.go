@@ -38,7 +38,7 @@ func (a *api) mayChangePolicy(r *http.Request, name string, values []command.Pol
 func (a *api) denyChange(r *http.Request, no *missingPermission) error {
 	user := callerOf(r).name
 	a.Logger.Warn("a change would exceed its author's permissions", "event", "audit.denied",
-		"user", user, "permission", no.permission.String(), "right", no.permission.String(), "address", no.address,
+		"user", user, "permission", no.permission.String(), "address", no.address,
 		"peer", r.RemoteAddr)
 	return withStatus(http.StatusForbidden,
 		fmt.Errorf("user %s needs the %s permission on %q for this change: %s", user, no.permission, no.address, no.why))

@@ -34,8 +34,6 @@ type Setting struct {
 	Reloads bool   `json:"reloads"`
 	// Default is the value that applies if Value is empty, or a description of it.
 	Default string `json:"default,omitempty"`
-	// ReplacedBy is set if Name is an old name. The setting is then also listed under this, its documented name.
-	ReplacedBy string `json:"replaced_by,omitempty"`
 }
 
 // Reloaded names the settings that a reload has changed, and those that need a restart.

@@ -459,7 +459,7 @@ func otherVoters(c *cobra.Command) (up, open bool) {
 
 func undrainCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "undrain", Aliases: []string{"revive"}, Short: "Let a drained node accept clients again", Args: noArgs,
+		Use: "undrain", Short: "Let a drained node accept clients again", Args: noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var s admin.NodeService
 			if err := callAPI(c, http.MethodPost, "/api/v1/node/revive", nil, &s); err != nil {

@@ -33,14 +33,12 @@ func configFile(c *cobra.Command) string {
 func withSettings(c *cobra.Command, shown bool) *cobra.Command {
 	c.Flags().StringArray("set", nil, "a setting as `NAME=VALUE`; may be repeated")
 	for _, s := range config.Settings() {
-		for _, name := range s.Names() {
-			if s.Traits&config.Switch != 0 {
-				c.Flags().Bool(name, false, s.Usage)
-			} else {
-				c.Flags().String(name, s.Default, s.Usage)
-			}
-			c.Flag(name).Hidden = !shown || s.Traits&config.Hidden != 0 || name != s.Name
+		if s.Traits&config.Switch != 0 {
+			c.Flags().Bool(s.Name, false, s.Usage)
+		} else {
+			c.Flags().String(s.Name, s.Default, s.Usage)
 		}
+		c.Flag(s.Name).Hidden = !shown || s.Traits&config.Hidden != 0
 	}
 	return c
 }
@@ -49,10 +47,8 @@ func sourcesOf(c *cobra.Command) config.Sources {
 	s := config.Sources{File: configFile(c), Env: os.LookupEnv, Flags: map[string]string{}}
 	s.Set, _ = c.Flags().GetStringArray("set") // empty if the command has no such flag
 	for _, x := range config.Settings() {
-		for _, name := range x.Names() {
-			if c.Flags().Changed(name) {
-				s.Flags[x.Name] = flagOf(c, name)
-			}
+		if c.Flags().Changed(x.Name) {
+			s.Flags[x.Name] = flagOf(c, x.Name)
 		}
 	}
 	return s
@@ -150,9 +146,8 @@ func (c *call) settingsTable(all []admin.Setting, columns string) error {
 	return c.table("settings", all, columns)
 }
 
-// readableSettings drops old names, sorts by subject, and fills in the defaults. A description is in parentheses.
+// readableSettings sorts by subject, and fills in the defaults. A description is in parentheses.
 func readableSettings(all []admin.Setting) []admin.Setting {
-	all = slices.DeleteFunc(all, func(s admin.Setting) bool { return s.ReplacedBy != "" })
 	rank := map[string]int{}
 	for _, subject := range config.Subjects() {
 		for _, s := range subject.Settings {
@@ -208,7 +203,7 @@ func diffConfig(c *call) error {
 	var rows []object
 	for _, s := range running {
 		overridden := strings.HasPrefix(s.Origin, "--") || strings.HasPrefix(s.Origin, "$")
-		if v := file.Of(s.Name); v != nil && !v.Matches(s.Value) && !overridden && s.ReplacedBy == "" {
+		if v := file.Of(s.Name); v != nil && !v.Matches(s.Value) && !overridden {
 			rows = append(rows, object{"name": s.Name, "running": s.Value, "file": v.Text, "reloads": s.Reloads})
 		}
 	}

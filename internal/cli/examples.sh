@@ -208,7 +208,6 @@ oncemq cluster step-down
 oncemq cluster prepare-stop --over 1s
 oncemq cluster drain --over 1s
 oncemq cluster undrain
-	says 'is open to clients' oncemq cluster revive
 oncemq cluster rebalance
 oncemq cluster finalize
 oncemq cluster set-time

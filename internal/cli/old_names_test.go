@@ -2,10 +2,7 @@ package cli
 
 import (
 	"encoding/json"
-	"fmt"
-	"io"
 	"net/http"
-	"os"
 	"path/filepath"
 	"reflect"
 	"regexp"
@@ -15,7 +12,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cli/demo"
-	"github.com/oncemq/oncemq/internal/config"
 )
 
 // namePair is a row of the table in docs/reference/old-names.md.
@@ -58,7 +54,7 @@ func TestDocumentedPairsWorkUnderBothNames(t *testing.T) {
 				return
 			}
 			check := map[string]func(namePair, string){
-				"command": o.wantCommand, "setting": o.wantSetting, "route": o.wantRoute,
+				"route":     o.wantRoute,
 				"parameter": o.wantIncarnationChecked, "request key": o.wantIncarnationChecked,
 			}[p.kind]
 			check(p, p.name)
@@ -97,32 +93,6 @@ func (o operator) wantEqualKeys(p namePair, output any) {
 	o.Errorf("%s has no key %s", p.where, p.old)
 }
 
-func (o operator) wantCommand(p namePair, name string) {
-	c, rest, err := rootCommand(io.Discard).Find(append(strings.Fields(p.where)[1:], name))
-	if err != nil || len(rest) > 0 || c.Name() != p.name {
-		o.Errorf("%s finds %q with the arguments %v: %v", name, c.Name(), rest, err)
-	}
-}
-
-// wantSetting sets a setting in each source, and expects both of its names in the JSON output.
-func (o operator) wantSetting(p namePair, name string) {
-	file := filepath.Join(o.TempDir(), "oncemq.yaml")
-	o.must(os.WriteFile(file, []byte(name+": true\n"), 0o600))
-	for _, args := range [][]string{{"--" + name + "=true"}, {"--set", name + "=true"}, {"-c", file}, nil} {
-		o.Run(fmt.Sprint(name, len(args)), func(t *testing.T) {
-			if args == nil {
-				t.Setenv(config.EnvName(name), "true")
-			}
-			out, _ := execute(t, exitOK, append([]string{"config", "show", "-o", "json"}, args...)...)
-			rows := viaJSON[struct{ Settings []admin.Setting }](json.RawMessage(out)).Settings
-			if len(rows) != 2 || rows[0].Name != p.name || rows[1].Name != p.old ||
-				rows[0].Value != "true" || rows[1].Value != "true" {
-				t.Errorf("config show %v printed %s", args, out)
-			}
-		})
-	}
-}
-
 func (o operator) wantRoute(p namePair, name string) {
 	_, err := o.request(p.where+" "+name, nil)
 	o.must(err)
@@ -141,14 +111,5 @@ func (o operator) wantIncarnationChecked(p namePair, name string) {
 		if _, err := o.request(route, body); admin.StatusOf(err) != want || (err == nil) != (want == 0) {
 			o.Errorf("%s with %s %s: %v; want status %d", p.where, name, incarnation, err, want)
 		}
-	}
-}
-
-func TestEmptyOldVariableDoesNotOverrideTheNewOne(t *testing.T) {
-	t.Setenv("ONCEMQ_BOOTSTRAP", "mq1")
-	t.Setenv("ONCEMQ_FOUNDER", "")
-	out, _ := execute(t, exitOK, "config", "show")
-	if got := strings.Join(strings.Fields(out), " "); got != "NAME VALUE bootstrap mq1" {
-		t.Errorf("config show printed %q", got)
 	}
 }

@@ -2,7 +2,6 @@ package config
 
 import (
 	"slices"
-	"strings"
 )
 
 // Trait is a set of flags that describe a Setting.
@@ -31,25 +30,6 @@ type Setting struct {
 	field any
 	// Usage is a line of help, with the name of the value in backquotes.
 	Usage string
-}
-
-// oldNames maps the name of a setting to its name in earlier releases, which every source accepts in its place.
-var oldNames = map[string]string{"bootstrap": "founder", InsecureFlag: "insecure-plaintext-for-everybody"}
-
-// OldName returns the setting's name in earlier releases, or "" if it has not been renamed.
-func (s Setting) OldName() string { return oldNames[s.Name] }
-
-// Names returns the setting's name, and then its old name if it has one.
-func (s Setting) Names() []string { return strings.Fields(s.Name + " " + s.OldName()) }
-
-// canonical returns the name of the setting that has the given old name. Any other name is returned unchanged.
-func canonical(name string) string {
-	for setting, old := range oldNames {
-		if old == name {
-			return setting
-		}
-	}
-	return name
 }
 
 // Settings returns all settings in a new slice. No setting is a secret, because secrets are read from files.

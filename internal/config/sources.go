@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -48,9 +47,9 @@ type Value struct {
 // Values has one Value for each of Settings, in the same order.
 type Values []Value
 
-// Of returns the value of a setting by its name or its old name, or nil if there is no such setting.
+// Of returns the value of a setting, or nil if there is no such setting.
 func (vs Values) Of(name string) *Value {
-	if at := slices.IndexFunc(vs, func(v Value) bool { return v.Name == canonical(name) }); at >= 0 {
+	if at := slices.IndexFunc(vs, func(v Value) bool { return v.Name == name }); at >= 0 {
 		return &vs[at]
 	}
 	return nil
@@ -107,13 +106,9 @@ func (s Sources) LoadContext(ctx context.Context) (Values, error) {
 		faults = vs.readFile(ctx, s.File)
 	}
 	for i := 0; s.Env != nil && i < len(vs); i++ {
-		for _, name := range vs[i].Names() {
-			// The old name wins unless its value is empty, as it is when a Compose file passes on both
-			// variables.
-			text, ok := s.Env(EnvName(name))
-			if ok && (text != "" || !strings.HasPrefix(vs[i].Origin, "$")) {
-				faults = append(faults, vs.set(name, text, "$"+EnvName(name), false))
-			}
+		name := vs[i].Name
+		if text, ok := s.Env(EnvName(name)); ok {
+			faults = append(faults, vs.set(name, text, "$"+EnvName(name), false))
 		}
 	}
 	for _, item := range s.Set {
@@ -269,11 +264,6 @@ func Schema() map[string]any {
 			p["default"] = x.Default
 		}
 		properties[x.Name] = p
-		if old := x.OldName(); old != "" {
-			p = maps.Clone(p)
-			p["description"], p["deprecated"] = "old name of "+x.Name, true
-			properties[old] = p
-		}
 	}
 	return map[string]any{
 		"$schema": "https://json-schema.org/draft/2020-12/schema", "title": "OncemQ node settings",

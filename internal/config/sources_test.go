@@ -22,7 +22,7 @@ func load(t *testing.T, text string, s Sources) (Values, error) {
 }
 
 func TestLaterSourcesWin(t *testing.T) {
-	vs, err := load(t, "\ufeffname: f\r\ndata: f\r\naudit-log: f\r\nfounder: f\r\nlog-level: [warn, raft=debug]\r\nsafety: on\r\n", Sources{
+	vs, err := load(t, "\ufeffname: f\r\ndata: f\r\naudit-log: f\r\nbootstrap: f\r\nlog-level: [warn, raft=debug]\r\nsafety: on\r\n", Sources{
 		Env: func(name string) (string, bool) {
 			return "e", name == "ONCEMQ_DATA" || name == "ONCEMQ_AUDIT_LOG" || name == "ONCEMQ_NAME"
 		},
@@ -55,7 +55,7 @@ func TestFileErrorsNameTheLineAndTheMistake(t *testing.T) {
 		"name=a":                  "NAME: VALUE",
 		"log-level: rft=info":     "raft",
 		"admin-tls: 0.0.0.0:1":    "tls-cert",
-		"founder: a":              "join-token-file",
+		"bootstrap: a":            "join-token-file",
 	} {
 		if _, err := load(t, text, Sources{}); !errors.Is(err, ErrUsage) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v; want %s", text, err, want)

@@ -32,7 +32,7 @@ var (
 func UnknownVariables(environ []string) (all []string) {
 	var known []string
 	for _, s := range Settings() {
-		known = append(known, s.Names()...)
+		known = append(known, s.Name)
 	}
 	known = append(known, commandFlags...)
 	known = append(known, InImage)

@@ -226,7 +226,7 @@ func (n *Node) listen(clients int) error {
 			ClusterTime: func(t time.Time) time.Time { return n.replica.ClusterTime(t) },
 			Denied: func(user string, right command.Permission, address string) {
 				n.opts.Logger.Warn("permission denied", "event", "audit.denied", "user", user,
-					"permission", right.String(), "right", right.String(), "address", address)
+					"permission", right.String(), "address", address)
 			},
 			Deleted: func(user, address string) {
 				n.opts.Logger.Info("a client deleted an address", "event", "audit.deleted", "user", user, "address", address)

@@ -101,17 +101,13 @@ func (p *process) Settings() []admin.Setting {
 	return ShowSettings(p.values)
 }
 
-// ShowSettings converts values to their form in the admin API. A renamed setting is listed under both names.
+// ShowSettings converts values to their form in the admin API.
 func ShowSettings(values config.Values) (all []admin.Setting) {
 	for _, v := range values {
 		if v.Traits&config.Hidden == 0 || v.Origin != config.FromDefault {
 			s := admin.Setting{Name: v.Name, Value: v.Text, Origin: v.Origin, Reloads: v.Traits&config.Reloads != 0}
 			s.Default = v.DefaultText()
 			all = append(all, s)
-			if v.OldName() != "" {
-				s.Name, s.ReplacedBy = v.OldName(), v.Name
-				all = append(all, s)
-			}
 		}
 	}
 	return all

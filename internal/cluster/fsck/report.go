@@ -80,8 +80,7 @@ type Corruption struct {
 	What   string `json:"what"`
 }
 
-// Print writes the report as text. Findings appear in two wordings, because scripts that were written for v0.3.0
-// match "DAMAGE" and "verdict", and later ones "CORRUPT" and "result".
+// Print writes the report as text.
 func (r *Report) Print(w io.Writer) error {
 	p := &printer{w: w}
 	p.line("%s: node %d of cluster %s, timeline %d, generation %d", r.Directory, r.Node,
@@ -99,7 +98,6 @@ func (r *Report) Print(w io.Writer) error {
 		p.line("note:  %s", n)
 	}
 	for _, d := range r.Corruption {
-		p.line("DAMAGE %s", d.String())
 		p.line("CORRUPT %s", d.String())
 	}
 	for _, l := range r.Lost {
@@ -107,16 +105,12 @@ func (r *Report) Print(w io.Writer) error {
 	}
 	switch {
 	case r.Failure != nil:
-		p.line("verdict: FAILS at entry %d", r.Failure.Index)
 		p.line("result: the files are intact, but this version cannot apply the log")
 	case r.Intact:
-		p.line("verdict: sound")
 		p.line("result: intact")
 	case r.Newer:
-		p.line("verdict: written by a newer version; this one can't judge it")
 		p.line("result: written by a newer version; this one can't check it")
 	default:
-		p.line("verdict: DAMAGED")
 		p.line("result: CORRUPT")
 	}
 	for _, a := range r.Advice {

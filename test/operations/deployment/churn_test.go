@@ -59,7 +59,7 @@ func TestMembersUnderFaults(t *testing.T) {
 		{"directory lost", x.loseDirectory},
 		{"replaced", x.replaceRunning},
 		{"transfer", func(m *machine) { x.other(m).ok("transfer", strconv.Itoa(m.number)) }},
-		{"drain", func(m *machine) { m.ok("drain", "--over", "200ms"); m.ok("revive") }},
+		{"drain", func(m *machine) { m.ok("drain", "--over", "200ms"); m.ok("undrain") }},
 	}
 	injected := 0
 	for end := time.Now().Add(time.Duration(minutes) * time.Minute); injected < len(faults) || time.Now().Before(end); {

@@ -217,7 +217,7 @@ func (dep *deployment) drainAndRebalance(all ...*machine) {
 			dep.t.Errorf("a drained node is ready: %v", err)
 		}
 		cancel()
-		m.ok("revive")
+		m.ok("undrain")
 	}
 	last := all[len(all)-1]
 	last.await("the clients are elsewhere",

@@ -148,7 +148,7 @@ func TestContainersFindEachOther(t *testing.T) {
 		for n in 3 2 1; do
 			printf "name: mq$n\ndata: mq$n\nlisten: 127.0.0.$n:5672\nadmin: 127.0.0.$n:8161\npeer-listen: 127.0.0.$n:5673\n" \
 				> $n.yaml
-			ONCEMQ_FOUNDER=mq1 ONCEMQ_JOIN_TOKEN_FILE=$n.token oncemq serve -c $n.yaml &
+			ONCEMQ_BOOTSTRAP=mq1 ONCEMQ_JOIN_TOKEN_FILE=$n.token oncemq serve -c $n.yaml &
 		done
 		oncemq check ready -c 1.yaml --wait 2m
 		for n in 2 3; do

@@ -39,6 +39,7 @@ var reworded = map[string]string{}
 var upgraded = map[string][]string{
 	"test/guarantees/database/servers_test.go":      {"synchronous(off)", "synchronous(full)"},
 	"test/guarantees/database/mysql_server_test.go": {"at-trx-commit=2", "at-trx-commit=1"},
+	"test/operations/deployment/members_test.go":    {`m.ok("revive")`, `m.ok("undrain")`},
 	// A test has that table too. They were apart only while a service's schema became the user's default one.
 	"oncesql/example_test.go": {`"seen", OutboxTable: "unsent"`, `"seen", OutboxTable: "pending"`},
 }

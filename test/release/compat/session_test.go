@@ -80,7 +80,7 @@ func outputSurface(t *testing.T, records string) surface {
 }
 
 // resultLine matches the parts of text output that scripts look for.
-var resultLine = regexp.MustCompile(`(?m)^((verdict|result): .*|(DAMAGE|CORRUPT) \w+|OK|CRITICAL)`)
+var resultLine = regexp.MustCompile(`(?m)^(result: .*|CORRUPT \w+|OK|CRITICAL)`)
 
 // resultSurface states the result lines of each command.
 func resultSurface(t *testing.T, records string) surface {

@@ -125,7 +125,6 @@ function settings() {
   ];
   return list({
     label: "settings", path: ["node", "config"], key: "settings", columns: settingColumns, words: "config running",
-    implicit: ["replaced_by="],
     none: ["No settings", "This node was configured by a program."],
   });
 }

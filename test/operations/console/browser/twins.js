@@ -336,7 +336,7 @@ export function drainTwinTests(page) {
   const after = (path) => () => call("POST", `node/${path}`, path === "drain" ? { over: "1ms" } : undefined);
   const node = { view: "cluster", observe: async () => (await api("node")).drained };
   it("drains and undrains with a button as with its command", longOnly, async () => {
-    await bothWays(page, { ...node, name: "drain", arrange: after("revive"), button: ["Drain"] });
+    await bothWays(page, { ...node, name: "drain", arrange: after("undrain"), button: ["Drain"] });
     await bothWays(page, { ...node, name: "undrain", arrange: after("drain"), button: ["Undrain"] });
     await call("POST", "cluster/transfer", { to: 1 });
   });

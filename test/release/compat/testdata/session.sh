@@ -200,7 +200,7 @@ json cluster remove mq3 --dry-run
 leader=$(oncemq cluster status -o yaml | sed -n 's/^leader: //p')
 ln -s "$((leader % 3 + 1)).yaml" follower.yaml
 json cluster drain -c follower.yaml --over 1ms
-json cluster revive -c follower.yaml
+json cluster undrain -c follower.yaml
 json cluster transfer "mq$leader"
 newer=1 json cluster switchover main
 newer=1 record 1 cluster promote --dry-run
