@@ -15,45 +15,32 @@ var dataMarkers = []string{
 	"STAMP", "STAMP.damaged", "VOTERS", "MEMBERS", "RESTORE", "JOINING", "FOUNDING", "pki/node.key",
 }
 
-// places holds the two possible interpretations of a path.
-type places struct {
-	// meant has ~ expanded, and is relative to the settings file if it comes from there.
-	meant string
-	// literal is the path as written, relative to the working directory. Releases up to feature level 2 used it.
-	literal string
-}
-
-// resolvePaths replaces each path with the place to use. That is places.meant, unless a node that an earlier
-// release started has its files at places.literal.
+// resolvePaths expands ~ in each path, and makes those of the settings file relative to it.
 func (s Sources) resolvePaths(vs Values) (faults []error) {
 	base := s.directory()
-	literalData := false
-	for i := range vs { // data comes first
+	for i := range vs {
 		v := &vs[i]
 		if v.Traits&Path == 0 || v.Text == "" {
 			continue
 		}
-		p, err := v.places(base)
+		place, err := v.expanded(base)
 		before := s.Started.Of(v.Name)
 		switch {
-		case before != nil && before.written == v.written && (v.Name == "data" || v.Name == "audit-log"):
-			v.Text = before.Text // a rotated audit log exists in neither place
+		case v.Name == "data" && before != nil && before.written == v.written:
+			v.Text = before.Text
 		case v.Name == "data" && v.Origin == FromDefault:
 			// The default is not written in the file, whose directory is often read-only.
 			if beside := filepath.Join(base, v.Text); !hasData(v.Text) && hasData(beside) {
 				v.Text = beside
 			}
-		case err == nil && (p.meant == p.literal || sameFile(p.meant, p.literal)):
-			v.Text = p.meant
-		case v.Name == "data" && hasData(p.literal):
-			v.keepLiteral(p, hasData(p.meant))
-			literalData = true
-		case v.Name != "data" && p.preferLiteral(literalData):
-			v.keepLiteral(p, false)
+		case v.Name == "data" && hasData(v.written) && !sameFile(place, v.written):
+			// v0.2.0 took the path as it is written. Such a node must not start with other data, or with none.
+			faults = append(faults, v.fault(fmt.Errorf("this means %q, but %q has a node's data; write the full path",
+				place, absolute(v.written))))
 		case err != nil:
 			faults = append(faults, v.fault(err))
 		default:
-			v.Text = p.meant
+			v.Text = place
 		}
 	}
 	return faults
@@ -79,41 +66,12 @@ func (s Sources) directory() string {
 	return dir
 }
 
-func (v *Value) places(base string) (places, error) {
-	meant, err := input.Expand(v.written)
-	if v.inFile && base != "" && meant != "" && !filepath.IsAbs(meant) {
-		meant = filepath.Join(base, meant)
+func (v *Value) expanded(base string) (string, error) {
+	place, err := input.Expand(v.written)
+	if v.inFile && base != "" && place != "" && !filepath.IsAbs(place) {
+		place = filepath.Join(base, place)
 	}
-	return places{meant, v.written}, err
-}
-
-// preferLiteral reports whether more of the literal path exists than of the one meant. In a tie, a node's files stay
-// with its data.
-func (p places) preferLiteral(literalData bool) bool {
-	exists := func(path string) int {
-		if _, err := os.Lstat(path); err == nil {
-			return 2
-		}
-		// A file that is yet to be created, such as the audit log. A path that had to be cleaned is not one.
-		if _, err := os.Stat(filepath.Dir(path)); err == nil && path != "" && path == input.Clean(path) {
-			return 1
-		}
-		return 0
-	}
-	literal, meant := exists(p.literal), exists(p.meant)
-	return literal > meant || (literal == meant && literal > 0 && literalData)
-}
-
-func (v *Value) keepLiteral(p places, both bool) {
-	v.Text = p.literal
-	v.Warning = fmt.Sprintf("using %q, where earlier releases looked", absolute(p.literal))
-	switch {
-	case both:
-		v.Warning += fmt.Sprintf(", although %q has a node's data too", p.meant)
-	case p.meant != "":
-		v.Warning += fmt.Sprintf(", instead of %q", p.meant)
-	}
-	v.Warning += "; write the full path, so that it does not depend on the working directory"
+	return place, err
 }
 
 // Matches reports whether a running node's value is the same as this one. A node reports a relative path as written

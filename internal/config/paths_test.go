@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -29,36 +30,40 @@ func tree(t *testing.T, settings, files string) (root string) {
 }
 
 func TestPathsAreRelativeToTheSettingsFile(t *testing.T) {
-	for name, tc := range map[string]struct {
-		settings, files, setting, want string
-		warns                          bool
-	}{
-		"new node":                  {"data: mq", "", "data", "etc/mq", false},
-		"parent":                    {"data: ../mq2", "", "data", "mq2", false},
-		"data beside the file":      {"data: mq", "etc/mq/STAMP", "data", "etc/mq", false},
-		"data at the earlier place": {"data: mq", "cwd/mq/STAMP", "data", "cwd/mq", true},
-		"damaged data there":        {"data: mq", "cwd/mq/VOTERS", "data", "cwd/mq", true},
-		"data in both places":       {"data: mq", "cwd/mq/STAMP etc/mq/STAMP", "data", "cwd/mq", true},
-		"unrelated directory":       {"data: mq", "cwd/mq/notes.txt", "data", "etc/mq", false},
-		"home":                      {"data: ~/mq", "", "data", "home/mq", false},
-		"home alone":                {"data: ~", "", "data", "home", false},
-		"data under a literal ~":    {"data: ~/mq", "cwd/~/mq/STAMP", "data", "cwd/~/mq", true},
-		"default":                   {"", "", "data", "cwd/oncemq-data", false},
-		"default beside the file":   {"", "etc/oncemq-data/STAMP", "data", "etc/oncemq-data", false},
-		"file":                      {"tls-key: k", "etc/k cwd/k", "tls-key", "etc/k", false},
-		"file at the earlier place": {"tls-key: k", "cwd/k", "tls-key", "cwd/k", true},
-		"new log":                   {"audit-log: a", "", "audit-log", "etc/a", false},
-		"new log in an earlier directory": {
-			"audit-log: logs/a", "cwd/logs/a.1", "audit-log", "cwd/logs/a", true,
-		},
-		"new log with earlier data": {"data: mq\naudit-log: a", "cwd/mq/STAMP", "audit-log", "cwd/a", true},
+	for name, tc := range map[string]struct{ settings, files, setting, want string }{
+		"new node":                {"data: mq", "", "data", "etc/mq"},
+		"parent":                  {"data: ../mq2", "mq2/STAMP", "data", "mq2"},
+		"data beside the file":    {"data: mq", "etc/mq/STAMP", "data", "etc/mq"},
+		"unrelated directory":     {"data: mq", "cwd/mq/notes.txt", "data", "etc/mq"},
+		"home":                    {"data: ~/mq", "", "data", "home/mq"},
+		"home alone":              {"data: ~", "", "data", "home"},
+		"default":                 {"", "", "data", "cwd/oncemq-data"},
+		"default beside the file": {"", "etc/oncemq-data/STAMP", "data", "etc/oncemq-data"},
+		"file":                    {"tls-key: k", "cwd/k", "tls-key", "etc/k"},
+		"new log":                 {"audit-log: a", "", "audit-log", "etc/a"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			root := tree(t, tc.settings, tc.files)
 			vs, err := Sources{File: "../etc/node.yaml"}.Load()
-			v := vs.Of(tc.setting)
-			if err != nil || absolute(v.Text) != filepath.Join(root, tc.want) || (v.Warning != "") != tc.warns {
-				t.Errorf("%s, warning %q, %v; want %s", v.Text, v.Warning, err, tc.want)
+			if v := vs.Of(tc.setting); err != nil || absolute(v.Text) != filepath.Join(root, tc.want) {
+				t.Errorf("%s, %v; want %s", v.Text, err, tc.want)
+			}
+		})
+	}
+}
+
+func TestDataUnderTheWorkingDirectoryIsRefused(t *testing.T) {
+	for name, tc := range map[string]struct{ settings, files, named string }{
+		"only there":        {"data: mq", "cwd/mq/STAMP", "cwd/mq"},
+		"damaged":           {"data: mq", "cwd/mq/VOTERS", "cwd/mq"},
+		"in both places":    {"data: mq", "cwd/mq/STAMP etc/mq/STAMP", "cwd/mq"},
+		"under a literal ~": {"data: ~/mq", "cwd/~/mq/STAMP", "cwd/~/mq"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			root := tree(t, tc.settings, tc.files)
+			_, err := Sources{File: "../etc/node.yaml"}.Load()
+			if !errors.Is(err, ErrUsage) || !strings.Contains(err.Error(), filepath.Join(root, tc.named)) {
+				t.Errorf("got %v, want a refusal that names %s", err, tc.named)
 			}
 		})
 	}
@@ -69,21 +74,6 @@ func TestPathsOfFlagsAreRelativeToTheWorkingDirectory(t *testing.T) {
 	vs, err := Sources{File: "../etc/node.yaml", Flags: map[string]string{"data": "mq"}}.Load()
 	if err != nil || vs.Of("data").Text != "mq" {
 		t.Error(vs.Of("data").Text, err)
-	}
-}
-
-func TestReloadKeepsARotatedAuditLogInPlace(t *testing.T) {
-	tree(t, "audit-log: a", "cwd/a")
-	s := Sources{File: "../etc/node.yaml"}
-	var err error
-	if s.Started, err = s.Load(); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Rename("a", "a.1"); err != nil {
-		t.Fatal(err)
-	}
-	if vs, err := s.Load(); err != nil || vs.Of("audit-log").Text != "a" {
-		t.Error(vs.Of("audit-log").Text, err)
 	}
 }
 

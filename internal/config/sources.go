@@ -22,7 +22,7 @@ type Sources struct {
 	// Set has NAME=VALUE pairs, and Flags has values by name.
 	Set   []string
 	Flags map[string]string
-	// Started has the values that a running node started with, so that a reload does not move its files.
+	// Started has the values that a running node started with, so that a reload does not move its data.
 	Started Values
 }
 
