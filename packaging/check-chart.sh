@@ -50,7 +50,8 @@ diff <(render "${everything[@]}") <(render "${everything[@]}")
 has '--recipient=age1b' "${everything[@]}" --set 'backup.recipients={age1a,age1b}'
 has 'mountPath: /tmp' "${everything[@]}" --set 'backup.recipients={age1a}'
 has 'jobLabel: app.kubernetes.io/name' "${everything[@]}"
-lacks jobLabel "${everything[@]}" --set serviceMonitor.jobFromService=true
+has jobLabel "${everything[@]}" --set serviceMonitor.jobFromService=false
+refuses jobFromService --set serviceMonitor.jobFromService=true
 has 'ONCEMQ_BRIDGE_SECRETS' --set bridgeSecret=links
 has 'ONCEMQ_CLEARTEXT_NETWORKS, value: "127.0.0.6,10.0.0.0/8"' --set 'cleartextNetworks={127.0.0.6,10.0.0.0/8}'
 lacks ': ?5672|emptyDir:' "${everything[@]}"

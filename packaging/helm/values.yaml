@@ -76,8 +76,6 @@ networkPolicy:
 serviceMonitor:
   enabled: false
   interval: 30s
-  # Name the job RELEASE-nodes, as v0.5.0 did. Our alerts and dashboard need the default name, oncemq.
-  jobFromService: false
   labels: {}
 
 backup:
@@ -94,7 +92,3 @@ backup:
 maintenance: false
 
 # "enabled" is accepted for the condition of a parent chart. It has no default, which would override the parent's tags.
-
-# These have no effect any more: the cluster forms by itself.
-bootstrap: false
-found: false

@@ -77,8 +77,12 @@ func (r *Release) ensureCertificate(ctx context.Context, n *Namespace) error {
 				"set tlsSecret=%s, or delete that Secret too to get a new CA", ca.Metadata.Name, certificate.Metadata.Name)
 		}
 		old, err := n.secret(ctx, oldCertificate)
-		if err != nil || old.exists() {
+		if err != nil {
 			return err
+		}
+		if old.exists() {
+			return fmt.Errorf("a new CA would lock out every client that trusts the Secret %s; set tlsSecret=%[1]s, "+
+				"or delete that Secret to get a new CA", oldCertificate)
 		}
 		ca.Data["ca.crt"], ca.Data["ca.key"], err = certs.NewIssuer(r.Name+" CA", time.Now())
 		if err != nil {

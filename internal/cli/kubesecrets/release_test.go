@@ -121,7 +121,7 @@ func TestLostCAIsNotReplacedWhileItsCertificateIsInUse(t *testing.T) {
 	s.wantKept(t, before)
 }
 
-func TestOldCertificateIsUsedUnlessTheReleaseHasACA(t *testing.T) {
+func TestOldCertificateIsRefusedUnlessTheReleaseHasACA(t *testing.T) {
 	s := installed(t)
 	s.objects["/secrets/oncemq-tls"] = s.objects["/secrets/mq-certificate"]
 	delete(s.objects, "/secrets/mq-certificate")
@@ -130,7 +130,9 @@ func TestOldCertificateIsUsedUnlessTheReleaseHasACA(t *testing.T) {
 
 	delete(s.objects, "/secrets/mq-certificate")
 	delete(s.objects, "/secrets/mq-ca")
-	testkit.Must(t, s.ensure(t, "mq"))
+	if err := s.ensure(t, "mq"); err == nil || !strings.Contains(err.Error(), "tlsSecret=oncemq-tls") {
+		t.Errorf("got %v, want a refusal with the cure", err)
+	}
 	if s.secrets(t)["mq-certificate"] != nil {
 		t.Error("a generated certificate hides oncemq-tls")
 	}

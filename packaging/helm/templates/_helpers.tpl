@@ -74,23 +74,14 @@ therefore also work without the values that an earlier chart lacked, and repeats
 {{- concat $names ((.Values.tls).extraNames | default list) | join "," }}
 {{- end }}
 
-{{/*
-The Secret with the nodes' certificate, if the values determine it. Otherwise it is RELEASE-certificate, or oncemq-tls
-if only that exists, which was the default of tlsSecret in v0.3.0. Rendering cannot always tell, so pods mount both.
-*/}}
+{{/* The Secret with the nodes' certificate, unless the chart's job generates that. */}}
 {{- define "oncemq.givenCertificate" -}}
 {{ if (.Values.tls).issuerRef }}{{ .Release.Name }}-issued{{ else }}{{ .Values.tlsSecret | default "" }}{{ end }}
 {{- end }}
 
-{{/* The Secret with the nodes' certificate, where only one can be named. "helm template" never finds oncemq-tls. */}}
+{{/* The Secret with the nodes' certificate. */}}
 {{- define "oncemq.tlsSecret" -}}
-{{- with include "oncemq.givenCertificate" . }}{{ . }}
-{{- else }}
-{{- $hasCA := lookup "v1" "Secret" .Release.Namespace (print .Release.Name "-ca") }}
-{{- if and (not $hasCA) (lookup "v1" "Secret" .Release.Namespace "oncemq-tls") }}oncemq-tls
-{{- else }}{{ .Release.Name }}-certificate
-{{- end }}
-{{- end }}
+{{ include "oncemq.givenCertificate" . | default (print .Release.Name "-certificate") }}
 {{- end }}
 
 {{/* Not empty if a job, Prometheus or an application logs in with a client certificate. */}}
@@ -170,7 +161,6 @@ projected:
     {{- with include "oncemq.givenCertificate" . }}
     - secret: {name: {{ quote . }}, items: [{key: tls.crt, path: trusted/given.crt}]}
     {{- else }}
-    - secret: {name: oncemq-tls, optional: true, items: [{key: tls.crt, path: trusted/given.crt}]}
     - secret: {name: {{ .Release.Name }}-certificate, optional: true, items: [{key: ca.crt, path: trusted/ca.crt}]}
     {{- end }}
     - secret: {name: {{ .Release.Name }}-clients, items: [{key: admin.crt, path: admin.crt}, {key: admin.key, path: admin.key}]}

@@ -151,7 +151,7 @@ spec:
         {{- with .Values.loginSecret }}
         - {name: logins, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
         {{- end }}
-        # One volume has all of these, so that a new pod also waits for the optional ones. A later file wins.
+        # One volume has all of these, so that a new pod also waits for the optional one.
         - name: secrets
           projected:
             defaultMode: 0440
@@ -159,7 +159,6 @@ spec:
               {{- with include "oncemq.givenCertificate" . }}
               - secret: {name: {{ quote . }}}
               {{- else }}
-              - secret: {name: oncemq-tls, optional: true}
               - secret: {name: {{ .Release.Name }}-certificate, optional: true}
               {{- end }}
               - secret: {name: {{ .Values.clusterSecret | default (printf "%s-cluster" .Release.Name) | quote }}, items: [{key: secret, path: cluster}]}

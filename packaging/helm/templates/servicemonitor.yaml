@@ -3,10 +3,8 @@ apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata: {name: {{ .Release.Name }}, labels: {{ include "oncemq.strings" .Values.serviceMonitor.labels }}}
 spec:
-  {{- if not .Values.serviceMonitor.jobFromService }}
   # This names the job oncemq, which the alerts select. The labels namespace and service tell releases apart.
   jobLabel: app.kubernetes.io/name
-  {{- end }}
   # Only the headless Service has these labels. It also lists the pods that are not ready.
   selector: {matchLabels: {{ include "oncemq.labels" . }}}
   endpoints:

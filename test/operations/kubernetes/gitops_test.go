@@ -80,7 +80,7 @@ func TestSyncKeepsTheCertificateOfV3(t *testing.T) {
 	t.Parallel()
 	r := newRelease(t)
 	cert := r.createOldCertificate()
-	r.sync(chartToday("--set=bootstrap=false", definedQueue("invoices")), prune...)
+	r.sync(chartToday("--set=tlsSecret=oncemq-tls", definedQueue("invoices")), prune...)
 	r.startLoadWith(cert, r.secret("mq-admin", "password"), r.host(0), r.host(1), r.host(2)).finish(commitLimit)
 }
 

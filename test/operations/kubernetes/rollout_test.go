@@ -226,7 +226,8 @@ func TestUpgradeFromTheChartOfV3(t *testing.T) {
 	r.upgrade("--set=image=", "--wait")
 	r.awaitCluster(3, id)
 	// --reset-values drops the old default of tlsSecret, but the clients still trust only that certificate.
-	r.helm("upgrade", "mq", filepath.Join(work, "chart"), "--reset-values", smallPods, "--wait")
+	r.helm("upgrade", "mq", filepath.Join(work, "chart"), "--reset-values", "--set=tlsSecret=oncemq-tls",
+		smallPods, "--wait")
 	r.awaitCluster(3, id)
 
 	r.oncemq("mq-0", "cluster finalize")

@@ -65,8 +65,8 @@ func TestPackagingKeepsTheChartsValues(t *testing.T) {
 	}
 	test := func(t *testing.T, defaults version) {
 		pods := renderAsDependency(t, defaults)
-		if !regexp.MustCompile(`secret: \{name: "?oncemq-tls`).Match(pods) {
-			t.Error("the pods do not mount the Secret oncemq-tls")
+		if !regexp.MustCompile(`secret: \{name: "?mq-certificate`).Match(pods) {
+			t.Error("the pods do not mount the Secret mq-certificate")
 		}
 		if !bytes.Contains(pods, []byte("runAsUser: 65532")) {
 			t.Error("the pods do not run as the user who owns their files")
