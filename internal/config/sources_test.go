@@ -22,7 +22,9 @@ func load(t *testing.T, text string, s Sources) (Values, error) {
 }
 
 func TestLaterSourcesWin(t *testing.T) {
-	vs, err := load(t, "\ufeffname: f\r\ndata: f\r\naudit-log: f\r\nbootstrap: f\r\nlog-level: [warn, raft=debug]\r\nsafety: on\r\n", Sources{
+	const file = "\ufeffname: f\r\ndata: f\r\naudit-log: f\r\nbootstrap: f\r\n" +
+		"log-level: [warn, raft=debug]\r\nsafety: on\r\n"
+	vs, err := load(t, file, Sources{
 		Env: func(name string) (string, bool) {
 			return "e", name == "ONCEMQ_DATA" || name == "ONCEMQ_AUDIT_LOG" || name == "ONCEMQ_NAME"
 		},

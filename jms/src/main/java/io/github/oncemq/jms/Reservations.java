@@ -72,7 +72,7 @@ final class Reservations {
         }
     }
 
-    /** Returns a batch without the rows that stay as they are, and blocks the other rows that are not for this relay. */
+    /** Returns a batch without the rows that stay as they are, and blocks the others that are not for this relay. */
     List<OutboxRow> sort(List<OutboxRow> batch, Predicate<String> adopts) {
         List<OutboxRow> kept = new ArrayList<>();
         Set<Long> leftGroups = new HashSet<>();

@@ -29,6 +29,7 @@ import org.springframework.transaction.support.TransactionSynchronizationManager
 import org.springframework.transaction.support.TransactionTemplate;
 
 /** Tests the rows of other senders in an outbox. The variable SPRING_DATASOURCE_URL names the database. */
+@SuppressWarnings("try") // a relay is only there to run
 class SharedOutboxTest {
     @RegisterExtension
     static final OncemqCluster CLUSTER = new OncemqCluster(1);
