@@ -61,8 +61,8 @@ func (o *Outbox) table(ctx context.Context, q querier) (*table, error) {
 // to create tables, so every process can call it at startup.
 //
 // It adds the last four columns to a table of v0.5.0 or earlier, which older programs can go on using. If it lacks the
-// permission, or cannot lock the table within 2 s, it only logs a warning. Such a table still works, but its relay is
-// slow while many rows are blocked, a TTL starts at the broker, and Status fails.
+// permission, or cannot lock the table within 2 s, it only logs a warning. Such a table takes messages, but no relay
+// sends them, and Status fails.
 func (o *Outbox) CreateTable(ctx context.Context) error {
 	t, err := o.table(ctx, o.DB)
 	if err != nil {

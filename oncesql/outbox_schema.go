@@ -71,7 +71,7 @@ var upgradedSQL = [...]string{
 	sqlite: "SELECT 1 FROM {prefix}sqlite_master WHERE name = '{base}_groups'",
 }
 
-// mayUpdateSQL extends upgradedSQL. A relay of v0.5.0 did not need this permission.
+// mayUpdateSQL extends upgradedSQL.
 var mayUpdateSQL = [...]string{
 	postgres: " AND has_column_privilege(attrelid, attnum, 'UPDATE')",
 	mysql:    " AND INSTR(privileges, 'update') > 0",

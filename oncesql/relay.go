@@ -29,9 +29,7 @@ type relay struct {
 	waited  time.Duration // for the database's first answers, since the last prompt one
 
 	floor   floor     // for the new rows on PostgreSQL
-	marks   bool      // the table's rows can be marked
-	warned  bool      // it has logged that they cannot
-	skipTo  int64     // if they cannot, the seq up to which it takes all rows as blocked
+	checked *table    // nil until it is checked
 	blocked bool      // there may be blocked rows
 	retryAt time.Time // when the round goes on, or the next begins
 	turn    string    // the address that was retried last in this round
@@ -80,7 +78,7 @@ func (o *Outbox) Relay(ctx context.Context, c *oncemq.Client) error {
 		case err != nil:
 			r.warn("the outbox relay will try again", err)
 			r.courier.close(ctx)
-			r.marks, r.floor = false, floor{} // the table or the permissions may have changed
+			r.checked, r.floor = nil, floor{} // the table or the permissions may have changed
 			_ = pause(ctx, r.poll(), nil)
 		case busy:
 		case r.blocked:
@@ -98,17 +96,14 @@ func (r *relay) nextRound() time.Time { return time.Now().Add(min(4*r.poll(), ti
 
 // pass moves one batch of new rows, and then blocked rows if it is their turn. It reports whether more may be ready.
 func (r *relay) pass(ctx context.Context) (busy bool, err error) {
-	if !r.marks {
-		if r.marks, err = askForRelay(ctx, r, r.canMark, nil); err != nil {
+	if r.checked == nil {
+		if r.checked, err = askForRelay(ctx, r, r.checkTable, nil); err != nil {
 			return false, err
 		}
 	}
-	t := r.lazy.found.Load()
+	t := r.checked
 	r.courier.renew(ctx)
-	if !r.marks {
-		return r.sweep(ctx, t)
-	}
-	batch, _, err := r.move(ctx, t, selection{})
+	batch, err := r.move(ctx, t, selection{})
 	if err != nil {
 		return false, err
 	}
@@ -126,14 +121,19 @@ func (r *relay) pass(ctx context.Context) (busy bool, err error) {
 	return len(batch) > 0 || len(r.flowing) > 0, err
 }
 
-// canMark also finds the table's dialect.
-func (r *relay) canMark(ctx context.Context) (bool, error) {
+var errCannotMark = errors.New("it is missing, lacks columns, or may not be updated: " +
+	"call CreateTable as its owner, and grant UPDATE to the relay's user")
+
+// checkTable returns the table if the relay can mark its rows.
+func (r *relay) checkTable(ctx context.Context) (*table, error) {
 	t, err := r.table(ctx, r.DB)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
-	marks, err := t.canMark(ctx, r.DB)
-	return marks, t.wrap(err)
+	if marks, err := t.canMark(ctx, r.DB); !marks {
+		return nil, t.wrap(cmp.Or(err, errCannotMark))
+	}
+	return t, nil
 }
 
 // continueRound retries the next address that has blocked rows.
@@ -165,7 +165,7 @@ func (r *relay) continueRound(ctx context.Context, t *table) error {
 func (r *relay) retry(ctx context.Context, t *table, address string) error {
 	began := time.Now()
 	delete(r.courier.closed, address)
-	batch, _, err := r.move(ctx, t, selection{address: address})
+	batch, err := r.move(ctx, t, selection{address: address})
 	if err != nil || len(batch) == 0 {
 		return err
 	}
@@ -176,7 +176,7 @@ func (r *relay) retry(ctx context.Context, t *table, address string) error {
 	if why, closed := r.courier.closed[address]; !anyDone(batch) && (!closed || why.size > 0) {
 		after := max(r.resume[address], triedUpTo(batch))
 		delete(r.courier.closed, address)
-		if batch, _, err = r.move(ctx, t, selection{address: address, after: after}); err != nil {
+		if batch, err = r.move(ctx, t, selection{address: address, after: after}); err != nil {
 			return err
 		}
 		r.resume[address] = triedUpTo(batch)
@@ -204,34 +204,6 @@ func triedUpTo(batch []*row) (seq int64) {
 	return seq
 }
 
-// sweep is pass for a table whose rows cannot be marked. Each round reads all rows again.
-func (r *relay) sweep(ctx context.Context, t *table) (busy bool, err error) {
-	began := time.Now()
-	batch, more, err := r.move(ctx, t, selection{after: r.skipTo, unmarked: true})
-	if err != nil {
-		return false, err
-	}
-	if !r.warned {
-		r.warned = true
-		r.warn("the outbox relay is slow while rows are blocked", t.wrap(errCannotMark))
-	}
-	if r.report(batch) {
-		r.blocked, r.skipTo = true, batch[len(batch)-1].seq
-		if more {
-			r.retryAt = r.retryAt.Add(retryRest * time.Since(began))
-		}
-	}
-	if !more && !time.Now().Before(r.retryAt) {
-		busy = r.blocked
-		r.blocked, r.skipTo = false, 0
-		r.retryAt = r.nextRound()
-		clear(r.courier.closed)
-	}
-	return busy || len(batch) > 0, nil
-}
-
-var errCannotMark = errors.New("call CreateTable as the table's owner, and let the relay's user update the table")
-
 // report logs the refused rows of a batch, and reports whether any row stays.
 func (r *relay) report(batch []*row) (blocked bool) {
 	for _, x := range batch {
@@ -243,34 +215,34 @@ func (r *relay) report(batch []*row) (blocked bool) {
 	return blocked
 }
 
-// move sends a batch, and records the fates of its rows in the table. more is set if s may have further rows.
+// move sends a batch, and records the fates of its rows in the table.
 //
 // With a synchronous standby, a first transaction only confirms that the standby has the batch; see standby.go. Its
 // commit frees the lock, so the second reads again.
-func (r *relay) move(ctx context.Context, t *table, s selection) (batch []*row, more bool, err error) {
+func (r *relay) move(ctx context.Context, t *table, s selection) (batch []*row, err error) {
 	step := batchRows
 	if s.address != "" {
 		step = 1
 	}
 	read := func(ctx context.Context, q querier) (err error) {
-		if t.dialect == postgres && s.isNew() {
+		if t.dialect == postgres && s.address == "" {
 			if err := r.floor.review(ctx, t, q); err != nil {
 				return t.wrap(err)
 			}
 			s.after = r.floor.seq
 		}
-		batch, more, err = t.readBatch(ctx, q, s)
+		batch, err = t.readBatch(ctx, q, s)
 		return t.wrap(err)
 	}
 	settle := func(ctx context.Context, q querier) error { return t.wrap(t.settleBatch(ctx, q, s, batch)) }
 	if t.dialect == sqlite { // a transaction would lock out all writers while the relay waits for the broker
 		if err := read(ctx, r.DB); err != nil || len(batch) == 0 {
-			return nil, more, err
+			return nil, err
 		}
 		if err := r.courier.deliver(ctx, batch, step, func() error { return nil }); err != nil {
-			return nil, false, err
+			return nil, err
 		}
-		return batch, more, inTx(ctx, r.DB, func(tx *sql.Tx) error { return settle(ctx, tx) })
+		return batch, inTx(ctx, r.DB, func(tx *sql.Tx) error { return settle(ctx, tx) })
 	}
 	send := func(l *lease) error {
 		deliver := func(held context.Context) error {
@@ -286,7 +258,7 @@ func (r *relay) move(ctx context.Context, t *table, s selection) (batch []*row, 
 		if err := l.do(ctx, read); err != nil || len(batch) == 0 {
 			return err
 		}
-		mustConfirm, err := l.mustConfirm(ctx, s)
+		mustConfirm, err := l.mustConfirm(ctx)
 		if err != nil {
 			return t.wrap(err)
 		}
@@ -299,7 +271,7 @@ func (r *relay) move(ctx context.Context, t *table, s selection) (batch []*row, 
 		return l.do(ctx, func(ctx context.Context, q querier) error { return t.wrap(t.confirmBatch(ctx, q, batch)) })
 	})
 	if err != nil || len(confirmed) == 0 {
-		return batch, more, err
+		return batch, err
 	}
 	err = r.withLease(ctx, t, func(l *lease) error {
 		if err := l.do(ctx, read); err != nil {
@@ -308,5 +280,5 @@ func (r *relay) move(ctx context.Context, t *table, s selection) (batch []*row, 
 		batch = slices.DeleteFunc(batch, func(x *row) bool { return !confirmed[x.seq] })
 		return send(l)
 	})
-	return batch, more, err
+	return batch, err
 }

@@ -119,9 +119,9 @@ func (l *lease) do(ctx context.Context, step func(context.Context, querier) erro
 	return err
 }
 
-// mustConfirm reports whether a batch has to wait for a standby. On MySQL, that takes the right to mark rows.
-func (l *lease) mustConfirm(ctx context.Context, s selection) (must bool, err error) {
-	if l.dialect != mysql || s.unmarked {
+// mustConfirm reports whether a batch has to wait for a standby.
+func (l *lease) mustConfirm(ctx context.Context) (must bool, err error) {
+	if l.dialect != mysql {
 		return l.hasStandby, nil
 	}
 	err = l.do(ctx, func(ctx context.Context, q querier) (err error) {

@@ -40,11 +40,7 @@ const (
 type selection struct {
 	address string // as in the column blocked_address
 	after   int64  // a seq
-	// unmarked is for a table whose rows cannot be marked. It selects all rows, and takes those up to after as blocked.
-	unmarked bool
 }
-
-func (s selection) isNew() bool { return s.address == "" && !s.unmarked }
 
 // lockRelaySQL also rules out plans that read blocked rows, and limits how long the server waits for the relay. While
 // it sends a large batch, only tcp_user_timeout applies, which works on Linux since PostgreSQL 12.
@@ -75,10 +71,6 @@ func (t *table) lockRelay(ctx context.Context, tx querier) (hasStandby bool, err
 func (s selection) query(d dialect) (template string, args []any) {
 	const columns = "SELECT seq, order_key, length(message) AS size"
 	limit := " LIMIT " + strconv.Itoa(batchRows)
-	if s.unmarked {
-		return columns + ", 0, order_key IN (SELECT order_key FROM {table} WHERE seq <= ?) " +
-			"FROM {table} WHERE seq > ? ORDER BY seq" + limit, []any{s.after, s.after}
-	}
 	earlier := "SELECT 1 FROM {table} AS b {by group} WHERE b.blocked_group = f.order_key"
 	if s.address != "" && s.after > 0 {
 		earlier += " AND b.seq <= ?"
@@ -97,13 +89,13 @@ func (s selection) query(d dialect) (template string, args []any) {
 		") AS f ORDER BY seq", args
 }
 
-// readBatch returns the first rows of s, and whether more may follow.
-func (t *table) readBatch(ctx context.Context, q querier, s selection) (batch []*row, more bool, err error) {
+// readBatch returns the first rows of s.
+func (t *table) readBatch(ctx context.Context, q querier, s selection) (batch []*row, err error) {
 	template, args := s.query(t.dialect)
 	found, err := queryAll(ctx, q, func(x *row) []any { return []any{&x.seq, &x.order, &x.size, &x.ageMillis, &x.behind} },
 		t.outboxSQL(template), args...)
 	if err != nil || len(found) == 0 {
-		return nil, false, err
+		return nil, err
 	}
 	bySeq := make(map[int64]*row)
 	for i, size := 0, int64(0); i < len(found) && size < batchBytes; i++ {
@@ -111,7 +103,6 @@ func (t *table) readBatch(ctx context.Context, q querier, s selection) (batch []
 		bySeq[found[i].seq] = &found[i]
 		size += found[i].size
 	}
-	more = len(found) == batchRows || len(batch) < len(found)
 	messages, err := queryAll(ctx, q, func(x *row) []any { return []any{&x.seq, &x.encoded} },
 		t.outboxSQL("SELECT seq, message FROM {table} {by seq} WHERE seq IN ")+seqList(batch)+" ORDER BY seq")
 	batch = batch[:0] // on SQLite, another relay may have deleted some meanwhile
@@ -119,7 +110,7 @@ func (t *table) readBatch(ctx context.Context, q querier, s selection) (batch []
 		bySeq[m.seq].encoded = m.encoded
 		batch = append(batch, bySeq[m.seq])
 	}
-	return batch, more, err
+	return batch, err
 }
 
 // nextBlocked returns the first address after the given one that has blocked rows, or "".
@@ -156,7 +147,7 @@ func (t *table) settleBatch(ctx context.Context, q querier, s selection, batch [
 	for _, x := range batch {
 		if x.fate == done {
 			sent = append(sent, x)
-		} else if !s.unmarked && (s.address == "" || x.fate == refused) {
+		} else if s.address == "" || x.fate == refused {
 			m := mark{label(x.address), label(x.reason)}
 			marks[m] = append(marks[m], x)
 		}

@@ -123,7 +123,7 @@ class Outbox(OutboxCore):
         """Create the table if it is missing, and commit. If it exists, this needs no lock and no permission.
 
         It upgrades a table of v0.5.0, which older programs can go on using. If it lacks the permission, or cannot lock
-        the table within 2 s, it only logs a warning, and the table works with some limits.
+        the table within 2 s, it only logs a warning, and no relay sends the table's messages.
         """
         block(self._table.set_up, adapt(db))
 

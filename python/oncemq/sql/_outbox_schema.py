@@ -79,7 +79,6 @@ _UPGRADED = {
     "AND table_name = '{base}' AND column_name = 'blocked_group'",
     Dialect.SQLITE: "SELECT 1 FROM {prefix}sqlite_master WHERE name = '{base}_groups'",
 }
-# A relay of v0.5.0 did not need this permission.
 _MAY_UPDATE = {
     Dialect.POSTGRES: " AND has_column_privilege(attrelid, attnum, 'UPDATE')",
     Dialect.MYSQL: " AND INSTR(privileges, 'update') > 0",

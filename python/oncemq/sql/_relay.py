@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Callable
 
 from .._core import ClientCore
 from .._deadline import Deadline, back_off
-from .._errors import Refused
+from .._errors import Error, Refused
 from .._handler import Fatal
 from .._pool import log
 from ._classify import has_sqlstate
@@ -18,7 +18,6 @@ from ._outbox_schema import OutboxTable
 from ._relay_floor import Floor
 from ._relay_rows import (
     BATCH_ROWS,
-    Batch,
     Fate,
     Row,
     Selection,
@@ -60,8 +59,6 @@ class Relay:
         self._floor = Floor()  # for the new rows on PostgreSQL
         self._level_tries = _LEVEL_TRIES
         self._marks = False  # whether the table's rows can be marked
-        self._warned = False  # whether it has logged that they cannot
-        self._skip_to = 0  # if they cannot, the seq up to which it takes all rows as blocked
         self._retry_at = 0.0  # when the round goes on, or the next begins
         self._retried = ""  # the address that was retried last in this round
         self._flowing: collections.deque[str] = collections.deque()  # addresses that take their blocked rows again
@@ -101,8 +98,11 @@ class Relay:
             async with self._transaction() as turn:
                 self._marks = await self._table.can_mark(turn.database)
         if not self._marks:
-            return await self._sweep()
-        rows = (await self._move(Selection())).rows
+            raise Error(
+                f"the table {self._table.name} is missing, lacks columns, or may not be updated: "
+                "call create_table as its owner, and grant UPDATE to the relay's user"
+            )
+        rows = await self._move(Selection())
         self._report(rows)
         if time.monotonic() >= self._retry_at:
             await self._continue_round()
@@ -130,7 +130,7 @@ class Relay:
         began = time.monotonic()
         closed = self._courier.closed
         closed.pop(address, None)
-        rows = (await self._move(Selection(address))).rows
+        rows = await self._move(Selection(address))
         if not rows:
             return
         if address not in self._resume:
@@ -139,31 +139,12 @@ class Relay:
         if not _any_done(rows) and (address not in closed or closed[address].size):
             after = max(self._resume[address], _tried_up_to(rows))
             closed.pop(address, None)
-            rows = (await self._move(Selection(address, after))).rows
+            rows = await self._move(Selection(address, after))
             self._resume[address] = _tried_up_to(rows)
         if address not in closed and _any_done(rows):
             self._flowing.append(address)
         else:
             self._retry_at = time.monotonic() + _REST * (time.monotonic() - began)
-
-    async def _sweep(self) -> bool:
-        """Do a pass for a table whose rows cannot be marked. Each round reads all rows again."""
-        began = time.monotonic()
-        rows, more = await self._move(Selection(after=self._skip_to, unmarked=True))
-        if not self._warned:
-            self._warned = True
-            advice = "call create_table as the table's owner, and let the relay's user update the table"
-            log.warning("the relay of %s is slow while rows are blocked: %s", self._table.name, advice)
-        self._report(rows)
-        if any(row.fate is not Fate.DONE for row in rows):
-            self._skip_to = rows[-1].seq
-            if more:
-                self._retry_at += _REST * (time.monotonic() - began)
-        if not more and time.monotonic() >= self._retry_at:
-            self._skip_to = 0
-            self._retry_at = self._next_round()
-            self._courier.closed.clear()
-        return bool(rows)
 
     def _report(self, rows: list[Row]) -> None:
         for row in rows:
@@ -172,7 +153,7 @@ class Relay:
                 log.warning("row %d stays in %s, and holds up the rest of its group: %s", row.seq, name, row.reason)
                 self.on_error(Refused(f"row {row.seq} stays in {name}: {row.reason}"))
 
-    async def _move(self, selection: Selection, confirmed: frozenset[int] = frozenset()) -> Batch:
+    async def _move(self, selection: Selection, confirmed: frozenset[int] = frozenset()) -> list[Row]:
         """Send a batch, and record the fates of its rows in the table.
 
         A primary can show rows that its synchronous standby lacks. So a first transaction only confirms a batch. Its
@@ -180,24 +161,24 @@ class Relay:
         """
         step = 1 if selection.address else BATCH_ROWS
         async with self._transaction() as turn, turn.locked(self._table):
-            if turn.database.dialect is Dialect.POSTGRES and not (selection.address or selection.unmarked):
+            if turn.database.dialect is Dialect.POSTGRES and not selection.address:
                 await self._floor.review(turn.database, self._table)
                 selection = Selection(after=self._floor.seq)
             batch = await read_batch(turn, self._table, selection)
             if confirmed:
-                batch = Batch([row for row in batch.rows if row.seq in confirmed], batch.more)
-            is_confirming = bool(batch.rows) and not confirmed and await must_confirm(turn, selection)
+                batch = [row for row in batch if row.seq in confirmed]
+            is_confirming = bool(batch) and not confirmed and await must_confirm(turn)
             if is_confirming:
-                await confirm(turn.database, self._table, batch.rows)
-            elif turn.database.dialect is not Dialect.SQLITE or not batch.rows:
-                await self._courier.deliver(turn, batch.rows, step)
-                await settle(turn.database, self._table, selection, batch.rows)
+                await confirm(turn.database, self._table, batch)
+            elif turn.database.dialect is not Dialect.SQLITE or not batch:
+                await self._courier.deliver(turn, batch, step)
+                await settle(turn.database, self._table, selection, batch)
                 return batch
         if is_confirming:
-            return await self._move(selection, frozenset(row.seq for row in batch.rows))
-        await self._courier.deliver(turn, batch.rows, step)  # SQLite's transaction would lock out writers meanwhile
+            return await self._move(selection, frozenset(row.seq for row in batch))
+        await self._courier.deliver(turn, batch, step)  # SQLite's transaction would lock out writers meanwhile
         async with self._transaction() as turn:
-            await settle(turn.database, self._table, selection, batch.rows)
+            await settle(turn.database, self._table, selection, batch)
         return batch
 
     @contextlib.asynccontextmanager

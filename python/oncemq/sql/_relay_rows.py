@@ -65,18 +65,9 @@ class Selection(NamedTuple):
     address: str = ""
     """As in the column blocked_address."""
     after: int = 0
-    unmarked: bool = False
-    """For a table whose rows cannot be marked. It selects all rows, and takes those up to after as blocked."""
 
 
-class Batch(NamedTuple):
-    """The first rows of a selection, and whether more may follow."""
-
-    rows: list[Row]
-    more: bool
-
-
-async def read_batch(turn: Turn, table: OutboxTable, selection: Selection) -> Batch:
+async def read_batch(turn: Turn, table: OutboxTable, selection: Selection) -> list[Row]:
     """Return the first rows of the selection."""
     database = turn.database
     template, arguments = _query(database.dialect, selection)
@@ -88,21 +79,16 @@ async def read_batch(turn: Turn, table: OutboxTable, selection: Selection) -> Ba
             heads[seq] = (order, age, bool(behind))
             total += size
     if not heads:
-        return Batch([], False)
+        return []
     database.limit.renew(SILENCE + transfer_time(total))
     # On SQLite, another relay may have deleted some meanwhile.
     query = "SELECT seq, message FROM {table} {by_seq} WHERE seq IN " + _numbers(list(heads)) + " ORDER BY seq"
-    rows = [Row(seq, *heads[seq], bytes(sections)) for seq, sections in (await table.run(database, query)).rows]
-    return Batch(rows, len(found) == BATCH_ROWS or len(heads) < len(found))
+    return [Row(seq, *heads[seq], bytes(sections)) for seq, sections in (await table.run(database, query)).rows]
 
 
 def _query(dialect: Dialect, selection: Selection) -> tuple[str, list[object]]:
     """Return one statement, so that it sees each row together with all earlier rows of its group."""
-    address, after, unmarked = selection
-    if unmarked:
-        behind = "order_key IN (SELECT order_key FROM {table} WHERE seq <= ?) AS behind"
-        rest = f"FROM {{table}} WHERE seq > ? ORDER BY seq LIMIT {BATCH_ROWS}"
-        return f"{_COLUMNS}, 0 AS age, {behind} {rest}", [after, after]
+    address, after = selection
     earlier = "SELECT 1 FROM {table} AS b {by_group} WHERE b.blocked_group = f.order_key"
     arguments: list[object] = [address, after]
     if address and after:
@@ -126,9 +112,9 @@ async def next_blocked(database: Database, table: OutboxTable, after: str) -> st
     return text_of(rows[0][0]) if rows else ""
 
 
-async def must_confirm(turn: Turn, selection: Selection) -> bool:
-    """Return whether a batch has to wait for a standby. On MySQL, that takes the right to mark rows."""
-    return turn.has_standby or (not selection.unmarked and await has_replica(turn.database))
+async def must_confirm(turn: Turn) -> bool:
+    """Return whether a batch has to wait for a standby."""
+    return turn.has_standby or await has_replica(turn.database)
 
 
 async def confirm(database: Database, table: OutboxTable, rows: list[Row]) -> None:
@@ -149,7 +135,7 @@ async def settle(database: Database, table: OutboxTable, selection: Selection, r
     for row in rows:
         if row.fate is Fate.DONE:
             done.append(row.seq)
-        elif not selection.unmarked and (not selection.address or row.fate is Fate.REFUSED):
+        elif not selection.address or row.fate is Fate.REFUSED:
             marks[row.address, row.reason].append(row.seq)
     for (address, reason), numbers in marks.items():
         await table.run(database, _MARK + _numbers(numbers), label(address), label(reason), label(reason))
