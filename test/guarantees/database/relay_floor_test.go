@@ -60,7 +60,9 @@ func (s floorSite) number(query string) (n int) {
 	return n
 }
 
-func (s floorSite) lastSeq() int { return s.number("SELECT last_value FROM " + outboxBehindView + "_seq_seq") }
+func (s floorSite) lastSeq() int {
+	return s.number("SELECT last_value FROM " + outboxBehindView + "_seq_seq")
+}
 
 // awaitPolls returns after that many scans of the table, and returns the pages that they have read on average.
 func (s floorSite) awaitPolls(n int) (pages int) {
