@@ -87,7 +87,9 @@ func (n *Node) Kill() {
 	if n.kill == nil {
 		return
 	}
-	n.cluster.network.unplug(n)
+	// If its connections closed first, the node could still count failures for clients that it takes to be lost.
+	n.cluster.network.pause(n, true)
+	defer n.cluster.network.unplug(n)
 	if err := n.kill(); err != nil {
 		n.err = errors.Join(n.err, fmt.Errorf("oncetest: node %d: %w", n.index+1, err))
 	}
