@@ -29,11 +29,12 @@ type attempt struct {
 func (a *attempt) run(ctx context.Context, fn func(context.Context, *sql.Tx) error) (err error) {
 	call := a.uses.CountInboxCall(nil) // tells apart the calls of Handle for one delivery, as for two databases
 	a.job = a.uses.NewWork(a.consumer, a.id, call)
-	if a.tx, err = begin(ctx, a.db, a.dialect, a.inbox.isolation); err != nil {
+	if a.tx, err = begin(ctx, a.db, a.dialect, a.inbox.options); err != nil {
 		return err
 	}
 	defer a.tx.rollback(ctx)
 	a.onBegin()
+	a.idleMillis = a.inbox.options.idleMillis()
 	if a.rights, err = a.inbox.rightsOn(ctx, a.table, a.tx); err != nil {
 		return a.failClaim(err)
 	}

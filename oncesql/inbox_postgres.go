@@ -23,7 +23,7 @@ const (
 	claimSQL = "WITH own AS (" + insertRow + "), " +
 		"side AS (" + insertLists + ", own {if new} RETURNING id) " +
 		"SELECT EXISTS (SELECT 1 FROM own), COALESCE(string_agg(id, ' '), ''), " +
-		scopeColumns + ", " + hasOtherKey + ", " + waitForDisk + " FROM side"
+		scopeColumns + ", " + hasOtherKey + ", " + waitForDisk + ", " + limitIdle + " FROM side"
 )
 
 func (e *entry) addsAtOnce(rows []sideRow) bool {
@@ -34,8 +34,8 @@ func (e *entry) addsAtOnce(rows []sideRow) bool {
 func (e *entry) addIDAtOnce(ctx context.Context, q querier, rows []sideRow) (isNew bool, added rowSet, err error) {
 	var ids string
 	args := append([]any{key(e.consumer), key(e.id), e.handledAt}, e.lists(rows)...)
-	row := q.QueryRowContext(ctx, e.sql(claimSQL), args...)
-	err = row.Scan(&isNew, &ids, &e.scope.role, &e.scope.searchPath, &e.otherKey, new(any))
+	row := q.QueryRowContext(ctx, e.sql(claimSQL), append(args, strconv.FormatInt(e.idleMillis, 10))...)
+	err = row.Scan(&isNew, &ids, &e.scope.role, &e.scope.searchPath, &e.otherKey, new(any), new(any))
 	return isNew, setOf(strings.Fields(ids)), classifyOwn(ctx, e.wrap(err))
 }
 

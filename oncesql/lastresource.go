@@ -86,7 +86,7 @@ func (r *LastResource) inTx(ctx context.Context, tx *oncemq.Tx, fn func(context.
 	if err != nil {
 		return abort(ctx, tx, err)
 	}
-	sqlTx, err := begin(ctx, r.DB, t.dialect, sql.LevelDefault)
+	sqlTx, err := begin(ctx, r.DB, t.dialect, txOptions{})
 	if err != nil {
 		return abort(ctx, tx, err)
 	}

@@ -235,7 +235,8 @@ func (s *Service[Tx]) TransactionAt(
 			return w.run(ctx, view, func(ctx context.Context) error { return fn(ctx, tx.(Tx)) })
 		})
 	}
-	return inCheckedTx(ctx, core.pool.Work(), level, commitRule{}, call, func(tx *transaction) error {
+	options := optionsFor(level, core.opts.Timeout)
+	return inCheckedTx(ctx, core.pool.Work(), options, commitRule{}, call, func(tx *transaction) error {
 		if !w.hasSent.Load() {
 			if err := newEntry(t.inbox, core.name, "").confirmRepeat(ctx, tx); err != nil {
 				return err

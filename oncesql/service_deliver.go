@@ -57,7 +57,8 @@ func (s *Service[Tx]) Deliver(ctx context.Context, address string, value any) (R
 			defer core.sends.Delete(view)
 			return call(ctx, view)
 		}
-		return inCheckedTx(ctx, core.pool.Work(), h.opts.Isolation, commitRule{}, noting, func(tx *transaction) (err error) {
+		options := optionsFor(h.opts.Isolation, h.opts.Timeout)
+		return inCheckedTx(ctx, core.pool.Work(), options, commitRule{}, noting, func(tx *transaction) (err error) {
 			if sent, err = newTable(t.inbox.database, t.outbox.Table).takeBack(ctx, tx, added); err != nil {
 				return err
 			}

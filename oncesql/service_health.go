@@ -45,7 +45,7 @@ func (t *table) takesRows(ctx context.Context, db *sql.DB) bool {
 		exists, _ := t.has(ctx, db, object{})
 		return exists && db.QueryRowContext(ctx, "PRAGMA query_only").Scan(&isReadOnly) == nil && !isReadOnly
 	}
-	tx, err := begin(ctx, db, t.dialect, sql.LevelDefault)
+	tx, err := begin(ctx, db, t.dialect, txOptions{})
 	if err != nil {
 		return false
 	}

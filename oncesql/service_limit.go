@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -26,6 +27,12 @@ const (
 // lifetime limits a transaction that has begun. The inbox's own statements get as much time as the function.
 func (h *handler) lifetime() time.Duration {
 	return h.opts.Timeout + timeoutGrace + max(h.opts.Timeout, defaultTimeout)
+}
+
+// optionsFor returns the options of a transaction whose function has that time limit.
+func optionsFor(level sql.IsolationLevel, limit time.Duration) txOptions {
+	const margin = 5 * time.Second // so that the service ends it first if it can
+	return txOptions{level, min(limit, math.MaxInt64-margin) + margin}
 }
 
 type txFunc = func(context.Context, *sql.Tx) error

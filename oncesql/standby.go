@@ -66,7 +66,7 @@ func (d dialect) inConfirmedTx(ctx context.Context, db *sql.DB, fn func(context.
 	if d == sqlite {
 		return inTx(ctx, db, func(tx *sql.Tx) error { return fn(ctx, tx) })
 	}
-	tx, err := begin(ctx, db, d, sql.LevelDefault)
+	tx, err := begin(ctx, db, d, txOptions{})
 	if err != nil {
 		return err
 	}

@@ -5,9 +5,12 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"math"
 	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 	"weak"
 
 	"github.com/oncemq/oncemq"
@@ -31,19 +34,19 @@ var ErrTxEnded = errors.New("oncesql: the database transaction ended before its 
 //
 // If the connection is lost or ctx ends during the commit, InTx can return an error although the commit has happened.
 func InTx(ctx context.Context, db *sql.DB, fn func(context.Context, *sql.Tx) error) error {
-	return inCheckedTx(ctx, db, sql.LevelDefault, commitAtEnd, fn, func(tx *transaction) error { return tx.commit(ctx) })
+	return inCheckedTx(ctx, db, txOptions{}, commitAtEnd, fn, func(tx *transaction) error { return tx.commit(ctx) })
 }
 
-// inCheckedTx is InTx with an isolation level, another rule for fn, and the caller's way to commit.
+// inCheckedTx is InTx with options, another rule for fn, and the caller's way to commit.
 func inCheckedTx(
-	ctx context.Context, db *sql.DB, level sql.IsolationLevel, rule commitRule,
+	ctx context.Context, db *sql.DB, o txOptions, rule commitRule,
 	fn func(context.Context, *sql.Tx) error, commit func(*transaction) error,
 ) error {
 	d, err := cachedDialect(ctx, db)
 	if err != nil {
 		return err
 	}
-	tx, err := begin(ctx, db, d, level)
+	tx, err := begin(ctx, db, d, o)
 	if err != nil {
 		return err
 	}
@@ -84,10 +87,26 @@ func cachedDialect(ctx context.Context, db *sql.DB) (dialect, error) {
 	return d, nil
 }
 
+// txOptions are those of a service's transaction. The zero value leaves everything to the database.
+type txOptions struct {
+	level sql.IsolationLevel
+	// idle is how long the server waits for a statement. It may never learn that the service has given a connection up,
+	// and would then keep that session's locks.
+	idle time.Duration
+}
+
+// idleMillis returns 0 for no limit, and otherwise one that servers accept.
+func (o txOptions) idleMillis() int64 { return min(o.idle.Milliseconds(), math.MaxInt32) }
+
+// limitIdle is an expression for PostgreSQL with the text of idleMillis in place of ?. A limit of the database's own stays.
+const limitIdle = "CASE WHEN current_setting('idle_in_transaction_session_timeout') = '0' " +
+	"THEN set_config('idle_in_transaction_session_timeout', ?, true) END"
+
 // transaction is a database transaction in which the application's code runs. It is for one goroutine.
 type transaction struct {
 	*sql.Tx
 	dialect dialect
+	options txOptions
 	conn    *sql.Conn // nil after the end, and if the application began the transaction
 	hook    hook
 	cancel  context.CancelFunc // ends the context of Tx
@@ -99,13 +118,13 @@ type transaction struct {
 }
 
 // begin starts a transaction. The caller must call rollback, also after commit.
-func begin(ctx context.Context, db *sql.DB, d dialect, level sql.IsolationLevel) (*transaction, error) {
+func begin(ctx context.Context, db *sql.DB, d dialect, o txOptions) (*transaction, error) {
 	if d == sqlite { // BEGIN may wait for a lock
-		return beginWithin(ctx, ctx, db, d, level)
+		return beginWithin(ctx, ctx, db, d, o)
 	}
 	try := func(limited context.Context) (tx *transaction, err error) {
 		for range maxDeadConnections {
-			tx, err = beginWithin(ctx, limited, db, d, level)
+			tx, err = beginWithin(ctx, limited, db, d, o)
 			code, answered := codeOf(err)
 			if !errors.Is(err, errBegin) || limited.Err() != nil || (answered && !code.transient()) {
 				break
@@ -123,20 +142,24 @@ const maxDeadConnections = 100
 var errBegin = errors.New("oncesql: beginning a database transaction")
 
 // beginWithin gives up when limited ends. Once begun, the transaction lasts as long as ctx.
-func beginWithin(ctx, limited context.Context, db *sql.DB, d dialect, level sql.IsolationLevel) (*transaction, error) {
+func beginWithin(ctx, limited context.Context, db *sql.DB, d dialect, o txOptions) (*transaction, error) {
 	conn, err := db.Conn(limited)
 	if err != nil {
 		return nil, markEnvironmental(ctx, fmt.Errorf("oncesql: connecting to the database: %w", err))
 	}
 	lasting, cancel := context.WithCancel(ctx)
-	tx := &transaction{dialect: d, conn: conn, hook: hook{dialect: d}, cancel: cancel}
+	tx := &transaction{dialect: d, options: o, conn: conn, hook: hook{dialect: d}, cancel: cancel}
 	stop := context.AfterFunc(limited, cancel)
 	if err = tx.hook.install(conn); err == nil && d == mysql {
 		// A deadlock ends the transaction. With autocommit on, each later statement would commit by itself.
-		_, err = conn.ExecContext(lasting, "SET @oncesql_autocommit = @@autocommit, autocommit = 0")
+		set := "SET @oncesql_autocommit = @@autocommit, autocommit = 0"
+		if o.idle > 0 {
+			set += fmt.Sprint(", @oncesql_wait = @@session.wait_timeout, SESSION wait_timeout = ", o.idleMillis()/1000)
+		}
+		_, err = conn.ExecContext(lasting, set)
 	}
 	if err == nil {
-		tx.Tx, err = conn.BeginTx(lasting, &sql.TxOptions{Isolation: level})
+		tx.Tx, err = conn.BeginTx(lasting, &sql.TxOptions{Isolation: o.level})
 	}
 	if !stop() && err == nil {
 		tx.rollback(ctx)
@@ -195,7 +218,11 @@ var commitAtEnd = commitRule{atEnd: true, proof: releaseSavepoint}
 
 // run calls fn, and verifies that the transaction lasted until fn returned.
 func (tx *transaction) run(ctx context.Context, fn func(context.Context, *sql.Tx) error, rule commitRule) error {
-	if _, err := tx.ExecContext(ctx, setSavepoint); err != nil {
+	opening := setSavepoint
+	if tx.dialect == postgres && tx.options.idle > 0 {
+		opening += "; SELECT " + strings.Replace(limitIdle, "?", fmt.Sprintf("'%d'", tx.options.idleMillis()), 1)
+	}
+	if _, err := tx.ExecContext(ctx, opening); err != nil {
 		return markEnvironmental(ctx, fmt.Errorf("oncesql: setting a savepoint: %w", err))
 	}
 	cause := tx.call(ctx, fn, rule)
@@ -318,7 +345,11 @@ func (tx *transaction) release(ctx context.Context, clean bool) (lost bool) {
 	case tx.dialect == mysql:
 		// Turning autocommit on would commit a transaction that is still open.
 		if clean {
-			_, err := conn.ExecContext(ctx, "SET autocommit = @oncesql_autocommit")
+			reset := "SET autocommit = @oncesql_autocommit"
+			if tx.options.idle > 0 {
+				reset += ", SESSION wait_timeout = @oncesql_wait"
+			}
+			_, err := conn.ExecContext(ctx, reset)
 			lost = err != nil
 		}
 		if lost || !clean {

@@ -20,6 +20,7 @@ var matrixRows = []matrixRow{
 	{name: "limit-many-statements", play: countsManyShortStatements},
 	{name: "long-statement", play: cutsNoAllowedStatement, lack: needsServer},
 	{name: "vanished-host", play: outlivesAVanishedHost, lack: needsServer},
+	{name: "silent-connection", play: outlivesASilentConnection, lack: needsServer},
 	{name: "stop-signals", play: isSignalledAfterTheGrace},
 	{name: "stop-waits", play: finishesWithinTheGrace},
 	{name: "lost-broker", play: commitsWithoutItsBroker},
@@ -197,6 +198,17 @@ func outlivesAVanishedHost(c *matrixCell) {
 	}
 	c.awaitEnd(5, 0)
 	c.await("the relay has sent all", func() bool { return c.b.depth(c.queue+".out") == 5 })
+}
+
+// The server never learns that the service has given the connection up, and the redelivery needs the session's locks.
+func outlivesASilentConnection(c *matrixCell) {
+	c.failOnce()
+	p := c.startProbe(probeConfig{Timeout: 10, NoRelay: true})
+	c.send(script{steps(addsRow, locks, "say locked", "hang", addsRow), steps(addsRow, locks)})
+	p.events("locked", 1)
+	c.network.silence()
+	p.do("release")
+	c.awaitEnd(1, 0)
 }
 
 func isSignalledAfterTheGrace(c *matrixCell) {
