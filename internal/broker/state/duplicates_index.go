@@ -1,7 +1,9 @@
 package state
 
 import (
-	"hash/maphash"
+	"encoding/binary"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/oncemq/oncemq/internal/broker/state/slab"
 )
@@ -10,8 +12,11 @@ import (
 // is for a new ID. So it is a hash table with linear probing, whose lookup reads one cache line where Go's map reads
 // several. It never shrinks. The zero value is empty.
 type idIndex struct {
-	parts   [256]idPart // they grow one at a time, so that no log entry rehashes all IDs
-	count   int
+	parts [256]idPart // they grow one at a time, so that no log entry rehashes all IDs
+	count int
+	// salt keeps a sender from choosing IDs that crowd one place. It comes from the first ID and the time of that, and
+	// changes no result.
+	salt    uint64
 	fetched uint64 // keeps the compiler from removing the read in fetch
 }
 
@@ -22,12 +27,10 @@ type idPart struct {
 	count int
 }
 
-// idSeed keeps a sender from choosing IDs that crowd one place.
-var idSeed = maphash.MakeSeed()
-
 // locate returns the part for a hash, and its key.
 func (x *idIndex) locate(hash idHash) (*idPart, uint32) {
-	mixed := maphash.Comparable(idSeed, hash)
+	binary.BigEndian.PutUint64(hash[8:], x.salt)
+	mixed := xxhash.Sum64(hash[:])
 	return &x.parts[mixed>>56], uint32(mixed)
 }
 
@@ -62,6 +65,9 @@ func (x *idIndex) find(ids *slab.Slab[duplicateID], hash idHash) uint32 {
 // put adds the ID with an index in ids, in place of any other with its hash.
 func (x *idIndex) put(ids *slab.Slab[duplicateID], index uint32) {
 	hash := ids.At(index).hash
+	if x.count == 0 {
+		x.salt = binary.BigEndian.Uint64(hash[8:]) + uint64(ids.At(index).at)
+	}
 	p, key := x.locate(hash)
 	if p.count*4 >= len(p.slots)*3 {
 		p.grow()
