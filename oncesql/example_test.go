@@ -110,6 +110,44 @@ func ExampleService_DDL() {
 	// Output: 7 melons
 }
 
+// A unit test of a handler needs no broker.
+func ExampleService_Deliver() {
+	options := &oncesql.ServiceOptions{InboxTable: "oncemq.inbox", OutboxTable: "oncemq.outbox"}
+	service := must(oncesql.NewService("grocer", urls, db, options))
+	problems := map[string]error{
+		"wet":    errors.New("the scales are broken"),
+		"green":  oncemq.RetryAfter(time.Hour),
+		"rotten": oncemq.Reject(errors.New("it cannot be sold")),
+	}
+	oncesql.Handle(service, "crates", nil, func(ctx context.Context, tx *sql.Tx, o order) error {
+		label := fmt.Sprint(o.Fruit, ", attempt ", oncesql.AttemptOf(ctx).Number)
+		return errors.Join(service.Send(ctx, tx, "labels", label, nil), problems[o.Fruit])
+	})
+	for fruit, outcome := range map[string]oncesql.Outcome{
+		"ripe": oncesql.Committed, "wet": oncesql.Failed, "green": oncesql.Retry, "rotten": oncesql.Rejected,
+	} {
+		result := must(service.Deliver(ctx, "crates", order{fruit}))
+		if result.Outcome != outcome {
+			fmt.Println(fruit, result.Outcome, result.Err)
+		}
+		for _, m := range result.Sent {
+			fmt.Println(m.To, m.Value)
+		}
+	}
+	// Output: labels "ripe, attempt 1"
+}
+
+func ExampleService_TransactionAt() {
+	options := &oncesql.ServiceOptions{InboxTable: "oncemq.inbox", OutboxTable: "oncemq.outbox"}
+	service := must(oncesql.NewService("rooms", urls, db, options))
+	var level string
+	check(service.TransactionAt(ctx, sql.LevelSerializable, func(ctx context.Context, tx *sql.Tx) error {
+		return tx.QueryRowContext(ctx, "SHOW transaction_isolation").Scan(&level)
+	}))
+	fmt.Println(level)
+	// Output: serializable
+}
+
 // An order is delivered twice but recorded as one sale.
 func ExampleInbox() {
 	inbox := &oncesql.Inbox{DB: db, Consumer: "sales"}
