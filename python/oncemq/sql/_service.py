@@ -204,12 +204,11 @@ class _Core:
             done.pop().result()
 
     async def _check_driver(self, guard: Guard) -> None:
-        driver, own = await guard.database.driver(), self._pool.own
-        has_limit = guard.can_cut() or self._pool.dialect is Dialect.SQLITE or (own and own.limits_reads)
-        if self._needs_limit and not has_limit:
+        driver = await guard.database.driver()
+        if self._needs_limit and not guard.can_cut() and self._pool.dialect is not Dialect.SQLITE:
             raise Error(
                 f"the service cannot end a wait of the driver {type(driver).__module__}: "
-                "pass a URL, use psycopg, PyMySQL or mysqlclient, or set accept_no_time_limit=True"
+                "use psycopg, PyMySQL or mysqlclient, or set accept_no_time_limit=True"
             )
         if missing := missing_limits(driver):
             self._report(Error(f"the pool can hang if the database's host vanishes: set {', '.join(missing)}"))
@@ -224,7 +223,7 @@ class _Core:
             await self._tables.prepare(database, self._may_create)
             return
         await database.suit_pooler()
-        if await self._tables.exist(database):
+        if await self._tables.can_send(database):
             self._has_tables = True
         else:
             await self._prepare()

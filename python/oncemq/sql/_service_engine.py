@@ -42,8 +42,6 @@ class OwnEngine:
         self._spawn = spawn
         self._idle: dict[object, _Idle] = {}  # by DB-API connection; whoever pops an entry owns that connection
         self._closer: Any = None
-        self.limits_reads = "read_timeout" in _limits(url.get_driver_name(), 0)
-        """Whether the driver itself gives up a silent host."""
 
     def open(self, needed: int, seconds: float) -> Any:
         """Return an engine for work of some seconds. It has the needed connections, unless the URL has a size."""

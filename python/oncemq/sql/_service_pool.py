@@ -38,15 +38,14 @@ class Pool:
         """seconds is the time limit of the work."""
         self.awaited = awaited
         self.alias = database.alias if hasattr(database, "in_atomic_block") and not awaited else None
-        self.own = None
-        """It is set for a URL."""
+        self._own = None  # for a URL
         self._process = os.getpid()
         self._checks_socket = False
         if not self.alias:
             _check_sqlalchemy()
             if isinstance(database, str):
-                self.own = import_module("._service_engine", __package__).OwnEngine(database, awaited, self.spawn)
-                database = self.own.open(0, seconds)
+                self._own = import_module("._service_engine", __package__).OwnEngine(database, awaited, self.spawn)
+                database = self._own.open(0, seconds)
             module = import_module("sqlalchemy.ext.asyncio" if awaited else "sqlalchemy.orm")
             maker = module.async_sessionmaker if awaited else module.sessionmaker
             self._sessions = database if isinstance(database, maker) else maker(database, expire_on_commit=False)
@@ -61,8 +60,8 @@ class Pool:
 
     def fit(self, needed: int, seconds: float) -> None:
         """Give the engine of a URL the needed connections, for work of some seconds."""
-        if self.own:
-            self._engine = self.own.open(needed, seconds)
+        if self._own:
+            self._engine = self._own.open(needed, seconds)
             self._sessions.configure(bind=self._engine)
             report_statements(self._engine)
 
@@ -76,8 +75,8 @@ class Pool:
         return self._sessions(close_resets_only=False)  # or work after its end would be lost without an error
 
     def _forget(self) -> None:
-        if self.own:
-            self.own.forget()
+        if self._own:
+            self._own.forget()
         getattr(self._engine, "sync_engine", self._engine).dispose(close=False)
 
     @contextlib.asynccontextmanager
@@ -124,8 +123,8 @@ class Pool:
 
     async def close(self) -> None:
         """Close the idle connections of an engine that it has opened."""
-        if self.own and self._process == os.getpid():
-            await self.own.close_idle(0)
+        if self._own and self._process == os.getpid():
+            await self._own.close_idle(0)
             self._forget()
 
     def spawn(self, routine: Callable[[], Coroutine[Any, Any, Any]]) -> Any:

@@ -43,10 +43,15 @@ class Tables:
         """Return the statements for the schema and both tables."""
         return ([_CREATE_SCHEMA] if self._has_schema else []) + self._inbox.ddl(database) + self.outbox.ddl(database)
 
-    async def exist(self, database: Database) -> bool:
-        """Return whether both tables exist. Raises Fatal if a crash can undo the database's commits."""
+    async def can_send(self, database: Database) -> bool:
+        """Return whether a send needs no prepare. Raises Fatal if a crash can undo the database's commits."""
         await self.outbox._table.check(database)
-        return not await self._missing(database)
+        if database.dialect is Dialect.POSTGRES:
+            return not await self._missing(database)
+        with contextlib.suppress(Exception):  # MySQL's catalogue would begin a snapshot, which refuses later tables
+            await self.outbox._table.run(database, "SELECT 1 FROM {table}_locks WHERE 1 = 0")
+            return True
+        return False
 
     async def _missing(self, database: Database) -> list[str]:
         tables = {"inbox": self._inbox._table, "outbox": self.outbox._table}
@@ -76,7 +81,7 @@ class Tables:
 
     async def check_writable(self, database: Database) -> None:
         """Raise unless the database would take a handler's rows and sends. It writes nothing."""
-        if not await self.exist(database):
+        if await self._missing(database):
             raise Error("a table of the service is missing")
         if database.dialect is not Dialect.SQLITE:  # where even that insert would wait for the one writer
             await self.outbox._table.run(database, _INSERT_NOTHING)

@@ -13,8 +13,8 @@ func init() {
 	for database, names := range map[string]string{
 		"postgres": `url-psycopg url-pg8000 engine-psycopg sessionmaker-psycopg2 django-psycopg djangopool-psycopg
 			async-url-psycopg async-url-asyncpg async-sessionmaker-asyncpg`,
-		"mariadb": "url-pymysql url-mariadbconnector engine-mysqldb django-mysqldb async-url-aiomysql async-engine-asyncmy",
-		"mysql9":  "url-mysqlconnector sessionmaker-pymysql async-url-asyncmy",
+		"mariadb": "url-pymysql engine-mysqldb django-mysqldb async-url-aiomysql async-engine-asyncmy",
+		"mysql9":  "sessionmaker-pymysql async-url-asyncmy",
 		"sqlite":  "url-pysqlite django-pysqlite async-engine-aiosqlite",
 	} {
 		for name := range strings.FieldsSeq(names) {

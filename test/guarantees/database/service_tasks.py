@@ -40,11 +40,11 @@ def check():
 
 
 def hidden_socket():
-    """Pass an engine whose driver the service cannot interrupt."""
-    engine = sqlalchemy.create_engine(url.replace("+pymysql", "+mariadbconnector"))
+    """Name a driver that the service cannot interrupt."""
+    hidden = url.replace("+pymysql", "+mariadbconnector")
     for accepts in (False, True):
         try:
-            with oncemq.sql.Service("shop", NO_BROKER, engine, accept_no_time_limit=accepts).transaction():
+            with oncemq.sql.Service("shop", NO_BROKER, hidden, accept_no_time_limit=accepts).transaction():
                 print("accepted")
         except oncemq.Error as error:
             print(error)
