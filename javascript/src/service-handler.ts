@@ -15,7 +15,7 @@ import type { Work } from "./transaction.js";
 /** One call of a handler. */
 export interface HandlerAttempt {
   readonly message: Message;
-  /** 1 at first, and one more for each failure that was counted. */
+  /** That of the message's delivery, from 1. It also grows after an attempt that counts no failure. */
   readonly number: number;
   /**
    * Aborts when the transaction ends before the handler: at the time limit, at the end of a stop's grace, and at the
@@ -59,7 +59,7 @@ export class ServiceHandler {
     // After a lost connection the work is still of use, because the redelivery finds the inbox's row.
     tx.onLoss = (reason) => reason.cause instanceof Refused && attempt.ended.pass(reason);
     try {
-      await this.#run(attempt, message, (open, call) => records.once(open.query, message, (entry) => {
+      await this.#run(attempt, message, tx.attempt, (open, call) => records.once(open.query, message, (entry) => {
         attempt.ids = new WorkIds(entry, message.redelivered);
         return call();
       }));
@@ -79,7 +79,7 @@ export class ServiceHandler {
     const rows = attempt.rows = new Map<Buffer, string>();
     const sent: Message[] = [];
     try {
-      await this.#run(attempt, message, async ({ query }, call) => {
+      await this.#run(attempt, message, 1, async ({ query }, call) => {
         await call();
         for (const [sections, address] of rows) {
           const kept = await outbox.takeBack(query, sections); // a savepoint may have undone it
@@ -93,12 +93,12 @@ export class ServiceHandler {
     }
   }
 
-  async #run(attempt: Attempt, message: Message, frame: Frame): Promise<void> {
+  async #run(attempt: Attempt, message: Message, number: number, frame: Frame): Promise<void> {
     const { call, parse, transact, timeout } = this.definition;
     const patience = Math.max(timeout, SILENCE_MS); // for the inbox's statements, and for the commit
     const known = {
       message,
-      number: message.deliveryCount + 1,
+      number,
       get signal() {
         return attempt.signal;
       },

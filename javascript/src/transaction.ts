@@ -101,6 +101,12 @@ export class Work implements Transaction {
     this.#receivers.push(job.subject.receiver);
   }
 
+  /** The number of the delivery that a handler has, from 1. A node of v0.10.0 tells only how many have failed. */
+  get attempt(): number {
+    const { "oncemq-attempt": attempt, JMSXDeliveryCount: count = 1 } = this.#job?.subject.headers ?? {};
+    return Number(attempt ?? count);
+  }
+
   get signal(): AbortSignal {
     this.#loss ??= new AbortController();
     return this.#loss.signal;

@@ -135,6 +135,8 @@ func knowsItsAttempt(c *matrixCell) {
 	for i, began := range p.events("began", 2) {
 		want(c, "the attempt and its message", fmt.Sprint(began.Attempt, " ", began.Message), fmt.Sprint(i+1, " ", id))
 	}
+	c.send(script{steps("sql SELECT * FROM missing"), steps(addsRow)}) // the number also grows without a failure
+	c.awaitEnd(2, 0)
 }
 
 func isSignalledAtItsLimit(c *matrixCell) {

@@ -76,6 +76,9 @@ func (k *subscription) sectionsFrame(e *gateway.Envelope, stored []byte) (*stomp
 	}
 	f := k.beginDelivery(k.destination, e)
 	f.Add("oncemq-position", strconv.FormatUint(e.Ref.Message, 10))
+	if e.Ref.Attempt > 1 {
+		f.Add("oncemq-attempt", strconv.FormatUint(uint64(e.Ref.Attempt), 10))
+	}
 	if k.t.c.gw.HasRetryTimes() {
 		attempt := uint32(0)
 		if e.Serial {
