@@ -108,7 +108,7 @@ func (h *hook) limit(ctx context.Context) context.Context {
 	return ctx
 }
 
-// limitedTx replaces go-sql-driver's transaction, whose end takes no context, and so waits for a host that has vanished.
+// limitedTx replaces go-sql-driver's transaction, whose end takes no context, and so outlasts a vanished host.
 type limitedTx struct {
 	ctx  context.Context
 	conn driver.ExecerContext

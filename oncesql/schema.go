@@ -37,7 +37,7 @@ func (t *table) create(ctx context.Context, db *sql.DB, objects ...object) error
 	return nil
 }
 
-// lockCreation must begin its transaction. At a stricter level, that would not see what the lock's last holder has made.
+// lockCreation must begin its transaction. A stricter level would hide what the lock's last holder has made.
 const lockCreation = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; " +
 	"SELECT pg_advisory_xact_lock(hashtext('oncesql {table}'))"
 

@@ -82,7 +82,8 @@ func runGoProbe(argument string) {
 	if config.Way == "url" {
 		p.service = must(oncepgx.NewService("matrix", config.Broker, config.Database, options))
 	} else {
-		pool := must(pgxpool.New(context.Background(), fmt.Sprint(config.Database, "&pool_max_conns=", cmp.Or(config.PoolSize, 10))))
+		sized := fmt.Sprint(config.Database, "&pool_max_conns=", cmp.Or(config.PoolSize, 10))
+		pool := must(pgxpool.New(context.Background(), sized))
 		p.service = must(oncepgx.NewService("matrix", config.Broker, pool, options))
 		p.own = func(ctx context.Context, fn func(pgx.Tx) error) error { return pgx.BeginFunc(ctx, pool, fn) }
 	}

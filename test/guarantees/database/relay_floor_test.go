@@ -4,10 +4,12 @@ import (
 	"database/sql"
 	"net/url"
 	"testing"
+	"time"
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/oncesql"
+	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
 // outboxBehindView is the default outbox's real table.
@@ -73,6 +75,14 @@ func (s floorSite) awaitPolls(n int) (pages int) {
 	return (s.number(hits) - firstHits) / (s.number(scans) - firstScans)
 }
 
+// awaitReviews gives the relay the three seconds in which it would settle a number and raise its floor.
+func (s floorSite) awaitReviews() {
+	for range 3 {
+		cluster.Hold(time.Second)
+		s.awaitPolls(1)
+	}
+}
+
 // passesLateRows commits the lowest numbers last: one from an open transaction, and one from a prepared one. A later
 // row of the same group follows each at once, and would overtake a row below the floor.
 func (s floorSite) passesLateRows() {
@@ -88,14 +98,14 @@ func (s floorSite) passesLateRows() {
 	last := s.lastSeq()
 	s.program.relay()
 	until("the relay draws a number", func() bool { return s.lastSeq() > last })
-	s.awaitPolls(200)
+	s.awaitReviews()
 	must(prepared.Exec("PREPARE TRANSACTION 'late'; BEGIN"))
 	check(prepared.Rollback())
 	check(open.Commit())
 	o.add("open", "g", 1, 1)
 	s.wantInOrder("open", 2)
 
-	s.awaitPolls(200)
+	s.awaitReviews()
 	must(s.db.Exec("COMMIT PREPARED 'late'"))
 	o.add("prepared", "g", 1, 1)
 	s.wantInOrder("prepared", 2)
