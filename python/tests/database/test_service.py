@@ -304,7 +304,7 @@ async def test_the_work_of_a_lost_message_commits_once(shop):
 
     await shop.place(service, queue)
     async with entered(service):
-        await shop.until(lambda: not shop.cluster.depth(queue))
+        await shop.until(lambda: calls and not shop.cluster.depth(queue))
     assert (len(calls), shop.count("done")) == (1, 1)
 
 
