@@ -311,8 +311,8 @@ class Database:
         # A pooler gives its clients process IDs of its own.
         if (await self.execute("SELECT pg_backend_pid()")).rows[0][0] == connection.info.backend_pid:
             connection.prepare_threshold = threshold
-        if was_idle:  # after a query, the transaction could not choose its isolation level
-            await resolved(connection.rollback())
+        if was_idle and connection.info.transaction_status != IDLE:
+            await self.execute("ROLLBACK")  # after a query, the transaction could not choose its isolation level
         _examined.add(connection)
 
 
@@ -377,6 +377,7 @@ class SQLAlchemy(Database):
     """A Session or a Connection, blocking or asynchronous."""
 
     pooled = True
+    _last: Any = None  # asking a Session for its Connection is slow, and it closes that with each transaction
 
     async def _connection(self) -> Any:
         return await resolved(self.db.connection()) if hasattr(self.db, "get_bind") else self.db
@@ -388,8 +389,10 @@ class SQLAlchemy(Database):
 
     async def blocking_connection(self) -> Any:
         """Return the Connection, or the one inside an AsyncConnection."""
-        connection = await self._connection()
-        return getattr(connection, "sync_connection", connection)
+        if self._last is None or self._last.closed or self._last.invalidated:
+            connection = await self._connection()
+            self._last = getattr(connection, "sync_connection", connection)
+        return self._last
 
     def _find_dialect(self) -> Dialect:
         return Dialect.named((self.db.get_bind() if hasattr(self.db, "get_bind") else self.db).dialect.name)
