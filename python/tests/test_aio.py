@@ -4,7 +4,6 @@ import asyncio
 import contextlib
 import inspect
 import itertools
-import os
 import signal
 import socket
 import threading
