@@ -23,7 +23,7 @@ const (
 	claimSQL = "WITH own AS (" + insertRow + "), " +
 		"side AS (" + insertLists + ", own {if new} RETURNING id) " +
 		"SELECT EXISTS (SELECT 1 FROM own), COALESCE(string_agg(id, ' '), ''), " +
-		scopeColumns + ", " + hasOtherKey + ", " + waitForDisk + ", " + limitIdle + " FROM side"
+		scopeColumns + ", " + hasOtherKey + ", " + waitForDisk + ", " + limitOnServer + " FROM side"
 )
 
 func (e *entry) addsAtOnce(rows []sideRow) bool {

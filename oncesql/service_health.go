@@ -35,8 +35,11 @@ func (s *Service[Tx]) Health(ctx context.Context) (h Health) {
 	return h
 }
 
-// insertNothing passes all of a server's checks for an insert.
-const insertNothing = "INSERT INTO {table} (order_key, message) SELECT 0, '' FROM (SELECT 1) AS one WHERE 1 = 0"
+// These pass all of a server's checks for an insert, and MySQL's for the lock of a group.
+const (
+	insertNothing = "INSERT INTO {table} (order_key, message) SELECT 0, '' FROM (SELECT 1) AS one WHERE 1 = 0"
+	lockNothing   = "INSERT INTO {table}_locks SELECT 0 FROM DUAL WHERE 1 = 0 ON DUPLICATE KEY UPDATE slot = slot"
+)
 
 // takesRows reports whether the database would insert a row into an outbox.
 func (t *table) takesRows(ctx context.Context, db *sql.DB) bool {
@@ -51,6 +54,9 @@ func (t *table) takesRows(ctx context.Context, db *sql.DB) bool {
 	}
 	defer tx.rollback(ctx)
 	_, err = tx.ExecContext(ctx, t.sql(insertNothing))
+	if err == nil && t.dialect == mysql {
+		_, err = tx.ExecContext(ctx, t.sql(lockNothing))
+	}
 	code, _ := codeOf(err)
 	tx.spoiled = code.readOnly() // a new connection may reach the new primary
 	return err == nil

@@ -90,7 +90,8 @@ func (s *service) start(ctx context.Context) error {
 		return err
 	}
 	for _, h := range l.handlers {
-		h.inbox = &Inbox{DB: s.pool.DB(), Consumer: h.opts.Inbox, Table: t.inbox.name, options: optionsFor(h.opts.Isolation, h.opts.Timeout)}
+		h.inbox = &Inbox{DB: s.pool.DB(), Consumer: h.opts.Inbox, Table: t.inbox.name}
+		h.inbox.options = optionsFor(h.opts.Isolation, h.opts.Timeout)
 		h.inbox.AcceptCrashLoss = s.opts.AcceptCrashLoss
 	}
 	l.isStarted = true

@@ -98,9 +98,15 @@ type txOptions struct {
 // idleMillis returns 0 for no limit, and otherwise one that servers accept.
 func (o txOptions) idleMillis() int64 { return min(o.idle.Milliseconds(), math.MaxInt32) }
 
-// limitIdle is an expression for PostgreSQL with the text of idleMillis in place of ?. A limit of the database's own stays.
-const limitIdle = "CASE WHEN current_setting('idle_in_transaction_session_timeout') = '0' " +
-	"THEN set_config('idle_in_transaction_session_timeout', ?, true) END"
+// limitOnServer is an expression for PostgreSQL, with the text of idleMillis in place of ?. It also ends a statement
+// whose client has left, because a pooler drops that client's cancellation. The database's own limits stay.
+const limitOnServer = `(SELECT concat(
+	CASE WHEN current_setting('idle_in_transaction_session_timeout') = '0'
+		THEN set_config('idle_in_transaction_session_timeout', ms, true) END,
+	CASE WHEN current_setting('client_connection_check_interval', true) = '0' AND version() LIKE '%linux%'
+		THEN set_config('client_connection_check_interval', '250', true)
+		WHEN current_setting('statement_timeout') = '0' THEN set_config('statement_timeout', ms, true) END)
+FROM CAST(? AS text) AS ms WHERE ms <> '0')`
 
 // transaction is a database transaction in which the application's code runs. It is for one goroutine.
 type transaction struct {
@@ -220,7 +226,7 @@ var commitAtEnd = commitRule{atEnd: true, proof: releaseSavepoint}
 func (tx *transaction) run(ctx context.Context, fn func(context.Context, *sql.Tx) error, rule commitRule) error {
 	opening := setSavepoint
 	if tx.dialect == postgres && tx.options.idle > 0 {
-		opening += "; SELECT " + strings.Replace(limitIdle, "?", fmt.Sprintf("'%d'", tx.options.idleMillis()), 1)
+		opening += "; SELECT " + strings.Replace(limitOnServer, "?", fmt.Sprintf("'%d'", tx.options.idleMillis()), 1)
 	}
 	if _, err := tx.ExecContext(ctx, opening); err != nil {
 		return markEnvironmental(ctx, fmt.Errorf("oncesql: setting a savepoint: %w", err))

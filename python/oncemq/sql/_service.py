@@ -4,6 +4,7 @@ import contextlib
 import math
 import os
 import time
+import uuid
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
@@ -230,7 +231,7 @@ class _Core:
 
     async def _prepare_here(self) -> None:
         """Prepare for a transaction in this thread, which Django's TestCase may have put into an atomic block."""
-        if self._pool.alias and self._pool.dialect is Dialect.SQLITE and self._pool.connect().in_atomic_block:
+        if self._pool.dialect is Dialect.SQLITE and self._pool.is_in_atomic_block():
             await self._prepare_for(self._pool.connect())
         else:
             await self._prepare()
@@ -261,8 +262,8 @@ class _Core:
     async def _deliver(self, address: str, value: object, **fields: Any) -> Delivered:
         """Call the address's handler once, for a unit test, with what send would send. It needs no broker or start.
 
-        The transaction commits or rolls back as usual, but its messages are returned instead of sent. The inbox skips a
-        repeated ID. Raises ValueError if the address has no handler.
+        The transaction commits or rolls back as usual, but its messages are returned instead of sent. Each call is a new
+        message. Raises ValueError if the address has no handler.
         """
         handler = self._handlers.get(self._full(address))
         if not handler:
@@ -270,7 +271,13 @@ class _Core:
         message = _message_of(value, fields)
         _refuse_nesting()
         await self._prepare_here()
-        return await deliver(handler, address, message)
+        level = None if self._pool.is_in_atomic_block() else handler.level  # a test's transaction has its own
+        handler = handler._replace(level=level, inbox=self._tables.inbox(f"test-{uuid.uuid4().hex}"))
+        try:
+            return await deliver(handler, address, message)
+        finally:
+            if self._awaited and not self._is_running():  # the next test may have another event loop
+                await self._pool.close()
 
     async def _start(self) -> Self:
         """Prepare the tables within 30 s, or raise. Then start the handlers and the relay, and wait for no broker."""
@@ -371,14 +378,15 @@ class _Core:
 
     async def _health(self) -> Health:
         """Return the state within 5 s. It raises nothing, and reads every row of the outbox."""
+        is_writable = False  # even if the status takes too long, or the user may not read it
 
-        async def ask_database() -> OutboxStatus | None:
+        async def ask_database() -> OutboxStatus:
+            nonlocal is_writable
             await self._prepare()
             async with guarded(self._pool, 4) as guard:
                 await self._tables.check_writable(guard.database)
-                with contextlib.suppress(Exception):  # the table has its old form, or the user only sends
-                    return await read_status(guard.database, self._tables.outbox._table)
-            return None
+                is_writable = True
+                return await read_status(guard.database, self._tables.outbox._table)
 
         async def ask_broker() -> bool:
             return self._is_running() and self._attached >= set(self._handlers) and await self._client.is_connected(3)
@@ -386,7 +394,7 @@ class _Core:
         database, broker = map(self._pool.spawn, [ask_database, ask_broker])
         done = await self._pool.wait([database, broker], 4.5)
         answers = {each: each.result() for each in done if not each.exception()}
-        return Health(database in answers, answers.get(broker, False), answers.get(database))
+        return Health(is_writable, answers.get(broker, False), answers.get(database))
 
 
 class Service(_Core):

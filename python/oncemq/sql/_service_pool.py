@@ -28,6 +28,9 @@ _LIMIT_STATEMENTS = (
 )
 _CAN_CHECK_SOCKET = """SELECT 1 WHERE position('linux' IN version()) > 0
     AND current_setting('client_connection_check_interval', true) > ''"""
+# The server may never learn that the service has given a connection up, and would then keep that session's locks.
+_LIMIT_IDLE = "SET LOCAL idle_in_transaction_session_timeout = {}"
+_LACKS_IDLE_LIMIT = "SELECT 1 WHERE current_setting('idle_in_transaction_session_timeout') = '0'"
 _LONGEST_LIMIT = 2**31 - 1  # ms
 
 
@@ -41,6 +44,7 @@ class Pool:
         self._own = None  # for a URL
         self._process = os.getpid()
         self._checks_socket = False
+        self._limits_idle = False
         if not self.alias:
             _check_sqlalchemy()
             if isinstance(database, str):
@@ -97,9 +101,13 @@ class Pool:
 
     async def examine(self, database: Database) -> None:
         """Find out what the server can do for opening."""
-        self._checks_socket = self.dialect is Dialect.POSTGRES and bool(
-            (await database.execute(_CAN_CHECK_SOCKET)).rows
-        )
+        if self.dialect is Dialect.POSTGRES:
+            self._checks_socket = bool((await database.execute(_CAN_CHECK_SOCKET)).rows)
+            self._limits_idle = bool((await database.execute(_LACKS_IDLE_LIMIT)).rows)
+
+    def is_in_atomic_block(self) -> bool:
+        """Return whether Django has a transaction open in this thread, as its TestCase does."""
+        return bool(self.alias and self.connect().in_atomic_block)
 
     def opening(self, level: str | None, seconds: float) -> list[Statement]:
         """Return the first statements of a transaction with that isolation level and time limit."""
@@ -107,6 +115,8 @@ class Pool:
         if self.dialect is Dialect.POSTGRES:
             ms = int(min((seconds + 1) * 1000, _LONGEST_LIMIT))
             texts.append(_CHECK_SOCKET if self._checks_socket else _LIMIT_STATEMENTS.format(ms))
+        if self._limits_idle and not self.is_in_atomic_block():  # the setting would outlast our block
+            texts.append(_LIMIT_IDLE.format(int(min((seconds + 5) * 1000, _LONGEST_LIMIT))))
         return [Statement(each, []) for each in texts]
 
     def renew_others(self) -> None:

@@ -17,8 +17,9 @@ WHERE c.relkind IN ('r', 'p', 'v') AND a.attname IN (?, ?, ?) AND n.nspname || '
 GROUP BY c.oid HAVING count(*) = 3 ORDER BY max(CAST(c.relkind AS text)) DESC, 1 LIMIT 1"""  # views come first
 # After a read, a transaction cannot wait for the lock to write. This takes it, and needs no table.
 _LOCK_SQLITE = "PRAGMA incremental_vacuum(1)"
-# It passes all of a server's checks for an insert.
+# These pass all of a server's checks for an insert, and MySQL's for the lock of a group.
 _INSERT_NOTHING = "INSERT INTO {table} (order_key, message) SELECT 0, '' FROM (SELECT 1) AS one WHERE 1 = 0"
+_LOCK_NOTHING = "INSERT INTO {table}_locks SELECT 0 FROM DUAL WHERE 1 = 0 ON DUPLICATE KEY UPDATE slot = slot"
 
 
 class Tables:
@@ -80,11 +81,13 @@ class Tables:
             await self.outbox._table.create_or_upgrade(database)
 
     async def check_writable(self, database: Database) -> None:
-        """Raise unless the database would take a handler's rows and sends. It writes nothing."""
-        if await self._missing(database):
-            raise Error("a table of the service is missing")
+        """Raise unless the database would take a send. It writes nothing."""
+        if database.dialect is Dialect.MYSQL:
+            await self.outbox._table.run(database, _LOCK_NOTHING)
         if database.dialect is not Dialect.SQLITE:  # where even that insert would wait for the one writer
             await self.outbox._table.run(database, _INSERT_NOTHING)
+        elif "outbox" in await self._missing(database):
+            raise Error("the outbox is missing")
         elif (await database.execute("PRAGMA query_only")).rows[0][0]:
             raise ReadOnly("the database is read-only")
 

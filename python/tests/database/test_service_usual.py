@@ -77,6 +77,8 @@ async def test_a_unit_test_gets_the_messages_of_a_handler_that_streams(shop):
 
     (sent,) = (await done(service.deliver("topic://sales", Sale(4), group_id="ann"))).sent
     assert (sent.address, sent.read_json(Sale), sent.group_id, sent.delay) == ("totals", Sale(10), "ann", 60)
+    for _ in range(2):
+        assert len((await done(service.deliver("topic://sales", Sale(4), id="same"))).sent) == 1
     assert (await done(service.deliver("topic://sales", {"n": "four"}))).outcome == "rejected"
     with pytest.raises(ValueError, match="no handler for 'sales'"):
         await done(service.deliver("sales", 1))
@@ -91,7 +93,7 @@ def test_a_unit_test_can_run_in_djangos_test_case(alias, cluster):
     db = django.db.connections[alias]
     service = oncemq.sql.Service("shop", NO_BROKER, db, inbox_table="case_inbox", outbox_table="case_outbox")
 
-    @service.handle("sales")
+    @service.handle("sales", isolation="SERIALIZABLE")
     def book(db, n: int):
         db.cursor().execute("INSERT INTO done VALUES (77)")
         service.send(db, "shares", 1 / n)

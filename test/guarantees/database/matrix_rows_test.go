@@ -28,6 +28,7 @@ var matrixRows = []matrixRow{
 	{name: "idle-connections", play: givesIdleConnectionsBack, lack: needsOwnPool},
 	{name: "large-pool", play: growsItsPool, lack: needsOwnPool},
 	{name: "pooler", play: worksBehindAPooler, lack: both(needsOwnPool, needsPostgres)},
+	{name: "pooler-limit", play: endsAStatementBehindAPooler, lack: both(needsOwnPool, needsPostgres)},
 	{name: "first-sends", play: sendsOnTheCallersConnection, lack: needsPassedPool},
 	{name: "send-before-tables", play: sendsBeforeTheTablesExist, lack: needsPassedPool},
 	{name: "restart", play: startsAgainBesideOtherTables, lack: needsPostgres},
@@ -308,6 +309,14 @@ func worksBehindAPooler(c *matrixCell) {
 	c.await("the relay has sent all", func() bool { return c.b.depth(c.queue+".out") == 2*rounds })
 }
 
+func endsAStatementBehindAPooler(c *matrixCell) {
+	cluster.NeedSetup(c, pgbouncer)
+	p := c.newProbe(probeConfig{Database: startPgBouncer(c.T, c.db.DSN), Timeout: 5})
+	want(c, "the transaction fails", p.fails("transaction", locks, "say locked", "sql "+c.sleep(100)), true)
+	p.events("locked", 1)
+	c.wantUnlocked()
+}
+
 func sendsOnTheCallersConnection(c *matrixCell) {
 	c.createTables()
 	size := 2
@@ -393,6 +402,11 @@ func isUnhealthyWithoutTheRight(c *matrixCell) {
 	user := c.migrate()
 	p := c.startProbe(probeConfig{NoRelay: true, NoCreateTables: true})
 	p.wantHealth(true)
+	if c.way.database != "postgres" {
+		must(c.db.Exec("REVOKE UPDATE ON oncemq_outbox_locks FROM " + user))
+		p.wantHealth(false)
+		must(c.db.Exec("GRANT UPDATE ON oncemq_outbox_locks TO " + user))
+	}
 	must(c.db.Exec("REVOKE INSERT ON " + c.outbox() + " FROM " + user))
 	p.wantHealth(false)
 }
