@@ -3,6 +3,7 @@ import { callFor } from "./caller.js";
 import { Deadline, LONGEST } from "./deadline.js";
 import { checkResult, CommitUnknown, describe, OncemQError, RetryLater, WENT_ON } from "./errors.js";
 import type { WorkIds } from "./outbox-ids.js";
+import type { Awaited } from "./service-stream.js";
 import { classify, sqlState } from "./sql-errors.js";
 import type { Query } from "./sql-query.js";
 
@@ -11,6 +12,7 @@ const ABORTED = "25P02";
 const REFUSES_COMMIT = /^(40(?!003)|22|23|P0)/;
 /** The methods that begin a nested transaction: those of Drizzle and Knex, and that of Prisma. */
 const NESTING = new Set<string | symbol>(["transaction", "savepoint", "$transaction"]);
+const BEHIND_STREAM = "a statement or the commit waits behind its open stream: first read that to its end, or close it";
 const LEVELS = ["Read Uncommitted", "Read Committed", "Repeatable Read", "Serializable"];
 
 /** How a transaction runs. */
@@ -63,8 +65,10 @@ export class Attempt {
   readonly statements = new Set<Promise<unknown>>();
   readonly sends = new Set<Promise<unknown>>();
   #timer?: NodeJS.Timeout;
-  /** When the oldest running statement got its turn on the connection. */
+  /** When the oldest running statement got its turn on the connection, or a stream asked for rows. */
   #waitingSince = 0;
+  /** Whom the open stream waits for. All statements wait for that stream. */
+  #stream?: Awaited;
   #signal?: AbortSignal;
 
   constructor(halted: Deadline, readonly rules: Rules) {
@@ -85,16 +89,24 @@ export class Attempt {
     clearTimeout(this.#timer);
     if (ms > LONGEST || this.ended.passed) return;
     this.#timer = setTimeout(() => {
-      const isStalled = this.statements.size > 0 && performance.now() - this.#waitingSince >= ms / 2;
+      const isAsking = this.#stream ? this.#stream === "database" : this.statements.size > 0;
+      const isStalled = isAsking && performance.now() - this.#waitingSince >= ms / 2;
+      const hint = this.#stream === "program" && this.statements.size > 0 ? `, and ${BEHIND_STREAM}` : "";
       const isWaiting = this.stage !== "work" || isStalled;
       if (isWaiting) this.ended.pass(new RetryLater(`the limit of ${ms} ms has passed during a wait for the database`));
-      else this.ended.pass(new OncemQError(`the function did not finish within ${ms} ms`));
+      else this.ended.pass(new OncemQError(`the function did not finish within ${ms} ms${hint}`));
     }, ms);
+  }
+
+  /** Notes whom a stream waits for, or without that its end. */
+  noteStream(awaited?: Awaited): void {
+    this.#stream = awaited;
+    this.#waitingSince = performance.now();
   }
 
   /** Notes a running statement, and returns its result. */
   async track<T>(statement: Promise<T>): Promise<T> {
-    if (this.statements.size === 0) this.#waitingSince = performance.now();
+    if (this.statements.size === 0 && !this.#stream) this.#waitingSince = performance.now();
     this.statements.add(statement);
     try {
       const result = await statement;
@@ -118,6 +130,7 @@ export class Attempt {
       this.running = callFor(this, async () => await work(this.#adopt(tx) as never));
       result = checkResult(await this.running as T);
       while (this.sends.size > 0) await Promise.all(this.sends);
+      if (this.#stream) await open.query("SELECT 1"); // a commit that waits behind it would seem to be in doubt
     });
     this.stage = "check";
     return result;

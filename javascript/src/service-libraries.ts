@@ -6,6 +6,7 @@ import { LONGEST } from "./deadline.js";
 import { OncemQError, WENT_ON } from "./errors.js";
 import type { Attempt, Body, Transact } from "./service-attempt.js";
 import { framed } from "./service-framed.js";
+import { watchStream } from "./service-stream.js";
 import { isClosed, sqlState } from "./sql-errors.js";
 import { begin, borrow, limited, READ_ONLY, rollBack, SILENCE_MS } from "./sql-pool.js";
 import { type QueryFunction, queryOf, WAIT_FOR_DISK } from "./sql-query.js";
@@ -102,7 +103,8 @@ function transactIn(pool: DatabasePool): Transact {
       if ((loan.isLost || isClosed(error)) && others > 0 && !ended.passed) return transact(attempt, body, others - 1);
       throw error;
     }
-    const query = (...args: unknown[]): unknown => {
+    const query = (...args: any[]): unknown => {
+      if (typeof args[0]?.submit === "function") watchStream(args[0], (awaited) => attempt.noteStream(awaited));
       const result = Reflect.apply(loan.db.query, loan.db, args);
       return result instanceof Promise ? attempt.track(result) : result;
     };

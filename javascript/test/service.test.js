@@ -274,10 +274,56 @@ test("a query can be a stream", { skip: !["url", "pg"].includes(site.library) },
   const { service } = await setUp(t);
   const rows = await service.transaction(async (/** @type {any} */ tx) => {
     const inner = new pg.Query("SELECT 1 AS n");
-    const stream = Object.create(inner, { text: { value: undefined }, submit: { value: inner.submit.bind(inner) } });
+    const stream = Object.create(inner, { text: { value: undefined } });
+    stream.submit = inner.submit.bind(inner);
     return (await once(tx.query(stream), "end"))[0].rows;
   });
   assert.deepEqual(rows, [{ n: 1 }]);
+});
+
+/**
+ * Opens a cursor as pg-cursor does, and returns a function that waits for one more row.
+ * @param {any} tx
+ * @param {string} text
+ */
+async function openCursor(tx, text) {
+  const db = site.library === "knex" ? await tx.client.acquireConnection() : tx;
+  /** @type {any} */
+  const connection = await new Promise((resolve) => db.query({
+    submit(/** @type {any} */ given) {
+      given.parse({ text });
+      given.bind({});
+      given.describe({ type: "P" });
+      given.flush();
+      resolve(given);
+    },
+    handleRowDescription() {}, handleDataRow() {}, handlePortalSuspended() {}, handleError() {},
+  }));
+  return () => {
+    connection.execute({ rows: 1 });
+    connection.flush();
+    return once(connection, "portalSuspended");
+  };
+}
+
+const ofStreams = { skip: !["url", "pg", "knex"].includes(site.library) };
+
+test("a wait behind an open stream counts a failure, and a stream's own wait does not", ofStreams, async (t) => {
+  const { service } = await setUp(t);
+  service.handle("export", async (tx, /** @type {{ from: string, reads?: true, sends?: true }} */ job) => {
+    const read = await openCursor(tx, `SELECT * FROM ${job.from}`);
+    if (job.reads) await read();
+    if (job.sends) await service.send(tx, "rows", 1);
+  }, { timeout: 1000 });
+  const from = "generate_series(1, 9)";
+  const jobs = [{ from: "pg_sleep(3600)", reads: true, sends: true }, { from, reads: true, sends: true },
+    { from, sends: true }, { from, reads: true }];
+  const [stalled, ...mistakes] = await Promise.all(jobs.map((job) => service.deliver("export", job)));
+  assert.equal(stalled.outcome, "retry");
+  for (const { outcome, error } of mistakes) {
+    assert.equal(outcome, "failed");
+    assert.match(String(error), /behind its open stream/);
+  }
 });
 
 test("a unit test gets the values and addresses that a handler sends, and needs a handler", async (t) => {
