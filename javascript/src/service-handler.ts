@@ -1,6 +1,6 @@
 // One handler of a service, and what its errors mean for a message.
 import { Deadline } from "./deadline.js";
-import { BadHandler, CommitUnknown, isBlameless, Refused, Reject } from "./errors.js";
+import { BadHandler, CommitUnknown, isBlameless, Reject } from "./errors.js";
 import { type Inbox, retryLater } from "./inbox.js";
 import { orReject, readJson } from "./json.js";
 import type { Message } from "./message.js";
@@ -18,8 +18,8 @@ export interface HandlerAttempt {
   /** That of the message's delivery, from 1. It also grows after an attempt that counts no failure. */
   readonly number: number;
   /**
-   * Aborts when the transaction ends before the handler: at the time limit, at the end of a stop's grace, and at the
-   * queue's settle-timeout. Pass it to the handler's own calls, such as fetch.
+   * Aborts when the transaction ends before the handler: at the time limit, and at the end of a stop's grace.
+   * Pass it to the handler's own calls, such as fetch.
    */
   readonly signal: AbortSignal;
 }
@@ -56,8 +56,7 @@ export class ServiceHandler {
   async handle(tx: Work, message: Message): Promise<void> {
     const { records, halted } = this.definition;
     const attempt = new Attempt(halted, this.definition);
-    // After a lost connection the work is still of use, because the redelivery finds the inbox's row.
-    tx.onLoss = (reason) => reason.cause instanceof Refused && attempt.ended.pass(reason);
+    tx.commitsElsewhere = true; // if the message is lost, the redelivery finds the inbox's row
     try {
       await this.#run(attempt, message, tx.attempt, (open, call) => records.once(open.query, message, (entry) => {
         attempt.ids = new WorkIds(entry, message.redelivered);

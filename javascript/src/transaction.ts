@@ -70,8 +70,8 @@ export class Work implements Transaction {
   replyRefused = false;
   /** How many of an inbox's handlers are running for it. */
   inboxCalls = 0;
-  /** A handler that sets it commits elsewhere, so a redelivery should wait for that. It gets the reason of signal. */
-  onLoss?: (reason: RolledBack) => unknown;
+  /** Whether the handler may commit in a database even without its message. A redelivery should wait for that. */
+  commitsElsewhere = false;
   /** The error of abortEarly. */
   reported?: Error;
   readonly #pool: Pool;
@@ -116,7 +116,6 @@ export class Work implements Transaction {
   lose(reason: RolledBack): void {
     this.#loss ??= new AbortController();
     this.#loss.abort(reason);
-    this.onLoss?.(reason);
   }
 
   /** A handler that takes its first parameter for the message would otherwise consume the queue unread. */
@@ -337,7 +336,7 @@ export class Work implements Transaction {
 
   /** Rolls back and reports that, while the handler goes on. The handler then throws the same error. */
   async abortEarly(error: Error): Promise<void> {
-    this.onLoss = undefined;
+    this.commitsElsewhere = false;
     this.reported = error;
     await this.abort(error);
     this.#pool.settings.onError(error);

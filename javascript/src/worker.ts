@@ -140,7 +140,7 @@ export class Worker {
       receiver.giveBack(headers, failure);
       return this.#report(failure);
     }
-    if (earlier?.tx.onLoss) return this.#awaitCommit(delivery);
+    if (earlier?.tx.commitsElsewhere) return this.#awaitCommit(delivery);
     if (earlier && mayBePassed(headers)) return receiver.postpone(headers, RECHECK_MS, STILL_HANDLED);
     const key = headers["oncemq-position"];
     const { attempts = 0, due = 0 } = this.#retries.get(key) ?? {};
@@ -166,7 +166,7 @@ export class Worker {
     const { receiver, headers } = delivery;
     const { running, stopping } = this.task;
     const hold = new Deadline(receiver.settleTimeout / 4, stopping, receiver.connection.ended);
-    while (running.find(delivery)?.tx.onLoss && !hold.passed) await hold.sleep(RECHECK_MS);
+    while (running.find(delivery)?.tx.commitsElsewhere && !hold.passed) await hold.sleep(RECHECK_MS);
     hold.release();
     receiver.giveBack(headers);
   }

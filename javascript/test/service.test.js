@@ -173,20 +173,21 @@ test("a stalled statement counts no failure, and no later transaction commits ha
   assert.equal(await booked(), "next");
 });
 
-test("a handler that loses its message at the settle-timeout loses its transaction, and is told", async (t) => {
-  const { service, name, book, booked, count, place, errors } = await setUp(t);
-  await cli("policy", "set", name, "settle-timeout=1s", "max-failures=1");
-  const told = gate();
-  service.handle(name, (tx, _value, _message, { signal }) => {
-    signal.addEventListener("abort", told.open);
-    return Promise.all([book(tx, "a"), gate().opened]);
-  }, { timeout: 3_600_000 });
+test("a handler that loses its message at the settle-timeout gets no signal, and commits once", async (t) => {
+  const { service, name, book, booked, place, errors } = await setUp(t);
+  await cli("policy", "set", name, "settle-timeout=1s", "max-failures=100");
+  /** @type {boolean[]} */
+  const signalled = [];
+  service.handle(name, async (tx, _value, _message, { signal }) => {
+    await until(() => errors.some((each) => each.includes("has lost its message")));
+    signalled.push(signal.aborted);
+    await book(tx, "a");
+  });
   await place(name);
   await service.start();
-  await told.opened;
-  await until(() => errors.some((each) => each.includes("has lost its message")));
-  await until(async () => await count(OPEN) === 0);
-  assert.equal(await booked(), "");
+  await until(() => signalled.length > 0);
+  assert.deepEqual(signalled, [false]);
+  await until(booked);
 });
 
 test("a transaction is checked before its commit, and nothing outlasts its rollback", async (t) => {
