@@ -57,7 +57,7 @@ export interface HandlerOptions<Value = unknown> extends TransactionOptions {
 
 /** A service takes transactions even without the broker. */
 export interface Health {
-  /** Whether a transaction that sends would commit: the tables exist, the user may insert, and the server writes. */
+  /** Whether a transaction that sends would commit: the outbox exists, the user may insert, and the server writes. */
   database: boolean;
   /** Whether it is connected, and all its handlers have attached. */
   broker: boolean;

@@ -55,6 +55,16 @@ test("without its database it does not start, and says so in its health", async 
   assert.deepEqual(await service.health(), { database: false, broker: false, outbox: undefined });
 });
 
+test("its health needs the outbox, and not the inbox", async (t) => {
+  const { service, admin, name, place } = await setUp(t);
+  await place(name);
+  await admin.query("DROP TABLE oncemq.inbox");
+  await place(name);
+  assert.equal((await service.health()).database, true);
+  await admin.query("DROP TABLE oncemq.outbox");
+  assert.equal((await service.health()).database, false);
+});
+
 test("it can leave its tables to a migration, and many instances can create them at once", async (t) => {
   const { admin, another } = await setUp(t);
   const service = another({ createTables: false, relay: false });
