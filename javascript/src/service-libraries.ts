@@ -16,7 +16,8 @@ const TO_DISK = `SELECT ${WAIT_FOR_DISK}`;
 /** What the server does about a transaction that its client has given up. Only Linux is sure to check the socket. */
 const SERVER_LIMITS = `SELECT current_setting('statement_timeout') <> '0' AS has_timeout,
   current_setting('idle_in_transaction_session_timeout') <> '0' AS has_idle_limit,
-  current_setting('client_connection_check_interval', true) = '0' AND version() LIKE '%linux%' AS can_check`;
+  current_setting('client_connection_check_interval', true) = '0' AND version() LIKE '%linux%' AS can_check,
+  pg_backend_pid() AS pid`;
 const END_SESSION = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = $1";
 /** The connections that Prisma's hidden pool probably has, which is the default of pg. */
 export const PRISMA_POOL = 10;
@@ -82,9 +83,15 @@ function withPool(pool: any): Library {
 /** When an attempt ends early, this closes its connection, so nothing that the function does later can commit. */
 function transactIn(pool: DatabasePool): Transact {
   let server: Record<"has_timeout" | "has_idle_limit" | "can_check", boolean> | undefined;
+  /** A pooler makes up its process IDs. With one of those, Knex could cancel another session's statement. */
+  let hasTrueIds = false;
   // By default the server keeps the locks of a client that is cut off, or that leaves while a statement runs.
   const beginLimited = async (db: Database, { ended, rules: { timeout, level } }: Attempt) => {
-    server ??= (await limited(db.query(SERVER_LIMITS), SILENCE_MS, ended)).rows[0];
+    if (!server) {
+      const [row] = (await limited(db.query(SERVER_LIMITS), SILENCE_MS, ended)).rows;
+      server = row;
+      hasTrueIds = row.pid === db.processID;
+    }
     let script = level ? `BEGIN ISOLATION LEVEL ${level}` : "BEGIN";
     if (!server?.has_timeout) script += `; SET LOCAL statement_timeout = ${Math.min(timeout + 1000, LONGEST)}`;
     const idleMs = Math.min(timeout + SILENCE_MS, LONGEST); // the function may block the event loop past its limit
@@ -108,7 +115,7 @@ function transactIn(pool: DatabasePool): Transact {
       const result = Reflect.apply(loan.db.query, loan.db, args);
       return result instanceof Promise ? attempt.track(result) : result;
     };
-    const db = { query, processID: loan.db.processID } as Database;
+    const db = { query, processID: hasTrueIds ? loan.db.processID : undefined } as Database;
     let isReusable = false;
     try {
       await ended.race(body({ query: queryOf(db), lend: (work) => guarded(db, work) }));

@@ -270,6 +270,19 @@ test("Knex can cancel a statement", { skip: site.library !== "knex" }, async (t)
   assert.equal(await count("pg_stat_activity WHERE datname = current_database() AND wait_event = 'PgSleep'"), 0);
 });
 
+test("Knex cancels nothing with a process ID of a pooler", { skip: site.library !== "knex" }, async (t) => {
+  const { service, database, admin, count } = await setUp(t);
+  const sleepers = "pg_stat_activity WHERE datname = current_database() AND wait_event = 'PgSleep'";
+  const other = admin.query("SELECT pg_sleep(3600)").catch((error) => error.code);
+  await until(() => count(sleepers));
+  const [{ pid }] = (await admin.query(`SELECT pid FROM ${sleepers}`)).rows;
+  database.client.pool.on("createSuccess", (/** @type {unknown} */ _, /** @type {any} */ db) => db.processID = pid);
+  const sleep = (/** @type {any} */ tx) => tx.raw("SELECT pg_sleep(1)").timeout(100, { cancel: true });
+  await assert.rejects(service.transaction(sleep), /timeout of 100ms/);
+  await admin.query("SELECT pg_terminate_backend($1)", [pid]);
+  assert.equal(await other, "57P01"); // ended only now
+});
+
 // Like a stream of pg-query-stream, this query submits itself and has no text.
 test("a query can be a stream", { skip: !["url", "pg"].includes(site.library) }, async (t) => {
   const { service } = await setUp(t);
