@@ -54,6 +54,9 @@ function withUrl(connectionString?: string): Library {
   if (!/^postgres(ql)?:\/\//.test(String(connectionString))) {
     throw new TypeError("the database's URL must begin with postgres://; with Prisma, give it as databaseUrl");
   }
+  if (/^\w+:\/\/([^/?]*@)?[^/?@]*,[^/?@]*([/?]|$)/.test(String(connectionString))) {
+    throw new TypeError("the database's URL has several hosts, and pg takes one: use a name that follows the primary");
+  }
   let pg;
   try { // bundlers accept a missing package only inside try
     pg = require("pg");

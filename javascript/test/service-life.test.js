@@ -15,6 +15,10 @@ test("bad arguments are refused at once", () => {
   assert.throws(() => new Service("", site.tcp, url), /needs a name/);
   assert.throws(() => new Service("shop", "htp://mq", url), /must begin with stomp/);
   assert.throws(() => new Service("shop", site.tcp, ""), /must begin with postgres/);
+  for (const hosts of ["a.invalid,b.invalid", "me:secret@a.invalid:5432,b.invalid:5432/shop"]) {
+    assert.throws(() => new Service("shop", site.tcp, `postgres://${hosts}`), /pg takes one/);
+  }
+  assert.ok(new Service("shop", site.tcp, "postgres://me:a,b@database.invalid/shop?options=-csearch_path=a,b"));
   assert.throws(() => new Service("shop", site.tcp, new pg.Client()), /must be a URL/);
   assert.throws(() => new Service("shop", site.tcp, { $transaction() {} }), /databaseUrl/);
   assert.throws(() => new Service("shop", site.tcp, url, { inboxTable: "Inbox" }), /lower-case/);
