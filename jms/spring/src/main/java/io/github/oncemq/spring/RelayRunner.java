@@ -42,6 +42,7 @@ final class RelayRunner extends PeriodicTask implements AutoCloseable {
     private volatile OncemqConnectionFactory gated; // null until the relay's factory is known
     private volatile boolean unused;
     private volatile boolean hasCommitted;
+    private volatile boolean hasBacklog; // it outlasts an outage of the database, as the rows do
     private volatile OutboxStatus status; // null if the last look has failed
 
     RelayRunner(DataSource database, OncemqProperties.OutboxSettings settings, Tables tables, RelayBroker broker) {
@@ -64,12 +65,12 @@ final class RelayRunner extends PeriodicTask implements AutoCloseable {
         return Optional.ofNullable(status);
     }
 
-    /** Reports whether the last look has found an old row, as one of an earlier run or of another process. */
+    /** Reports whether the last successful look has found an old row, as of an earlier run or another process. */
     boolean hasBacklog() {
         if (!firstLook.isDone() && isRunning()) {
             firstLook.completeOnTimeout(null, FIRST_LOOK_SECONDS, TimeUnit.SECONDS).join();
         }
-        return status().filter(known -> known.getOldestAge().compareTo(FRESH) > 0).isPresent();
+        return hasBacklog;
     }
 
     /** Prepares a message for the outbox. An application without a relay leaves its rows to any other. */
@@ -122,6 +123,7 @@ final class RelayRunner extends PeriodicTask implements AutoCloseable {
         }
         try {
             status = outbox.status(database);
+            hasBacklog = status.getOldestAge().compareTo(FRESH) > 0;
             noteRows();
         } catch (SQLException e) {
             noteFailure(e, Tables.MISSING.contains(String.valueOf(e.getSQLState())));
@@ -133,6 +135,9 @@ final class RelayRunner extends PeriodicTask implements AutoCloseable {
 
     private void noteFailure(Exception cause, boolean isLasting) {
         status = null;
+        if (isLasting) { // there is no table
+            hasBacklog = false;
+        }
         unused = isLasting && relays.isEmpty();
         if (relays.isEmpty() && !isLasting && isRunning()) {
             LOG.warn("The outbox's relay starts once its table can be read: {}", cause.toString());

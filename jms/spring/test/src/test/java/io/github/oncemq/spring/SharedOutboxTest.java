@@ -1,6 +1,7 @@
 package io.github.oncemq.spring;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.github.oncemq.jms.OncemqConnectionFactory;
 import io.github.oncemq.jms.Outbox;
@@ -12,6 +13,7 @@ import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.List;
 import java.util.UUID;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.IntStream;
 import javax.sql.DataSource;
 import org.junit.jupiter.api.BeforeEach;
@@ -167,6 +169,29 @@ class SharedOutboxTest {
                 assertReceives(context, "no group", 1, 2);
             }
         });
+    }
+
+    @Test
+    void directSendDoesNotPassAnOldRowWhileTheDatabaseIsDown() throws SQLException {
+        AtomicBoolean isDown = new AtomicBoolean();
+        DataSource failing = new DriverManagerDataSource() {
+            @Override
+            public Connection getConnection() throws SQLException {
+                if (isDown.get()) {
+                    throw new SQLException("the database is down", "08001");
+                }
+                return database.getConnection();
+            }
+        };
+        leave(new OncemqConnectionFactory(CLUSTER.uri()), "old");
+        application.withPropertyValues("oncemq.outbox.relay-enabled=false").withBean(DataSource.class, () -> failing)
+                .run(context -> {
+                    RelayRunner runner = context.getBean(RelayRunner.class);
+                    Nodes.await(runner::hasBacklog);
+                    isDown.set(true);
+                    runner.runOnce();
+                    assertThatThrownBy(() -> send(context, "new")).hasStackTraceContaining("the database is down");
+                });
     }
 
     @Test
