@@ -37,6 +37,8 @@ public final class Outbox {
     private static final String LAST_OF_GROUP = "SELECT MAX(seq) FROM (SELECT seq FROM {table} {by address} "
             + "WHERE blocked_address = '' AND order_key = ? AND seq <= ? "
             + "UNION ALL SELECT seq FROM {table} {by group} WHERE blocked_group = ? AND seq <= ?) AS waiting";
+    private static final String BLOCKED_OF_GROUP =
+            "SELECT MIN(seq) FROM {table} {by group} WHERE blocked_group = ? AND seq <= ?";
 
     private static final long MAX_PAUSE_MILLIS = 100;
     private static final int MAX_MESSAGE_BYTES = 64 << 20;
@@ -197,7 +199,7 @@ public final class Outbox {
 
     /**
      * Waits until relays have sent the rows that a group has now, so that a direct send cannot pass them. It returns
-     * false if the limit passes first. It borrows a connection for each look at the table.
+     * false if the limit passes first, or as soon as one of them is blocked. It borrows a connection for each look.
      */
     public boolean awaitGroup(DataSource database, String address, String group, Duration limit)
             throws SQLException, InterruptedException {
@@ -209,11 +211,16 @@ public final class Outbox {
             last = Table.inTransaction(database, tableName, Table.SLOW_WORK_MILLIS,
                     table -> table.number(LAST_OF_GROUP, order, upTo, order, upTo));
             Duration waited = Duration.ofNanos(System.nanoTime() - began);
-            if (last == 0 || waited.compareTo(limit) >= 0) {
+            if (last == 0 || waited.compareTo(limit) >= 0 || isBlocked(database, order, last)) {
                 return last == 0;
             }
             Thread.sleep(Math.min(waited.toMillis() / 2 + 1, MAX_PAUSE_MILLIS));
         }
+    }
+
+    private boolean isBlocked(DataSource database, long order, long upTo) throws SQLException {
+        return Table.inTransaction(database, tableName, Table.SLOW_WORK_MILLIS,
+                table -> table.number(BLOCKED_OF_GROUP, order, upTo)) != 0;
     }
 
     /** Reports on the table, from any process. It reads every row, so call it at the pace of a metrics scrape. */

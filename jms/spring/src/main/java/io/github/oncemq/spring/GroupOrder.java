@@ -2,6 +2,7 @@ package io.github.oncemq.spring;
 
 import io.github.oncemq.jms.OncemqConnectionFactory;
 import io.github.oncemq.jms.Outbox;
+import io.github.oncemq.jms.RetryAfter;
 import jakarta.jms.Destination;
 import jakarta.jms.JMSException;
 import java.sql.SQLException;
@@ -22,6 +23,8 @@ final class GroupOrder implements OncemqConnectionFactory.GroupGate, AutoCloseab
     /** After this time, the relay may be waiting for a connection that the senders hold. */
     private static final Duration PROMPT = Duration.ofMillis(250);
     private static final Duration PATIENCE = Duration.ofSeconds(30);
+    /** For this long a listener's message waits in the broker, while other groups go on. */
+    private static final Duration BACK_OFF = Duration.ofSeconds(5);
 
     private final DataSource database;
     private final Outbox outbox;
@@ -63,8 +66,9 @@ final class GroupOrder implements OncemqConnectionFactory.GroupGate, AutoCloseab
                 relay.startOn(source);
             }
             if (!outbox.awaitGroup(source, address, group, PATIENCE)) {
-                throw new JMSException("this message is not sent, because an earlier one of its group is still in the "
-                        + "outbox after " + PATIENCE.toSeconds() + " s: look for a blocked row, or start a relay");
+                String reason = "this message is not sent, because an earlier one of its group is blocked in the "
+                        + "outbox, or no relay has sent it within " + PATIENCE.toSeconds() + " s";
+                throw JmsExceptionSupport.create(reason, new RetryAfter(BACK_OFF, reason, null));
             }
         } catch (SQLException e) {
             throw JmsExceptionSupport.create("this message is not sent, because the outbox may have an earlier one of "

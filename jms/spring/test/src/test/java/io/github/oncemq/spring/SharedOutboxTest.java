@@ -2,15 +2,18 @@ package io.github.oncemq.spring;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.junit.jupiter.api.Assertions.assertTimeout;
 
 import io.github.oncemq.jms.OncemqConnectionFactory;
 import io.github.oncemq.jms.Outbox;
 import io.github.oncemq.jms.OutboxMessage;
 import io.github.oncemq.jms.OutboxStatus;
+import io.github.oncemq.jms.RetryAfter;
 import io.github.oncemq.junit.OncemqCluster;
 import jakarta.jms.Message;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.time.Duration;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -192,6 +195,25 @@ class SharedOutboxTest {
                     runner.runOnce();
                     assertThatThrownBy(() -> send(context, "new")).hasStackTraceContaining("the database is down");
                 });
+    }
+
+    @Test
+    void blockedRowDoesNotHoldUpAListenersOtherMessages() {
+        application.withBean(Forwarder.class).run(context -> {
+            JmsTemplate jms = context.getBean(JmsTemplate.class);
+            String blocked = queue + ".blocked";
+            context.getBean(TransactionTemplate.class).executeWithoutResult(status -> context
+                    .getBean(OutboxTemplate.class).send("topic://" + blocked, "no reader", row -> row.group("g")));
+            Nodes.await(() -> outbox.status(database).getBlockedRows() == 1);
+            assertTimeout(Duration.ofSeconds(25), () -> {
+                assertThatThrownBy(() -> send(jms, "topic://" + blocked, 2))
+                        .hasRootCauseInstanceOf(RetryAfter.class);
+                jms.convertAndSend(queue + ".in", "topic://" + blocked);
+                jms.convertAndSend(queue + ".in", queue);
+                assertReceives(context, "of a listener");
+            });
+            Nodes.await(() -> CLUSTER.depth(queue + ".in") == 1);
+        });
     }
 
     @Test
