@@ -180,15 +180,19 @@ final class OutboxTransactions {
             messages.subList(sizeAtSavepoint.getOrDefault(savepoint, 0), messages.size()).clear();
         }
 
+        /** A later synchronization may send directly, and then waits for these rows. */
         @Override
         public void afterCommit() {
             isCommitted = true;
+            if (hasSent) {
+                relay.noteCommit();
+            }
         }
 
         /** A commit with an unknown outcome may have left rows too. */
         @Override
         public void afterCompletion(int status) {
-            if (hasSent && status != STATUS_ROLLED_BACK) {
+            if (hasSent && !isCommitted && status != STATUS_ROLLED_BACK) {
                 relay.noteCommit();
             }
         }

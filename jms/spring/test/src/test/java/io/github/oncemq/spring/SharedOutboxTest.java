@@ -14,6 +14,7 @@ import jakarta.jms.Message;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -214,6 +215,25 @@ class SharedOutboxTest {
             });
             Nodes.await(() -> CLUSTER.depth(queue + ".in") == 1);
         });
+    }
+
+    /** A relay that is not woken polls every 250 ms. A few quick sends are enough, even under load. */
+    @Test
+    void sendAfterTheCommitDoesNotWaitForTheRelaysPoll() {
+        List<Duration> waits = new ArrayList<>();
+        application.run(context -> IntStream.range(0, 20).forEach(i ->
+                context.getBean(TransactionTemplate.class).executeWithoutResult(status -> {
+                    send(context, "row");
+                    TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
+                        @Override
+                        public void afterCommit() {
+                            long began = System.nanoTime();
+                            send(context, "direct");
+                            waits.add(Duration.ofNanos(System.nanoTime() - began));
+                        }
+                    });
+                })));
+        assertThat(waits).filteredOn(wait -> wait.toMillis() < 150).hasSizeGreaterThan(4);
     }
 
     @Test
