@@ -85,8 +85,9 @@ final class Reservations {
                 if (row.ageMillis < PATIENCE_MILLIS) {
                     leftGroups.add(row.order);
                 }
-                row.block(OutboxRow.Fate.REFUSED, "it is for another broker or login: start its application, or send "
-                        + "it here by adding other-broker:" + wanted.get(1) + " to oncemq.accept");
+                row.block(OutboxRow.Fate.REFUSED, "it is for another broker or login: start its application. Only if "
+                        + "that is gone for good, send it here by adding other-broker:" + wanted.get(1)
+                        + " to oncemq.accept");
             }
             if (!leftGroups.contains(row.order)) {
                 kept.add(row);

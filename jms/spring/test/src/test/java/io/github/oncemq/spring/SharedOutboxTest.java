@@ -129,7 +129,7 @@ class SharedOutboxTest {
                 .map(OutboxStatus.Blockage::getReason).toList();
         assertThat(reasons).satisfiesExactly(
                 reason -> assertThat(reason).contains("other-broker:shop@" + address + " to oncemq.accept"),
-                reason -> assertThat(reason).contains("other-broker:127.0.0.1:1 to oncemq.accept"));
+                reason -> assertThat(reason).contains("gone for good", "other-broker:127.0.0.1:1 to oncemq.accept"));
         application.withPropertyValues("oncemq.accept=other-broker:127.0.0.1:1")
                 .run(context -> assertReceives(context, "mistyped"));
         assertThat(outbox.status(database).getRows()).isOne();
