@@ -1,7 +1,10 @@
 package io.github.oncemq.spring;
 
 import jakarta.jms.ConnectionFactory;
+import java.lang.reflect.AnnotatedElement;
+import java.lang.reflect.Executable;
 import java.lang.reflect.Method;
+import java.util.ArrayList;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
@@ -12,8 +15,12 @@ import org.springframework.beans.PropertyAccessorFactory;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.ObjectFactory;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.beans.factory.config.DependencyDescriptor;
 import org.springframework.boot.jms.ConnectionFactoryUnwrapper;
 import org.springframework.context.ApplicationEventPublisher;
+import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Lazy;
+import org.springframework.core.MethodParameter;
 import org.springframework.jms.config.MethodJmsListenerEndpoint;
 import org.springframework.jms.connection.DelegatingConnectionFactory;
 import org.springframework.jms.connection.SingleConnectionFactory;
@@ -47,9 +54,45 @@ record Beans(ConfigurableListableBeanFactory factory) {
     Stream<String> givenTo(String name) {
         String maker = factory.containsBeanDefinition(name)
                 ? factory.getBeanDefinition(name).getFactoryBeanName() : null;
-        return Stream.concat(Stream.of(factory.getDependenciesForBean(name)).filter(other -> !other.equals(maker)),
-                Stream.ofNullable(maker).map(factory::getDependenciesForBean).flatMap(Stream::of)
-                        .filter(other -> hasFieldFor(finished(name), other)));
+        Stream<String> direct = Stream.of(factory.getDependenciesForBean(name)).filter(other -> !other.equals(maker));
+        Stream<String> ofMaker = Stream.ofNullable(maker).map(factory::getDependenciesForBean).flatMap(Stream::of)
+                .filter(other -> hasFieldFor(finished(name), other));
+        return Stream.of(direct, ofMaker, lazyOf(finished(name))).flatMap(names -> names);
+    }
+
+    /** Spring records a @Lazy dependency only at its first use. */
+    private Stream<String> lazyOf(Object bean) {
+        if (bean == null) {
+            return Stream.empty();
+        }
+        Class<?> type = ClassUtils.getUserClass(AopUtils.getTargetClass(bean));
+        List<DependencyDescriptor> points = new ArrayList<>();
+        ReflectionUtils.doWithFields(type, field -> points.add(new DependencyDescriptor(field, false)), Beans::isLazy);
+        Stream<Method> setters = Stream.of(ReflectionUtils.getAllDeclaredMethods(type))
+                .filter(method -> !method.isAnnotationPresent(Bean.class));
+        Stream.<Executable>concat(Stream.of(type.getDeclaredConstructors()), setters)
+                .flatMap(each -> Stream.of(each.getParameters()))
+                .filter(parameter -> isLazy(parameter) || isLazy(parameter.getDeclaringExecutable()))
+                .forEach(each -> points.add(new DependencyDescriptor(MethodParameter.forParameter(each), false)));
+        return points.stream().flatMap(this::onlyCandidate);
+    }
+
+    private static boolean isLazy(AnnotatedElement element) {
+        return element.isAnnotationPresent(Lazy.class);
+    }
+
+    /** Returns the names of the beans that suit the fields of an object that is no bean, such as a lambda. */
+    Stream<String> heldBy(Object holder) {
+        List<DependencyDescriptor> points = new ArrayList<>();
+        ReflectionUtils.doWithFields(holder.getClass(), field -> points.add(new DependencyDescriptor(field, false)),
+                field -> !field.getType().getName().startsWith("java.")); // a Runnable or a List says too little
+        return points.stream().flatMap(this::onlyCandidate);
+    }
+
+    private Stream<String> onlyCandidate(DependencyDescriptor point) {
+        List<String> names = Stream.of(factory.getBeanNamesForType(point.getResolvableType(), true, false))
+                .filter(name -> factory.isAutowireCandidate(name, point)).toList();
+        return names.size() == 1 ? names.stream() : Stream.empty();
     }
 
     private boolean hasFieldFor(Object bean, String other) {

@@ -26,15 +26,32 @@ record DatabaseWrites(Beans beans) {
     private static final String REPOSITORY = "org.springframework.data.repository.Repository";
     /** The subject keywords of Spring Data's queries. */
     private static final Pattern QUERY = Pattern.compile("(find|read|get|query|search|stream|exists|count).*");
+    /** The fields of their listeners do not tell where a message goes. */
+    private static final Pattern FRAMEWORK = Pattern.compile("org\\.(springframework|apache\\.camel)\\..*");
+
+    boolean areMadeBy(MethodJmsListenerEndpoint endpoint) {
+        return areMadeBy(endpoint.getBean(), endpoint.getMostSpecificMethod());
+    }
+
+    /** Takes the listener of a container, which need not be a bean. */
+    boolean areMadeByPlain(Object listener) {
+        if (beans.finished(beans.nameOf(listener)) == listener) {
+            return methodsOf(listener).filter(method -> method.getName().equals("onMessage"))
+                    .anyMatch(method -> areMadeBy(listener, method));
+        }
+        Set<String> seen = new HashSet<>();
+        return !FRAMEWORK.matcher(listener.getClass().getName()).matches()
+                && beans.heldBy(listener).anyMatch(name -> canWrite(name, seen));
+    }
 
     /** A transaction of the listener's own decides. Otherwise its beans must have no way to a data source. */
-    boolean areMadeBy(MethodJmsListenerEndpoint endpoint) {
-        TransactionAttribute own = transactionOf(endpoint.getBean(), endpoint.getMostSpecificMethod());
+    private boolean areMadeBy(Object bean, Method method) {
+        TransactionAttribute own = transactionOf(bean, method);
         if (own != null) {
             return !own.isReadOnly();
         }
         Set<String> seen = new HashSet<>();
-        return beans.givenTo(beans.nameOf(endpoint.getBean())).anyMatch(name -> canWrite(name, seen));
+        return beans.givenTo(beans.nameOf(bean)).anyMatch(name -> canWrite(name, seen));
     }
 
     static boolean isOfDatabase(TransactionManager manager) {

@@ -28,6 +28,8 @@ final class ListenerWiring {
     private static final List<String> RETRIES = List.of("org.springframework.resilience.annotation.Retryable",
             "org.springframework.retry.annotation.Retryable", "io.github.resilience4j.retry.annotation.Retry");
     private static final Set<String> POOLS = Set.of("JmsPoolConnectionFactory", "PooledConnectionFactory");
+    private static final String REPEATS = "can commit in the database before its message is acknowledged, so a crash "
+            + "or a failover repeats its work";
 
     private final Beans beans;
     private final String name;
@@ -98,6 +100,9 @@ final class ListenerWiring {
         }
         if (endpoint != null && new DatabaseWrites(beans).areMadeBy(endpoint)) {
             requireInbox();
+        }
+        if (endpoint == null) {
+            checkPlainListener();
         }
         return findings;
     }
@@ -243,8 +248,16 @@ final class ListenerWiring {
                     .map(product -> "@Inbox does not work on " + product + ", so make a repeat harmless and accept "
                             + "this finding, or use @Inbox on PostgreSQL, MySQL or MariaDB")
                     .orElse("Add @Inbox(\"NAME\") to the method, unless a repeat does no harm");
-            add("inbox", "can commit in the database before its message is acknowledged, so a crash or a failover "
-                    + "repeats its work", remedy + ". If it only reads, give it @Transactional(readOnly = true)");
+            add("inbox", REPEATS, remedy + ". If it only reads, give it @Transactional(readOnly = true)");
+        }
+    }
+
+    private void checkPlainListener() {
+        Object listener = container.getMessageListener();
+        boolean mayHaveXa = hasManager && !isQpid();
+        if (listener != null && !mayHaveXa && !DatabaseWrites.recordsByHand(listener)
+                && new DatabaseWrites(beans).areMadeByPlain(listener)) {
+            add("inbox", REPEATS, "Make it a @JmsListener method with @Inbox(\"NAME\"), unless a repeat does no harm");
         }
     }
 

@@ -2,6 +2,9 @@ package io.github.oncemq.spring;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import jakarta.jms.ConnectionFactory;
+import jakarta.jms.Message;
+import jakarta.jms.MessageListener;
 import jakarta.persistence.Entity;
 import jakarta.persistence.EntityManager;
 import jakarta.persistence.Id;
@@ -12,6 +15,7 @@ import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.autoconfigure.AutoConfigurationPackage;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Import;
+import org.springframework.context.annotation.Lazy;
 import org.springframework.data.jpa.repository.Modifying;
 import org.springframework.data.jpa.repository.Query;
 import org.springframework.data.jpa.repository.config.EnableJpaRepositories;
@@ -19,7 +23,11 @@ import org.springframework.data.repository.CrudRepository;
 import org.springframework.data.repository.Repository;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jms.annotation.JmsListener;
+import org.springframework.jms.annotation.JmsListenerConfigurer;
+import org.springframework.jms.config.JmsListenerEndpointRegistrar;
+import org.springframework.jms.config.SimpleJmsListenerEndpoint;
 import org.springframework.jms.core.JmsTemplate;
+import org.springframework.jms.listener.DefaultMessageListenerContainer;
 import org.springframework.transaction.annotation.Transactional;
 
 /** Tests which listeners need an inbox. They never run, so it needs no node. */
@@ -101,11 +109,76 @@ class WritingListenerTest {
         public void on(String text) {}
     }
 
+    static class ByLazyField extends Listener<JmsTemplate> {
+        @Lazy
+        @Autowired
+        Ledger ledger;
+    }
+
+    static class ByLazyParameter extends Listener<JmsTemplate> {
+        ByLazyParameter(@Lazy Ledger ledger) {}
+    }
+
+    static class RightWithLazyReports extends Listener<JmsTemplate> {
+        @Lazy
+        @Autowired
+        Reports reports;
+    }
+
+    static class Booker implements MessageListener {
+        @Override
+        @Transactional
+        public void onMessage(Message message) {}
+    }
+
+    record Plain(ConnectionFactory factory, Ledger ledger) implements JmsListenerConfigurer {
+        @Override
+        public void configureJmsListeners(JmsListenerEndpointRegistrar registrar) {
+            registrar.registerEndpoint(endpoint("byEndpoint", message -> ledger.book()));
+            registrar.registerEndpoint(endpoint("rightEndpoint", message -> { }));
+        }
+
+        private static SimpleJmsListenerEndpoint endpoint(String id, MessageListener listener) {
+            var endpoint = new SimpleJmsListenerEndpoint();
+            endpoint.setId(id);
+            endpoint.setDestination("orders");
+            endpoint.setMessageListener(listener);
+            return endpoint;
+        }
+
+        @Bean
+        DefaultMessageListenerContainer byLambda(Ledger given) {
+            return container(message -> given.book());
+        }
+
+        @Bean
+        DefaultMessageListenerContainer byListenerBean(MessageListener booker) {
+            return container(booker);
+        }
+
+        @Bean
+        DefaultMessageListenerContainer rightContainer(Reports reports, Ledger ofFailures) {
+            var container = container(message -> reports.find());
+            container.setErrorHandler(error -> ofFailures.book());
+            return container;
+        }
+
+        private DefaultMessageListenerContainer container(MessageListener listener) {
+            var container = new DefaultMessageListenerContainer();
+            container.setConnectionFactory(factory);
+            container.setDestinationName("orders");
+            container.setMessageListener(listener);
+            container.setAutoStartup(false);
+            return container;
+        }
+    }
+
     @AutoConfigurationPackage
     @EnableJpaRepositories(considerNestedRepositories = true)
     @Import({Ledger.class, Reports.class, ByRepository.class, ByQuery.class, ByService.class,
         ByMixedBean.class, ByJdbc.class, ByJpa.class, BesideAnInbox.class, RightWithQueries.class,
-        RightWithReports.class, RightReader.class})
+        RightWithReports.class, RightReader.class, ByLazyField.class, ByLazyParameter.class,
+        RightWithLazyReports.class, Booker.class, Plain.class})
     static class Application {
         @Autowired
         Bills bills;
@@ -127,7 +200,8 @@ class WritingListenerTest {
                 .withPropertyValues("spring.jms.listener.auto-startup=false")
                 .run(context -> assertThat(context).getFailure().rootCause()
                         .hasMessageContainingAll("ByRepository.on", "ByQuery.on", "ByService.on", "ByMixedBean.on",
-                                "ByJdbc.on", "ByJpa.on", "BesideAnInbox.on", "readOnly = true")
+                                "ByJdbc.on", "ByJpa.on", "BesideAnInbox.on", "readOnly = true", "ByLazyField.on",
+                                "ByLazyParameter.on", "inbox:byEndpoint", "inbox:byLambda", "inbox:byListenerBean")
                         .hasMessageNotContainingAny("Right", "right"));
     }
 }
