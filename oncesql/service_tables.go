@@ -118,10 +118,16 @@ func (s *service) outboxFor(ctx context.Context, tx *sql.Tx) (*Outbox, error) {
 	return outbox, err
 }
 
-// isVisibleIn reports whether the table exists. It looks for the schema first, because PostgreSQL's lookup of a name
-// would remember a missing one for the rest of tx.
+// isVisibleIn reports whether an outbox exists on a server. It leaves tx able to use one that is created afterwards.
 func (t *table) isVisibleIn(ctx context.Context, tx *sql.Tx) (bool, error) {
-	if t.dialect == postgres && t.schema() != "" {
+	if t.dialect == mysql { // the catalogue would begin a snapshot, which refuses later tables
+		_, err := hasRow(ctx, tx, t.sql("SELECT 1 FROM {table}_locks WHERE 1 = 0"))
+		if code, _ := codeOf(err); code.missingOrForbidden() {
+			return false, nil
+		}
+		return err == nil, classifyOwn(ctx, t.wrap(err))
+	}
+	if t.schema() != "" { // the lookup of a name would remember a missing schema
 		if exists, err := hasRow(ctx, tx, "SELECT 1 FROM pg_namespace WHERE nspname = $1", t.schema()); !exists {
 			return false, classifyOwn(ctx, t.wrap(err))
 		}
