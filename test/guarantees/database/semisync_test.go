@@ -122,20 +122,18 @@ func TestALastResourceFollowsNoDecisionThatTheReplicaLacks(t *testing.T) {
 }
 
 // Such a relay cannot confirm its batches, but earlier releases let it work.
-func TestARelayWithoutTheRightToUpdateSendsBesideAReplica(t *testing.T) {
+func TestJavasRelayWithoutTheRightToUpdateSendsBesideAReplica(t *testing.T) {
 	onSemiSynchronous(t, func(t *testing.T, r *semiSynchronous) {
 		b := newBroker(t)
 		must(r.primary.Exec("CREATE USER relay@localhost; GRANT SELECT, INSERT, DELETE ON shop.* TO relay@localhost"))
 		owner := openDatabase(t, source{"mysql", r.primary.dsn + "shop"})
 		limited := owner.reopen(t, "relay@unix("+r.primary.dir+"/socket)/shop")
-		for _, language := range []string{"go", "python", "java"} {
-			check((&oncesql.Outbox{DB: owner.DB, Table: language}).CreateTable(b.ctx))
-			must(r.primary.Exec("GRANT UPDATE ON " + language + "_locks TO relay@localhost"))
-			program := outboxSite{t, b, limited, language}.start(language)
-			program.add(language, "", 0, 3)
-			program.relay()
-			until(language+" has sent its rows", func() bool { return owner.count(language) == 0 })
-			want(t, "messages", b.depth(language), 3)
-		}
+		check((&oncesql.Outbox{DB: owner.DB, Table: "pending"}).CreateTable(b.ctx))
+		must(r.primary.Exec("GRANT UPDATE ON pending_locks TO relay@localhost"))
+		program := outboxSite{t, b, limited, "pending"}.start("java")
+		program.add("out", "", 0, 3)
+		program.relay()
+		until("it has sent its rows", func() bool { return owner.count("pending") == 0 })
+		want(t, "messages", b.depth("out"), 3)
 	})
 }

@@ -181,7 +181,7 @@ func TestARelaySendsNoRowThatTheStandbyLacks(t *testing.T) {
 			owner.goProgram(0).create()
 			owner.goProgram(0).add("out", "g", 1, 2)
 			b.send("out", &oncemq.Message{Subject: "0"})
-			db.grant("SELECT, DELETE ON oncemq_outbox")
+			db.grant("SELECT, UPDATE, DELETE ON oncemq_outbox")
 			user := owner
 			user.db = db.user
 			user.db.DSN = db.userURL
