@@ -251,7 +251,7 @@ func TestQueueListFoldsTemporaryQueues(t *testing.T) {
 	for range 2 {
 		must(s.NewReceiver(ctx, "", &oncemq.ReceiverOptions{Temporary: true}))
 	}
-	sh(t, `says '^NAME[^:]* in [^:]*temporary queues: 2, with a depth of 0[^:]*$' oncemq queue ls
+	sh(t, `says '^NAME[^:]*in +1 [^:]*temporary queues: 2, with a depth of 0[^:]*$' oncemq queue ls
 		says 'temp-queue:.*temp-queue:' oncemq queue ls --where temporary=true
 		says 'temp-queue:.*temp-queue:' oncemq queue ls -o json`)
 }
