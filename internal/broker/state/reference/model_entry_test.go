@@ -94,8 +94,13 @@ func (m *model) applyTTL(q *queue, e *entry) {
 	exempt := to == q.address && e.reason != "" || e.parked && to != ""
 	if exempt || m.number(q.address, "default-ttl")+m.number(q.address, "max-ttl") == 0 {
 		e.ttlFrom = 0
-	} else if e.ttlFrom == 0 {
+		return
+	}
+	if e.ttlFrom == 0 {
 		e.ttlFrom = m.now
+	}
+	if to == "" { // no message is dropped during its delay
+		e.ttlFrom = max(e.ttlFrom, e.due)
 	}
 }
 
