@@ -30,6 +30,15 @@ func (l *Lines) open() {
 	l.isUTF16 = string(mark) == "\xff\xfe" || string(mark) == "\xfe\xff"
 	l.scanner = bufio.NewScanner(transform.NewReader(in, unicode.BOMOverride(transform.Nop)))
 	l.scanner.Buffer(nil, int(l.limit)+len("\r\n"))
+	searched := 0 // ScanLines alone would search a long line from its start after each read
+	l.scanner.Split(func(data []byte, atEOF bool) (int, []byte, error) {
+		if !atEOF && bytes.IndexByte(data[searched:], '\n') < 0 {
+			searched = len(data)
+			return 0, nil, nil
+		}
+		searched = 0
+		return bufio.ScanLines(data, atEOF)
+	})
 }
 
 // Number returns the number of the line that Next read last, counted from 1.
