@@ -262,8 +262,8 @@ class _Core:
     async def _deliver(self, address: str, value: object, **fields: Any) -> Delivered:
         """Call the address's handler once, for a unit test, with what send would send. It needs no broker or start.
 
-        The transaction commits or rolls back as usual, but its messages are returned instead of sent. Each call is a new
-        message. Raises ValueError if the address has no handler.
+        The transaction commits or rolls back as usual, but its messages are returned instead of sent. Each call is a
+        new message. Raises ValueError if the address has no handler.
         """
         handler = self._handlers.get(self._full(address))
         if not handler:
