@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"net"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/client/outlive"
 )
 
 // Config configures a Client. The zero value is valid. Dial copies and validates it.
@@ -133,7 +135,7 @@ func (c *Client) Close(ctx context.Context) error {
 	defer cancel()
 	handshake := ctx
 	if ctx.Err() != nil {
-		handshake, cancel = outlive(ctx, cleanupTimeout)
+		handshake, cancel = outlive.Context(ctx, cleanupTimeout)
 		defer cancel()
 	}
 	d.mu.Lock()

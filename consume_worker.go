@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/client/outlive"
 	"github.com/oncemq/oncemq/internal/client/received"
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
@@ -160,7 +161,7 @@ func (w *worker) next(ctx context.Context) error {
 
 // finish commits or rolls back a job whose handler returned result, and returns the error to report.
 func (w *worker) finish(ctx context.Context, j *job, result error) error {
-	graceCtx, cancel := outlive(ctx, finishTimeout)
+	graceCtx, cancel := outlive.Context(ctx, finishTimeout)
 	defer cancel()
 	began := time.Now()
 	err := j.commit(graceCtx, result, ctx.Err() == nil)
@@ -257,14 +258,4 @@ func (w *worker) close(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), wait)
 	defer cancel()
 	_ = w.session.Close(ctx) // it fails only by running out of time, and then goes on in the background
-}
-
-// outlive returns a context that ends d after ctx does, or d from now if ctx has already ended.
-func outlive(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
-	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	stop := context.AfterFunc(ctx, func() {
-		pause(longer, d)
-		cancel()
-	})
-	return longer, func() { stop(); cancel() }
 }

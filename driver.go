@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/client"
+	"github.com/oncemq/oncemq/internal/client/outlive"
 	"github.com/oncemq/oncemq/internal/security/auth"
 	"github.com/oncemq/oncemq/internal/security/certs"
 	"github.com/oncemq/oncemq/internal/transport/tlsconn"
@@ -366,7 +367,7 @@ const cleanupTimeout = 250 * time.Millisecond
 // join waits for the goroutines of a client that has shut down. It gives up soon after ctx ends, because they
 // may be stuck in the application's OnEvent, Logger or DialContext.
 func (d *driver) join(ctx context.Context) {
-	ctx, cancel := outlive(ctx, cleanupTimeout)
+	ctx, cancel := outlive.Context(ctx, cleanupTimeout)
 	defer cancel()
 	go func() {
 		d.wg.Wait()

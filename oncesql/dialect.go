@@ -12,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/client/outlive"
 )
 
 // dialect is a form of SQL.
@@ -85,7 +87,7 @@ func checkTableName(name string) error {
 type lazyTable struct{ found atomic.Pointer[table] }
 
 func (l *lazyTable) get(ctx context.Context, q querier, name, byDefault string, acceptCrashLoss bool) (*table, error) {
-	if tx := lenderOf(q); tx != nil && tx.dialect == mysql && hasUnreadRows(tx.conn) {
+	if tx := lenderOf(q); tx != nil && tx.hasUnreadRows() {
 		return nil, ErrRowsOpen
 	}
 	if t := l.found.Load(); t != nil {
@@ -197,14 +199,7 @@ func discard(conn *sql.Conn) {
 // cleanupContext returns a context that ends 5 s after ctx. It is for work that must be tried even after ctx
 // has ended, so that nothing stays locked.
 func cleanupContext(ctx context.Context) (context.Context, context.CancelFunc) {
-	return outlive(ctx, 5*time.Second)
-}
-
-// outlive returns a context that ends d after ctx does.
-func outlive(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
-	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	stop := context.AfterFunc(ctx, func() { time.AfterFunc(d, cancel) })
-	return longer, func() { stop(); cancel() }
+	return outlive.Context(ctx, 5*time.Second)
 }
 
 // pause waits for d, or until ctx ends or wake receives. wake may be nil.

@@ -59,7 +59,7 @@ func (s *Service[Tx]) Deliver(ctx context.Context, address string, value any) (R
 		}
 		options := optionsFor(h.opts.Isolation, h.opts.Timeout)
 		return inCheckedTx(ctx, core.pool.Work(), options, commitRule{}, noting, func(tx *transaction) (err error) {
-			if sent, err = newTable(t.inbox.database, t.outbox.Table).takeBack(ctx, tx, added); err != nil {
+			if sent, err = t.outboxTable.takeBack(ctx, tx, added); err != nil {
 				return err
 			}
 			return tx.commit(ctx)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/client/outlive"
 	"github.com/oncemq/oncemq/oncesql/internal/otherdb"
 )
 
@@ -105,7 +106,7 @@ func (h *handler) subscription() string {
 func (h *handler) consume(ctx context.Context, c *oncemq.Client) error {
 	defer h.attached.Store(false)
 	grace := h.service.opts.StopGrace
-	running, end := outlive(ctx, grace)
+	running, end := outlive.Context(ctx, grace)
 	defer end()
 	return oncemq.ConsumeWith(ctx, c, h.address, &oncemq.ConsumeOptions{
 		Workers:        h.workers,

@@ -25,7 +25,7 @@ func (s *Service[Tx]) Health(ctx context.Context) (h Health) {
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
 	if t, err := s.core.prepare(ctx); err == nil {
-		h.Database = newTable(t.inbox.database, t.outbox.Table).takesRows(ctx, s.core.pool.DB())
+		h.Database = t.outboxTable.takesRows(ctx, s.core.pool.DB())
 		h.Outbox, _ = t.outbox.Status(ctx) // a user who only sends need not read the table
 	}
 	l := &s.core.life
@@ -43,10 +43,8 @@ const (
 
 // takesRows reports whether the database would insert a row into an outbox.
 func (t *table) takesRows(ctx context.Context, db *sql.DB) bool {
-	if t.dialect == sqlite { // where even that insert would wait for the one writer
-		isReadOnly := true
-		exists, _ := t.has(ctx, db, object{})
-		return exists && db.QueryRowContext(ctx, "PRAGMA query_only").Scan(&isReadOnly) == nil && !isReadOnly
+	if t.dialect == sqlite {
+		return t.takesRowsInSQLite(ctx, db)
 	}
 	tx, err := begin(ctx, db, t.dialect, txOptions{})
 	if err != nil {
@@ -60,4 +58,24 @@ func (t *table) takesRows(ctx context.Context, db *sql.DB) bool {
 	code, _ := codeOf(err)
 	tx.spoiled = code.readOnly() // a new connection may reach the new primary
 	return err == nil
+}
+
+// takesRowsInSQLite does not wait for the one writer, because its transaction reads first. SQLite reports a read-only
+// database before a busy one.
+func (t *table) takesRowsInSQLite(ctx context.Context, db *sql.DB) bool {
+	const busy, locked = 5, 6
+	conn, err := db.Conn(ctx)
+	if err != nil {
+		return false
+	}
+	defer func() {
+		_, _ = conn.ExecContext(context.WithoutCancel(ctx), "ROLLBACK") // it fails if there is no transaction
+		_ = conn.Close()
+	}()
+	if _, err := conn.ExecContext(ctx, t.sql("BEGIN; SELECT min(seq) FROM {table}")); err != nil {
+		return false
+	}
+	_, err = conn.ExecContext(ctx, t.sql(insertNothing))
+	code, _ := codeOf(err)
+	return err == nil || code.number == busy || code.number == locked
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/client/sqltx"
 	"github.com/oncemq/oncemq/oncesql/internal/otherdb"
 )
 
@@ -106,8 +107,11 @@ func watchStatements(ctx context.Context, view *sql.Tx, native any, from time.Du
 		return func() bool { return !timer.Stop() && counter.Statements() == before.Load() && counter.WasCutOff() }
 	}
 	var wasIdle atomic.Bool
-	conn := lenderOf(view).conn
+	tx := lenderOf(view)
+	conn := tx.conn
 	timer := time.AfterFunc(from, func() {
+		tx.closing.RLock()
+		defer tx.closing.RUnlock()
 		_ = conn.Raw(func(any) error { // it waits for a running statement, and fails only if conn is closed
 			wasIdle.Store(ctx.Err() == nil)
 			return nil
@@ -116,22 +120,32 @@ func watchStatements(ctx context.Context, view *sql.Tx, native any, from time.Du
 	return func() bool { return !timer.Stop() && !wasIdle.Load() }
 }
 
-// call calls fn with the native form of view. The transaction ends when ctx does, even if fn goes on.
+// call calls fn with the native form of view. When ctx ends, the transaction ends and its pool gets the connection's
+// place back, even if fn goes on.
 func (s *service) call(ctx context.Context, view *sql.Tx, fn func(tx any) error) (err error) {
-	if tx := lenderOf(view); tx.dialect == mysql {
-		var session mysqlSession
-		if err := view.QueryRowContext(ctx, selectSession).Scan(&session.server, &session.id); err != nil {
+	tx := lenderOf(view)
+	kill := func() {}
+	if tx.dialect == mysql {
+		session, err := sessionOf(ctx, tx)
+		if err != nil {
 			return classifyOwn(ctx, err)
 		}
-		stop := context.AfterFunc(ctx, func() { session.kill(s.pool.DB()) })
-		defer func() {
-			// The driver closes the connection of an interrupted statement, which looks like unread rows.
-			if stop() && errors.Is(err, context.DeadlineExceeded) && hasUnreadRows(tx.conn) {
-				tx.spoiled = true
-				go session.kill(s.pool.DB())
-			}
-		}()
+		kill = func() { go session.kill(s.pool.DB()) }
 	}
+	abandoned := make(chan struct{})
+	stop := context.AfterFunc(ctx, func() {
+		defer close(abandoned)
+		kill()
+		tx.abandon()
+	})
+	defer func() {
+		if !stop() {
+			<-abandoned
+		} else if errors.Is(err, context.DeadlineExceeded) && tx.hasUnreadRows() {
+			tx.spoiled = true // the driver closes the connection of an interrupted statement, which looks like unread rows
+			kill()
+		}
+	}()
 	return s.pool.Call(ctx, view, fn)
 }
 
@@ -143,6 +157,18 @@ type mysqlSession struct {
 }
 
 const selectSession = "SELECT CONCAT_WS(' ', @@hostname, @@port, @@server_id), CONNECTION_ID()"
+
+// sessionOf asks the server only once for each connection.
+func sessionOf(ctx context.Context, tx *transaction) (session mysqlSession, err error) {
+	known := sqltx.MemoOf(tx.hook.driverConn)
+	if session, ok := known.Load().(mysqlSession); ok {
+		return session, nil
+	}
+	if err = tx.QueryRowContext(ctx, selectSession).Scan(&session.server, &session.id); err == nil {
+		known.Store(session)
+	}
+	return session, err
+}
 
 // kill ends the session if it can. Otherwise the session has ended already, or its server is gone.
 func (x mysqlSession) kill(db *sql.DB) {

@@ -26,8 +26,8 @@ type serviceTables struct {
 }
 
 type preparedTables struct {
-	inbox  *table
-	outbox *Outbox
+	inbox, outboxTable *table
+	outbox             *Outbox
 }
 
 // tablesIn returns the inbox, without a consumer, and the outbox that the service has in a kind of database.
@@ -164,12 +164,14 @@ func (s *service) prepareTables(ctx context.Context, db *sql.DB) (*preparedTable
 			return nil, err
 		}
 	}
+	t := &preparedTables{inbox: newTable(database, inbox.Table), outbox: outbox}
+	t.outboxTable = newTable(database, outbox.Table)
 	if s.opts.NoCreateTables {
-		err = checkExist(ctx, db, newTable(database, inbox.Table), newTable(database, outbox.Table))
+		err = checkExist(ctx, db, t.inbox, t.outboxTable)
 	} else {
 		err = createTables(ctx, database, inbox, outbox)
 	}
-	return &preparedTables{inbox: newTable(database, inbox.Table), outbox: outbox}, err
+	return t, err
 }
 
 func checkExist(ctx context.Context, db *sql.DB, tables ...*table) error {

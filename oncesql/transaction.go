@@ -117,6 +117,8 @@ type transaction struct {
 	hook    hook
 	cancel  context.CancelFunc // ends the context of Tx
 
+	closing sync.RWMutex // sql.Conn.Raw can panic if another goroutine closes conn
+
 	endsBefore endCounts // from before the function
 	seen       ending
 	undone     bool // it is certainly rolled back
@@ -333,6 +335,25 @@ func (tx *transaction) rollback(ctx context.Context) (disconnected bool) {
 	tx.undone = tx.undone || tx.seen.rolledBack || !errors.Is(err, sql.ErrTxDone)
 	tx.release(ctx, err == nil)
 	return err != nil && !errors.Is(err, sql.ErrTxDone) && tx.dialect != sqlite
+}
+
+// abandon gives up the connection while the function may still run in another goroutine.
+func (tx *transaction) abandon() {
+	_ = tx.Rollback() // database/sql may be doing that already
+	tx.closing.Lock()
+	defer tx.closing.Unlock()
+	tx.hook.remove(tx.conn)
+	if tx.dialect != sqlite { // which would delete an in-memory database
+		discard(tx.conn)
+	}
+	_ = tx.conn.Close() // fails only if it is closed already
+}
+
+// hasUnreadRows is for the function's goroutines.
+func (tx *transaction) hasUnreadRows() bool {
+	tx.closing.RLock()
+	defer tx.closing.RUnlock()
+	return tx.dialect == mysql && hasUnreadRows(tx.conn)
 }
 
 // release returns the connection to its pool as it was before begin. clean is set if the transaction has

@@ -26,7 +26,7 @@ func Handle(
 	db := lend(func() *pgxpool.Pool { return pool })
 	defer func() { _ = db.Close() }()
 	return inbox.Handle(otherdb.With(ctx, db), d, func(ctx context.Context, view *sql.Tx) error {
-		return inSession(ctx, view, func(tx pgx.Tx) error { return fn(otherdb.With(ctx, nil), tx) })
+		return inSession(ctx, view, func(_ *session, tx pgx.Tx) error { return fn(otherdb.With(ctx, nil), tx) })
 	})
 }
 
@@ -38,7 +38,7 @@ func lend(pool func() *pgxpool.Pool) *sql.DB {
 }
 
 // inSession calls fn with the transaction behind view, which must belong to a result of lend.
-func inSession(ctx context.Context, view *sql.Tx, fn func(pgx.Tx) error) error {
+func inSession(ctx context.Context, view *sql.Tx, fn func(*session, pgx.Tx) error) error {
 	var s *session
 	if _, err := view.ExecContext(context.WithValue(ctx, sessionKey{}, &s), ""); err != nil {
 		return err
@@ -48,7 +48,7 @@ func inSession(ctx context.Context, view *sql.Tx, fn func(pgx.Tx) error) error {
 	if err := ctx.Err(); err != nil { // the session may be back in the pool
 		return err
 	}
-	err := fn(handledTx{countedTx{s.tx, &s.statements}, view})
+	err := fn(s, handledTx{countedTx{s.tx, &s.statements}, view})
 	if s.Conn().PgConn().IsBusy() {
 		return errors.Join(err, oncesql.ErrRowsOpen)
 	}
@@ -80,13 +80,14 @@ func (l lender) Connect(ctx context.Context) (driver.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &session{adapter: adapter{conn}, conn: conn}, nil
+	return &session{adapter: adapter{conn}, lent: conn, conn: conn.Conn()}, nil
 }
 
 // session is a lent connection, and its only transaction.
 type session struct {
 	adapter
-	conn *pgxpool.Conn
+	lent *pgxpool.Conn
+	conn *pgx.Conn
 	tx   pgx.Tx
 	ctx  context.Context // of the transaction
 
@@ -113,7 +114,7 @@ var levels = map[sql.IsolationLevel]pgx.TxIsoLevel{
 }
 
 func (s *session) BeginTx(ctx context.Context, options driver.TxOptions) (_ driver.Tx, err error) {
-	s.tx, err = s.conn.Conn().BeginTx(ctx, pgx.TxOptions{IsoLevel: levels[sql.IsolationLevel(options.Isolation)]})
+	s.tx, err = s.conn.BeginTx(ctx, pgx.TxOptions{IsoLevel: levels[sql.IsolationLevel(options.Isolation)]})
 	s.target = countedTx{s.tx, &s.statements}
 	s.ctx = ctx
 	return s, err
@@ -128,9 +129,9 @@ func (s *session) Rollback() error {
 }
 
 // Conn lets oncesql close a connection that must not return to the pool.
-func (s *session) Conn() *pgx.Conn { return s.conn.Conn() }
+func (s *session) Conn() *pgx.Conn { return s.conn }
 
 func (s *session) Close() error {
-	s.conn.Release()
+	s.lent.Release()
 	return nil
 }

@@ -119,10 +119,18 @@ func (p *servicePool) Work() *sql.DB       { return p.work }
 func (p *servicePool) Size() int           { return int(p.current.Load().Stat().MaxConns()) }
 
 func (*servicePool) Call(ctx context.Context, view *sql.Tx, fn func(tx any) error) error {
-	return inSession(ctx, view, func(tx pgx.Tx) error {
+	return inSession(ctx, view, func(s *session, tx pgx.Tx) error {
 		// No other goroutine may roll back while fn can use the connection, but any may close the socket.
-		socket := tx.Conn().PgConn().Conn()
-		defer context.AfterFunc(ctx, func() { _ = socket.Close() })()
+		socket, hijacked := s.conn.PgConn().Conn(), make(chan *pgx.Conn, 1)
+		stop := context.AfterFunc(ctx, func() {
+			_ = socket.Close()
+			hijacked <- s.lent.Hijack()
+		})
+		defer func() {
+			if !stop() {
+				_ = (<-hijacked).Close(ctx) // it is closed in any case
+			}
+		}()
 		return fn(tx)
 	})
 }

@@ -24,13 +24,19 @@ func WithOwner(ctx context.Context, owner any) context.Context {
 
 // Memo returns a value that lasts until the transaction is garbage. Its content must not refer to the transaction.
 func Memo(ctx context.Context, tx *sql.Tx) *atomic.Value {
-	if owner := reflect.ValueOf(ctx.Value(ownerKey{})); owner.Kind() == reflect.Pointer {
-		return memoOf((*byte)(owner.UnsafePointer())) // never dereferenced, but a weak pointer needs a type
+	if owner := ctx.Value(ownerKey{}); reflect.ValueOf(owner).Kind() == reflect.Pointer {
+		return MemoOf(owner)
 	}
-	return memoOf(tx)
+	return MemoOf(tx)
 }
 
-func memoOf[T any](owner *T) *atomic.Value {
+// MemoOf is Memo for any pointer. For another value, the result is always new.
+func MemoOf(pointer any) *atomic.Value {
+	value := reflect.ValueOf(pointer)
+	if value.Kind() != reflect.Pointer {
+		return new(atomic.Value)
+	}
+	owner := (*byte)(value.UnsafePointer()) // never dereferenced, but a weak pointer needs a type
 	key := weak.Make(owner)
 	memo, known := memos.LoadOrStore(key, new(atomic.Value))
 	if !known {

@@ -317,3 +317,23 @@ func TestGoServiceReadsNoTopicWithoutASubscription(t *testing.T) {
 	s.awaitError("topic://TOPIC::NAME")
 	want(t, "the health of the broker's side", s.Health(b.ctx).Broker, false)
 }
+
+func TestGoServiceIsUnhealthyOnAReadOnlyFileButNotBesideAWriter(t *testing.T) {
+	t.Parallel()
+	for _, journal := range []string{"delete", "wal"} {
+		file := "file:" + t.TempDir() + "/shop.db?_pragma=busy_timeout(60000)"
+		db, readOnly := must(sql.Open("sqlite", file)), must(sql.Open("sqlite", file+"&mode=ro"))
+		must(db.Exec("PRAGMA journal_mode = " + journal))
+		s := must(oncesql.NewService("shop", noBroker, db, nil))
+		reader := must(oncesql.NewService("shop", noBroker, readOnly, nil))
+		health := func() string { return fmt.Sprint(s.Health(t.Context()).Database, reader.Health(t.Context()).Database) }
+		want(t, "the health", health(), "true false")
+		check(s.Transaction(t.Context(), func(ctx context.Context, tx *sql.Tx) error {
+			check(s.Send(ctx, tx, "sales", 1, nil))
+			want(t, "the health beside a writer", health(), "true false")
+			return nil
+		}))
+		want(t, "rows", reader.Health(t.Context()).Outbox.Rows, 1)
+		check(errors.Join(db.Close(), readOnly.Close()))
+	}
+}
