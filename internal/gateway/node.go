@@ -27,6 +27,8 @@ type Config struct {
 	Slow func() bool
 	// ClusterTime converts a time of this node's clock to the cluster's. It may be nil, and must be quick.
 	ClusterTime func(time.Time) time.Time
+	// ClusterID returns the cluster's ID, which outlasts a promotion. It may be nil, and must be quick.
+	ClusterID func() [16]byte
 	// OpenTimeout limits the wait for a connection to be opened in the log (default 5 s).
 	OpenTimeout time.Duration
 	// TxIdle and TxTotal are the transaction time-outs (defaults 60 s and 15 min), counted from the first operation.
@@ -67,6 +69,9 @@ func NewNode(cfg Config, log Log) *Node {
 	cfg.Budget = cmp.Or(cfg.Budget, budget.Default())
 	if cfg.ClusterTime == nil {
 		cfg.ClusterTime = func(t time.Time) time.Time { return t }
+	}
+	if cfg.ClusterID == nil {
+		cfg.ClusterID = func() [16]byte { return [16]byte{} }
 	}
 	if cfg.Denied == nil {
 		cfg.Denied = func(string, command.Permission, string) {}

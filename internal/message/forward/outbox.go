@@ -10,6 +10,10 @@ const FromOutbox = "x-opt-oncemq-outbox"
 // row's address, so it does not apply to a copy that a consumer sends elsewhere.
 const LiveOnly = "x-opt-oncemq-live-only"
 
+// Reserved is the message annotation with which an outbox's row names its broker. It is a list that begins with the
+// writer's login, as USER@CLUSTER, or with "" if the writer does not know that yet.
+const Reserved = "x-opt-oncemq-reserved"
+
 // OutboxSection returns a delivery-annotations section with FromOutbox.
 func OutboxSection() []byte {
 	return message.AppendDeliveryAnnotations(nil, message.Map{{Key: message.Symbol(FromOutbox), Value: true}})

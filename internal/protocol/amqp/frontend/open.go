@@ -2,7 +2,6 @@ package frontend
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/message"
@@ -80,10 +79,8 @@ func (c *conn) Opened() {
 	if c.resumable {
 		o.Properties = append(o.Properties, c.txLimits()...)
 	}
-	if asks, _ := c.eng.Remote().Properties.Lookup(string(amqp.PropLogin)); asks == true && c.cfg.Cluster != nil {
-		// A promotion or a forced recovery changes only the timeline, which follows the t.
-		cluster, _, _ := strings.Cut(c.cfg.Cluster.Topology(protocol.Socket{}).ClusterID, "t")
-		o.Properties = append(o.Properties, message.Pair{Key: amqp.PropLogin, Value: c.gw.Peer().Principal + "@" + cluster})
+	if asks, _ := c.eng.Remote().Properties.Lookup(string(amqp.PropLogin)); asks == true {
+		o.Properties = append(o.Properties, message.Pair{Key: amqp.PropLogin, Value: c.gw.Login()})
 	}
 	if list := c.servers(); len(list) > 0 {
 		o.Properties = append(o.Properties, message.Pair{Key: amqp.PropFailoverServerList, Value: list})

@@ -47,10 +47,12 @@ func TestOpenOffers(t *testing.T) {
 	}
 }
 
-func TestOpenNamesTheLoginWithoutTheTimeline(t *testing.T) {
-	r := newRig(t, settings{Dev: true, Cluster: protocol.Topology{ClusterID: "0abct2"}})
+const rigCluster = "0abc0000000000000000000000000000"
+
+func TestOpenNamesTheLogin(t *testing.T) {
+	r := newRig(t)
 	p := r.open("a", func(o *amqp.Open) { o.Properties = message.Map{{Key: amqp.PropLogin, Value: true}} })
-	if got, _ := p.cl.Remote().Properties.Lookup(string(amqp.PropLogin)); got != gateway.Anonymous+"@0abc" {
+	if got, _ := p.cl.Remote().Properties.Lookup(string(amqp.PropLogin)); got != gateway.Anonymous+"@"+rigCluster {
 		t.Fatalf("the login is %v", got)
 	}
 }

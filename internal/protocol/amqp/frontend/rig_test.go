@@ -162,7 +162,7 @@ func newRig(t testing.TB, cfg ...settings) *rig {
 	}
 	r.node = gateway.NewNode(gateway.Config{
 		Dev: c.Dev, TxIdle: c.TxIdle, TxTotal: c.TxTotal, Budget: c.Budget, Authorize: c.Authorize,
-		Slow: func() bool { return r.log.slow },
+		Slow: func() bool { return r.log.slow }, ClusterID: func() [16]byte { return [16]byte{0x0a, 0xbc} },
 	}, r.log)
 	r.adapter = New(Config{
 		ContainerID: c.ContainerID, Version: c.Version, Cluster: c.Cluster, IdleTimeout: c.IdleTimeout,
