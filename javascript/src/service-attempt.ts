@@ -3,7 +3,7 @@ import { callFor } from "./caller.js";
 import { Deadline, LONGEST } from "./deadline.js";
 import { checkResult, CommitUnknown, describe, OncemQError, RetryLater, WENT_ON } from "./errors.js";
 import type { WorkIds } from "./outbox-ids.js";
-import type { Awaited } from "./service-stream.js";
+import type { StreamWatch } from "./service-stream.js";
 import { classify, sqlState } from "./sql-errors.js";
 import type { Query } from "./sql-query.js";
 
@@ -65,10 +65,10 @@ export class Attempt {
   readonly statements = new Set<Promise<unknown>>();
   readonly sends = new Set<Promise<unknown>>();
   #timer?: NodeJS.Timeout;
-  /** When the oldest running statement got its turn on the connection, or a stream asked for rows. */
+  /** When the oldest running statement got its turn on the connection. */
   #waitingSince = 0;
-  /** Whom the open stream waits for. All statements wait for that stream. */
-  #stream?: Awaited;
+  /** All statements wait for it. */
+  #stream?: StreamWatch;
   #signal?: AbortSignal;
 
   constructor(halted: Deadline, readonly rules: Rules) {
@@ -89,24 +89,24 @@ export class Attempt {
     clearTimeout(this.#timer);
     if (ms > LONGEST || this.ended.passed) return;
     this.#timer = setTimeout(() => {
-      const isAsking = this.#stream ? this.#stream === "database" : this.statements.size > 0;
-      const isStalled = isAsking && performance.now() - this.#waitingSince >= ms / 2;
-      const hint = this.#stream === "program" && this.statements.size > 0 ? `, and ${BEHIND_STREAM}` : "";
-      const isWaiting = this.stage !== "work" || isStalled;
+      const isAsking = this.statements.size > 0;
+      const waitedMs = this.#stream?.waitedMs() ?? (isAsking ? performance.now() - this.#waitingSince : 0);
+      const hint = isAsking && this.#stream?.awaitsProgram() ? `, and ${BEHIND_STREAM}` : "";
+      const isWaiting = this.stage !== "work" || waitedMs >= ms / 2 && !hint;
       if (isWaiting) this.ended.pass(new RetryLater(`the limit of ${ms} ms has passed during a wait for the database`));
       else this.ended.pass(new OncemQError(`the function did not finish within ${ms} ms${hint}`));
     }, ms);
   }
 
-  /** Notes whom a stream waits for, or without that its end. */
-  noteStream(awaited?: Awaited): void {
-    this.#stream = awaited;
+  /** Notes the open stream, or without one its end. */
+  noteStream(open?: StreamWatch): void {
+    this.#stream = open;
     this.#waitingSince = performance.now();
   }
 
   /** Notes a running statement, and returns its result. */
   async track<T>(statement: Promise<T>): Promise<T> {
-    if (this.statements.size === 0 && !this.#stream) this.#waitingSince = performance.now();
+    if (this.statements.size === 0) this.#waitingSince = performance.now();
     this.statements.add(statement);
     try {
       const result = await statement;

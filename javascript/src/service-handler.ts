@@ -8,7 +8,7 @@ import type { Outbox } from "./outbox.js";
 import { WorkIds } from "./outbox-ids.js";
 import { decode, encode } from "./sections.js";
 import { Attempt, type OpenTransaction, type Rules, type Transact } from "./service-attempt.js";
-import { isTransient } from "./sql-errors.js";
+import { isOwnTimeout, isTransient } from "./sql-errors.js";
 import { SILENCE_MS } from "./sql-pool.js";
 import type { Work } from "./transaction.js";
 
@@ -113,7 +113,7 @@ export class ServiceHandler {
         });
       });
     } catch (error) {
-      if (error === attempt.ended.reason) throw error; // it names the one cause
+      if (error === attempt.ended.reason || isOwnTimeout(error)) throw error; // it names the one cause
       const isOutage = attempt.stage === "begin" || attempt.hasOutage || error instanceof CommitUnknown;
       throw isOutage || isTransient(error) ? retryLater(error) : error;
     } finally {

@@ -6,7 +6,7 @@ import { LONGEST } from "./deadline.js";
 import { OncemQError, WENT_ON } from "./errors.js";
 import type { Attempt, Body, Transact } from "./service-attempt.js";
 import { framed } from "./service-framed.js";
-import { watchStream } from "./service-stream.js";
+import { StreamWatch } from "./service-stream.js";
 import { isClosed, sqlState } from "./sql-errors.js";
 import { begin, borrow, limited, READ_ONLY, rollBack, SILENCE_MS } from "./sql-pool.js";
 import { type QueryFunction, queryOf, WAIT_FOR_DISK } from "./sql-query.js";
@@ -19,6 +19,8 @@ const SERVER_LIMITS = `SELECT current_setting('statement_timeout') <> '0' AS has
   current_setting('client_connection_check_interval', true) = '0' AND version() LIKE '%linux%' AS can_check,
   pg_backend_pid() AS pid`;
 const END_SESSION = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = $1";
+/** A rollback may wait behind a statement that the program has given up. After this time, the connection is closed. */
+const ROLLBACK_MS = 1000;
 /** The connections that Prisma's hidden pool probably has, which is the default of pg. */
 export const PRISMA_POOL = 10;
 
@@ -114,9 +116,13 @@ function transactIn(pool: DatabasePool): Transact {
       throw error;
     }
     const query = (...args: any[]): unknown => {
-      if (typeof args[0]?.submit === "function") watchStream(args[0], (awaited) => attempt.noteStream(awaited));
+      const isStream = typeof args[0]?.submit === "function";
+      const callback = !isStream && typeof args.at(-1) === "function" && args.pop();
+      if (isStream) new StreamWatch(args[0], (open) => attempt.noteStream(open));
       const result = Reflect.apply(loan.db.query, loan.db, args);
-      return result instanceof Promise ? attempt.track(result) : result;
+      if (!(result instanceof Promise)) return result;
+      const tracked = attempt.track(result);
+      return callback ? void tracked.then((rows) => callback(null, rows), callback) : tracked;
     };
     const db = { query, processID: hasTrueIds ? loan.db.processID : undefined } as Database;
     let isReusable = false;
@@ -130,7 +136,8 @@ function transactIn(pool: DatabasePool): Transact {
       isReusable = true;
     } catch (error) {
       const mayAnswer = attempt.stage !== "begin" && !ended.passed && sqlState(error) !== READ_ONLY;
-      isReusable = mayAnswer && await ended.race(rollBack(loan)).catch(() => false);
+      attempt.limit(Infinity); // a wait for the rollback must not replace the error
+      isReusable = mayAnswer && await rollBack(loan, ROLLBACK_MS);
       attempt.hasOutage ||= loan.isLost;
       throw error;
     } finally {

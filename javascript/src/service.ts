@@ -150,8 +150,7 @@ export class Service<Db extends string | object = string> {
     const handler = this.#handlers.get(source);
     if (!handler) throw new TypeError(`the service has no handler for ${address}`);
     const message = messageOf(value, fields);
-    await this.#tables.prepare();
-    return this.#note(handler.deliver(source, message, this.#tables.outbox));
+    return this.#note(this.#tables.prepare().then(() => handler.deliver(source, message, this.#tables.outbox)));
   }
 
   /**
@@ -183,14 +182,18 @@ export class Service<Db extends string | object = string> {
     const { timeout, level } = this.#options;
     const rules = { timeout, level: levelOf(options.isolation) ?? level };
     if (caller() instanceof Attempt) throw new TypeError("a transaction cannot begin inside another: use the open one");
+    return this.#note(this.#transact(work, rules));
+  }
+
+  async #transact<T>(work: (tx: never) => T | PromiseLike<T>, rules: Rules): Promise<T> {
     await this.#tables.prepare();
     const attempt = new Attempt(this.#halted, rules);
     let result!: T;
-    attempt.limit(timeout);
-    await this.#note(attempt.run(this.#library.transact, async (open) => {
+    attempt.limit(rules.timeout);
+    await attempt.run(this.#library.transact, async (open) => {
       result = await attempt.call(open, work);
       if (!attempt.hasSent) await this.#tables.confirmReads(open.query);
-    }));
+    });
     return result;
   }
 
@@ -275,7 +278,10 @@ export class Service<Db extends string | object = string> {
   async #stop(): Promise<void> {
     const wait = (ms: number, ...parts: unknown[]) => limited(Promise.allSettled(parts), ms).catch(() => {});
     this.#stopping.abort();
-    await wait(this.#options.stopGrace, ...this.#working);
+    const grace = new Deadline(this.#options.stopGrace);
+    // Transactions can begin meanwhile.
+    while (this.#working.size > 0 && !grace.passed) await wait(grace.left(), ...this.#working);
+    grace.release();
     this.#halted.pass(new RetryLater("the service has stopped"));
     await wait(3000, ...this.#working, this.#relaying); // for the broker's commits
     await wait(1000, this.#broker?.close(), this.#library.close?.());

@@ -35,6 +35,8 @@ interface Failure {
   cause?: unknown;
   /** Sequelize has the error of pg here. */
   original?: unknown;
+  /** Knex has a statement's limit here. */
+  timeout?: unknown;
   // The rest is Prisma's.
   meta?: { code?: unknown; driverAdapterError?: unknown };
   kind?: unknown;
@@ -68,6 +70,11 @@ export function isTransient(error: unknown): boolean {
   const state = sqlState(error);
   if (state) return TRANSIENT.some((start) => state.startsWith(start));
   return chainOf(error).some((each) => each instanceof Error && GIVEN_UP.test(each.message));
+}
+
+/** Returns whether a limit of the program's own has passed: that of Knex's timeout, but not its wait for the pool. */
+export function isOwnTimeout(error: unknown): boolean {
+  return chainOf(error).some(({ name, timeout }) => name === "KnexTimeoutError" && timeout !== undefined);
 }
 
 /** Returns whether the server has closed the connection. */

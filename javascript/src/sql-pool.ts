@@ -106,9 +106,9 @@ export async function begin(pool: DatabasePool, db: Database, statement = "BEGIN
 }
 
 /** Returns whether the database has confirmed it in time. It may have to wait for a statement of the program. */
-export function rollBack(loan: Loan): Promise<boolean> {
+export function rollBack(loan: Loan, ms = SILENCE_MS): Promise<boolean> {
   const answered = loan.db.query("ROLLBACK").catch(() => {
     loan.isLost = true;
   });
-  return limited(answered).then(() => true, () => false);
+  return limited(answered, ms).then(() => true, () => false);
 }

@@ -136,6 +136,16 @@ test("stop lets a running handler finish, and takes no more work", async (t) => 
   await assert.rejects(place(name));
 });
 
+test("stop waits for a transaction that has just been asked for, and for one that begins meanwhile", async (t) => {
+  const { service, book, booked } = await setUp(t, { stopGrace: 600_000 });
+  const bank = gate();
+  const first = service.transaction((tx) => book(tx, "a"));
+  const stopped = service.stop();
+  const second = service.transaction((tx) => bank.opened.then(() => book(tx, "b")));
+  await Promise.all([first.then(bank.open), second, stopped]);
+  assert.equal(await booked(), "a,b");
+});
+
 test("SIGTERM ends a CommonJS program whose handler hangs, and counts no failure", { skip: !site.long }, async (t) => {
   const { service, name, url, book, booked, place } = await setUp(t);
   const program = spawn(process.execPath, ["--input-type=commonjs", "-e", `

@@ -1,6 +1,7 @@
 // A service's handlers and transactions, with each kind of database.
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { Writable } from "node:stream";
 import { test } from "node:test";
 import { CommitUnknown, Message, readJson, RetryLater } from "oncemq";
 import pg from "pg";
@@ -270,6 +271,16 @@ test("Knex can cancel a statement", { skip: site.library !== "knex" }, async (t)
   assert.equal(await count("pg_stat_activity WHERE datname = current_database() AND wait_event = 'PgSleep'"), 0);
 });
 
+test("Knex's timeout counts a failure", { skip: site.library !== "knex" }, async (t) => {
+  const { service } = await setUp(t);
+  service.handle("reports", (/** @type {any} */ tx, cancel) =>
+    tx.raw("SELECT pg_sleep(3600)").timeout(100, { cancel }));
+  for (const cancel of [true, false]) {
+    const { outcome, error } = await service.deliver("reports", cancel);
+    assert.match(`${outcome}: ${error}`, /^failed: .*timeout of 100ms/);
+  }
+});
+
 test("Knex cancels nothing with a process ID of a pooler", { skip: site.library !== "knex" }, async (t) => {
   const { service, database, admin, count } = await setUp(t);
   const sleepers = "pg_stat_activity WHERE datname = current_database() AND wait_event = 'PgSleep'";
@@ -338,6 +349,35 @@ test("a wait behind an open stream counts a failure, and a stream's own wait doe
     assert.equal(outcome, "failed");
     assert.match(String(error), /behind its open stream/);
   }
+});
+
+/**
+ * Begins a COPY as pg-copy-streams does.
+ * @param {any} tx
+ */
+function openCopy(tx) {
+  const submit = (/** @type {any} */ connection) => connection.query("COPY bookings FROM STDIN");
+  tx.query(Object.assign(new Writable(), { submit, handleCopyInResponse() {}, handleError() {} }));
+}
+
+const ofPg = { skip: !["url", "pg"].includes(site.library) };
+test("each kind of query is one statement, whose stall counts no failure", ofPg, async (t) => {
+  const { service } = await setUp(t);
+  const stalls = "SELECT repeat('x', 100000), pg_sleep(n) FROM unnest('{0, 3600}'::int[]) AS n";
+  /** @type {Record<string, (tx: any) => unknown>} */
+  const jobs = {
+    copy: (tx) => new Promise(() => openCopy(tx)),
+    events: (tx) => once(tx.query(new pg.Query(stalls)), "end"),
+    callback: (tx) => new Promise((resolve) => tx.query(stalls, resolve)),
+    async cursor(tx) {
+      const read = await openCursor(tx, "SELECT pg_sleep(0.2) FROM generate_series(1, 9999)");
+      for (;;) await read();
+    },
+    forgottenCopy: openCopy,
+  };
+  service.handle("import", (tx, /** @type {string} */ job) => jobs[job](tx), { timeout: 1000 });
+  const results = await Promise.all(Object.keys(jobs).map((job) => service.deliver("import", job)));
+  assert.deepEqual(results.map(({ outcome }) => outcome), ["retry", "retry", "retry", "retry", "failed"]);
 });
 
 test("a unit test gets the values and addresses that a handler sends, and needs a handler", async (t) => {
