@@ -63,6 +63,10 @@ type ConsumeOptions struct {
 	// MaxBackoff is the longest pause after an error that is not the message's fault. The pause starts at 100 ms and
 	// doubles with each attempt. The default is 5 s.
 	MaxBackoff time.Duration
+
+	// forService is set if the handlers commit their work in an inbox. One that has lost its message is then still of
+	// use, because the redelivery waits for the inbox's row.
+	forService bool
 }
 
 // The defaults of ConsumeOptions.

@@ -65,8 +65,8 @@ func (x *watch) checkHanging() {
 	x.w.c.d.do(func() { detached = x.w.receiver.inner.Err() != nil })
 	elapsed := time.Since(x.began)
 	// The policy may be newer than the receiver, and a failover hides the detach, so neither sign is enough.
-	isLate := x.settleTimeout > 0 && elapsed > x.settleTimeout || x.limit > 0 && elapsed > x.limit
-	if detached || isLate {
+	isTakenBack := detached || x.settleTimeout > 0 && elapsed > x.settleTimeout
+	if isTakenBack && !x.w.opts.forService || x.limit > 0 && elapsed > x.limit {
 		x.overdue += x.interval
 	}
 	if x.overdue < hangsAfter {

@@ -132,6 +132,9 @@ func (x *watch) timeout() error {
 
 // checkDoomed ends the handler's context if its work can no longer be committed.
 func (x *watch) checkDoomed() {
+	if x.w.opts.forService {
+		return
+	}
 	var cause error
 	x.w.c.d.do(func() {
 		if tx := x.j.tx.inner; !tx.EndRequested() {

@@ -4,14 +4,13 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/client/outlive"
+	"github.com/oncemq/oncemq/internal/client/received"
 	"github.com/oncemq/oncemq/oncesql/internal/otherdb"
 )
 
@@ -105,30 +104,18 @@ func (h *handler) subscription() string {
 // consume works until ctx ends, or the broker refuses the workers.
 func (h *handler) consume(ctx context.Context, c *oncemq.Client) error {
 	defer h.attached.Store(false)
-	grace := h.service.opts.StopGrace
-	running, end := outlive.Context(ctx, grace)
-	defer end()
-	return oncemq.ConsumeWith(ctx, c, h.address, &oncemq.ConsumeOptions{
+	opts := &oncemq.ConsumeOptions{
 		Workers:        h.workers,
 		OnError:        func(err *oncemq.ConsumeError) { h.service.report(err) },
 		OnSubscribed:   func() { h.attached.Store(true) },
-		ShutdownGrace:  grace,
+		ShutdownGrace:  h.service.opts.StopGrace,
 		HandlerTimeout: connectionWait + h.lifetime() + timeoutGrace,
-	}, func(ctx context.Context, _ *oncemq.Tx, d *oncemq.Delivery) error {
-		// The worker's context ends when the message is lost. The work is still of use then, because its redelivery waits
-		// for the inbox's row.
-		ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-		defer cancel()
-		defer context.AfterFunc(running, cancel)()
-		err := h.handle(ctx, d)
-		if err != nil && running.Err() != nil && !errors.Is(err, oncemq.ErrRejected) {
-			return oncemq.RetryLater(fmt.Errorf("oncesql: the service stops, and its grace of %v is over: %w", grace, err))
-		}
-		return err
-	})
+	}
+	received.ForService(opts)
+	return oncemq.ConsumeWith(ctx, c, h.address, opts, h.handle)
 }
 
-func (h *handler) handle(ctx context.Context, d *oncemq.Delivery) error {
+func (h *handler) handle(ctx context.Context, _ *oncemq.Tx, d *oncemq.Delivery) error {
 	if err := checkID(d.Message); err != nil {
 		return oncemq.Reject(err)
 	}

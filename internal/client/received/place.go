@@ -44,6 +44,8 @@ var (
 	SectionsOf func(delivery any) []byte
 	// InHandler reports whether a *oncemq.Delivery is that of a handler of Consume.
 	InHandler func(delivery any) bool
+	// ForService marks a *oncemq.ConsumeOptions as a service's, whose handlers commit their work in an inbox.
+	ForService func(options any)
 	// WaitsInBroker reports whether the broker does the pausing after err, for a *oncemq.Delivery that is about to fail
 	// or a *oncemq.Tx that has failed.
 	WaitsInBroker func(subject any, err error) bool

@@ -24,6 +24,7 @@ var matrixRows = []matrixRow{
 	{name: "stop-signals", play: isSignalledAfterTheGrace},
 	{name: "stop-waits", play: finishesWithinTheGrace},
 	{name: "lost-broker", play: commitsWithoutItsBroker},
+	{name: "settle-timeout", play: outlastsTheSettleTimeout},
 	{name: "dead-connections", play: lendsNoDeadConnection, lack: needsServer},
 	{name: "idle-connections", play: givesIdleConnectionsBack, lack: needsOwnPool},
 	{name: "large-pool", play: growsItsPool, lack: needsOwnPool},
@@ -246,6 +247,18 @@ func commitsWithoutItsBroker(c *matrixCell) {
 	c.b.Nodes[0].Kill()
 	check(c.b.Nodes[0].Start())
 	cluster.Hold(5 * time.Second) // for the redelivery
+	p.do("release")
+	c.awaitEnd(2, 0)
+	want(c, "calls", len(p.events("began", 1)), 1)
+}
+
+// The settle-timeout itself counts one failure. The redeliveries must add none while the work can still commit.
+func outlastsTheSettleTimeout(c *matrixCell) {
+	c.b.setPolicy(c.queue, map[string]any{"max-failures": 2, "settle-timeout": 2000})
+	p := c.startProbe(probeConfig{Timeout: 600, Concurrency: 2})
+	c.send(script{steps(addsRow, "say working", "hang", addsRow), steps("reject")})
+	p.events("working", 1)
+	cluster.Hold(7 * time.Second)
 	p.do("release")
 	c.awaitEnd(2, 0)
 	want(c, "calls", len(p.events("began", 1)), 1)
