@@ -1,8 +1,10 @@
 """Bodies that are JSON."""
 
+import contextlib
 import dataclasses
 import enum
 import functools
+import importlib.util
 import json
 import math
 import re
@@ -56,10 +58,12 @@ def read(body: object, kind: Any) -> Any:
     try:
         text = body if isinstance(body, str) else body.decode()
         text = text.removeprefix("\N{BYTE ORDER MARK}")
-        if "decimal" in words or (not words.isdisjoint(_UNTYPED) and _may_lose_digits(text)):
-            value, are_floats = _FRACTIONS.decode(text, keeps_spelling="decimal" in words)
-        else:
+        if "decimal" in words:
+            value, are_floats = _FRACTIONS.decode(text, keeps_spelling=True)
+        elif words.isdisjoint(_UNTYPED) or not _may_lose_digits(text):
             value = _FLOATS.decode(text)
+        elif (value := _read_if_shortest(text)) is None:
+            value, are_floats = _FRACTIONS.decode(text, keeps_spelling=False)
     except (ValueError, ArithmeticError, RecursionError) as error:
         raise Reject(f"the body is not JSON: {error}") from error
     return value if kind is None else _validate(text, kind, value, are_floats)
@@ -71,9 +75,26 @@ def _may_lose_digits(text: str) -> bool:
     return b"0000000000000000" in shape or b"0e000" in shape
 
 
+def _read_if_shortest(text: str) -> object:
+    """Return the value if writing it gives the text again, or None. Python prints floats 15 times as slowly."""
+    if core := _pydantic_core():
+        with contextlib.suppress(ValueError):
+            value = core.from_json(text, allow_inf_nan=False)
+            if core.to_json(value).translate(None, _SPACE) == text.encode().translate(None, _SPACE):
+                return value
+    return None
+
+
+@functools.cache
+def _pydantic_core() -> Any:
+    core = importlib.util.find_spec("pydantic_core") and importlib.import_module("pydantic_core")
+    return core if hasattr(core, "from_json") else None
+
+
 class _Spelt(float):
     """A float that prints as its sender wrote it, such as 12.50. Pydantic makes a Decimal from that text."""
 
+    __slots__ = ("text",)
     text: str
 
     def __str__(self) -> str:
@@ -119,19 +140,19 @@ def _refuse_constant(name: str) -> NoReturn:
 
 _FLOATS = json.JSONDecoder(parse_constant=_refuse_constant)
 _FRACTIONS = _Fractions()
+_SPACE = b" \t\r\n"
 _SHAPES = bytes.maketrans(b"123456789.E", b"0000000000e")
 # With one of these in Pydantic's schema, the program may see a number that has no declared type.
 _UNTYPED = frozenset({"any", "allow", "function-before", "function-plain", "function-wrap"})
 
 
 def _validate(text: str, kind: Any, value: object, are_floats: bool) -> Any:
-    import pydantic  # only programs that name a type need it
-
+    validator = _adapter(kind).validator
     try:
         # Only the first call has Pydantic's rules for JSON, but it reads every fraction as a float.
-        result = _adapter(kind).validate_json(text)
-        return result if are_floats else _adapter(kind).validate_python(value, strict=False)
-    except pydantic.ValidationError as error:
+        result = validator.validate_json(text)
+        return result if are_floats else validator.validate_python(value, strict=False)
+    except importlib.import_module("pydantic").ValidationError as error:
         # Pydantic's own text is too long for a dead letter.
         faults = "; ".join(".".join(map(str, each["loc"])) + ": " + each["msg"] for each in error.errors())
         raise Reject(f"the body does not fit {error.title}: {faults.removeprefix(': ')}") from error
@@ -139,7 +160,7 @@ def _validate(text: str, kind: Any, value: object, are_floats: bool) -> Any:
 
 @functools.lru_cache
 def _adapter(kind: Any) -> Any:
-    import pydantic
+    import pydantic  # only programs that name a type need it
 
     return pydantic.TypeAdapter(kind)
 

@@ -60,6 +60,14 @@ class JSON(unittest.TestCase):
             self.assertEqual(repr(Message(body).read_json(kind)), repr(wanted))
         self.assertRaises(Reject, Message("1e" + "9" * 30).read_json)
 
+    def test_long_floats_are_read_alike_beside_any_other_value(self):
+        others = {"0.30000000000000005": Decimal("0.30000000000000005"), "1e-07": 1e-7, '"a b"': "a b"}
+        others |= {"9007199254740993.0": Decimal("9007199254740993.0"), '"\\ud800"': "\ud800", "9" * 30: 10**30 - 1}
+        for text, value in others.items():
+            self.assertEqual(repr(Message(f"[0.30000000000000004,\n {text}]").read_json()), repr([0.1 + 0.2, value]))
+        for text in ("NaN", "1 2", "1,"):
+            self.assertRaises(Reject, Message(f"[0.30000000000000004, {text}]").read_json)
+
     def test_long_fraction_that_is_sent_on_stays_a_number(self):
         body = '{"avg":33.3333333333333333,"text":"33.3333333333333333"}'
         self.assertEqual(json_message(Message(body).read_json()).body, body)
