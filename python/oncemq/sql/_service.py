@@ -385,7 +385,8 @@ class _Core:
             await self._prepare()
             async with guarded(self._pool, 4) as guard:
                 await self._tables.check_writable(guard.database)
-                is_writable = True
+            is_writable = True
+            async with guarded(self._pool, 4) as guard:  # the first has SQLite's lock
                 return await read_status(guard.database, self._tables.outbox._table)
 
         async def ask_broker() -> bool:

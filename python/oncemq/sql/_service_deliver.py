@@ -2,6 +2,7 @@
 
 import copy
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, Literal
 
 from .._errors import Failure, is_blameless
@@ -41,7 +42,7 @@ async def deliver(handler: Handler, address: str, message: Message) -> Delivered
 
     token = stored.set(lambda *row: rows.append(row))
     try:
-        await handler.handle(handler.pool.lend, received, 1, after=withdraw)
+        await handler.handle(partial(handler.pool.lend, handler.timeout), received, 1, after=withdraw)
     except Fatal:
         raise
     except Exception as error:

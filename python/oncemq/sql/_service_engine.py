@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable
 from functools import partial
 from typing import Any, NamedTuple
-from urllib.parse import unquote
+from urllib.parse import parse_qsl, quote, urlencode
 
 import sqlalchemy
 
@@ -21,8 +21,7 @@ _LONGEST_WAIT = 365 * 24 * 3600  # that drivers accept, in seconds
 _TCP = {"connect_timeout": 10, "tcp_user_timeout": 30_000, "keepalives_idle": 10, "keepalives_interval": 5}
 # A pooler may run each transaction on another server connection, which lacks the statements that have names.
 _UNNAMED = {"statement_cache_size": 0, "prepared_statement_cache_size": 0, "prepared_statement_name_func": str}
-_LIBPQ_HOSTS = re.compile(r"(postgres[\w+]*://(?:[^/?]*@)?)([^/?@]*[,%][^/?@]*)([/?][^@]*)?")
-_HOST = re.compile(r"\[?([^,]+?)]?(?::(\d+))?(?:,|$)")
+_LIBPQ_URL = re.compile(r"postgres(?:ql)?(?:\+psycopg)?(://(?:[^@/]*@)?[^@?]*)(?:\?(.*))?")
 
 
 class _Idle(NamedTuple):
@@ -32,10 +31,11 @@ class _Idle(NamedTuple):
 
 
 class OwnEngine:
-    """Opens engines for one URL, and closes their idle connections. spawn is that of Pool."""
+    """Opens engines for one URL, and closes their idle connections. They wait for a free one for some seconds."""
 
-    def __init__(self, text: str, awaited: bool, spawn: Callable[[Any], Any]) -> None:
-        url = _parse(text)
+    def __init__(self, text: str, awaited: bool, seconds: float, spawn: Callable[[Any], Any]) -> None:
+        url, self._ports = _parse_as_libpq(text) or (_parse(text), {})
+        self._options = {"max_overflow": 0, "pool_use_lifo": True, "pool_timeout": min(seconds, _LONGEST_WAIT)}
         self._size = int(url.normalized_query.get("pool_size", ["0"])[0])
         self._url = url.difference_update_query(["pool_size"])
         self._awaited = awaited
@@ -51,7 +51,7 @@ class OwnEngine:
         create: Any = sqlalchemy.create_engine
         if self._awaited:
             from sqlalchemy.ext.asyncio import create_async_engine as create
-        engine = create(self._url, connect_args=limits, pool_size=size, max_overflow=0, pool_use_lifo=True)
+        engine = create(self._url, connect_args=limits | self._ports, pool_size=size, **self._options)
         listen = partial(sqlalchemy.event.listen, getattr(engine, "sync_engine", engine))
         listen("connect", self._note_idle)
         listen("checkin", self._note_idle)
@@ -98,14 +98,31 @@ class OwnEngine:
         self._closer = None
 
 
+def _parse_as_libpq(text: str) -> tuple[sqlalchemy.URL, dict[str, Any]] | None:
+    """Return the URL, and a list of ports apart from it. SQLAlchemy misreads several hosts, and an @ in the query."""
+    if not (found := _LIBPQ_URL.fullmatch(text)):
+        return None
+    import psycopg.conninfo
+
+    pairs = parse_qsl(found[2] or "")
+    hosts = [value for name, value in pairs if name == "host"]
+    query = urlencode([pair for pair in pairs if pair[0] != "pool_size"], quote_via=quote)
+    try:
+        given: dict[str, Any] = psycopg.conninfo.conninfo_to_dict(f"postgresql{found[1]}?{query}")
+    except psycopg.ProgrammingError:
+        return None
+    ports = given.pop("port", "")
+    if re.search(r"[^\d,]", ports) or hosts[1:] or (hosts and re.fullmatch(r"[\w.-]*:\d*", hosts[0])):
+        return None  # only SQLAlchemy takes a / in the password, and host=a:1&host=b:2
+    user, password, host, database = (given.pop(name, None) for name in ("user", "password", "host", "dbname"))
+    given.update(pair for pair in pairs if pair[0] == "pool_size")
+    port = int(ports) if ports.isdigit() else None
+    url = sqlalchemy.URL.create("postgresql+psycopg", user, password, host, port, database, given)
+    return url, {"port": ports} if "," in ports else {}
+
+
 def _parse(text: str) -> sqlalchemy.URL:
-    """SQLAlchemy takes several hosts, or a socket's directory, only in the query."""
-    query = {}
-    if found := _LIBPQ_HOSTS.fullmatch(text):
-        hosts, ports = zip(*_HOST.findall(found[2]), strict=True)
-        query = {"host": unquote(",".join(hosts))} | ({"port": ",".join(ports)} if any(ports) else {})
-        text = found[1] + (found[3] or "")
-    url = sqlalchemy.make_url(text).update_query_dict(query)
+    url = sqlalchemy.make_url(text)
     if url.get_backend_name() == "sqlite" and url.database in (None, "", ":memory:"):
         raise ValueError("each connection would have a database of its own: name a file, as in sqlite:///shop.db")
     return url.set(drivername="postgresql+psycopg") if url.drivername in ("postgres", "postgresql") else url

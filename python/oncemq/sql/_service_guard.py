@@ -16,11 +16,11 @@ from .._errors import Error
 from .._pool import log
 from .._waiting import block
 from ._classify import has_sqlstate, is_transient
-from ._connections import transaction
+from ._connections import close_connection, transaction
 from ._database import Database, Dialect, SQLAlchemy, resolved
 from ._hooks.methods import Hooks
 from ._service_pool import READ_COMMITTED, Pool, check_level, set_level
-from ._service_statements import listening
+from ._service_statements import is_held, listening
 from ._silence import SILENCE, Limit, watchdog
 
 # The second column has the server's ID and the time of its start. Any other run has other sessions with that number.
@@ -49,6 +49,7 @@ class Guard(Limit):
         self._cause = f"it took over {seconds:g} s"
         self._waiting_since = time.monotonic()  # for one statement, or for a commit
         self._connection: Any = None
+        self._is_detached = False
         self._mysql_session: tuple[int, int] | None = None
         self._loop = asyncio.get_running_loop() if pool.awaited else None
         self._timer = asyncio.timeout(None) if pool.awaited else None
@@ -58,9 +59,13 @@ class Guard(Limit):
         """Keep the limit during the block."""
         if isinstance(self.database, SQLAlchemy):
             self._connection = await self.database.blocking_connection()
-        with self, listening(self._connection or self.database.db, self._note_statement):
-            watchdog.add(self)  # the signal needs no socket
-            yield self
+        try:
+            with self, listening(self._connection or self.database.db, self._note_statement):
+                watchdog.add(self)  # the signal needs no socket
+                yield self
+        finally:
+            if self._is_detached and self._connection.invalidated:  # SQLAlchemy then forgets it
+                await close_connection(self._driver)
 
     def _note_statement(self, begins: bool) -> None:
         now = time.monotonic()
@@ -88,12 +93,19 @@ class Guard(Limit):
                 self._soon(self._pool.spawn if self._loop else block, self._end_in_sqlite)
 
     def cut(self) -> None:
+        self._soon(self._free_place)  # first, because what follows makes the program's code use the pool
         self.signal.set()
         self._soon(self._cancel_task)
         if not self._has_given_back():
             super().cut()
             if self._mysql_session:
                 self._soon(self._pool.spawn, partial(_kill, self._pool, *self._mysql_session))
+
+    def _free_place(self) -> None:
+        """Let the pool open another connection, because the program's code may hang for good."""
+        if self.is_running and self._connection and is_held(self._connection) and self._pool.has_places():
+            self._connection.detach()
+            self._is_detached = True
 
     def _has_given_back(self) -> bool:
         """The pool may then have lent the connection again."""
@@ -169,7 +181,7 @@ async def guarded(pool: Pool, seconds: float, level: str | None = None) -> Async
     for tried in itertools.count(1):
         guard, has_begun = None, False
         try:
-            async with pool.lend() as database:
+            async with pool.lend(seconds) as database:
                 database.opening = pool.opening(level, seconds)
                 guard = Guard(pool, database, await database.driver(), seconds)
                 async with guard.watching(), transaction(database):

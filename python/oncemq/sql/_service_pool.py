@@ -11,6 +11,7 @@ from collections.abc import AsyncIterator, Callable, Coroutine
 from importlib import import_module
 from typing import Any
 
+from .._deadline import Deadline
 from .._waiting import block
 from ._classify import is_transient
 from ._connections import close_connection, is_closed
@@ -43,12 +44,14 @@ class Pool:
         self.alias = database.alias if hasattr(database, "in_atomic_block") and not awaited else None
         self._own = None  # for a URL
         self._process = os.getpid()
+        self._front = threading.Lock()  # of the line for a full pool
         self._checks_socket = False
         self._limits_idle = False
         if not self.alias:
             _check_sqlalchemy()
             if isinstance(database, str):
-                self._own = import_module("._service_engine", __package__).OwnEngine(database, awaited, self.spawn)
+                engines = import_module("._service_engine", __package__)
+                self._own = engines.OwnEngine(database, awaited, seconds, self.spawn)
                 database = self._own.open(0, seconds)
             module = import_module("sqlalchemy.ext.asyncio" if awaited else "sqlalchemy.orm")
             maker = module.async_sessionmaker if awaited else module.sessionmaker
@@ -76,6 +79,7 @@ class Pool:
         if self._process != os.getpid():  # the pool may hold connections of the parent process
             self._forget()
             self._process = os.getpid()
+            self._front = threading.Lock()
         return self._sessions(close_resets_only=False)  # or work after its end would be lost without an error
 
     def _forget(self) -> None:
@@ -84,13 +88,13 @@ class Pool:
         getattr(self._engine, "sync_engine", self._engine).dispose(close=False)
 
     @contextlib.asynccontextmanager
-    async def lend(self) -> AsyncIterator[Database]:
-        """Lend a connection. Django's stays open, unless it may be broken."""
+    async def lend(self, seconds: float) -> AsyncIterator[Database]:
+        """Lend a connection, or raise TimeoutError if none is free for some seconds. Django's stays open unless broken."""
         database = adapt(self.connect(), self.awaited)
         database.source = self.connect
         closes = database.pooled
         try:
-            await database.connected_driver()
+            await self._take(database, seconds)
             yield database
         except Exception as error:
             closes = closes or (is_transient(error) and not database.db.in_atomic_block)
@@ -98,6 +102,41 @@ class Pool:
         finally:
             if closes or is_closed(database.db.connection):
                 await close_connection(database.db)
+
+    async def _take(self, database: Database, seconds: float) -> None:
+        try:
+            async with asyncio.timeout(seconds) if self.awaited else self._in_line(seconds):
+                await database.connected_driver()
+        except TimeoutError if self.alias else (TimeoutError, import_module("sqlalchemy.exc").TimeoutError) as error:
+            raise TimeoutError("the transaction has not begun, because it got no connection in time") from error
+
+    @contextlib.asynccontextmanager
+    async def _in_line(self, seconds: float) -> AsyncIterator[None]:
+        """Wait until a blocking pool has a free connection. Its own wait can be neither shortened nor interrupted.
+
+        Another thread waits there, and puts the connection back, because the program's listeners may need this one.
+        """
+        pool = self._engine.pool if self.has_places() else None
+        if not pool or (pool.timeout() or math.inf) <= seconds or pool.checkedin() or pool.overflow() < 0:
+            yield
+            return
+
+        async def touch() -> None:
+            pool.connect().close()
+
+        deadline = Deadline(seconds)
+        if not self._front.acquire(timeout=seconds):
+            raise TimeoutError
+        try:
+            if not pool.checkedin() and not await self.wait([self.spawn(touch)], deadline.left()):
+                raise TimeoutError
+            yield
+        finally:
+            self._front.release()
+
+    def has_places(self) -> bool:
+        """Return whether it is a pool of SQLAlchemy with a size."""
+        return not self.alias and hasattr(self._engine.pool, "overflow")
 
     async def examine(self, database: Database) -> None:
         """Find out what the server can do for opening."""
@@ -129,7 +168,7 @@ class Pool:
         """Return the number of connections, which may be infinite. SQLAlchemy does not tell a pool's max_overflow."""
         if self.alias:
             return getattr(getattr(self.connect(), "pool", None), "max_size", math.inf)
-        return (hasattr(self._engine.pool, "overflow") and self._engine.pool.size()) or math.inf
+        return (self.has_places() and self._engine.pool.size()) or math.inf
 
     async def close(self) -> None:
         """Close the idle connections of an engine that it has opened."""

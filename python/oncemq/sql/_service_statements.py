@@ -30,6 +30,13 @@ def _end(connection: object, *_: object) -> None:
 
 def _fail(context: Any) -> None:
     _end(context.connection)
+    if context.is_disconnect:
+        _listeners.pop(context.connection, None)
+
+
+def is_held(connection: Any) -> bool:
+    """Return whether a Connection of listening is in its transaction, and not on its way back to the pool."""
+    return connection in _listeners and connection.in_transaction() and not connection.invalidated
 
 
 @contextlib.contextmanager

@@ -4,7 +4,6 @@ import contextlib
 from functools import partial
 
 from .._errors import Error
-from ._classify import ReadOnly
 from ._database import Database, Dialect
 from ._inbox import AsyncInbox, Inbox
 from ._outbox import AsyncOutbox, Outbox
@@ -17,6 +16,7 @@ WHERE c.relkind IN ('r', 'p', 'v') AND a.attname IN (?, ?, ?) AND n.nspname || '
 GROUP BY c.oid HAVING count(*) = 3 ORDER BY max(CAST(c.relkind AS text)) DESC, 1 LIMIT 1"""  # views come first
 # After a read, a transaction cannot wait for the lock to write. This takes it, and needs no table.
 _LOCK_SQLITE = "PRAGMA incremental_vacuum(1)"
+_SQLITE_BUSY = 5
 # These pass all of a server's checks for an insert, and MySQL's for the lock of a group.
 _INSERT_NOTHING = "INSERT INTO {table} (order_key, message) SELECT 0, '' FROM (SELECT 1) AS one WHERE 1 = 0"
 _LOCK_NOTHING = "INSERT INTO {table}_locks SELECT 0 FROM DUAL WHERE 1 = 0 ON DUPLICATE KEY UPDATE slot = slot"
@@ -84,12 +84,19 @@ class Tables:
         """Raise unless the database would take a send. It writes nothing."""
         if database.dialect is Dialect.MYSQL:
             await self.outbox._table.run(database, _LOCK_NOTHING)
-        if database.dialect is not Dialect.SQLITE:  # where even that insert would wait for the one writer
+        if database.dialect is not Dialect.SQLITE:
             await self.outbox._table.run(database, _INSERT_NOTHING)
-        elif "outbox" in await self._missing(database):
-            raise Error("the outbox is missing")
-        elif (await database.execute("PRAGMA query_only")).rows[0][0]:
-            raise ReadOnly("the database is read-only")
+            return
+        # SQLite refuses a read-only connection before it would wait for its one writer.
+        patience = (await database.execute("PRAGMA busy_timeout")).rows[0][0]
+        await database.execute("PRAGMA busy_timeout = 0")
+        try:
+            await self.outbox._table.run(database, "DELETE FROM {table} WHERE 1 = 0")
+        except Exception as error:
+            if getattr(error.__cause__, "sqlite_errorcode", 0) & 0xFF != _SQLITE_BUSY:
+                raise
+        finally:
+            await database.execute(f"PRAGMA busy_timeout = {patience:d}")
 
 
 async def _create_schema(database: Database) -> None:

@@ -1,10 +1,13 @@
 """What a service does with the usual features of Python's libraries. The matrix of test/guarantees has the rest."""
 
 import asyncio
+import contextlib
 import socket
+import sqlite3
 
 import django.db.transaction
 import oncemq.sql
+import psycopg
 import pytest
 import sqlalchemy
 from test_service import NO_BROKER, Sale, done, entered, on
@@ -54,6 +57,60 @@ async def test_its_url_can_have_several_hosts_and_a_size(shop):
     shop.handle(service, "sales", concurrency=2)(asyncio.sleep)
     with pytest.raises(ValueError, match="has 2 connections"):
         await done(service.start())
+
+
+@pytest.mark.parametrize(
+    "text, wanted",
+    [
+        ("/db?host=a,b&port=7", "host=a,b port=7 dbname=db"),
+        ("u:p%40%2C@a:1,b:2/db?application_name=me@x", "user=u password=p@, host=a,b port=1,2 application_name=me@x"),
+        ("a:1/db?user=me@x", "host=a port=1 dbname=db user=me@x"),
+        ("[::1]:1,[::2],c/db", "host=::1,::2,c port=1,,"),
+        ("a,b/db?port=7&ssl=true", "host=a,b port=7 sslmode=require"),
+        ("a:1/db?host=b,c", "host=b,c port=1"),
+        ("%2Frun%2Fpg:7/a%20b", "host=/run/pg port=7 dbname='a b'"),
+        ("/db?hostaddr=::1,::2&port=1,2&pool_size=3", "hostaddr=::1,::2 port=1,2"),
+        # These are SQLAlchemy's.
+        ("/db?host=a:1&host=b:2", "host=a,b port=1,2"),
+        ("/db?host=a:1", "host=a port=1"),
+        ("me@x:5/0%?@a/db", "user=me@x password=5/0%? host=a"),
+        ("u:p/q?r@a/db", "user=u password=p/q?r host=a"),
+        ("a/db?options=-c+search_path%3Dx", "options='-c search_path=x'"),
+    ],
+)
+def test_the_driver_gets_what_a_url_says(text, wanted, monkeypatch):
+    given = {}
+
+    def connect(*_, **options):
+        given.update({name: str(value) for name, value in options.items()})
+        raise ConnectionRefusedError
+
+    monkeypatch.setattr(psycopg, "connect", connect)
+    with pytest.raises(ConnectionRefusedError):
+        oncemq.sql.Service("shop", NO_BROKER, "postgres://" + text).start()
+    wanted = psycopg.conninfo.conninfo_to_dict(wanted)
+    assert {name: given.get(name) for name in wanted} == wanted and "pool_size" not in given
+
+
+@pytest.mark.parametrize("journal", ["wal", "delete"])
+def test_health_knows_whether_sqlite_may_write_without_waiting_for_its_writer(journal, tmp_path):
+    file = tmp_path / "db"
+    with contextlib.closing(sqlite3.connect(file)) as other:
+        other.execute("PRAGMA journal_mode = " + journal)
+        service, reader = (
+            oncemq.sql.Service("shop", NO_BROKER, f"sqlite:///file:{file}?mode={mode}&uri=true&timeout=60")
+            for mode in ("rw", "ro")
+        )
+        assert service.health().database
+        version = other.execute("PRAGMA data_version").fetchone()
+        assert (service.health().database, reader.health().database) == (True, False)
+        assert other.execute("PRAGMA data_version").fetchone() == version
+        other.execute("BEGIN IMMEDIATE")
+        assert (service.health().database, reader.health().database) == (True, False)
+    with service.transaction() as db:
+        assert db.scalar(sqlalchemy.text("PRAGMA busy_timeout")) == 60_000
+    service.stop()
+    reader.stop()
 
 
 @on("url async-url django")

@@ -22,6 +22,12 @@ func init() {
 				language: "python", name: name, database: database,
 				isURL: strings.Contains(name, "url-"), isFast: name == "url-psycopg",
 			}
+			if strings.HasPrefix(name, "djangopool") {
+				const reason = "Only the thread that uses a connection of Django can wait for it, or give it back."
+				w.lacks = map[string]string{"limit-frees-pool": reason, "limit-pool-wait": reason}
+			} else if strings.HasPrefix(name, "django") {
+				w.lacks = map[string]string{"limit-pool-wait": "Without a pool, each thread has its own connection."}
+			}
 			w.command = func(t *testing.T, argument string) *exec.Cmd {
 				cluster.NeedSetup(t, pythonLibraries)
 				if !w.isFast {
