@@ -89,7 +89,7 @@ class Pool:
 
     @contextlib.asynccontextmanager
     async def lend(self, seconds: float) -> AsyncIterator[Database]:
-        """Lend a connection, or raise TimeoutError if none is free for some seconds. Django's stays open unless broken."""
+        """Lend a connection within some seconds, or raise TimeoutError. Django's stays open, unless it is broken."""
         database = adapt(self.connect(), self.awaited)
         database.source = self.connect
         closes = database.pooled
@@ -104,10 +104,11 @@ class Pool:
                 await close_connection(database.db)
 
     async def _take(self, database: Database, seconds: float) -> None:
+        no_place = TimeoutError if self.alias else import_module("sqlalchemy.exc").TimeoutError
         try:
             async with asyncio.timeout(seconds) if self.awaited else self._in_line(seconds):
                 await database.connected_driver()
-        except TimeoutError if self.alias else (TimeoutError, import_module("sqlalchemy.exc").TimeoutError) as error:
+        except (TimeoutError, no_place) as error:
             raise TimeoutError("the transaction has not begun, because it got no connection in time") from error
 
     @contextlib.asynccontextmanager
