@@ -23,11 +23,11 @@ class Call:
         self.state = state
         self.subject = subject
         self.time_up = subject.arrived + subject.settle_timeout
-        """By time.monotonic."""
+        """By time.monotonic. It is that of the settle-timeout, unless a service replaces it."""
         self.reported = False
 
     def hangs(self) -> bool:
-        """Return whether it has outlasted the settle-timeout. One that has only met a failover may be healthy."""
+        """Return whether it has outlasted its time. One that has only met a failover may be healthy."""
         return time.monotonic() > self.time_up + _HANGS_AFTER
 
 
@@ -60,6 +60,7 @@ class Running:
             return
         call.state.lost = connection.has_lost(call.subject)
         if call.state.lost and (why := connection.why_detached(self._source)):
-            call.time_up = min(call.time_up, time.monotonic())  # the policy may be newer than the receiver
+            if not self.holds:
+                call.time_up = min(call.time_up, time.monotonic())  # the policy may be newer than the receiver
             text = "consuming %r: the node has taken back the message of a running handler: %s"
             log.warning(text, self._source.address, why)

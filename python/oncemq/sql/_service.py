@@ -182,6 +182,9 @@ class _Core:
     def _is_stopping(self) -> bool:
         return self._end < math.inf
 
+    def _is_grace_over(self) -> bool:
+        return time.monotonic() > self._end
+
     def _report(self, error: BaseException, is_logged: bool = False) -> None:
         if not is_logged:
             log.warning("the service %r goes on after an error: %s", self._name, error)
@@ -314,9 +317,15 @@ class _Core:
         borrow = partial(Connections(self._pool.connect, self._awaited).use, max(handler.timeout, SILENCE))
 
         async def handle(tx: Any, message: Message) -> None:
-            number = attempt_of(tx._core.state.subject.tag)
+            subject = tx._core.state.subject
+            call = group.running.calls[subject.key]
+            call.time_up = math.inf
+
+            def start_clock() -> None:
+                call.time_up = time.monotonic() + handler.timeout
+
             try:  # the work of a lost message is still of use, because its redelivery waits for the inbox's row
-                await handler.handle(borrow, message, number, lambda: time.monotonic() > self._end)
+                await handler.handle(borrow, message, attempt_of(subject.tag), self._is_grace_over, start_clock)
             except Exception as error:
                 self._report(error, is_logged=True)
                 raise

@@ -95,6 +95,7 @@ class Handler(NamedTuple):
         message: Message,
         number: int,
         is_stopped: Callable[[], bool] = bool,
+        before: Callable[[], object] = bool,
         after: Callable[[Database], Awaitable[None]] | None = None,
     ) -> None:
         """Let the inbox do the work, under a guard that lasts from the function's start until the commit."""
@@ -112,6 +113,7 @@ class Handler(NamedTuple):
         async def work(db: Any, _: Message) -> object:
             nonlocal guard
             guard = Guard(self.pool, database, await database.driver(), self.timeout, is_stopped)
+            before()
             await guarding.enter_async_context(guard.watching())
             guarding.callback(current.reset, current.set(Attempt(message, number, guard.signal)))
             async with guard.running():

@@ -295,17 +295,17 @@ async def test_the_time_limit_ends_the_transaction_of_a_handler_that_hangs(shop)
 
 @on("", long=["url", "asyncpg", "django"])
 async def test_the_work_of_a_lost_message_commits_once(shop):
-    service, queue, calls = shop.service(), shop.queue("sales", "settle-timeout=1s"), []
+    service, queue, calls = shop.service(), shop.queue("sales", "settle-timeout=1s", "max-failures=3"), []
 
-    @shop.handle(service, queue, concurrency=1, timeout=PATIENCE)
+    @shop.handle(service, queue, concurrency=2, timeout=PATIENCE)
     async def book(db, sale):
         calls.append(sale)
-        await shop.run(db, "INSERT INTO done SELECT 1 FROM pg_sleep(4)")
+        await shop.run(db, "INSERT INTO done SELECT 1 FROM pg_sleep(6)")
 
     await shop.place(service, queue)
     async with entered(service):
         await shop.until(lambda: calls and not shop.cluster.depth(queue))
-    assert (len(calls), shop.count("done")) == (1, 1)
+    assert (len(calls), shop.count("done"), shop.cluster.depth("DLQ." + queue)) == (1, 1, 0)
 
 
 @on("", long=["url", "async-url"])
