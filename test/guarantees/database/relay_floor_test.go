@@ -83,8 +83,11 @@ func (s floorSite) awaitReviews() {
 	}
 }
 
-// passesLateRows commits the lowest numbers last: one from an open transaction, and one from a prepared one. A later
+// passesLateRows commits the lowest numbers last: one from an open transaction, and two from prepared ones. A later
 // row of the same group follows each at once, and would overtake a row below the floor.
+//
+// Two things could hide a wrong floor. The relay forgets it if a poll is cheap, so deleted rows come first. And the
+// relay lowers it to a row that its occasional poll from the start finds, so the lower prepared row commits second.
 func (s floorSite) passesLateRows() {
 	o := s.goProgram(0)
 	o.PollOnly = true // a transaction that notifies cannot be prepared
@@ -93,22 +96,26 @@ func (s floorSite) passesLateRows() {
 		check(o.Add(s.b.ctx, tx, &oncemq.Message{To: address, GroupID: "g", Subject: "0"}))
 		return tx
 	}
-	open, prepared := late("open"), late("prepared")
 	s.deleteRows()
+	open, lower, higher := late("open"), late("lower"), late("higher")
 	last := s.lastSeq()
 	s.program.relay()
 	until("the relay draws a number", func() bool { return s.lastSeq() > last })
 	s.awaitReviews()
-	must(prepared.Exec("PREPARE TRANSACTION 'late'; BEGIN"))
-	check(prepared.Rollback())
+	for name, prepared := range map[string]*sql.Tx{"lower": lower, "higher": higher} {
+		must(prepared.Exec("PREPARE TRANSACTION '" + name + "'; BEGIN"))
+		check(prepared.Rollback())
+	}
 	check(open.Commit())
 	o.add("open", "g", 1, 1)
 	s.wantInOrder("open", 2)
 
 	s.awaitReviews()
-	must(s.db.Exec("COMMIT PREPARED 'late'"))
-	o.add("prepared", "g", 1, 1)
-	s.wantInOrder("prepared", 2)
+	for _, name := range []string{"higher", "lower"} {
+		must(s.db.Exec("COMMIT PREPARED '" + name + "'"))
+		o.add(name, "g", 1, 1)
+		s.wantInOrder(name, 2)
+	}
 }
 
 // pollsCheaply checks that the floor follows further deleted rows, and that the idle relay then draws no more.
