@@ -18,19 +18,22 @@ type job struct {
 	tx   *Tx
 	d    *Delivery
 	opts *ConsumeOptions
+	// stopErr returns an error once the worker is to take no more messages.
+	stopErr func() error
 
 	// Guarded by the driver's mu while the handler runs.
 	chosen   amqp.DeliveryState // the outcome that the handler chose, or nil
 	cause    error              // what the handler passed to Delivery.Fail
 	enlisted bool               // the delivery is part of the transaction, and shares its fate
 	result   error              // the result of the latest Commit or Prepare
+	askedAt  time.Time          // when askNext asked for a message
 
 	brake     time.Duration // how long the worker pauses afterwards, because every message fails
 	committed bool          // set once the handler has returned and the transaction is committed or prepared
 }
 
-func newJob(tx *Tx, d *Delivery, opts *ConsumeOptions) *job {
-	j := &job{tx: tx, d: d, opts: opts}
+func newJob(stop context.Context, tx *Tx, d *Delivery, opts *ConsumeOptions) *job {
+	j := &job{tx: tx, d: d, opts: opts, stopErr: stop.Err}
 	tx.job, d.job = j, j
 	return j
 }

@@ -172,7 +172,9 @@ func (x *watch) keepAlive(handling context.Context) {
 	var starved bool
 	x.w.c.d.do(func() {
 		x.j.tx.inner.KeepAlive()
-		x.w.receiver.inner.Shed()
+		if time.Since(x.j.askedAt) >= x.interval {
+			x.w.receiver.inner.Shed()
+		}
 		address, starved = x.w.session.inner.Starved()
 	})
 	if handling.Err() != nil {

@@ -134,7 +134,7 @@ func (w *worker) next(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	j := newJob(tx, d, &w.opts)
+	j := newJob(ctx, tx, d, &w.opts)
 	began := time.Now()
 	if isStalled {
 		err = Reject(fmt.Errorf("oncemq: the caller reads no replies: %s stays full", d.replyTo))
@@ -161,6 +161,9 @@ func (w *worker) next(ctx context.Context) error {
 
 // finish commits or rolls back a job whose handler returned result, and returns the error to report.
 func (w *worker) finish(ctx context.Context, j *job, result error) error {
+	if result == nil && j.acceptWithoutWaiting() {
+		return nil
+	}
 	graceCtx, cancel := outlive.Context(ctx, finishTimeout)
 	defer cancel()
 	began := time.Now()

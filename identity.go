@@ -38,6 +38,7 @@ func init() {
 	received.SectionsOf = func(delivery any) []byte { return delivery.(*Delivery).inner.Payload }
 	received.InHandler = func(delivery any) bool { return delivery.(*Delivery).job != nil }
 	received.ForService = func(options any) { options.(*ConsumeOptions).forService = true }
+	received.AskNext = func(delivery any) { delivery.(*Delivery).job.askNext() }
 	received.WaitsInBroker = func(subject any, err error) bool {
 		return subject.(interface{ waitsInBroker(error) bool }).waitsInBroker(err)
 	}

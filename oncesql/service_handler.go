@@ -120,7 +120,14 @@ func (h *handler) handle(ctx context.Context, _ *oncemq.Tx, d *oncemq.Delivery) 
 		return oncemq.Reject(err)
 	}
 	return h.run(ctx, Attempt{d.Message, d.Attempt()}, func(ctx context.Context, call txFunc, onBegin func()) error {
-		return h.inbox.once(otherdb.With(ctx, h.service.pool.Work()), d, call, onBegin)
+		work := func(ctx context.Context, tx *sql.Tx) error {
+			err := call(ctx, tx)
+			if err == nil {
+				received.AskNext(d)
+			}
+			return err
+		}
+		return h.inbox.once(otherdb.With(ctx, h.service.pool.Work()), d, work, onBegin)
 	})
 }
 

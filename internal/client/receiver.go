@@ -64,6 +64,7 @@ type Receiver struct {
 	enlistedCount int         // the held deliveries that are settled in a transaction
 	lastSeq       uint64      // the seq of the newest delivery
 	callerWaiting bool        // the last Take found no delivery
+	isAhead       bool        // AskAhead was called since the last Take
 	buffer        []*Delivery // buffer[head:] are the deliveries that Take has not returned yet
 	head          int
 	requester     *Requester // set if the receiver gets a Requester's replies
@@ -367,6 +368,7 @@ func (r *Receiver) onTransfer(ed *engine.Delivery) {
 // Take returns the next buffered delivery, or nil if there is none. It skips deliveries that were lost in the
 // buffer, and grants more credit if that is due. After nil, the event Available reports the next delivery.
 func (r *Receiver) Take() *Delivery {
+	r.isAhead = false
 	for r.head < len(r.buffer) {
 		d := r.buffer[r.head]
 		r.buffer[r.head] = nil

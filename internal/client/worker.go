@@ -187,6 +187,12 @@ func (tx *Tx) requestNext() {
 	r.topUp()
 }
 
+// AskAhead grants credit for the next Take of a receiver with a prefetch of 1. Shed takes that back.
+func (r *Receiver) AskAhead() {
+	r.callerWaiting, r.isAhead = true, true
+	r.topUp()
+}
+
 // Starved returns the address of a sender whose next message waits for credit. ok is false if there is no such
 // sender.
 func (s *Session) Starved() (address string, ok bool) {
@@ -211,7 +217,7 @@ func (s *Session) IsHeld(address string) bool {
 // Shed lowers the prefetch to 1, so that other consumers can have the messages that wait for a slow handler. It
 // releases the deliveries that Take has not returned, and those that are still on their way.
 func (r *Receiver) Shed() {
-	if r.prefetch == 1 || r.closing || r.err != nil {
+	if r.prefetch == 1 && !r.isAhead || r.closing || r.err != nil {
 		return
 	}
 	for _, d := range r.buffer[r.head:] {
@@ -222,7 +228,7 @@ func (r *Receiver) Shed() {
 	r.buffer = nil
 	r.head = 0
 	r.prefetch = 1
-	r.callerWaiting = false
+	r.callerWaiting, r.isAhead = false, false
 	if r.drain.granted == 0 {
 		r.mustShed = true
 		r.withdrawCredit()

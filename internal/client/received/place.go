@@ -46,6 +46,8 @@ var (
 	InHandler func(delivery any) bool
 	// ForService marks a *oncemq.ConsumeOptions as a service's, whose handlers commit their work in an inbox.
 	ForService func(options any)
+	// AskNext says that a service is about to commit the work for a *oncemq.Delivery, so its worker can ask for another.
+	AskNext func(delivery any)
 	// WaitsInBroker reports whether the broker does the pausing after err, for a *oncemq.Delivery that is about to fail
 	// or a *oncemq.Tx that has failed.
 	WaitsInBroker func(subject any, err error) bool
