@@ -120,20 +120,3 @@ func TestALastResourceFollowsNoDecisionThatTheReplicaLacks(t *testing.T) {
 		want(t, "the outcome", must(b.client.Outcome(b.ctx, tx.ID())), oncemq.RolledBack)
 	})
 }
-
-// Such a relay cannot confirm its batches, but earlier releases let it work.
-func TestJavasRelayWithoutTheRightToUpdateSendsBesideAReplica(t *testing.T) {
-	onSemiSynchronous(t, func(t *testing.T, r *semiSynchronous) {
-		b := newBroker(t)
-		must(r.primary.Exec("CREATE USER relay@localhost; GRANT SELECT, INSERT, DELETE ON shop.* TO relay@localhost"))
-		owner := openDatabase(t, source{"mysql", r.primary.dsn + "shop"})
-		limited := owner.reopen(t, "relay@unix("+r.primary.dir+"/socket)/shop")
-		check((&oncesql.Outbox{DB: owner.DB, Table: "pending"}).CreateTable(b.ctx))
-		must(r.primary.Exec("GRANT UPDATE ON pending_locks TO relay@localhost"))
-		program := outboxSite{t, b, limited, "pending"}.start("java")
-		program.add("out", "", 0, 3)
-		program.relay()
-		until("it has sent its rows", func() bool { return owner.count("pending") == 0 })
-		want(t, "messages", b.depth("out"), 3)
-	})
-}

@@ -28,21 +28,18 @@ type plainShop struct {
 	confirmed []string
 }
 
-// startPlainShop gives the starter nothing but the node's address.
-func startPlainShop(t *testing.T) *plainShop {
+// startPlainShop gives the starter nothing but the addresses of the database and the node, and the flags.
+func startPlainShop(t *testing.T, db database, flags ...string) *plainShop {
 	built := starterTests + "/boot4"
 	cluster.NeedSetup(t, built+"/ready")
-	server, db := ownPostgres(t)
-	must(db.Exec("CREATE TABLE orders (id int); CREATE TABLE bills (id int)"))
+	check(statements("CREATE TABLE orders (id int)", "CREATE TABLE bills (id int)")(t.Context(), db))
 	c, address := cluster.Start(t, 1), must(localcluster.FreeAddrs(1))[0]
 	_, port, _ := strings.Cut(address, ":")
 	args := slices.Concat([]string{"java", "-Djava.io.tmpdir=" + t.TempDir()}, quickJVM, []string{
 		"-cp", built + "/test-classes:" + built + "/dependency/*", "ledger.PlainShop", "--server.address=127.0.0.1",
-		"--server.port=" + port, "--spring.datasource.url=" + jdbcURL(db), "--oncemq.url=" + c.URLs(),
-	})
-	s := &plainShop{example: startService(t, c, db, args), address: address}
-	s.server = server
-	return s
+		"--server.port=" + port, "--spring.datasource.url=" + db.forJava(), "--oncemq.url=" + c.URLs(),
+	}, flags)
+	return &plainShop{example: startService(t, c, db, args), address: address}
 }
 
 // order places orders until the context ends. It repeats none, so one without an answer may be stored or not.
@@ -99,7 +96,9 @@ func (s *plainShop) messages(queue string) map[string]int {
 func TestSpringTemplateSendsWhatIsCommittedThroughKills(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
-	s := startPlainShop(t)
+	server, db := ownPostgres(t)
+	s := startPlainShop(t, db)
+	s.server = server
 	ordering, stop := context.WithCancel(t.Context())
 	var customers sync.WaitGroup
 	defer customers.Wait()
@@ -138,4 +137,29 @@ func TestSpringTemplateSendsWhatIsCommittedThroughKills(t *testing.T) {
 	}
 	t.Logf("%d requests, %d confirmed, %d stored, each with one announcement, one bill and one receipt; "+
 		"%d kills each of the service, its node and its database", s.tried.Load(), len(s.confirmed), len(stored), rounds)
+}
+
+// The least of several tries leaves out the pool's checks, and the starter's look at the table.
+func TestSpringTakesFewRoundTrips(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	for kind, most := range map[string][2]float64{"pgx": {3, 5}, "mysql": {5, 9}} {
+		t.Run(kind, func(t *testing.T) {
+			n, db := newNetwork(t, newDatabase(t, kind))
+			s := startPlainShop(t, db, "--oncemq.outbox.relay-enabled=false")
+			s.until("it takes an order", func() bool { return put(t.Context(), "http://"+s.address+"/orders/1") })
+			var orders, bills []int64
+			for i := range 20 {
+				before := n.roundTrips.Load()
+				want(t, "the order is placed", put(t.Context(), fmt.Sprint("http://", s.address, "/orders/", 3*i+2)), true)
+				between := n.roundTrips.Load()
+				out := must(s.session.Sender(t.Context(), "orders"))
+				check(out.Send(t.Context(), &oncemq.Message{ID: newName(), Value: fmt.Sprint(i)}))
+				s.awaitDepth("orders", 0)
+				orders, bills = append(orders, between-before), append(bills, n.roundTrips.Load()-between)
+			}
+			wantBetween(t, "a row and three sends", float64(slices.Min(orders)), 2, most[0])
+			wantBetween(t, "a message with a row and a send", float64(slices.Min(bills)), 2, most[1])
+		})
+	}
 }

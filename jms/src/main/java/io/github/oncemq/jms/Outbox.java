@@ -3,12 +3,8 @@ package io.github.oncemq.jms;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Objects;
-import java.util.Set;
-import java.util.UUID;
 import java.util.function.Predicate;
 import javax.sql.DataSource;
 
@@ -41,9 +37,6 @@ public final class Outbox {
             "SELECT MIN(seq) FROM {table} {by group} WHERE blocked_group = ? AND seq <= ?";
 
     private static final long MAX_PAUSE_MILLIS = 100;
-    private static final int MAX_MESSAGE_BYTES = 64 << 20;
-    private static final int SMALL_MESSAGE_BYTES = 4 << 10; // assumed to fit into a packet of MySQL
-    private static final int STATEMENT_BYTES = 1 << 10; // the rest of such a packet
 
     private final String tableName;
     private final boolean isNamed;
@@ -129,58 +122,16 @@ public final class Outbox {
     }
 
     /**
-     * Like {@link #add} for each message in turn, and returns their duplicate IDs. It locks all their groups first, in
-     * an order that is the same for every caller. So transactions that end with this call do not deadlock over groups.
+     * Like {@link #add} for each message in turn, but in a few statements, and returns their duplicate IDs. It locks
+     * all their groups first, in an order that is the same for every caller. So transactions that end with this call do
+     * not deadlock over groups.
      */
     public List<String> addAll(Connection connection, List<OutboxMessage> messages) throws SQLException {
         Table table = new Table(connection, tableName);
         durability.check(table);
-        List<NewRow> rows = new ArrayList<>();
-        Set<Long> groups = new HashSet<>();
-        for (OutboxMessage message : messages) {
-            NewRow row = new NewRow(message);
-            checkSize(table, row.encoded.length);
-            rows.add(row);
-            if (!message.group.isEmpty()) {
-                groups.add(row.order);
-            }
-        }
-        OutboxLocks.lockGroups(table, groups); // before an insert assigns seq
-        List<String> ids = new ArrayList<>();
-        for (NewRow row : rows) {
-            table.execute("INSERT INTO {table} (order_key, message) VALUES (? {to disk}, ?)", row.order, row.encoded);
-            ids.add(row.id);
-        }
-        return ids;
-    }
-
-    private static final class NewRow {
-        final String id;
-        final byte[] encoded;
-        final long order;
-
-        NewRow(OutboxMessage message) {
-            id = Identity.either(message.duplicateId, message.derivedId, UUID.randomUUID().toString());
-            encoded = message.encode(id);
-            order = orderOf(message.address, Identity.either(message.group, id));
-        }
-    }
-
-    private static long orderOf(String address, String group) {
-        return OutboxLocks.keyOf(address + "\0" + group);
-    }
-
-    private static void checkSize(Table table, int size) throws SQLException {
-        if (size > MAX_MESSAGE_BYTES) {
-            throw new IllegalArgumentException(
-                    "the message is " + size + " bytes; the broker's limit is " + MAX_MESSAGE_BYTES);
-        }
-        // A driver's escapes can double the size. The server would close the connection, which looks like an outage.
-        long packet = 2L * size + STATEMENT_BYTES;
-        if (!table.isPostgres() && size > SMALL_MESSAGE_BYTES && packet > table.number("SELECT @@max_allowed_packet")) {
-            throw new IllegalArgumentException("the message is " + size
-                    + " bytes: raise the server's max_allowed_packet to at least " + (packet + STATEMENT_BYTES));
-        }
+        NewRows rows = new NewRows(messages);
+        rows.store(table);
+        return rows.ids();
     }
 
     /**
@@ -203,7 +154,7 @@ public final class Outbox {
      */
     public boolean awaitGroup(DataSource database, String address, String group, Duration limit)
             throws SQLException, InterruptedException {
-        long order = orderOf(address, group);
+        long order = NewRows.orderOf(address, group);
         long began = System.nanoTime();
         long last = Long.MAX_VALUE;
         while (true) {

@@ -14,7 +14,6 @@ final class OutboxBatches {
     static final int MAX_ROWS = 256;
     private static final int ENOUGH_BYTES = 4 << 20;
     private static final int UNSAFE_UPDATE = 1175; // how MySQL with sql_safe_updates refuses a join
-    private static final Set<Integer> ACCESS_DENIED = Set.of(1142, 1143); // MySQL's codes for a table and a column
     /** It changes a row, and a second one restores it. */
     private static final String FLIP_GROUP =
             "UPDATE {table} SET blocked_group = IF(blocked_group IS NULL, order_key, NULL) WHERE seq = ?";
@@ -60,10 +59,7 @@ final class OutboxBatches {
         return found.isEmpty() ? "" : found.get(0);
     }
 
-    /**
-     * Makes the commit wait until a standby has the rows, and leaves them as they are. It returns false if there is
-     * none, or if MySQL's user may not update the table.
-     */
+    /** Makes the commit wait until a standby has the rows, which stay as they are. Returns false if there is none. */
     static boolean confirm(Table table, Set<Long> seqs) throws SQLException {
         if (!table.hasStandby()) {
             return false;
@@ -73,14 +69,7 @@ final class OutboxBatches {
             return true;
         }
         long seq = Collections.min(seqs);
-        try {
-            table.execute(FLIP_GROUP, seq);
-        } catch (SQLException e) {
-            if (!ACCESS_DENIED.contains(e.getErrorCode())) {
-                throw e;
-            }
-            return false;
-        }
+        table.execute(FLIP_GROUP, seq);
         table.execute(FLIP_GROUP, seq);
         return true;
     }

@@ -6,6 +6,7 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Set;
+import java.util.stream.Collectors;
 
 /** The locks that the writers and relays of all languages share. Each lasts until the transaction ends. */
 final class OutboxLocks {
@@ -17,15 +18,16 @@ final class OutboxLocks {
     /** After this many groups, a transaction asks whether it must lock all, as PostgreSQL's lock table is small. */
     private static final int ESCALATE_AT = 500;
     private static final int SLOTS = 1 << 16;
-    private static final String LOCK_SLOT = "INSERT INTO {table}_locks VALUES (?) ON DUPLICATE KEY UPDATE slot = slot";
+    private static final String LOCK_SLOTS =
+            "INSERT INTO {table}_locks VALUES (?)%s ON DUPLICATE KEY UPDATE slot = slot";
 
     /**
-     * Counts its calls in a setting, which is -1 once all groups are locked. The group's lock comes first, so that a
-     * transaction which waits for it does not keep the holder from escalating.
+     * Counts the groups in a setting, which is -1 once all are locked. The groups' locks come first, so that a
+     * transaction which waits for one does not keep the holder from escalating.
      */
-    private static final String LOCK_GROUP = "SELECT "
-            + "set_config('oncesql.{index}', (CASE WHEN n >= 0 THEN n + 1 ELSE n END)::text, true)::int, "
-            + "CASE WHEN n >= 0 THEN pg_advisory_xact_lock(?)::text END, "
+    private static final String LOCK_GROUPS = "SELECT "
+            + "set_config('oncesql.{index}', (CASE WHEN n >= 0 THEN n + ? ELSE n END)::text, true)::int, "
+            + "CASE WHEN n >= 0 THEN (SELECT count(pg_advisory_xact_lock(k)) FROM unnest(?::bigint[]) AS k) END, "
             + "CASE WHEN n >= 0 THEN pg_advisory_xact_lock_shared(?)::text END FROM (SELECT "
             + "COALESCE(NULLIF(current_setting('oncesql.{index}', true), ''), '0')::int AS n OFFSET 0) AS calls";
 
@@ -69,19 +71,22 @@ final class OutboxLocks {
     static void lockGroups(Table table, Set<Long> keys) throws SQLException {
         List<Long> sorted = new ArrayList<>(keys);
         sorted.sort(Comparator.<Long>comparingLong(key -> key % SLOTS).thenComparingLong(key -> key));
-        for (long key : sorted) {
-            lockGroup(table, key);
+        for (int first = 0; first < sorted.size(); first += ESCALATE_AT) {
+            lockSome(table, sorted.subList(first, Math.min(first + ESCALATE_AT, sorted.size())));
         }
     }
 
-    private static void lockGroup(Table table, long key) throws SQLException {
+    private static void lockSome(Table table, List<Long> keys) throws SQLException {
         if (!table.isPostgres()) {
-            table.execute(LOCK_SLOT, key % SLOTS);
+            table.execute(String.format(LOCK_SLOTS, ", (?)".repeat(keys.size() - 1)),
+                    keys.stream().map(key -> key % SLOTS).toArray());
             return;
         }
         long salt = keyOf(table.name);
-        long calls = table.number(LOCK_GROUP, key ^ salt, ALL_GROUPS ^ salt);
-        if (calls % ESCALATE_AT == 0 && table.number(MUST_ESCALATE, ESCALATION ^ salt) == 1) {
+        String array = keys.stream().map(key -> String.valueOf(key ^ salt)).collect(Collectors.joining(",", "{", "}"));
+        long count = table.number(LOCK_GROUPS, keys.size(), array, ALL_GROUPS ^ salt);
+        boolean isDue = count > 0 && count % ESCALATE_AT < keys.size(); // it has reached the next multiple
+        if (isDue && table.number(MUST_ESCALATE, ESCALATION ^ salt) == 1) {
             table.execute("SELECT pg_advisory_xact_lock(?), set_config('oncesql.{index}', '-1', true)",
                     ALL_GROUPS ^ salt);
         }
@@ -97,7 +102,7 @@ final class OutboxLocks {
             table.changeSession("SET @oncesql_idle = @@wait_timeout, @oncesql_wait = @@innodb_lock_wait_timeout, "
                     + "wait_timeout = " + IDLE_SECONDS + ", innodb_lock_wait_timeout = " + WAIT_SECONDS,
                     "SET wait_timeout = @oncesql_idle, innodb_lock_wait_timeout = @oncesql_wait");
-            table.execute(LOCK_SLOT, RELAY);
+            table.execute(String.format(LOCK_SLOTS, ""), RELAY);
             return;
         }
         String wait = WAIT_SECONDS + "s";

@@ -21,7 +21,9 @@ import jakarta.jms.MapMessage;
 import jakarta.jms.Message;
 import jakarta.jms.MessageFormatRuntimeException;
 import java.io.IOException;
+import java.lang.reflect.Proxy;
 import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.sql.Connection;
@@ -34,6 +36,8 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.Callable;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -277,6 +281,31 @@ class DatabaseTest {
         }
         commitAndRelay();
         receive(name + ".599");
+    }
+
+    @Test
+    void manyMessagesTakeFewStatementsAndKeepTheirOrder() throws Exception {
+        AtomicInteger statements = new AtomicInteger();
+        Connection counted = (Connection) Proxy.newProxyInstance(getClass().getClassLoader(),
+                new Class<?>[] {Connection.class}, (proxy, method, arguments) -> {
+                    statements.addAndGet(method.getName().equals("prepareStatement") ? 1 : 0);
+                    return method.invoke(db, arguments);
+                });
+        String padding = "x".repeat(6000); // so that the size of a statement ends it too
+        List<OutboxMessage> messages = IntStream.range(0, 2001)
+                .mapToObj(i -> OutboxMessage.to(name).group("g" + i).text(i + (i < 1000 ? "" : padding)))
+                .collect(Collectors.toList());
+        List<String> ids = outbox.addAll(counted, messages);
+        assertTrue(statements.get() <= 15, statements + " statements");
+        Table table = new Table(db, "oncemq_outbox");
+        if (table.isPostgres()) {
+            assertTrue(table.number("SELECT count(*) FROM pg_locks WHERE pid = pg_backend_pid()") > 2000);
+        }
+        List<byte[]> rows = table.query("SELECT message FROM {table} ORDER BY seq DESC LIMIT 2001", r -> r.getBytes(1));
+        for (int i = 0; i < ids.size(); i++) {
+            assertTrue(new String(rows.get(2000 - i), StandardCharsets.ISO_8859_1).contains(ids.get(i)), "row " + i);
+        }
+        db.rollback();
     }
 
     @Test
