@@ -26,7 +26,8 @@ func init() {
 				const reason = "Only the thread that uses a connection of Django can wait for it, or give it back."
 				w.lacks = map[string]string{"limit-frees-pool": reason, "limit-pool-wait": reason}
 			} else if strings.HasPrefix(name, "django") {
-				w.lacks = map[string]string{"limit-pool-wait": "Without a pool, each thread has its own connection."}
+				const reason = "Without a pool, each thread has its own connection."
+				w.lacks = map[string]string{"limit-pool-wait": reason, "limit-frees-pool": lackIf(database != "sqlite", reason)}
 			}
 			w.command = func(t *testing.T, argument string) *exec.Cmd {
 				cluster.NeedSetup(t, pythonLibraries)
