@@ -10,15 +10,19 @@ RELAY = -1
 _ALL_GROUPS = -2  # taken shared with each group's lock, or exclusively to lock all groups
 _ESCALATION = -3  # held by the one transaction that may wait for _ALL_GROUPS
 
-_ESCALATE_AT = 500  # sends between checks of PostgreSQL's small lock table, which all transactions share
+_ESCALATE_AT = 500  # groups between checks of PostgreSQL's small lock table, which all transactions share
+_SLOTS_AT_ONCE = 1000
 _NEEDS_PRIVILEGE = 1227
 
-# It counts its calls in a setting that lasts as long as the locks do, and that is -1 once all groups are locked.
-_LOCK_GROUP = """SELECT
-    CASE WHEN n >= 0 THEN CAST(pg_advisory_xact_lock(?) AS text) END AS own,
+# It counts its keys in a setting that lasts as long as the locks do, and that is -1 once all groups are locked. It
+# takes only the keys up to the next check.
+_LOCK_GROUPS = f"""SELECT n,
+    CASE WHEN n >= 0 THEN (SELECT count(CAST(pg_advisory_xact_lock(k) AS text)) FROM unnest(keys) AS k) END AS own,
     CASE WHEN n >= 0 THEN CAST(pg_advisory_xact_lock_shared(?) AS text) END AS shared,
-    set_config('oncesql.{index}', CAST(CASE WHEN n >= 0 THEN n + 1 ELSE n END AS text), true) AS calls
-FROM (SELECT CAST(COALESCE(NULLIF(current_setting('oncesql.{index}', true), ''), '0') AS int) AS n OFFSET 0) AS c"""
+    set_config('oncesql.{{index}}', CAST(CASE WHEN n >= 0 THEN n + cardinality(keys) ELSE n END AS text), true) AS total
+FROM (SELECT n, (CAST(CAST(? AS text) AS bigint[]))[1 : {_ESCALATE_AT} - mod(n, {_ESCALATE_AT})] AS keys
+    FROM (SELECT CAST(COALESCE(NULLIF(current_setting('oncesql.{{index}}', true), ''), '0') AS int) AS n OFFSET 0) AS c
+    OFFSET 0) AS c"""
 
 # It returns a row if the transaction has many locks, and more would fill half of the lock table. Two transactions that
 # both wait for all groups deadlock, so the second waits only just before that table is full.
@@ -29,6 +33,7 @@ _MUST_ESCALATE = f"""SELECT 1 FROM (SELECT count(*) + {_ESCALATE_AT} AS needed,
     FROM pg_locks WHERE NOT fastpath AND mode <> 'SIReadLock') AS locks
 WHERE CASE WHEN own < {_ESCALATE_AT} OR needed * 2 <= room THEN false WHEN needed > room THEN true
     ELSE pg_try_advisory_xact_lock(?) END"""
+_LOCK_ALL_GROUPS = "SELECT pg_advisory_xact_lock(?), set_config('oncesql.{index}', '-1', true)"
 
 # Each query returns a row if another process may write through a server that does not see this one's locks.
 _HAZARDS = {
@@ -65,27 +70,32 @@ def order_key(text: str) -> int:
     return digest >> 1
 
 
-async def lock(database: Database, table: Table, key: int) -> None:
-    """Lock a key until the transaction ends. SQLite needs no lock, because it has one writer at a time."""
-    if database.dialect is Dialect.POSTGRES:
-        await table.run(database, "SELECT pg_advisory_xact_lock(?)", key ^ order_key(table.name))
-    elif database.dialect is Dialect.MYSQL:
-        slot = key if key < 0 else key % 2**16
-        await table.run(database, "INSERT INTO {table}_locks VALUES (?) ON DUPLICATE KEY UPDATE slot = slot", slot)
+async def lock_slots(database: Database, table: Table, slots: list[int]) -> None:
+    """Lock rows of MySQL's table of locks in their order, until the transaction ends."""
+    for start in range(0, len(slots), _SLOTS_AT_ONCE):
+        rows = ", ".join(f"({slot:d})" for slot in slots[start : start + _SLOTS_AT_ONCE])
+        await table.run(database, f"INSERT INTO {{table}}_locks VALUES {rows} ON DUPLICATE KEY UPDATE slot = slot")
 
 
-async def lock_group(database: Database, table: Table, key: int) -> None:
-    """Keep other transactions from adding to a group until this one ends."""
-    if database.dialect is not Dialect.POSTGRES:
-        await lock(database, table, key)
-        return
+async def lock_groups(database: Database, table: Table, keys: set[int]) -> None:
+    """Keep other transactions from adding to the groups until this one ends. SQLite has one writer at a time.
+
+    It sorts the locks, so that two calls cannot deadlock.
+    """
+    if database.dialect is Dialect.MYSQL:
+        await lock_slots(database, table, sorted({key % 2**16 for key in keys}))
     salt = order_key(table.name)
-    calls = int((await table.run(database, _LOCK_GROUP, key ^ salt, _ALL_GROUPS ^ salt)).rows[0][2])
-    if calls % _ESCALATE_AT != 0:
-        return
-    if (await table.run(database, _MUST_ESCALATE, _ESCALATION ^ salt)).rows:
-        await lock(database, table, _ALL_GROUPS)
-        await table.run(database, "SELECT set_config('oncesql.{index}', '-1', true)")
+    left = sorted(keys) if database.dialect is Dialect.POSTGRES else []
+    while left:
+        array = "{" + ",".join(str(key ^ salt) for key in left[:_ESCALATE_AT]) + "}"
+        before, taken, *_ = (await table.run(database, _LOCK_GROUPS, _ALL_GROUPS ^ salt, array)).rows[0]
+        if before < 0:
+            return
+        del left[:taken]
+        is_check_due = (before + taken) % _ESCALATE_AT == 0
+        if is_check_due and (await table.run(database, _MUST_ESCALATE, _ESCALATION ^ salt)).rows:
+            await table.run(database, _LOCK_ALL_GROUPS, _ALL_GROUPS ^ salt)
+            return
 
 
 async def check_locks(database: Database, table: Table, single_writer: bool) -> None:

@@ -1,40 +1,38 @@
 """The outbox, in its blocking form and for asyncio."""
 
-from collections.abc import Callable
-from contextvars import ContextVar
+import contextlib
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
-from typing import Any
+from typing import Any, TypeVar
 
 from .. import aio
 from .._client import Client
-from .._delivery import Row
 from .._message import Message, as_message
 from .._onward import for_outbox
 from .._sections import check_target, encode
 from .._settings import read_tracing
 from .._sigterm import StopOnSigterm
 from .._sigterm_tasks import stop_on_sigterm
+from .._tracing import Sendable
 from .._waiting import block
 from ._connections import Connections
 from ._database import Database, Dialect, adapt
-from ._durability import WAIT_FOR_DISK
-from ._locks import check_locks, lock_group, order_key
+from ._locks import check_locks, lock_groups, order_key
 from ._outbox_id import default_id, with_lineage
+from ._outbox_insert import NewRow, insert, split
 from ._outbox_parts import replace_rivals
 from ._outbox_recorded import identify_after_record
 from ._outbox_schema import OutboxTable
 from ._outbox_status import OutboxStatus, read_status
 from ._relay import Relay
 
-_SMALL = 4 << 10  # bytes of a message that is assumed to fit into a MySQL packet
-_STATEMENT = 1 << 10  # bytes of such a packet for the rest of the statement
-
-stored: ContextVar[Callable[[OutboxTable, int, object, str, Message], None]] = ContextVar("oncemq_outbox")
-"""If set, it gets the table, the order key, the column message, the address and the message of each new row."""
+_T = TypeVar("_T")
 
 
 class OutboxCore:
     """What the outboxes of both interfaces share."""
+
+    _awaited: bool
 
     def __init__(
         self,
@@ -69,48 +67,36 @@ class OutboxCore:
         return self._table.ddl(Dialect.named(database))
 
     async def _add(
-        self, db: Any, address: str, message: Message | str | bytes, duplicate_id: str | None, awaited: bool = False
+        self, db: Any, messages: Sequence[tuple[str, Sendable]], duplicate_id: str | None = None, is_open: bool = False
     ) -> None:
-        check_target(address)
-        given = as_message(message)
-        if given.ttl and given.delay and given.ttl <= given.delay:
-            raise ValueError("the message would expire before it is due: make its ttl longer than its delay")
-        message, row = for_outbox(address, given, duplicate_id, default_id)
-        own_id = bool(row) or message.duplicate_id in (duplicate_id, given.duplicate_id)
-        message = with_lineage(message, own_id)
-        try:
-            database = adapt(db, awaited)
+        """Store the messages in their order, once all have proved valid. is_open says that db is in a transaction."""
+        with contextlib.ExitStack() as span:
+            traced = []
+            for address, message in messages:
+                span.close()  # only the last message's span covers the insert
+                traced.append((address, span.enter_context(self._tracing.sending(address, message))))
+            await self._store(adapt(db, self._awaited), traced, duplicate_id, is_open)
+
+    async def _store(
+        self, database: Database, messages: list[tuple[str, Sendable]], duplicate_id: str | None, is_open: bool
+    ) -> None:
+        if not is_open:
             await database.suit_pooler()
             await database.require_transaction()
-            if not own_id:
-                message = await identify_after_record(db, database, address, given) or message
-                message = replace(message, _invented_id=message.duplicate_id)
-            await self._insert(database, address, message, row)
-        except Exception:
-            if row:
-                row.forget()
-            raise
-
-    async def _insert(self, database: Database, address: str, message: Message, row: Row | None) -> None:
-        sections = encode(address, message)
         await self._table.check(database)
-        await _check_size(database, len(sections))
-        order = order_key(f"{address}\0{message.group_id or message.duplicate_id}")
-        if row:
-            await replace_rivals(database, row)
-        if message.group_id:
-            if not self._locks_checked:
-                await check_locks(database, self._table, self._single_writer)
-                self._locks_checked = True
-            await lock_group(database, self._table, order)  # before the insert assigns seq
-        insert = "INSERT INTO {table} (order_key, message) VALUES (?, {bytes_value})"
-        if database.dialect is Dialect.POSTGRES:  # no relay may see the row before it is on the disk
-            insert += f" RETURNING {WAIT_FOR_DISK}" + (", pg_notify('{index}', '')" if self._notify else "")
-        # Some drivers send bytes as text, and MySQL then warns that it is not UTF-8.
-        value = sections.hex() if database.dialect is Dialect.MYSQL else sections
-        await self._table.run(database, insert, order, value)
-        if note := stored.get(None):
-            note(self._table, order, value, address, message)
+        rows: list[NewRow] = []
+        with contextlib.ExitStack() as undo:
+            for address, message in messages:
+                rows.append(await _make_row(database, address, as_message(message), duplicate_id, undo))
+            batches = await split(database, rows)
+            if groups := {row.order for row in rows if row.message.group_id}:
+                if not self._locks_checked:
+                    await check_locks(database, self._table, self._single_writer)
+                    self._locks_checked = True
+                await lock_groups(database, self._table, groups)  # before an insert assigns seq
+            for batch in batches:
+                await insert(database, self._table, batch, self._notify)
+                undo.pop_all()  # some rows may be committed now
 
 
 class Outbox(OutboxCore):
@@ -118,6 +104,8 @@ class Outbox(OutboxCore):
 
     Threads may share it.
     """
+
+    _awaited = False
 
     def create_table(self, db: Any) -> None:
         """Create the table if it is missing, and commit. If it exists, this needs no lock and no permission.
@@ -139,8 +127,14 @@ class Outbox(OutboxCore):
 
         Raises NoTransaction in autocommit mode. After TypeError or ValueError, the transaction is still usable.
         """
-        with self._tracing.sending(address, message) as traced:
-            block(self._add, db, address, traced, duplicate_id)
+        block(self._add, db, [(address, message)], duplicate_id)
+
+    def send_all(self, db: Any, messages: Iterable[tuple[str, Message | str | bytes]]) -> None:
+        """Do add for each pair of an address and a message, in order, with few statements.
+
+        If one is invalid, it stores none. It locks the groups in a fixed order, so that two calls do not deadlock.
+        """
+        block(self._add, db, pairs(messages))
 
     def status(self, db: Any) -> OutboxStatus:
         """Report on the table, in any process. This reads every row, and does not end the transaction of db.
@@ -172,6 +166,8 @@ class Outbox(OutboxCore):
 class AsyncOutbox(OutboxCore):
     """oncemq.sql.Outbox for asynchronous connections, whose documentation applies. Tasks may share it."""
 
+    _awaited = True
+
     async def create_table(self, db: Any) -> None:
         """Create or upgrade the table if necessary, and commit."""
         await self._table.set_up(adapt(db, awaited=True))
@@ -180,8 +176,11 @@ class AsyncOutbox(OutboxCore):
         self, db: Any, address: str, message: Message | str | bytes, *, duplicate_id: str | None = None
     ) -> None:
         """Arrange for the message to be sent if the open transaction of db commits."""
-        with self._tracing.sending(address, message) as traced:
-            await self._add(db, address, traced, duplicate_id, awaited=True)
+        await self._add(db, [(address, message)], duplicate_id)
+
+    async def send_all(self, db: Any, messages: Iterable[tuple[str, Message | str | bytes]]) -> None:
+        """Do add for each pair of an address and a message, in order, with few statements."""
+        await self._add(db, pairs(messages))
 
     async def status(self, db: Any) -> OutboxStatus:
         """Report on the table."""
@@ -196,11 +195,32 @@ class AsyncOutbox(OutboxCore):
             await relay.run()
 
 
-async def _check_size(database: Database, size: int) -> None:
-    """Refuse a message that MySQL would answer by closing the connection. Hexadecimal doubles its size."""
-    if database.dialect is Dialect.MYSQL and size > _SMALL:
-        packet = (await database.execute("SELECT @@max_allowed_packet")).rows[0][0]
-        if (needed := 2 * size + _STATEMENT) > packet:
-            raise ValueError(
-                f"the message is too large: its {size:,} bytes need a max_allowed_packet of {needed:,}, not {packet:,}"
-            )
+def pairs(messages: Iterable[tuple[str, _T]]) -> list[tuple[str, _T]]:
+    """Return the argument of send_all as a list, or raise TypeError."""
+    given = list(messages)
+    if not all(isinstance(each, tuple | list) and len(each) == 2 for each in given):
+        raise TypeError("send_all takes pairs of an address and what to send there")
+    return given
+
+
+async def _make_row(
+    database: Database, address: str, given: Message, duplicate_id: str | None, undo: contextlib.ExitStack
+) -> NewRow:
+    """Give a message its ID, and encode it. The caller must close undo unless the row is stored."""
+    check_target(address)
+    if given.ttl and given.delay and given.ttl <= given.delay:
+        raise ValueError("the message would expire before it is due: make its ttl longer than its delay")
+    message, part = for_outbox(address, given, duplicate_id, default_id)
+    if part:
+        undo.callback(part.forget)
+    own_id = bool(part) or message.duplicate_id in (duplicate_id, given.duplicate_id)
+    message = with_lineage(message, own_id)
+    if not own_id:
+        message = await identify_after_record(database.db, database, address, given) or message
+        message = replace(message, _invented_id=message.duplicate_id)
+    sections = encode(address, message)
+    if part:
+        await replace_rivals(database, part)
+    order = order_key(f"{address}\0{message.group_id or message.duplicate_id}")
+    # Some drivers send bytes as text, and MySQL then warns that it is not UTF-8.
+    return NewRow(order, sections.hex() if database.dialect is Dialect.MYSQL else sections, address, message)

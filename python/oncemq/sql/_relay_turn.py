@@ -12,7 +12,7 @@ from .._errors import Error
 from ._classify import ReadOnly, has_sqlstate
 from ._database import Database, Dialect
 from ._durability import WAIT_FOR_DISK
-from ._locks import RELAY, lock, order_key
+from ._locks import RELAY, lock_slots, order_key
 from ._silence import SILENCE
 from ._table import Table
 
@@ -56,7 +56,7 @@ class Turn:
         self._asked_at = time.monotonic()
         if self.database.dialect is Dialect.MYSQL:
             async with self._short_timeouts():
-                await lock(self.database, table, RELAY)
+                await lock_slots(self.database, table, [RELAY])
                 yield
             return
         if self.database.dialect is Dialect.POSTGRES:

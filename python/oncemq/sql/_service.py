@@ -5,7 +5,7 @@ import math
 import os
 import time
 import uuid
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from functools import partial
@@ -24,8 +24,9 @@ from .._retry import attempt_of
 from .._sigterm import StopOnSigterm
 from .._waiting import Blocking, block, blocking
 from ._connections import Connections, close_connection
-from ._database import Dialect, adapt, resolved
+from ._database import Dialect, adapt
 from ._ledger import consumer_keys
+from ._outbox import pairs
 from ._outbox_status import OutboxStatus, read_status
 from ._relay import Relay
 from ._service_deliver import Delivered, deliver
@@ -241,16 +242,25 @@ class _Core:
 
     def _send(self, db: Any, address: str, value: object, **fields: Any) -> Coroutine[Any, Any, None]:
         """Do Outbox.add for a Message, or for json_message(value, **fields). It needs neither the broker nor start."""
-        message = _message_of(value, fields)
+        return self._store(db, [(address, _message_of(value, fields))])
+
+    def _send_all(self, db: Any, messages: Iterable[tuple[str, object]]) -> Coroutine[Any, Any, None]:
+        """Do send for each pair of an address and a value, as Outbox.send_all does. For fields, use json_message."""
+        return self._store(db, [(address, _message_of(value, {})) for address, value in pairs(messages)])
+
+    def _store(self, db: Any, messages: list[tuple[str, Message]]) -> Coroutine[Any, Any, None]:
         guard = latest.get()
-        sends = guard.sends if guard and guard.database.db is db else []
+        own = guard if guard and guard.is_running and guard.database.db is db else None
+        sends = own.sends if own else []
         sends.append(None)
 
         async def add(number: int) -> None:
             sends[number] = False
             await self._prepare_for(db)
-            await resolved(self._tables.outbox.add(db, address, message))
-            sends[number] = True
+            await self._tables.outbox._add(db, messages, is_open=bool(own and own.is_open()))
+            sends[number] = bool(messages)
+            if guard:  # db may be Django's proxy for the guard's connection
+                guard.has_sent = True
 
         return add(len(sends) - 1)
 
@@ -416,6 +426,7 @@ class Service(_Core):
     run = blocking(_Core._run)
     health = blocking(_Core._health)
     send = blocking(_Core._send)
+    send_all = blocking(_Core._send_all)
     deliver = blocking(_Core._deliver)
 
     @contextlib.contextmanager
@@ -442,4 +453,5 @@ class AsyncService(_Core):
     health = _Core._health
     transaction = _Core._transaction
     send = _Core._send
+    send_all = _Core._send_all
     deliver = _Core._deliver

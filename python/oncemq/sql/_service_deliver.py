@@ -10,7 +10,7 @@ from .._handler import Fatal
 from .._message import Message
 from .._sections import decode, encode
 from ._database import Database
-from ._outbox import stored
+from ._outbox_insert import stored
 from ._service_work import Handler
 
 _DELETE = "DELETE FROM {table} WHERE order_key = ? AND message = {bytes_value}"
@@ -35,12 +35,12 @@ async def deliver(handler: Handler, address: str, message: Message) -> Delivered
 
     async def withdraw(database: Database) -> None:
         await database.flush()  # a listener of the ORM may send
-        for table, order, value, target, each in rows:
+        for table, (order, value, target, each) in rows:
             if (await table.run(database, _DELETE, order, value)).changed:  # or a savepoint has undone it
                 sent.append(copy.copy(each))
                 sent[-1].address = target
 
-    token = stored.set(lambda *row: rows.append(row))
+    token = stored.set(lambda table, added: rows.extend((table, row) for row in added))
     try:
         await handler.handle(partial(handler.pool.lend, handler.timeout), received, 1, after=withdraw)
     except Fatal:

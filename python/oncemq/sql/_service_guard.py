@@ -43,6 +43,7 @@ class Guard(Limit):
         self.is_excused = False  # the program's code is not to blame if has_passed is set
         self.signal = threading.Event()
         self.sends: list[bool | None] = []  # whether each send has stored its message; None until it is awaited
+        self.has_sent = False
         self._pool = pool
         self._seconds = seconds
         self._is_stopped = is_stopped
@@ -106,6 +107,10 @@ class Guard(Limit):
         if self.is_running and self._connection and is_held(self._connection) and self._pool.has_places():
             self._connection.detach()
             self._is_detached = True
+
+    def is_open(self) -> bool:
+        """Return whether the next statement certainly does not commit by itself."""
+        return not self.database.explicit and not self._has_given_back()
 
     def _has_given_back(self) -> bool:
         """The pool may then have lent the connection again."""
