@@ -245,6 +245,11 @@ class Connection(Channel):
         if link := self._receivers.get(source):
             self._engine.ask_for(link, count)
 
+    def ask_now(self, source: Source) -> None:
+        """Request one message at once."""
+        self.ask_for(source, 1)
+        self._flush()
+
     async def receive(
         self, source: Source, limit: int, patience: Deadline, deadline: Deadline, ahead: bool
     ) -> list[Arrival]:
@@ -325,6 +330,14 @@ class Connection(Channel):
         if ids := [self._held.pop(each) for each in messages if each in self._held]:
             self._engine.settle(ids, terms.returned(failure))
             self._flush()
+
+    def accept(self, message: Received) -> bool:
+        """Consume a message outside a transaction, unless it is known to be lost. Return whether it did."""
+        if message not in self._held or self.has_lost(message):
+            return False
+        self._engine.settle([self._held.pop(message)], terms.ACCEPTED)
+        self._flush()
+        return True
 
     async def ask(self, properties: dict[str, Any], deadline: Deadline) -> Message:
         """Return the answer of $oncemq.outcome. Raises Refused."""

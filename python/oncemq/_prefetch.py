@@ -114,7 +114,7 @@ class PrefetchingWorker(Worker):
     async def _release(self, job: Job) -> None:
         """Return all messages that no handler has seen."""
         self._restart = True
-        await job.session.cancel_request(self._source, job.deadline(None, self._stopping))
+        await self._cancel_request(job)
         if job.session.connection:
             job.session.connection.give_back([received for received, _ in self._buffer], None)
         self._buffer.clear()

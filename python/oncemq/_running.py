@@ -2,6 +2,7 @@
 
 import logging
 import time
+from collections.abc import Callable
 
 from ._connection import Received, Source
 from ._session import Session
@@ -19,12 +20,14 @@ log = logging.getLogger("oncemq")
 class Call:
     """One call of a handler."""
 
-    def __init__(self, state: TransactionState, subject: Received) -> None:
+    def __init__(self, state: TransactionState, subject: Received, ask_ahead: Callable[[], None]) -> None:
         self.state = state
         self.subject = subject
         self.time_up = subject.arrived + subject.settle_timeout
         """By time.monotonic. It is that of the settle-timeout, unless a service replaces it."""
         self.reported = False
+        self.ask_ahead = ask_ahead
+        """For a handler that has only an inbox's commit left. Its message is then consumed without a transaction."""
 
     def hangs(self) -> bool:
         """Return whether it has outlasted its time. One that has only met a failover may be healthy."""

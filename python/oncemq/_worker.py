@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from ._connection import Received, Source
 from ._deadline import Deadline, back_off
+from ._driver import sleep
 from ._errors import (
     ENVIRONMENTAL,
     FULL,
@@ -39,6 +40,7 @@ Stopping = Callable[[], bool]
 
 _BYPASS_PAUSE = 0.1  # an exclusive queue or an older broker sends the same request again
 _LONGEST_HOLD = 30  # seconds, well below the time for which a broker keeps an idle transaction
+_LONGEST_AHEAD = 0.25  # seconds for which a message may wait behind a database's commit
 _FEW_GROUPS = 20  # serial groups in a row that may begin to wait before the worker concludes that every message fails
 _GROUP_PAUSE = 0.1  # after each further one; if it grew, a batch of failing groups would hold up the others for minutes
 _BARE_TOPIC = (
@@ -86,6 +88,7 @@ class Worker:
         self._waiting_groups = 0  # the same for messages of serial groups
         self._running = running
         self._call: Call | None = None  # set while its handler runs
+        self._has_asked = False  # for the next message, while the last handler ran
         self._ahead: tuple[TransactionState, Message | None] | None = None  # what the last commit's job has received
 
     async def subscribe(self) -> bool:
@@ -238,8 +241,25 @@ class Worker:
 
     def _begin_call(self, state: TransactionState) -> None:
         assert state.subject
-        self._call = Call(state, state.subject)
+        self._call = Call(state, state.subject, self._ask_ahead)
+        self._has_asked = False
         self._running.calls[state.subject.key] = self._call
+
+    def _ask_ahead(self) -> None:
+        """Let the next message travel during the database's commit. A single worker keeps the queue's order instead."""
+        if self._source.shared and not self._stopping():
+            self._has_asked = True
+            self._borrowed.post(self._ask_briefly)
+
+    async def _ask_briefly(self, job: Job) -> None:
+        if connection := job.session.connection:
+            connection.ask_now(self._source)
+        await sleep(_LONGEST_AHEAD, self._borrowed.has_later_job)
+        if not self._borrowed.has_later_job():  # another worker could take that message sooner
+            await self._cancel_request(job)
+
+    async def _cancel_request(self, job: Job) -> None:
+        await job.session.cancel_request(self._source, job.deadline(None, self._stopping))
 
     def _end_call(self) -> None:
         assert self._call
@@ -248,6 +268,8 @@ class Worker:
 
     async def _abort(self, tx: TransactionCore, error: Exception) -> Exception | None:
         """End the transaction of a handler that has failed. Return its error if the message is not to blame."""
+        if self._has_asked:  # first, so that the next message cannot overtake this one
+            await self._borrowed.run(self._cancel_request)
         await tx.abort(Failure.of(error))
         if is_blameless(error):
             return error
@@ -265,6 +287,8 @@ class Worker:
     async def _commit(self, job: Job, state: TransactionState) -> None:
         """Commit, and receive the next message in the same job, which saves two switches between threads."""
         # Only this commit asks for the next message, so that none waits behind a handler that commits by itself.
+        if self._has_asked and not self._stopping():
+            await state.accept(job.session)
         await state.commit(job, None, None if self._stopping() else lambda each: each.ask_for(self._source, 1))
         if job.interrupted():  # the broker must keep the outcome, because the application may ask for it
             return
@@ -309,8 +333,7 @@ class Worker:
                 await self._pause(back_off(self._setbacks, LONGEST_PAUSE))
 
     async def _pause(self, seconds: float) -> None:
-        source = self._source
-        await self._borrowed.run(lambda job: job.session.cancel_request(source, job.deadline(None, self._stopping)))
+        await self._borrowed.run(self._cancel_request)
         await self._sleep(seconds)
 
     async def _sleep(self, seconds: float) -> None:
