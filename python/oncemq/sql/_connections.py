@@ -13,8 +13,9 @@ from typing import Any
 
 from .._errors import RetryLater
 from .._handler import Fatal
+from . import _libpq
 from ._classify import excuse, is_read_only
-from ._database import Database, adapt, is_connection, packages_of, resolved
+from ._database import Asyncpg, Database, Django, Statement, adapt, is_connection, packages_of, resolved
 from ._hooks.private import pool_of
 from ._hooks.psycopg2 import free_place, note_pools
 from ._replica import answer_after_commit
@@ -151,16 +152,38 @@ async def transaction(database: Database) -> AsyncIterator[None]:
     Raises RetryLater if the commit's wait for a standby was cancelled, or may have been ended by a shutdown.
     """
     async with contextlib.AsyncExitStack() as past_commit, database.transaction():
-        past_commit.enter_context(confirmed_commit(await database.driver()))
+        driver = await database.driver()
+        past_commit.enter_context(confirmed_commit(driver))
         try:
             if database.opening:
-                await database.execute_together(*database.opening)
+                await _open(database, driver)
             yield
         except Exception as error:
             if (database.source or database.pooled) and is_read_only(error):  # the caller may need its own again
                 await database.discard()
             raise
         await past_commit.enter_async_context(answer_after_commit(database))
+
+
+async def _open(database: Database, driver: Any) -> None:
+    if not _libpq.is_free(driver):
+        return await database.execute_together(*database.opening)
+    try:
+        await _libpq.begin_with(driver, "; ".join(each.inline() for each in database.opening))
+    except asyncio.CancelledError:
+        await database.discard()  # or SQLAlchemy would take it for an outage, and replace all its connections
+        raise
+
+
+async def read_alone(database: Database, query: Statement) -> tuple[Any, ...]:
+    """Return the first row of a query with columns of text, and leave no transaction open. psycopg begins none."""
+    if _libpq.is_free(driver := await database.driver()):
+        return await _libpq.run(driver, query.inline())
+    await database.suit_pooler()
+    rows = (await database.execute(query.text, *query.arguments)).rows
+    if not isinstance(database, Asyncpg | Django):  # which are in autocommit mode
+        await resolved(database.db.rollback())
+    return rows[0]
 
 
 def is_closed(connection: Any) -> bool:

@@ -134,6 +134,8 @@ class Database:
     """Whether the last transaction had to be begun by a statement, because the connection is in autocommit mode."""
     max_packet = 0
     """MySQL's max_allowed_packet, once an inbox has asked for it."""
+    is_direct = False
+    """Whether statements may pass SQLAlchemy by, which takes as much CPU time as psycopg. Errors are then psycopg's."""
     opening: Sequence[Statement] = ()
     """What a service runs first in each transaction."""
 
@@ -195,7 +197,7 @@ class Database:
         cursor = self._cursor()
         try:
             await resolved(cursor.execute(statement.replace("?", self._placeholder()), arguments))
-            has_rows = cursor.description or statement.startswith("SELECT")  # psycopg's pipeline describes them late
+            has_rows = statement.startswith("SELECT") or cursor.description  # psycopg's pipeline describes them late
             rows = await resolved(cursor.fetchall()) if has_rows else []
             return Result([tuple(row.values() if isinstance(row, Mapping) else row) for row in rows], cursor.rowcount)
         finally:
@@ -212,8 +214,8 @@ class Database:
         return cursor
 
     async def execute_together(self, *statements: Statement) -> None:
-        """Run statements in one round trip if the driver can. Only PostgreSQL takes several, or arguments."""
-        if await self._prepares_all():
+        """Run statements in one round trip if the driver can. Only those of PostgreSQL do."""
+        if self.dialect is not Dialect.POSTGRES or await self._prepares_all():
             for text, arguments in statements:
                 await self.execute(text, *arguments)
         else:
@@ -405,9 +407,17 @@ class SQLAlchemy(Database):
         return pooled.driver_connection if self.dialect is Dialect.SQLITE else pooled.dbapi_connection
 
     async def execute(self, statement: str, *arguments: object) -> Result:
+        if driver := await self._direct():
+            return await driver.execute(statement, *arguments)
         values = {f"p{number}": value for number, value in enumerate(arguments)}
         result = await resolved((await self._connection()).execute(_clause(statement), values))
         return Result([tuple(row) for row in result.all()] if result.returns_rows else [], result.rowcount)
+
+    async def _direct(self) -> Database | None:
+        if not self.is_direct or not (await self.blocking_connection()).in_transaction():
+            return None
+        driver = await self.driver()
+        return Database(driver, self.dialect) if hasattr(driver, "pgconn") else None
 
     async def discard(self) -> None:
         with contextlib.suppress(Exception):
@@ -417,7 +427,10 @@ class SQLAlchemy(Database):
         return "asyncpg" in packages_of(await self.driver()) or await super()._prepares_all()
 
     async def _execute_script(self, script: str) -> None:
-        (await resolved((await self._connection()).exec_driver_sql(script))).close()
+        if driver := await self._direct():
+            await driver.execute(script)
+        else:
+            (await resolved((await self._connection()).exec_driver_sql(script))).close()
 
     async def flush(self) -> None:
         if hasattr(self.db, "flush"):

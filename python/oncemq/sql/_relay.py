@@ -7,13 +7,13 @@ import time
 from collections.abc import AsyncIterator, Callable
 
 from .._core import ClientCore
-from .._deadline import Deadline, back_off
+from .._deadline import POLL, Deadline, back_off
 from .._errors import Error, Refused
 from .._handler import Fatal
 from .._pool import log
 from ._classify import has_sqlstate
 from ._connections import Connections, transaction
-from ._database import Dialect
+from ._database import Dialect, Statement
 from ._outbox_schema import OutboxTable
 from ._relay_floor import Floor
 from ._relay_rows import (
@@ -23,7 +23,7 @@ from ._relay_rows import (
     Selection,
     confirm,
     must_confirm,
-    next_blocked,
+    poll,
     read_batch,
     settle,
 )
@@ -32,6 +32,8 @@ from ._relay_turn import Turn
 from ._silence import SILENCE
 
 _REST = 4  # how many times as long as an unsuccessful retry took the relay then keeps to other rows
+_GATHER = 0.05  # the most seconds for which a relay under load waits for a larger batch
+_READ_COMMITTED = Statement("SET TRANSACTION ISOLATION LEVEL READ COMMITTED", [])
 # PostgreSQL refuses another isolation level after a query. That happens once on a new connection, and always if the
 # program's pool begins each transaction with one. After this many refusals in a row, the relay keeps the pool's level.
 _LEVEL_TRIES = 50
@@ -46,14 +48,16 @@ class Relay:
     always marked too. A row that is sent but not deleted is sent again, and the broker skips it by its duplicate ID.
     """
 
-    def __init__(self, table: OutboxTable, client: ClientCore, connections: Connections, poll: float) -> None:
-        if not poll > 0:
-            raise ValueError(f"poll is {poll} s: it must be positive")
+    def __init__(self, table: OutboxTable, client: ClientCore, connections: Connections, interval: float) -> None:
+        if not interval > 0:
+            raise ValueError(f"poll is {interval} s: it must be positive")
         self.on_error: Callable[[Exception], object] = bool  # it gets the errors that are logged
         self._table = table
         self._client = client
         self._connections = connections
-        self._poll = poll
+        self._poll = interval
+        self._wakes = client.pool.waiter.mailbox()
+        self._expects_rows = True  # whether the next pass takes the lock
         self._courier = Courier(client)
         self._holds_pool = False  # whether it has logged that it keeps a pool's connection
         self._floor = Floor()  # for the new rows on PostgreSQL
@@ -64,36 +68,48 @@ class Relay:
         self._flowing: collections.deque[str] = collections.deque()  # addresses that take their blocked rows again
         self._resume: dict[str, int] = {}  # where to try an address's rows if its first ones are still refused
 
+    def wake(self) -> None:
+        """Make the relay look for new rows now, or after its present pass. Any thread may call it."""
+        if self._wakes.empty():
+            self._wakes.put(None)
+
     async def run(self) -> None:
         """Work until the client stops. Raises Fatal for a mistake in the program."""
         stopped = Deadline(None, lambda: self._client.stopping)
         failures = 0
         while not stopped.passed():
             try:
-                busy = await self._pass()
+                pause = await self._pass()
             except Fatal:
                 raise
             except Exception as error:
                 self._floor = Floor()
+                self._expects_rows = True
                 if self._level_tries and has_sqlstate(error, _LEVEL_REFUSED):
                     self._level_tries -= 1
                     continue
                 failures += 1
-                pause = back_off(failures, longest=2)
                 self._marks = False  # the table or the permissions may have changed
                 if not stopped.passed():
                     log.warning("the relay of %s will try again: %s", self._table.name, error)
                     self.on_error(error)
+                await self._client.pool.waiter.sleep(back_off(failures, longest=2), stopped)
             else:
                 failures = 0
-                pause = 0 if busy else min(self._poll, self._retry_at - time.monotonic())
-            await self._client.pool.waiter.sleep(pause, stopped)
+                await self._await_wake(Deadline(pause, stopped.passed))
+
+    async def _await_wake(self, end: Deadline) -> None:
+        """It takes a wake before the pass that follows, so one that comes during that pass is kept."""
+        while await self._wakes.get(min(end.left(), POLL)) is False:
+            if end.passed():
+                return
+        self._expects_rows = True
 
     def _next_round(self) -> float:
         return time.monotonic() + min(4 * self._poll, 1)
 
-    async def _pass(self) -> bool:
-        """Move one batch of new rows, and then blocked rows if it is their turn. Return whether more may be ready."""
+    async def _pass(self) -> float:
+        """Move one batch of new rows, and then blocked rows if it is their turn. Return the seconds until the next."""
         if not self._marks:
             async with self._transaction() as turn:
                 self._marks = await self._table.can_mark(turn.database)
@@ -102,17 +118,29 @@ class Relay:
                 f"the table {self._table.name} is missing, lacks columns, or may not be updated: "
                 "call create_table as its owner, and grant UPDATE to the relay's user"
             )
-        rows = await self._move(Selection())
-        self._report(rows)
+        locks = self._expects_rows or time.monotonic() >= self._floor.due_at
+        rows = await self._move_new_rows() if locks else []
+        async with self._connections.use(SILENCE) as database:
+            has_work, address = await poll(database, self._table, self._floor.seq, self._retried)
+        self._expects_rows = has_work and bool(rows or not locks)  # a read-only MySQL server may always have work
         if time.monotonic() >= self._retry_at:
-            await self._continue_round()
+            await self._continue_round(address)
         if self._flowing:
             await self._retry(self._flowing.popleft())
-        return bool(rows or self._flowing)
+        if self._expects_rows or self._flowing:
+            return 0
+        return min(self._poll, self._retry_at - time.monotonic()) if address or self._retried else self._poll
 
-    async def _continue_round(self) -> None:
-        async with self._transaction() as turn:
-            address = await next_blocked(turn.database, self._table, self._retried)
+    async def _move_new_rows(self) -> list[Row]:
+        """Rest afterwards if commits come faster than small batches go, whose cost would slow the program down."""
+        began = time.monotonic()
+        rows = await self._move(Selection())
+        self._report(rows)
+        if 1 < len(rows) < BATCH_ROWS and not self._wakes.empty():
+            await self._client.pool.waiter.sleep(min(2 * (time.monotonic() - began), _GATHER), Deadline(None))
+        return rows
+
+    async def _continue_round(self, address: str) -> None:
         if not (address or self._retried) or len(self._resume) >= MAX_REMEMBERED:
             self._resume.clear()
             self._courier.closed.clear()
@@ -183,12 +211,14 @@ class Relay:
 
     @contextlib.asynccontextmanager
     async def _transaction(self) -> AsyncIterator[Turn]:
-        async with self._connections.use(SILENCE) as database, transaction(database):
+        async with self._connections.use(SILENCE) as database:
+            database.is_direct = True
             # At a stricter level, the snapshot would be older than the wait for the lock.
-            if self._level_tries and database.dialect is Dialect.POSTGRES:
-                await database.execute("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
-                self._level_tries = _LEVEL_TRIES
-            yield Turn(database)
+            database.opening = [_READ_COMMITTED] if self._level_tries and database.dialect is Dialect.POSTGRES else []
+            async with transaction(database):
+                if database.opening:
+                    self._level_tries = _LEVEL_TRIES
+                yield Turn(database)
         if not self._holds_pool and self._connections.takes_whole_pool(database):
             self._holds_pool = True
             log.warning(

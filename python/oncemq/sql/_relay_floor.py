@@ -3,6 +3,7 @@
 docs/format/sql.md has the rules.
 """
 
+import math
 import re
 import time
 
@@ -10,6 +11,7 @@ from ._database import Database
 from ._table import Table
 
 _COSTLY_PAGES = 1000  # from which a poll is worth shortening
+_IDLE_REVIEW = 30  # seconds after which an idle relay looks at a cheap poll again
 _RECHECK_REVIEWS = 5  # after which a poll starts at the beginning
 _RECHECK_PAGES = 10_000  # the cost of that poll which adds a review
 
@@ -35,6 +37,8 @@ class Floor:
     def __init__(self) -> None:
         self.seq = 0
         """No new row is at or below it."""
+        self.due_at = math.inf
+        """When even an idle relay should call review."""
         self._settled = 0  # no open transaction has a number at or below it
         self._drawn = 0  # it is settled once the writers have ended
         self._writers: set[str] = set()
@@ -43,15 +47,17 @@ class Floor:
 
     async def review(self, database: Database, table: Table) -> None:
         """Move the floor, at most once a second, in the transaction that has the relay's lock."""
+        self.due_at = self._review_at
         if time.monotonic() < self._review_at:
             return
-        self._review_at = time.monotonic() + 1
+        self.due_at = self._review_at = time.monotonic() + 1
         self._recheck_in -= 1
         start = self.seq if self._recheck_in > 0 else 0
         pages = await _pages(database, table, start)
         if not start:
             if pages < _COSTLY_PAGES:
                 self.seq = self._settled = self._drawn = 0
+                self.due_at += _IDLE_REVIEW
                 return
             self._recheck_in = _RECHECK_REVIEWS + pages // _RECHECK_PAGES
         if start < self._settled:

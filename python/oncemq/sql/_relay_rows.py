@@ -7,7 +7,9 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from ._classify import mysql_number
-from ._database import Database, Dialect, text_of
+from ._connections import read_alone
+from ._database import Database, Dialect, Statement, text_of
+from ._libpq import can_commit
 from ._outbox_schema import OutboxTable
 from ._relay_turn import Turn, transfer_time
 from ._replica import has_replica
@@ -21,6 +23,15 @@ _UNSAFE_UPDATE = 1175  # from MySQL's sql_safe_updates
 _COLUMNS = "SELECT seq, order_key, length(message) AS size"
 _MARK = """UPDATE {table} {by_seq} SET blocked_address = ?, blocked_reason = ?, blocked_group = order_key
 WHERE blocked_reason <> ? AND seq IN """
+# The first column is not empty if the relay should take its lock. On a read-only server, that leads to the new primary.
+_POLL = """SELECT CASE WHEN ({new} LIMIT 1) IS NOT NULL OR {read_only} THEN 'work' ELSE '' END AS work,
+    COALESCE((SELECT blocked_address FROM {table} {by_address} WHERE blocked_address > ?
+        ORDER BY blocked_address LIMIT 1), '') AS blocked"""
+_READ_ONLY = {
+    Dialect.POSTGRES: "current_setting('transaction_read_only') = 'on'",
+    Dialect.MYSQL: "CAST(@@read_only AS CHAR) NOT IN ('0', 'OFF')",
+    Dialect.SQLITE: "0",
+}
 # It changes a row, and a second one restores it.
 _FLIP_GROUP = "UPDATE {table} SET blocked_group = IF(blocked_group IS NULL, order_key, NULL) WHERE seq = ?"
 
@@ -72,18 +83,19 @@ async def read_batch(turn: Turn, table: OutboxTable, selection: Selection) -> li
     database = turn.database
     template, arguments = _query(database.dialect, selection)
     found = (await table.run(database, template, *arguments)).rows
-    heads = {}
+    heads, bodies = {}, {}
     total = 0
-    for seq, order, size, age, behind in found:
+    for seq, order, size, age, behind, small in found:
         if total < _BATCH_BYTES:
             heads[seq] = (order, age, bool(behind))
+            bodies[seq] = small
             total += size
-    if not heads:
-        return []
-    database.limit.renew(SILENCE + transfer_time(total))
+    if large := [seq for seq in heads if bodies[seq] is None]:
+        database.limit.renew(SILENCE + transfer_time(total))
+        query = "SELECT seq, message FROM {table} {by_seq} WHERE seq IN " + _numbers(large)
+        bodies.update((await table.run(database, query)).rows)
     # On SQLite, another relay may have deleted some meanwhile.
-    query = "SELECT seq, message FROM {table} {by_seq} WHERE seq IN " + _numbers(list(heads)) + " ORDER BY seq"
-    return [Row(seq, *heads[seq], bytes(sections)) for seq, sections in (await table.run(database, query)).rows]
+    return [Row(seq, *head, bytes(bodies[seq])) for seq, head in heads.items() if bodies[seq] is not None]
 
 
 def _query(dialect: Dialect, selection: Selection) -> tuple[str, list[object]]:
@@ -96,20 +108,28 @@ def _query(dialect: Dialect, selection: Selection) -> tuple[str, list[object]]:
         arguments.insert(0, after)
     elif address:
         earlier = "SELECT 0"  # nothing comes before them, and MariaDB would read whole groups to find that out
-    where = "blocked_address = ? AND seq > ? ORDER BY seq"
+    where, small = "blocked_address = ? AND seq > ? ORDER BY seq", "NULL"
     if dialect is Dialect.POSTGRES:  # with the other form, it may scan the primary key
         where = "(blocked_address, seq) > (?, ?) AND blocked_address <= ? ORDER BY blocked_address, seq"
         arguments.append(address)
-    first = f"{_COLUMNS}, added_at FROM {{table}} {{by_address}} WHERE {where} LIMIT {BATCH_ROWS}"
-    columns = f"seq, order_key, size, {{now}} - added_at AS age, COALESCE(({earlier} LIMIT 1), 0) AS behind"
+        small = f"CASE WHEN length(message) <= {_BATCH_BYTES // BATCH_ROWS} THEN message END"  # it saves a round trip
+    first = f"{_COLUMNS}, {small} AS small, added_at FROM {{table}} {{by_address}} WHERE {where} LIMIT {BATCH_ROWS}"
+    columns = f"seq, order_key, size, {{now}} - added_at AS age, COALESCE(({earlier} LIMIT 1), 0) AS behind, small"
     return f"SELECT {columns} FROM ({first}) AS f ORDER BY seq", arguments
 
 
-async def next_blocked(database: Database, table: OutboxTable, after: str) -> str:
-    """Return the first address after the given one that has blocked rows, or ""."""
-    query = "SELECT blocked_address FROM {table} {by_address} WHERE blocked_address > ? ORDER BY blocked_address"
-    rows = (await table.run(database, query + " LIMIT 1", after)).rows
-    return text_of(rows[0][0]) if rows else ""
+async def poll(database: Database, table: OutboxTable, floor: int, after: str) -> tuple[bool, str]:
+    """Return whether to look for new rows, and the next address after the given one with blocked rows, or "".
+
+    It is one statement, which takes no lock.
+    """
+    where = "blocked_address = '' ORDER BY seq"
+    if database.dialect is Dialect.POSTGRES:  # as a literal, a new floor brings a new plan
+        where = f"(blocked_address, seq) > ('', {floor:d}) AND blocked_address <= '' ORDER BY blocked_address, seq"
+    template = _POLL.replace("{new}", "SELECT seq FROM {table} {by_address} WHERE " + where)
+    text = table.fill(database.dialect, template.replace("{read_only}", _READ_ONLY[database.dialect]))
+    work, blocked = await read_alone(database, Statement(text, [after]))
+    return bool(work), text_of(blocked)
 
 
 async def must_confirm(turn: Turn) -> bool:
@@ -123,9 +143,11 @@ async def confirm(database: Database, table: OutboxTable, rows: list[Row]) -> No
         for _ in range(2):
             await table.run(database, _FLIP_GROUP, rows[0].seq)
         return
-    await database.execute("SAVEPOINT oncemq_write")
-    await table.run(database, "DELETE FROM {table} WHERE seq IN " + _numbers([row.seq for row in rows]))
-    await database.execute("ROLLBACK TO SAVEPOINT oncemq_write")
+    delete = f"DELETE FROM {table.name} WHERE seq IN " + _numbers([row.seq for row in rows])
+    texts = ["SAVEPOINT oncemq_write", delete, "ROLLBACK TO SAVEPOINT oncemq_write"]
+    if can_commit(await database.driver()):  # psycopg's own commit then does nothing
+        texts.append("COMMIT")
+    await database.execute_together(*(Statement(text, []) for text in texts))
 
 
 async def settle(database: Database, table: OutboxTable, selection: Selection, rows: list[Row]) -> None:

@@ -108,6 +108,7 @@ class _Core:
         self._needs_limit = not accept_no_time_limit
         self._clean_after = None if clean_after is None else check_timeout(clean_after)
         self._relays = relay
+        self._wake_relay: Callable[[], object] = bool
         self._may_create = create_tables
         self._on_error = on_error
         self._pool = Pool(database, self._awaited, timeout)
@@ -269,8 +270,18 @@ class _Core:
         level = check_level(isolation) or self._level
         _refuse_nesting()
         await self._prepare_here()
-        async with transact(self._pool, self._timeout, level, self._tables.inbox(self._name)) as db:
-            yield db
+        guard = None
+        try:
+            async with transact(self._pool, self._timeout, level, self._tables.inbox(self._name)) as db:
+                guard = latest.get()
+                yield db
+        finally:
+            self._wake_after(guard)
+
+    def _wake_after(self, guard: Guard | None) -> None:
+        """Wake the relay if a transaction has sent, whatever its outcome, which may be unknown."""
+        if guard and guard.has_sent:
+            self._wake_relay()
 
     async def _deliver(self, address: str, value: object, **fields: Any) -> Delivered:
         """Call the address's handler once, for a unit test, with what send would send. It needs no broker or start.
@@ -330,16 +341,21 @@ class _Core:
             subject = tx._core.state.subject
             call = group.running.calls[subject.key]
             call.time_up = math.inf
+            number = attempt_of(subject.tag)
 
             def start_clock() -> None:
                 call.time_up = time.monotonic() + handler.timeout
 
+            async def ask_ahead(_: object) -> None:
+                call.ask_ahead()
+
             try:  # the work of a lost message is still of use, because its redelivery waits for the inbox's row
-                await handler.handle(borrow, message, attempt_of(subject.tag), self._is_grace_over, start_clock)
+                await handler.handle(borrow, message, number, self._is_grace_over, start_clock, ask_ahead)
             except Exception as error:
                 self._report(error, is_logged=True)
                 raise
             finally:
+                self._wake_after(latest.get())
                 self._pool.renew_others()
 
         bind = partial(aio._bind, handle) if self._awaited else partial(_client._bind, blocking(handle))
@@ -356,6 +372,7 @@ class _Core:
     async def _relay(self) -> None:
         relay = Relay(self._tables.outbox._table, self._client, Connections(self._pool.connect, self._awaited), 0.1)
         relay.on_error = partial(self._report, is_logged=True)
+        self._wake_relay = relay.wake
         await relay.run()
 
     async def _clean(self, age: float) -> None:

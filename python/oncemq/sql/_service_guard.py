@@ -17,8 +17,9 @@ from .._pool import log
 from .._waiting import block
 from ._classify import has_sqlstate, is_transient
 from ._connections import close_connection, transaction
-from ._database import Database, Dialect, SQLAlchemy, resolved
+from ._database import Database, Dialect, SQLAlchemy, Statement, resolved
 from ._hooks.methods import Hooks
+from ._libpq import can_commit
 from ._service_pool import READ_COMMITTED, Pool, check_level, set_level
 from ._service_statements import is_held, listening
 from ._silence import SILENCE, Limit, watchdog
@@ -112,6 +113,10 @@ class Guard(Limit):
         """Return whether the next statement certainly does not commit by itself."""
         return not self.database.explicit and not self._has_given_back()
 
+    def driver_to_commit(self) -> Any:
+        """Return the connection of psycopg that a Session is about to commit, or None."""
+        return self._driver if self._connection and is_held(self._connection) and can_commit(self._driver) else None
+
     def _has_given_back(self) -> bool:
         """The pool may then have lent the connection again."""
         return bool(self._connection and self._connection.closed)
@@ -181,13 +186,16 @@ class Guard(Limit):
 
 
 @contextlib.asynccontextmanager
-async def guarded(pool: Pool, seconds: float, level: str | None = None) -> AsyncIterator[Guard]:
-    """Run a transaction for at most some seconds. It passes over dead connections, and raises TimeoutError."""
+async def guarded(pool: Pool, seconds: float, level: str | None = None, first: str = "") -> AsyncIterator[Guard]:
+    """Run a transaction for at most some seconds. It passes over dead connections, and raises TimeoutError.
+
+    first is a statement that comes before the block.
+    """
     for tried in itertools.count(1):
         guard, has_begun = None, False
         try:
             async with pool.lend(seconds) as database:
-                database.opening = pool.opening(level, seconds)
+                database.opening = pool.opening(level, seconds) + [Statement(first, [])] * bool(first)
                 guard = Guard(pool, database, await database.driver(), seconds)
                 async with guard.watching(), transaction(database):
                     has_begun = True

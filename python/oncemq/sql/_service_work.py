@@ -19,6 +19,7 @@ from ._database import Database, Dialect, NoTransaction
 from ._durability import WAIT_FOR_DISK
 from ._inbox import AsyncInbox, Inbox
 from ._ledger import consumer_keys
+from ._libpq import committing_with
 from ._rows import Rows
 from ._service_guard import Guard, guarded
 from ._service_pool import Pool
@@ -57,18 +58,28 @@ async def transact(pool: Pool, seconds: float, level: str | None, inbox: Inbox |
     """Do what Service.transaction describes."""
     mark, check_mark = _POSTGRES_MARK if pool.dialect is Dialect.POSTGRES else _MARK
     step = "work"
+
+    def note(is_sent: bool) -> None:
+        nonlocal step
+        step = "commit" if is_sent else "check"
+
     try:
-        async with guarded(pool, seconds, level) as guard:
+        async with contextlib.AsyncExitStack() as past_commit, guarded(pool, seconds, level, mark) as guard:
             database = guard.database
-            await database.execute(mark)
             async with guard.running():
                 yield database.db
             await database.flush()
             step = "check"
-            await database.execute(check_mark)
             if not any(guard.sends):
                 await Rows(inbox._table, consumer_keys(inbox._consumer)[1], marks=False).confirm_repeat(database)
-            step = "commit"
+            if driver := guard.driver_to_commit():
+                step = "listeners"  # of the session, which come before its commit
+                past_commit.enter_context(committing_with(driver, check_mark, note))
+            else:
+                await database.execute(check_mark)
+                step = "commit"
+        if step != "commit":
+            raise NoTransaction("the session has not committed the service's transaction")
     except Exception as error:
         if step == "commit" and not has_sqlstate(error, *_REFUSALS) and not is_mysql_rollback(error):
             reason = error.__cause__ if guard.has_passed else error
@@ -107,6 +118,7 @@ class Handler(NamedTuple):
         async def begin() -> AsyncIterator[Database]:
             nonlocal database
             async with borrow() as database:
+                database.is_direct = True
                 database.opening = self.pool.opening(self.level, self.timeout)
                 yield database
 

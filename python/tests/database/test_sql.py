@@ -5,6 +5,7 @@ import sqlite3
 from datetime import UTC, datetime, timedelta
 from unittest import mock
 
+import nodes
 import oncemq.sql
 import pytest
 import sqlalchemy.orm
@@ -240,6 +241,49 @@ def test_many_groups_take_a_bounded_number_of_locks(site):
             site.outbox.add(db, site.queue, Message(group_id=str(number)))
         own = f"locktype = 'advisory' AND pid = {db.info.backend_pid}"
         assert 500 < site.ask(f"SELECT count(*) FROM pg_locks WHERE {own}")[0] <= 3003  # others may use the table too
+
+
+@on("postgres")
+def test_many_sends_check_the_lock_table_as_often_as_single_ones(site):
+    with site.transaction() as db, mock.patch("oncemq.sql._locks._MUST_ESCALATE", "SELECT CAST(? AS bigint)"):
+        for start, end in (0, 499), (499, 2000), (2000, 2001):
+            site.outbox.send_all(db, [(site.queue, Message(group_id=str(n))) for n in range(start, end)])
+        own = f"locktype = 'advisory' AND pid = {db.info.backend_pid}"
+        assert site.ask(f"SELECT count(*) FROM pg_locks WHERE {own}") == [500 + 2]  # that for all groups has two modes
+
+
+@on(apis="dbapi session django" if nodes.LONG else "dbapi")
+def test_many_sends_are_stored_in_order_or_not_at_all(site, client, pool):
+    sent = [Message(str(n), group_id=f"g{n % 700}" if n % 3 else None) for n in range(1100)]
+    sent[500:500] = [Message(bytes([n]) * (3 << 20)) for n in range(3)]
+    with site.transaction() as db:
+        for last, error in ((site.queue, Message(priority=10)), ValueError), ("ab", TypeError):
+            with pytest.raises(error):
+                site.outbox.send_all(db, [*((site.queue, each) for each in sent[:3]), last])
+        site.outbox.send_all(db, [])
+        site.outbox.send_all(db, ((site.queue, each) for each in sent))
+    assert site.ask("SELECT count(*) FROM oncemq_outbox") == [len(sent)]
+    pool.submit(site.outbox.relay, client, site.connect)
+    received = []
+    with client.transaction() as tx:
+        while len(received) < len(sent):
+            received += tx.receive_batch(site.queue, len(sent), timeout=WAIT) or pytest.fail("a message is missing")
+    assert bodies(received) == bodies(sent)
+
+
+@on("postgres")
+def test_many_sends_to_the_same_groups_do_not_deadlock(site, pool):
+    def send(groups):
+        with site.transaction() as db:
+            site.outbox.send_all(db, [(site.queue, Message(group_id=each)) for each in groups])
+
+    waiting = "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'"
+    with site.transaction() as db:
+        site.outbox.add(db, site.queue, Message(group_id="b"))
+        jobs = [pool.submit(send, groups) for groups in ("abc", "cba")]
+        while len(site.ask(waiting)) < 2:
+            assert not any(each.done() for each in jobs)
+    assert [each.result(WAIT) for each in jobs] == [None, None]
 
 
 @on("mariadb")
