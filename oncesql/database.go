@@ -30,9 +30,9 @@ var (
 // The first query is one that PostgreSQL understands, since any error would abort its transaction.
 func databaseOf(ctx context.Context, q querier) (Database, error) {
 	var version string
-	err := q.QueryRowContext(ctx, "SELECT version()").Scan(&version)
+	err := queryRow(ctx, q, "SELECT version()")(&version)
 	switch {
-	case err != nil && q.QueryRowContext(ctx, "SELECT sqlite_version()").Scan(&version) == nil:
+	case err != nil && queryRow(ctx, q, "SELECT sqlite_version()")(&version) == nil:
 		return SQLite, nil
 	case err != nil:
 		if code, _ := codeOf(err); code.noTransaction() {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/client/outlive"
+	"github.com/oncemq/oncemq/oncesql/internal/backend"
 )
 
 // dialect is a form of SQL.
@@ -49,12 +50,7 @@ func (d dialect) literal(s string) string {
 	}
 }
 
-// querier is what sql.DB, sql.Conn and sql.Tx have in common.
-type querier interface {
-	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
-	QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error)
-	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
-}
+type querier = backend.Querier
 
 // table is one of this package's tables, in a database of known dialect.
 type table struct {
@@ -87,7 +83,7 @@ func checkTableName(name string) error {
 type lazyTable struct{ found atomic.Pointer[table] }
 
 func (l *lazyTable) get(ctx context.Context, q querier, name, byDefault string, acceptCrashLoss bool) (*table, error) {
-	if tx := lenderOf(q); tx != nil && tx.hasUnreadRows() {
+	if tx := lenderOf(q); tx != nil && tx.std.hasUnreadRows() {
 		return nil, ErrRowsOpen
 	}
 	if t := l.found.Load(); t != nil {
@@ -124,11 +120,8 @@ func (t *table) sql(template string) string {
 
 // exec runs a template, and returns the number of rows that it changed.
 func (t *table) exec(ctx context.Context, q querier, template string, args ...any) (int64, error) {
-	result, err := q.ExecContext(ctx, t.sql(template), args...)
-	if err != nil {
-		return 0, classifyOwn(ctx, t.wrap(err))
-	}
-	return result.RowsAffected()
+	n, err := q.Exec(ctx, t.sql(template), args...)
+	return n, classifyOwn(ctx, t.wrap(err))
 }
 
 func (t *table) wrap(err error) error {
@@ -139,13 +132,13 @@ func (t *table) wrap(err error) error {
 }
 
 // inTx runs fn in a transaction, and commits unless fn fails.
-func inTx(ctx context.Context, db *sql.DB, fn func(*sql.Tx) error) error {
+func inTx(ctx context.Context, db *sql.DB, fn func(tx querier) error) error {
 	tx, err := db.BeginTx(ctx, nil)
 	if err != nil {
 		return fmt.Errorf("oncesql: beginning a database transaction: %w", err)
 	}
 	defer func() { _ = tx.Rollback() }()
-	if err := fn(tx); err != nil {
+	if err := fn(std{tx}); err != nil {
 		return err
 	}
 	if err := tx.Commit(); err != nil {
@@ -156,11 +149,11 @@ func inTx(ctx context.Context, db *sql.DB, fn func(*sql.Tx) error) error {
 
 // queryAll reads all rows of a statement. fields returns the scan destinations for a row.
 func queryAll[T any](ctx context.Context, q querier, fields func(*T) []any, statement string, args ...any) (all []T, err error) {
-	rows, err := q.QueryContext(ctx, statement, args...)
+	rows, err := q.Query(ctx, statement, args...)
 	if err != nil {
 		return nil, err
 	}
-	defer rows.Close()
+	defer func() { _ = rows.Close() }() // Err has its error
 	for rows.Next() {
 		var row T
 		if err := rows.Scan(fields(&row)...); err != nil {
@@ -171,9 +164,23 @@ func queryAll[T any](ctx context.Context, q querier, fields func(*T) []any, stat
 	return all, rows.Err()
 }
 
+// queryRow returns a function that runs a query, and scans its first row.
+func queryRow(ctx context.Context, q querier, query string, args ...any) (scan func(into ...any) error) {
+	return func(into ...any) error {
+		rows, err := q.Query(ctx, query, args...)
+		if err != nil {
+			return err
+		}
+		if !rows.Next() {
+			return cmp.Or(rows.Err(), rows.Close(), sql.ErrNoRows)
+		}
+		return cmp.Or(rows.Scan(into...), rows.Close())
+	}
+}
+
 // hasRow reports whether a query returns any row.
 func hasRow(ctx context.Context, q querier, query string, args ...any) (bool, error) {
-	rows, err := q.QueryContext(ctx, query, args...)
+	rows, err := q.Query(ctx, query, args...)
 	if err != nil {
 		return false, err
 	}

@@ -47,9 +47,9 @@ func lackingInSQLite(ctx context.Context, q querier) ([]string, error) {
 	var level int
 	var journal, file string
 	err := cmp.Or(
-		q.QueryRowContext(ctx, "PRAGMA synchronous").Scan(&level),
-		q.QueryRowContext(ctx, "PRAGMA journal_mode").Scan(&journal),
-		q.QueryRowContext(ctx, "PRAGMA database_list").Scan(new(any), new(any), &file))
+		queryRow(ctx, q, "PRAGMA synchronous")(&level),
+		queryRow(ctx, q, "PRAGMA journal_mode")(&journal),
+		queryRow(ctx, q, "PRAGMA database_list")(new(any), new(any), &file))
 	if file != "" && (level == off || level == normal && journal == "wal") {
 		return []string{"PRAGMA synchronous = FULL"}, err
 	}

@@ -71,7 +71,7 @@ func (tx *transaction) lost(ctx context.Context, cause error) error {
 	if tx.dialect != mysql { // each further statement has committed by itself
 		return inDoubt(cause)
 	}
-	switch now, err := tx.dialect.countEnds(ctx, tx.conn); {
+	switch now, err := tx.dialect.countEnds(ctx, std{tx.std.conn}); {
 	case err != nil, now.commits != tx.endsBefore.commits:
 		return inDoubt(cause)
 	case cause != nil:
@@ -84,7 +84,7 @@ func (tx *transaction) lost(ctx context.Context, cause error) error {
 
 // lostBeforeCommit is lost for a function whose own commit was refused for that reason.
 func (tx *transaction) lostBeforeCommit(ctx context.Context, cause error) error {
-	_ = tx.Rollback() // unless the refusal has done so
+	_ = tx.Rollback(ctx) // unless the refusal has done so
 	tx.endsBefore.rollbacks++
 	if errors.Is(cause, ErrTxEnded) {
 		cause = nil

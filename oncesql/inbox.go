@@ -10,7 +10,7 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/client/received"
-	"github.com/oncemq/oncemq/oncesql/internal/otherdb"
+	"github.com/oncemq/oncemq/oncesql/internal/backend"
 )
 
 // ErrNoID is returned by Handle for a message that has no ID by which to detect a repeat. Handle has dead-lettered the
@@ -39,7 +39,7 @@ type Inbox struct {
 	// Deprecated: CountNetworkErrors has no effect, because a function's own network errors always count.
 	CountNetworkErrors bool
 
-	options      txOptions // a service sets them
+	options      backend.Options // a service sets them
 	lazy         lazyTable
 	hasAllRights atomic.Bool
 	warned       atomic.Bool // see warnOfLateSend
@@ -56,7 +56,7 @@ func (b *Inbox) table(ctx context.Context, q querier) (*table, error) {
 // On PostgreSQL without a Table, it creates the table in a schema of its own, such as oncemq_public, and a view of it
 // in the current schema. Generated migrations leave both alone.
 func (b *Inbox) CreateTable(ctx context.Context) error {
-	t, err := b.table(ctx, b.DB)
+	t, err := b.table(ctx, std{b.DB})
 	if err != nil {
 		return err
 	}
@@ -85,10 +85,14 @@ func (b *Inbox) CreateTable(ctx context.Context) error {
 //
 // A mistake in the program, such as an invalid Table, counts no failure. It ends Consume if the handler returns it.
 func (b *Inbox) Handle(ctx context.Context, d *oncemq.Delivery, fn func(context.Context, *sql.Tx) error) error {
+	return b.handle(ctx, poolOf(b.DB), d, backend.FuncOf(fn))
+}
+
+func (b *Inbox) handle(ctx context.Context, db backend.Pool, d *oncemq.Delivery, fn backend.Func) error {
 	if err := checkID(d.Message); err != nil {
 		return errors.Join(err, d.Reject(ctx, err.Error()))
 	}
-	err := b.once(ctx, d, fn, func() {})
+	err := b.once(ctx, db, d, ofProgram(fn), func() {})
 	if ctx.Err() != nil && !errors.Is(err, oncemq.ErrRejected) {
 		err = oncemq.RetryLater(err)
 	}
@@ -101,10 +105,7 @@ func (b *Inbox) Handle(ctx context.Context, d *oncemq.Delivery, fn func(context.
 }
 
 // once commits fn's work together with the entry of d, unless that is already stored.
-func (b *Inbox) once(
-	ctx context.Context, d *oncemq.Delivery, fn func(context.Context, *sql.Tx) error, onBegin func(),
-) error {
-	db := otherdb.Or(ctx, b.DB)
+func (b *Inbox) once(ctx context.Context, db backend.Pool, d *oncemq.Delivery, fn txFunc, onBegin func()) error {
 	t, err := b.table(ctx, db)
 	if err != nil {
 		return err
@@ -133,6 +134,10 @@ func (b *Inbox) entryOf(t *table, d *oncemq.Delivery) (e *entry, uses *received.
 // fresh speaks only of tx. A send in the broker's transaction must be made for a repeat too, and the first one after
 // this call is logged as a warning with slog.Default.
 func (b *Inbox) RecordDelivery(ctx context.Context, tx *sql.Tx, d *oncemq.Delivery) (fresh bool, err error) {
+	return b.recordDelivery(ctx, std{tx}, d)
+}
+
+func (b *Inbox) recordDelivery(ctx context.Context, tx querier, d *oncemq.Delivery) (fresh bool, err error) {
 	if err := checkID(d.Message); err != nil {
 		return false, err
 	}
@@ -147,6 +152,10 @@ func (b *Inbox) RecordDelivery(ctx context.Context, tx *sql.Tx, d *oncemq.Delive
 // Record is RecordDelivery for an ID of the caller's choice, which must not be empty. It compares only IDs, so they
 // must be unique among all addresses that this consumer reads.
 func (b *Inbox) Record(ctx context.Context, tx *sql.Tx, id string) (fresh bool, err error) {
+	return b.recordID(ctx, std{tx}, id)
+}
+
+func (b *Inbox) recordID(ctx context.Context, tx querier, id string) (fresh bool, err error) {
 	t, err := b.table(ctx, tx)
 	if err != nil {
 		return false, err
@@ -158,7 +167,7 @@ func (b *Inbox) Record(ctx context.Context, tx *sql.Tx, id string) (fresh bool, 
 	return b.record(ctx, tx, e, uses)
 }
 
-func (b *Inbox) record(ctx context.Context, tx *sql.Tx, e *entry, uses *received.Uses) (fresh bool, err error) {
+func (b *Inbox) record(ctx context.Context, tx querier, e *entry, uses *received.Uses) (fresh bool, err error) {
 	if e.id == "" {
 		return false, ErrNoID
 	}
@@ -180,12 +189,12 @@ func (b *Inbox) record(ctx context.Context, tx *sql.Tx, e *entry, uses *received
 		return false, err
 	}
 	uses.NoteRecorded(e.note(), e.job)
-	noteRecord(ctx, tx, e, uses.Place())
+	noteRecord(tx, e, uses.Place())
 	return true, nil
 }
 
 // beginClaim checks that tx is open, and sets a savepoint if the message may turn out to be obsolete.
-func (e *entry) beginClaim(ctx context.Context, tx *sql.Tx) error {
+func (e *entry) beginClaim(ctx context.Context, tx querier) error {
 	if !e.hasLineage() {
 		return e.checkOpen(ctx, tx)
 	}
@@ -194,12 +203,12 @@ func (e *entry) beginClaim(ctx context.Context, tx *sql.Tx) error {
 			return err
 		}
 	}
-	_, err := tx.ExecContext(ctx, "SAVEPOINT oncesql_claim")
+	_, err := tx.Exec(ctx, "SAVEPOINT oncesql_claim")
 	return explainOpenRows(ctx, tx, e.checkError(ctx, err))
 }
 
 // claimAndClose is claim for a transaction of the program, in which the inbox cannot add rows after the work.
-func (e *entry) claimAndClose(ctx context.Context, tx *sql.Tx) (fresh bool, err error) {
+func (e *entry) claimAndClose(ctx context.Context, tx querier) (fresh bool, err error) {
 	if fresh, err = e.claimOrConfirmRepeat(ctx, tx, e.closingRows()); fresh {
 		err = e.checkNotOvertaken()
 	}
@@ -216,7 +225,7 @@ func (e *entry) claimAndClose(ctx context.Context, tx *sql.Tx) (fresh bool, err 
 }
 
 // claimOrConfirmRepeat is claim for a transaction that the program commits.
-func (e *entry) claimOrConfirmRepeat(ctx context.Context, tx *sql.Tx, more []sideRow) (fresh bool, err error) {
+func (e *entry) claimOrConfirmRepeat(ctx context.Context, tx querier, more []sideRow) (fresh bool, err error) {
 	if fresh, err = e.claim(ctx, tx, more); fresh || err != nil {
 		return fresh, err
 	}
@@ -238,7 +247,7 @@ func (b *Inbox) warnOfLateSend() {
 // retry, and all history that you might replay. To avoid blocking other work, Clean deletes 1,000 rows at a time and
 // pauses after each batch for as long as the batch took.
 func (b *Inbox) Clean(ctx context.Context, before time.Time) (forgotten int64, err error) {
-	t, err := b.table(ctx, b.DB)
+	t, err := b.table(ctx, std{b.DB})
 	if err != nil {
 		return 0, err
 	}
@@ -256,7 +265,7 @@ func (b *Inbox) deleteOld(ctx context.Context, t *table, consumer string, before
 	}
 	for {
 		began := time.Now()
-		n, err := t.exec(ctx, b.DB, template, consumer, before.UnixMilli())
+		n, err := t.exec(ctx, std{b.DB}, template, consumer, before.UnixMilli())
 		deleted += n
 		if n == 0 {
 			return deleted, err

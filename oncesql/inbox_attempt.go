@@ -11,6 +11,7 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/client/received"
+	"github.com/oncemq/oncemq/oncesql/internal/backend"
 )
 
 // attempt is one call of an inbox's function. It adds the message's rows with a marker, calls the function, and
@@ -18,7 +19,7 @@ import (
 type attempt struct {
 	*entry
 	inbox     *Inbox
-	db        *sql.DB
+	db        backend.Pool
 	uses      *received.Uses
 	tx        *transaction
 	inHandler bool   // of Consume
@@ -26,7 +27,7 @@ type attempt struct {
 }
 
 // run claims the entry, and does the work unless the message was handled before.
-func (a *attempt) run(ctx context.Context, fn func(context.Context, *sql.Tx) error) (err error) {
+func (a *attempt) run(ctx context.Context, fn txFunc) (err error) {
 	call := a.uses.CountInboxCall(nil) // tells apart the calls of Handle for one delivery, as for two databases
 	a.job = a.uses.NewWork(a.consumer, a.id, call)
 	if a.tx, err = begin(ctx, a.db, a.dialect, a.inbox.options); err != nil {
@@ -34,7 +35,7 @@ func (a *attempt) run(ctx context.Context, fn func(context.Context, *sql.Tx) err
 	}
 	defer a.tx.rollback(ctx)
 	a.onBegin()
-	a.idleMillis = a.inbox.options.idleMillis()
+	a.idleMillis = a.inbox.options.Idle.Milliseconds()
 	if a.rights, err = a.inbox.rightsOn(ctx, a.table, a.tx); err != nil {
 		return a.failClaim(err)
 	}
@@ -54,8 +55,7 @@ func (a *attempt) run(ctx context.Context, fn func(context.Context, *sql.Tx) err
 	}
 	a.uses.NoteWorking(a.note(), a.job)
 	defer a.uses.NoteWorking("", nil)
-	inboxWork.Store(a.tx.Tx, newWorkIDs(a.entry, a.place, call))
-	defer inboxWork.Delete(a.tx.Tx)
+	a.tx.ids = newWorkIDs(a.entry, a.place, call)
 	if a.hasMarker() {
 		err = a.work(ctx, fn)
 	} else {
@@ -76,7 +76,7 @@ func (a *attempt) skipRepeat(ctx context.Context) error {
 	if a.dialect == sqlite || oncemq.IsRetryLater(verdict) {
 		return verdict
 	}
-	err := a.tx.commitAfter(ctx, func(ctx context.Context, tx *sql.Tx) error { return a.confirmRepeat(ctx, tx) })
+	err := a.tx.commitAfter(ctx, a.confirmRepeat)
 	return cmp.Or(oncemq.RetryLater(err), verdict)
 }
 
@@ -111,7 +111,7 @@ func (a *attempt) failClaim(err error) error {
 }
 
 // work calls fn and commits.
-func (a *attempt) work(ctx context.Context, fn func(context.Context, *sql.Tx) error) error {
+func (a *attempt) work(ctx context.Context, fn txFunc) error {
 	if cause := a.tx.call(ctx, fn, a.commitRule()); cause != nil {
 		if a.markerIsGone(ctx, a.tx) {
 			cause = a.tx.lost(ctx, cause)
@@ -130,7 +130,7 @@ func (a *attempt) work(ctx context.Context, fn func(context.Context, *sql.Tx) er
 	case errors.Is(err, errNoMarker):
 		return a.tx.lost(ctx, nil)
 	default:
-		return explainOpenRows(ctx, a.tx.Tx, a.checkError(ctx, err))
+		return explainOpenRows(ctx, a.tx, a.checkError(ctx, err))
 	}
 }
 
@@ -147,7 +147,7 @@ func (a *attempt) finishLater(ctx context.Context) error {
 }
 
 // workUnmarked is work for rows that are complete from the start, so fn must not commit a part of its work.
-func (a *attempt) workUnmarked(ctx context.Context, fn func(context.Context, *sql.Tx) error) error {
+func (a *attempt) workUnmarked(ctx context.Context, fn txFunc) error {
 	if err := a.tx.run(ctx, fn, commitAtEnd); err != nil {
 		return err
 	}
@@ -228,5 +228,5 @@ func (a *attempt) afterwards(ctx context.Context, step func(context.Context, que
 	a.tx.rollback(ctx)
 	ctx, cancel := cleanupContext(ctx)
 	defer cancel()
-	return a.inConfirmedTx(ctx, a.db, func(ctx context.Context, tx *sql.Tx) error { return step(ctx, tx) })
+	return a.inConfirmedTx(ctx, a.db, step)
 }

@@ -24,16 +24,13 @@ func (e *entry) addNewID(ctx context.Context, q querier, side sideRow) (added bo
 	}
 	const template = "INSERT INTO {table} (consumer, id, handled_at) " +
 		"SELECT * FROM (SELECT %s AS consumer, %s AS id, %d AS handled_at UNION ALL SELECT %s, %s, %d) AS r"
-	result, err := q.ExecContext(ctx, fmt.Sprintf(e.sql(template), e.literal(key(e.consumer)), e.literal(key(e.id)),
+	n, err := q.Exec(ctx, fmt.Sprintf(e.sql(template), e.literal(key(e.consumer)), e.literal(key(e.id)),
 		e.handledAt, e.literal(placesOf(e.consumer)), e.literal(side.id), side.handledAt)+condition)
 	if _, answered := codeOf(err); answered && !oncemq.IsRetryLater(Classify(err)) {
 		return false, nil // only the statement is undone
 	}
-	if err != nil {
+	if n == 0 {
 		return false, classifyOwn(ctx, e.wrap(err))
-	}
-	if n, err := result.RowsAffected(); n == 0 {
-		return false, err
 	}
 	e.table = scoped
 	return true, nil
@@ -66,13 +63,9 @@ func (e *entry) unmarkAtOnce(ctx context.Context, q querier) error {
 		tuples = e.idTuple() + ", " + tuples
 		count++
 	}
-	result, err := q.ExecContext(ctx, fmt.Sprintf(e.sql(template), tuples, e.handledAt, time.Now().UnixMilli()))
-	if err != nil {
-		return classifyOwn(ctx, e.wrap(err))
-	}
-	n, err := result.RowsAffected()
+	n, err := q.Exec(ctx, fmt.Sprintf(e.sql(template), tuples, e.handledAt, time.Now().UnixMilli()))
 	if err == nil && n < 2*int64(count) { // only an updated row counts twice
 		return errNoMarker
 	}
-	return err
+	return classifyOwn(ctx, e.wrap(err))
 }

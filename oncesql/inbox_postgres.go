@@ -34,8 +34,8 @@ func (e *entry) addsAtOnce(rows []sideRow) bool {
 func (e *entry) addIDAtOnce(ctx context.Context, q querier, rows []sideRow) (isNew bool, added rowSet, err error) {
 	var ids string
 	args := append([]any{key(e.consumer), key(e.id), e.handledAt}, e.lists(rows)...)
-	row := q.QueryRowContext(ctx, e.sql(claimSQL), append(args, strconv.FormatInt(e.idleMillis, 10))...)
-	err = row.Scan(&isNew, &ids, &e.scope.role, &e.scope.searchPath, &e.otherKey, new(any), new(any))
+	scan := queryRow(ctx, q, e.sql(claimSQL), append(args, strconv.FormatInt(e.idleMillis, 10))...)
+	err = scan(&isNew, &ids, &e.scope.role, &e.scope.searchPath, &e.otherKey, new(any), new(any))
 	return isNew, setOf(strings.Fields(ids)), classifyOwn(ctx, e.wrap(err))
 }
 
@@ -137,10 +137,6 @@ const (
 // without arguments can share a round trip.
 func (s scope) find(ctx context.Context, q querier, query string) (bool, error) {
 	enter := fmt.Sprintf(enterScope, postgres.literal(s.role), postgres.literal(s.searchPath))
-	result, err := q.ExecContext(ctx, enter+query)
-	if err != nil {
-		return false, err
-	}
-	n, err := result.RowsAffected()
+	n, err := q.Exec(ctx, enter+query)
 	return n > 0, err
 }

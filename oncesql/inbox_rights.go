@@ -23,7 +23,7 @@ func (b *Inbox) rightsOn(ctx context.Context, t *table, q querier) (r rights, er
 	}
 	const query = `SELECT has_column_privilege('{table}', 'handled_at', 'SELECT'),
 		has_column_privilege('{table}', 'handled_at', 'UPDATE')`
-	err = q.QueryRowContext(ctx, t.sql(query)).Scan(&r.read, &r.update)
+	err = queryRow(ctx, q, t.sql(query))(&r.read, &r.update)
 	if r == allRights {
 		b.hasAllRights.Store(true)
 	}

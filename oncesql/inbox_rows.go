@@ -92,10 +92,10 @@ func (e *entry) confirmRepeat(ctx context.Context, q querier) error {
 func (e *entry) noteScope(ctx context.Context, q querier) (err error) {
 	switch {
 	case e.dialect == postgres && e.scope == scope{}:
-		err = q.QueryRowContext(ctx, "SELECT "+scopeColumns).Scan(&e.scope.role, &e.scope.searchPath)
+		err = queryRow(ctx, q, "SELECT "+scopeColumns)(&e.scope.role, &e.scope.searchPath)
 	case e.dialect == mysql && e.schema() == "" && e.home == "":
 		var database string
-		err = q.QueryRowContext(ctx, "SELECT DATABASE()").Scan(&database)
+		err = queryRow(ctx, q, "SELECT DATABASE()")(&database)
 		e.table = e.in(database)
 	}
 	return e.wrap(err)

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/oncesql/internal/backend"
 )
 
 // LastResource commits a broker transaction and a database transaction atomically. The broker prepares its transaction.
@@ -63,11 +64,11 @@ func (r *LastResource) xid(id string) oncemq.XID { return oncemq.XID("oncesql:" 
 // CreateTable creates the table if it does not exist. If it exists, CreateTable takes no lock and needs no permission
 // to create tables, so every process can call it at startup.
 func (r *LastResource) CreateTable(ctx context.Context) error {
-	t, err := r.table(ctx, r.DB)
+	t, err := r.table(ctx, std{r.DB})
 	if err != nil {
 		return err
 	}
-	if err := t.checkLocks(ctx, r.DB, r.SingleWriter); err != nil {
+	if err := t.checkLocks(ctx, std{r.DB}, r.SingleWriter); err != nil {
 		return err
 	}
 	return t.create(ctx, r.DB, r.objects(t.database)...)
@@ -82,16 +83,16 @@ func (r *LastResource) InTx(ctx context.Context, tx *oncemq.Tx, fn func(context.
 }
 
 func (r *LastResource) inTx(ctx context.Context, tx *oncemq.Tx, fn func(context.Context, *sql.Tx) error) error {
-	t, err := r.table(ctx, r.DB)
+	t, err := r.table(ctx, std{r.DB})
 	if err != nil {
 		return abort(ctx, tx, err)
 	}
-	sqlTx, err := begin(ctx, r.DB, t.dialect, txOptions{})
+	sqlTx, err := begin(ctx, poolOf(r.DB), t.dialect, backend.Options{})
 	if err != nil {
 		return abort(ctx, tx, err)
 	}
 	defer sqlTx.rollback(ctx)
-	if err := sqlTx.run(ctx, fn, commitRule{}); err != nil {
+	if err := sqlTx.run(ctx, ofProgram(backend.FuncOf(fn)), commitRule{}); err != nil {
 		return abort(ctx, tx, err)
 	}
 	return r.commit(ctx, t, tx, sqlTx)
@@ -108,15 +109,16 @@ func (r *LastResource) inTx(ctx context.Context, tx *oncemq.Tx, fn func(context.
 //     oncemq.ErrExpired, the database has committed, but the broker has no record of tx for Client's user.
 //   - If it wraps oncemq.ErrHeuristic, the two differ and need manual repair; Outcome is the broker's.
 func (r *LastResource) Commit(ctx context.Context, tx *oncemq.Tx, sqlTx *sql.Tx) error {
-	t, err := r.table(ctx, sqlTx)
+	conn := &stdConn{std: std{sqlTx}, tx: sqlTx}
+	t, err := r.table(ctx, conn)
 	if err == nil {
-		err = t.checkOpen(ctx, sqlTx)
+		err = t.checkOpen(ctx, conn)
 	}
 	if err != nil {
 		_ = sqlTx.Rollback()
 		return r.backoff.after(ctx, tx, abort(ctx, tx, err))
 	}
-	return r.backoff.after(ctx, tx, r.commit(ctx, t, tx, &transaction{Tx: sqlTx, dialect: t.dialect}))
+	return r.backoff.after(ctx, tx, r.commit(ctx, t, tx, &transaction{Conn: conn, dialect: t.dialect, cancel: func() {}}))
 }
 
 func (r *LastResource) commit(ctx context.Context, t *table, tx *oncemq.Tx, sqlTx *transaction) error {
@@ -127,7 +129,7 @@ func (r *LastResource) commit(ctx context.Context, t *table, tx *oncemq.Tx, sqlT
 		// waits for its lock, or knows that it will never exist.
 		_, err = t.exec(ctx, sqlTx, insertCommit, r.Name, id)
 	}
-	if err = explainOpenRows(ctx, sqlTx.Tx, err); err == nil {
+	if err = explainOpenRows(ctx, sqlTx, err); err == nil {
 		err = tx.Prepare(ctx, r.xid(id))
 	}
 	if err != nil {
@@ -208,7 +210,7 @@ func rolledBack(id oncemq.TxID, cause error) error {
 // It returns true only once no failover can remove the row.
 func (r *LastResource) committed(ctx context.Context, t *table, id string) (bool, error) {
 	errMissing := errors.New("the row is missing") // it rolls back the insert
-	err := t.inConfirmedTx(ctx, r.DB, func(ctx context.Context, tx *sql.Tx) error {
+	err := t.inConfirmedTx(ctx, poolOf(r.DB), func(ctx context.Context, tx querier) error {
 		switch n, err := t.exec(ctx, tx, insertCommit, r.Name, id); {
 		case err != nil:
 			return err
@@ -229,7 +231,7 @@ func (r *LastResource) committed(ctx context.Context, t *table, id string) (bool
 }
 
 // writeForReplica makes the commit of tx wait for a semi-synchronous replica, if there is one. It leaves no row.
-func (r *LastResource) writeForReplica(ctx context.Context, t *table, tx *sql.Tx) error {
+func (r *LastResource) writeForReplica(ctx context.Context, t *table, tx querier) error {
 	if hasReplica, err := t.dialect.hasReplica(ctx, tx); !hasReplica {
 		return t.wrap(err)
 	}
@@ -245,7 +247,7 @@ const deleteCommit = "DELETE FROM {table} WHERE name = ? AND id = ?"
 
 // forget deletes the row of a transaction that the broker has committed.
 func (r *LastResource) forget(ctx context.Context, t *table, id string) error {
-	_, err := t.exec(ctx, r.DB, deleteCommit, r.Name, id)
+	_, err := t.exec(ctx, std{r.DB}, deleteCommit, r.Name, id)
 	return err
 }
 
@@ -284,14 +286,14 @@ func (r *LastResource) resolve(ctx context.Context, t *table, id string) error {
 // a Commit in flight. The error joins those of all transactions that it could not complete. oncemq.ErrHeuristic among
 // them needs manual repair.
 func (r *LastResource) Recover(ctx context.Context) error {
-	t, err := r.table(ctx, r.DB)
+	t, err := r.table(ctx, std{r.DB})
 	if err != nil {
 		return err
 	}
-	if err := t.checkLocks(ctx, r.DB, r.SingleWriter); err != nil {
+	if err := t.checkLocks(ctx, std{r.DB}, r.SingleWriter); err != nil {
 		return err
 	}
-	ids, err := queryAll(ctx, r.DB, oneText, t.sql("SELECT id FROM {table} WHERE name = ?"), r.Name)
+	ids, err := queryAll(ctx, std{r.DB}, oneText, t.sql("SELECT id FROM {table} WHERE name = ?"), r.Name)
 	if err != nil {
 		return t.wrap(err)
 	}

@@ -6,7 +6,6 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
-	"sync"
 
 	"github.com/oncemq/oncemq"
 )
@@ -26,23 +25,13 @@ func isBusy(err error) bool {
 // it before the rollback, which closes them.
 func explainOpenRows(ctx context.Context, q querier, err error) error {
 	cause := err
-	if tx, ok := q.(*sql.Tx); ok && errors.Is(err, driver.ErrBadConn) { // pgx tells the cause only to Prepare
+	if tx, ok := q.Owner().(*sql.Tx); ok && errors.Is(err, driver.ErrBadConn) { // pgx tells the cause only to Prepare
 		_, cause = tx.PrepareContext(ctx, "SELECT 1") // the end of tx closes the statement
 	}
 	if isBusy(cause) {
 		return ErrRowsOpen
 	}
 	return err
-}
-
-// lent maps the *sql.Tx of each running function to its *transaction.
-var lent sync.Map
-
-// lenderOf returns the transaction in which a function runs that was given q, or nil.
-func lenderOf(q querier) *transaction {
-	found, _ := lent.Load(q)
-	tx, _ := found.(*transaction)
-	return tx
 }
 
 // hasUnreadRows asks go-sql-driver, which would answer a statement by closing the connection. The only other reason for

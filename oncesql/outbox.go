@@ -64,7 +64,7 @@ func (o *Outbox) table(ctx context.Context, q querier) (*table, error) {
 // permission, or cannot lock the table within 2 s, it only logs a warning. Such a table takes messages, but no relay
 // sends them, and Status fails.
 func (o *Outbox) CreateTable(ctx context.Context) error {
-	t, err := o.table(ctx, o.DB)
+	t, err := o.table(ctx, std{o.DB})
 	if err != nil {
 		return err
 	}
@@ -109,7 +109,11 @@ const maxMessage = 64 << 20
 // 16 MiB by default, or 64 MiB on MySQL. Add refuses a larger one, and tx stays usable.
 //
 // Add returns ErrTxEnded if tx is no longer open. Begin tx with [InTx] to check that at its end too.
-func (o *Outbox) Add(ctx context.Context, tx *sql.Tx, m *oncemq.Message) (err error) {
+func (o *Outbox) Add(ctx context.Context, tx *sql.Tx, m *oncemq.Message) error {
+	return o.addIn(ctx, std{tx}, m)
+}
+
+func (o *Outbox) addIn(ctx context.Context, tx querier, m *oncemq.Message) (err error) {
 	if m.TTL > 0 && m.TTL <= max(m.DeliveryDelay, time.Until(m.DeliveryTime)) {
 		return errors.New("oncesql: the message would expire before it is due: make its TTL longer than its delay")
 	}
@@ -134,7 +138,7 @@ func (o *Outbox) Add(ctx context.Context, tx *sql.Tx, m *oncemq.Message) (err er
 	return explainOpenRows(ctx, tx, err)
 }
 
-func (o *Outbox) add(ctx context.Context, tx *sql.Tx, own oncemq.Message, row *received.Row) error {
+func (o *Outbox) add(ctx context.Context, tx querier, own oncemq.Message, row *received.Row) error {
 	encoded, err := own.MarshalBinary()
 	if err != nil {
 		return err
@@ -152,7 +156,8 @@ func (o *Outbox) add(ctx context.Context, tx *sql.Tx, own oncemq.Message, row *r
 	if err != nil {
 		return err
 	}
-	if _, inInbox := inboxWork.Load(tx); !inInbox || t.dialect != postgres { // an inbox checks that at its end
+	lender := lenderOf(tx)
+	if lender == nil || lender.ids == nil || t.dialect != postgres { // an inbox checks that at its end
 		if err := t.checkOpen(ctx, tx); err != nil {
 			return err
 		}
@@ -172,10 +177,10 @@ func (o *Outbox) add(ctx context.Context, tx *sql.Tx, own oncemq.Message, row *r
 			return err
 		}
 	}
-	if o.owner != nil {
-		o.owner.noteSend(tx, order, encoded)
+	if err = o.insert(ctx, t, tx, order, encoded); err == nil && lender != nil {
+		lender.noteSend(order, encoded)
 	}
-	return o.insert(ctx, t, tx, order, encoded)
+	return err
 }
 
 const (
@@ -186,12 +191,12 @@ const (
 )
 
 // checkSize refuses a message that MariaDB would answer by closing the connection.
-func (o *Outbox) checkSize(ctx context.Context, t *table, tx *sql.Tx, size int) error {
+func (o *Outbox) checkSize(ctx context.Context, t *table, tx querier, size int) error {
 	if t.dialect != mysql || size <= smallMessage {
 		return nil
 	}
 	var packet int
-	if err := tx.QueryRowContext(ctx, "SELECT @@max_allowed_packet").Scan(&packet); err != nil {
+	if err := queryRow(ctx, tx, "SELECT @@max_allowed_packet")(&packet); err != nil {
 		return classifyOwn(ctx, t.wrap(err))
 	}
 	if size+packetOverhead > packet {
@@ -201,7 +206,7 @@ func (o *Outbox) checkSize(ctx context.Context, t *table, tx *sql.Tx, size int) 
 	return nil
 }
 
-func (o *Outbox) insert(ctx context.Context, t *table, tx *sql.Tx, order int64, encoded []byte) error {
+func (o *Outbox) insert(ctx context.Context, t *table, tx querier, order int64, encoded []byte) error {
 	template := "INSERT INTO {table} (order_key, message) VALUES (?, ?) {to disk}" // before a relay can see the row
 	if t.dialect == postgres && !o.PollOnly {
 		template += ", pg_notify('{index}', '')"
@@ -211,7 +216,7 @@ func (o *Outbox) insert(ctx context.Context, t *table, tx *sql.Tx, order int64, 
 		return err
 	}
 	// A driver that interpolates arguments would escape the message, which can double its size.
-	statement, err := tx.PrepareContext(ctx, t.sql(template))
+	statement, err := tx.Owner().(*sql.Tx).PrepareContext(ctx, t.sql(template))
 	if err == nil {
 		_, err = statement.ExecContext(ctx, order, encoded)
 		err = cmp.Or(err, statement.Close())

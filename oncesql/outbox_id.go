@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"database/sql"
 	"fmt"
 	"maps"
 	"sync"
@@ -26,9 +25,6 @@ type workIDs struct {
 	added map[string]int // by the hash of their content
 }
 
-// inboxWork maps the *sql.Tx of each running function of an inbox to its *workIDs.
-var inboxWork sync.Map
-
 // newWorkIDs gives no two deliveries of a message the same IDs, except through a replay. An earlier one may have
 // committed equal messages in another database, or after a rollback to a savepoint, and those are no repeats.
 func newWorkIDs(e *entry, place received.Place, call int) *workIDs {
@@ -46,16 +42,17 @@ func recordedWorkOf(m *oncemq.Message) *received.Work {
 }
 
 // identify gives m its lineage, and a duplicate ID if it has none. work is the result of recordedWorkOf.
-func identify(ctx context.Context, tx *sql.Tx, m *oncemq.Message, work *received.Work) (err error) {
+func identify(ctx context.Context, tx querier, m *oncemq.Message, work *received.Work) (err error) {
 	hasID := m.DuplicateID != ""
-	running, isRunning := inboxWork.Load(tx)
-	if isRunning {
-		work = running.(*workIDs).job
+	lender := lenderOf(tx)
+	inInbox := lender != nil && lender.ids != nil
+	if inInbox {
+		work = lender.ids.job
 	}
 	switch {
 	case hasID:
-	case isRunning:
-		m.DuplicateID, err = running.(*workIDs).derive(*m)
+	case inInbox:
+		m.DuplicateID, err = lender.ids.derive(*m)
 	default:
 		m.DuplicateID, work, err = idAfterRecord(ctx, tx, m, work)
 	}

@@ -2,7 +2,6 @@ package oncesql
 
 import (
 	"context"
-	"database/sql"
 )
 
 // These keys are locked like groups. No orderKey is negative.
@@ -41,13 +40,12 @@ const lockGroupSQL = `SELECT
 FROM (SELECT COALESCE(NULLIF(current_setting('oncesql.{index}', true), ''), '0')::int AS n OFFSET 0) AS calls`
 
 // lockGroup keeps other transactions from adding to a group until tx ends.
-func (t *table) lockGroup(ctx context.Context, tx *sql.Tx, key int64) error {
+func (t *table) lockGroup(ctx context.Context, tx querier, key int64) error {
 	if t.dialect != postgres {
 		return t.lock(ctx, tx, key)
 	}
 	var calls int
-	err := tx.QueryRowContext(ctx, t.sql(lockGroupSQL), t.advisory(key), t.advisory(allGroupsKey)).
-		Scan(new(any), new(any), &calls)
+	err := queryRow(ctx, tx, t.sql(lockGroupSQL), t.advisory(key), t.advisory(allGroupsKey))(new(any), new(any), &calls)
 	if err != nil || calls%escalateAt != 0 {
 		return classifyOwn(ctx, t.wrap(err))
 	}
@@ -66,7 +64,7 @@ WHERE CASE WHEN own < $1 OR needed * 2 <= room THEN false WHEN needed > room THE
 	ELSE pg_try_advisory_xact_lock($2) END`
 
 // escalate locks all groups if the lock table has too little space for tx.
-func (t *table) escalate(ctx context.Context, tx *sql.Tx) error {
+func (t *table) escalate(ctx context.Context, tx querier) error {
 	must, err := hasRow(ctx, tx, mustEscalateSQL, escalateAt, t.advisory(escalationKey))
 	if err != nil || !must {
 		return classifyOwn(ctx, t.wrap(err))

@@ -57,7 +57,7 @@ func annotate(m *oncemq.Message, key, value string) {
 }
 
 // replaceRivals returns an error unless all rivals of row were rolled back. Call it before the insert. row may be nil.
-func (t *table) replaceRivals(ctx context.Context, tx *sql.Tx, row *received.Row) error {
+func (t *table) replaceRivals(ctx context.Context, tx querier, row *received.Row) error {
 	if row == nil {
 		return nil
 	}
@@ -72,11 +72,11 @@ func (t *table) replaceRivals(ctx context.Context, tx *sql.Tx, row *received.Row
 		rival.Forget()
 	}
 	var own storedRow
-	if undone, ok := running.Load(tx); ok {
-		own.undone = undone.(*atomic.Bool)
+	if lender := lenderOf(tx); lender != nil {
+		own.undone = lender.hasFailed
 	}
 	if t.dialect == postgres {
-		err := tx.QueryRowContext(ctx, "SELECT "+serverStart+", txid_current()").Scan(&own.server, &own.txid)
+		err := queryRow(ctx, tx, "SELECT "+serverStart+", txid_current()")(&own.server, &own.txid)
 		if err != nil {
 			return classifyOwn(ctx, t.wrap(err))
 		}
@@ -87,14 +87,14 @@ func (t *table) replaceRivals(ctx context.Context, tx *sql.Tx, row *received.Row
 
 // checkRolledBack rejects the message unless InTx or PostgreSQL knows that a row was rolled back.
 // A row that is merely gone may have been relayed. Another attempt could then begin with the next part, and lose it.
-func (t *table) checkRolledBack(ctx context.Context, tx *sql.Tx, row storedRow) error {
+func (t *table) checkRolledBack(ctx context.Context, tx querier, row storedRow) error {
 	if row.undone != nil && row.undone.Load() {
 		return nil
 	}
 	var status sql.NullString
 	if t.dialect == postgres {
 		query := t.sql("SELECT CASE WHEN " + serverStart + " = ? THEN txid_status(?) END")
-		if err := tx.QueryRowContext(ctx, query, row.server, row.txid).Scan(&status); err != nil {
+		if err := queryRow(ctx, tx, query, row.server, row.txid)(&status); err != nil {
 			return classifyOwn(ctx, t.wrap(err))
 		}
 	}

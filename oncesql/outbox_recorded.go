@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"database/sql"
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/client/received"
-	"github.com/oncemq/oncemq/internal/client/sqltx"
 )
 
 // recordedWork is the work that follows Record or RecordDelivery in a transaction of the program.
@@ -19,20 +17,20 @@ type recordedWork struct {
 
 // noteRecord lets outboxes derive IDs from a delivery that tx has recorded. That holds only for a delivery's first
 // record: a later one may be a retry or be for another database, whose equal messages must not pass for repeats.
-func noteRecord(ctx context.Context, tx *sql.Tx, e *entry, place received.Place) {
+func noteRecord(tx querier, e *entry, place received.Place) {
 	var latest *recordedWork
 	if e.job.IsFirstRecord {
 		latest = &recordedWork{e, newWorkIDs(e, place, 0)}
 	}
-	sqltx.Memo(ctx, tx).Store(latest)
+	memoOf(tx.Owner()).Store(latest)
 }
 
 // idAfterRecord returns a duplicate ID for a message that is added outside an inbox's function, and the work to name in
 // its lineage. copied is the result of recordedWorkOf.
 func idAfterRecord(
-	ctx context.Context, tx *sql.Tx, m *oncemq.Message, copied *received.Work,
+	ctx context.Context, tx querier, m *oncemq.Message, copied *received.Work,
 ) (string, *received.Work, error) {
-	latest, _ := sqltx.Memo(ctx, tx).Load().(*recordedWork)
+	latest, _ := memoOf(tx.Owner()).Load().(*recordedWork)
 	if latest == nil || (copied != nil && copied != latest.ids.job) {
 		return rand.Text(), copied, nil
 	}
@@ -51,7 +49,7 @@ func idAfterRecord(
 }
 
 // tryToAddSteps leaves tx usable if a change of its role or search path has hidden the inbox's table.
-func (r *recordedWork) tryToAddSteps(ctx context.Context, tx *sql.Tx, w *received.Work) (added bool, err error) {
+func (r *recordedWork) tryToAddSteps(ctx context.Context, tx querier, w *received.Work) (added bool, err error) {
 	if err := r.entry.checkOpen(ctx, tx); err != nil {
 		return false, err
 	}

@@ -89,21 +89,21 @@ func (t *table) canMark(ctx context.Context, q querier) (bool, error) {
 
 // upgrade gives an outbox table its current form, wholly or not at all.
 func (t *table) upgrade(ctx context.Context, db *sql.DB) error {
-	if done, err := t.isUpgraded(ctx, db); err != nil || done {
+	if done, err := t.isUpgraded(ctx, std{db}); err != nil || done {
 		return t.wrap(err)
 	}
-	return t.wrap(inTx(ctx, db, func(tx *sql.Tx) error { return t.upgradeIn(ctx, tx) }))
+	return t.wrap(inTx(ctx, db, func(tx querier) error { return t.upgradeIn(ctx, tx) }))
 }
 
-func (t *table) upgradeIn(ctx context.Context, tx *sql.Tx) error {
-	if _, err := tx.ExecContext(ctx, t.sql(upgradeLocks[t.dialect])); err != nil {
+func (t *table) upgradeIn(ctx context.Context, tx querier) error {
+	if _, err := tx.Exec(ctx, t.sql(upgradeLocks[t.dialect])); err != nil {
 		return err
 	}
 	if done, err := t.isUpgraded(ctx, tx); err != nil || done {
 		return err
 	}
 	for _, template := range upgrades[t.dialect] {
-		if _, err := tx.ExecContext(ctx, t.outboxSQL(template)); err != nil {
+		if _, err := tx.Exec(ctx, t.outboxSQL(template)); err != nil {
 			return err
 		}
 	}

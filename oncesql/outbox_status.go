@@ -31,11 +31,11 @@ var errOldTable = errors.New("the table has the form of v0.5.0, or is missing: c
 // Status reports on the table. Any process can call it, whether or not it runs a relay. It reads every row, so call it
 // at the pace of a metrics scrape. It fails for a table that CreateTable has not upgraded.
 func (o *Outbox) Status(ctx context.Context) (s OutboxStatus, err error) {
-	t, err := o.table(ctx, o.DB)
+	t, err := o.table(ctx, std{o.DB})
 	if err != nil {
 		return s, err
 	}
-	upgraded, err := t.isUpgraded(ctx, o.DB)
+	upgraded, err := t.isUpgraded(ctx, std{o.DB})
 	if err != nil {
 		return s, t.wrap(err)
 	}
@@ -44,11 +44,11 @@ func (o *Outbox) Status(ctx context.Context) (s OutboxStatus, err error) {
 	}
 	var ageMillis int64
 	totals := t.outboxSQL("SELECT count(*), count(blocked_group), COALESCE({now} - MIN(added_at), 0) FROM {table}")
-	if err := o.DB.QueryRowContext(ctx, totals).Scan(&s.Rows, &s.BlockedRows, &ageMillis); err != nil {
+	if err := queryRow(ctx, std{o.DB}, totals)(&s.Rows, &s.BlockedRows, &ageMillis); err != nil {
 		return s, t.wrap(err)
 	}
 	s.OldestAge = time.Duration(max(ageMillis, 0)) * time.Millisecond
-	s.Blocked, err = queryAll(ctx, o.DB,
+	s.Blocked, err = queryAll(ctx, std{o.DB},
 		func(b *Blockage) []any { return []any{&b.Address, &b.Reason, &b.Rows, &b.FirstSeq} },
 		t.sql("SELECT blocked_address, blocked_reason, count(*), MIN(seq) FROM {table} WHERE blocked_address > '' "+
 			"GROUP BY blocked_address, blocked_reason ORDER BY MIN(seq) LIMIT 100"))

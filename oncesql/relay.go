@@ -3,7 +3,6 @@ package oncesql
 import (
 	"cmp"
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 	"slices"
@@ -126,11 +125,11 @@ var errCannotMark = errors.New("it is missing, lacks columns, or may not be upda
 
 // checkTable returns the table if the relay can mark its rows.
 func (r *relay) checkTable(ctx context.Context) (*table, error) {
-	t, err := r.table(ctx, r.DB)
+	t, err := r.table(ctx, std{r.DB})
 	if err != nil {
 		return nil, err
 	}
-	if marks, err := t.canMark(ctx, r.DB); !marks {
+	if marks, err := t.canMark(ctx, std{r.DB}); !marks {
 		return nil, t.wrap(cmp.Or(err, errCannotMark))
 	}
 	return t, nil
@@ -139,7 +138,7 @@ func (r *relay) checkTable(ctx context.Context) (*table, error) {
 // continueRound retries the next address that has blocked rows.
 func (r *relay) continueRound(ctx context.Context, t *table) error {
 	last := r.turn // a late try may outlast this call
-	find := func(ctx context.Context) (string, error) { return t.nextBlocked(ctx, r.DB, last) }
+	find := func(ctx context.Context) (string, error) { return t.nextBlocked(ctx, std{r.DB}, last) }
 	next, err := askForRelay(ctx, r, find, nil)
 	if err != nil {
 		return err
@@ -236,13 +235,13 @@ func (r *relay) move(ctx context.Context, t *table, s selection) (batch []*row, 
 	}
 	settle := func(ctx context.Context, q querier) error { return t.wrap(t.settleBatch(ctx, q, s, batch)) }
 	if t.dialect == sqlite { // a transaction would lock out all writers while the relay waits for the broker
-		if err := read(ctx, r.DB); err != nil || len(batch) == 0 {
+		if err := read(ctx, std{r.DB}); err != nil || len(batch) == 0 {
 			return nil, err
 		}
 		if err := r.courier.deliver(ctx, batch, step, func() error { return nil }); err != nil {
 			return nil, err
 		}
-		return batch, inTx(ctx, r.DB, func(tx *sql.Tx) error { return settle(ctx, tx) })
+		return batch, inTx(ctx, r.DB, func(tx querier) error { return settle(ctx, tx) })
 	}
 	send := func(l *lease) error {
 		deliver := func(held context.Context) error {

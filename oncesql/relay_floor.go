@@ -71,7 +71,7 @@ func (f *floor) review(ctx context.Context, t *table, q querier) error {
 		f.recheckIn = recheckReviews + pages/recheckPages
 	}
 	if start < f.settled {
-		err = q.QueryRowContext(ctx, t.sql("SELECT LEAST(("+firstNewSQL+") - 1, ?)"), start, f.settled).Scan(&f.seq)
+		err = queryRow(ctx, q, t.sql("SELECT LEAST(("+firstNewSQL+") - 1, ?)"), start, f.settled)(&f.seq)
 	} else if pages >= costlyPages && f.settled == f.drawn {
 		err = f.draw(ctx, t, q)
 	}
@@ -96,13 +96,13 @@ func pagesOf(plan []string) (pages int) {
 
 // draw notes a new number, and then who may have a lower one. An insert locks the table before it draws.
 func (f *floor) draw(ctx context.Context, t *table, q querier) (err error) {
-	if _, err := q.ExecContext(ctx, t.sql(drawSQL)); err != nil {
+	if _, err := q.Exec(ctx, t.sql(drawSQL)); err != nil {
 		return err
 	}
 	if f.writers, err = queryAll(ctx, q, oneText, writersSQL); err != nil {
 		return err
 	}
-	return q.QueryRowContext(ctx, "SELECT GREATEST(current_setting('oncesql.drawn')::bigint, $1)", f.drawn).Scan(&f.drawn)
+	return queryRow(ctx, q, "SELECT GREATEST(current_setting('oncesql.drawn')::bigint, $1)", f.drawn)(&f.drawn)
 }
 
 func (f *floor) settle(ctx context.Context, q querier) error {

@@ -89,7 +89,7 @@ func (l *lease) end(ctx context.Context, how string) error {
 	defer func() { _ = l.conn.Close() }()
 	return l.do(ctx, func(ctx context.Context, _ querier) error {
 		statements := append([]string{how}, afterLease[l.dialect]...)
-		return l.dialect.confirmCommit(ctx, l.conn, func() error { return l.exec(ctx, statements...) })
+		return l.dialect.confirmCommit(ctx, (&stdConn{conn: l.conn}).TakeWarning, func() error { return l.exec(ctx, statements...) })
 	})
 }
 
@@ -109,7 +109,7 @@ func (l *lease) do(ctx context.Context, step func(context.Context, querier) erro
 	sent := time.Now()
 	limited, cancel := context.WithTimeout(ctx, silenceLimit)
 	defer cancel()
-	err := step(limited, l.conn)
+	err := step(limited, std{l.conn})
 	if err == nil {
 		l.confirmed = sent
 	} else if limited.Err() != nil {

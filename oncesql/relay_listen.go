@@ -26,7 +26,7 @@ func (r *relay) listen(ctx context.Context, wake chan<- struct{}) {
 
 // listenOnce listens on one connection until that fails. It returns nil if notifications are not supported.
 func (r *relay) listenOnce(ctx context.Context, wake chan<- struct{}) error {
-	t, err := r.table(ctx, r.DB)
+	t, err := r.table(ctx, std{r.DB})
 	if err != nil || t.dialect != postgres {
 		return err
 	}
@@ -38,7 +38,7 @@ func (r *relay) listenOnce(ctx context.Context, wake chan<- struct{}) error {
 	if ok, err := r.hearsNotifications(ctx, conn); !ok {
 		return err
 	}
-	if _, err := t.exec(ctx, conn, "LISTEN {index}"); err != nil {
+	if _, err := t.exec(ctx, std{conn}, "LISTEN {index}"); err != nil {
 		return err
 	}
 	return conn.Raw(func(driverConn any) (err error) {

@@ -58,8 +58,7 @@ func (t *table) lockRelay(ctx context.Context, tx querier) (hasStandby bool, err
 	}
 	var readOnly bool
 	limit := strconv.FormatInt(silenceLimit.Milliseconds(), 10)
-	err = tx.QueryRowContext(ctx, t.sql(lockRelaySQL), t.advisory(relayKey), limit).
-		Scan(&readOnly, new(any), new(any), &hasStandby)
+	err = queryRow(ctx, tx, t.sql(lockRelaySQL), t.advisory(relayKey), limit)(&readOnly, new(any), new(any), &hasStandby)
 	if readOnly { // it could send rows but not delete them, and a standby's lock keeps nobody out
 		err = errReadOnly
 	}
@@ -132,7 +131,7 @@ func (t *table) confirmBatch(ctx context.Context, q querier, batch []*row) error
 		return writeAndUndo(ctx, q, t.sql(deleteList)+seqList(batch))
 	}
 	for range 2 {
-		if _, err := q.ExecContext(ctx, t.sql(flipGroup), batch[0].seq); err != nil {
+		if _, err := q.Exec(ctx, t.sql(flipGroup), batch[0].seq); err != nil {
 			return err
 		}
 	}
@@ -155,7 +154,7 @@ func (t *table) settleBatch(ctx context.Context, q querier, s selection, batch [
 	update := t.outboxSQL("UPDATE {table} {by seq} SET blocked_address = ?, blocked_reason = ?, " +
 		"blocked_group = order_key WHERE blocked_reason <> ? AND seq IN ")
 	for m, rows := range marks {
-		if _, err := q.ExecContext(ctx, update+seqList(rows), m.address, m.reason, m.reason); err != nil {
+		if _, err := q.Exec(ctx, update+seqList(rows), m.address, m.reason, m.reason); err != nil {
 			return err
 		}
 	}
@@ -165,7 +164,7 @@ func (t *table) settleBatch(ctx context.Context, q querier, s selection, batch [
 	if t.dialect == mysql {
 		return t.deleteByKey(ctx, q, sent)
 	}
-	_, err := q.ExecContext(ctx, t.sql(deleteList)+seqList(sent))
+	_, err := q.Exec(ctx, t.sql(deleteList)+seqList(sent))
 	return err
 }
 
@@ -179,12 +178,12 @@ func (t *table) deleteByKey(ctx context.Context, q querier, rows []*row) error {
 	for _, x := range rows {
 		selects = append(selects, fmt.Sprintf("SELECT %d AS n", x.seq))
 	}
-	_, err := q.ExecContext(ctx, fmt.Sprintf(t.outboxSQL(join), strings.Join(selects, " UNION ALL ")))
+	_, err := q.Exec(ctx, fmt.Sprintf(t.outboxSQL(join), strings.Join(selects, " UNION ALL ")))
 	if code, _ := codeOf(err); code.number != mysqlUnsafeUpdate {
 		return err
 	}
 	for one := range slices.Chunk(rows, 1) {
-		if _, err := q.ExecContext(ctx, t.sql(deleteList)+seqList(one)); err != nil {
+		if _, err := q.Exec(ctx, t.sql(deleteList)+seqList(one)); err != nil {
 			return err
 		}
 	}

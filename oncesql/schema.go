@@ -26,9 +26,9 @@ const mysqlThisTable = "table_schema = COALESCE(NULLIF(?, ''), DATABASE()) AND t
 // still needs a permission, and waits for a table lock that then blocks all workers.
 func (t *table) create(ctx context.Context, db *sql.DB, objects ...object) error {
 	for _, o := range objects {
-		exists, err := t.has(ctx, db, o)
+		exists, err := t.has(ctx, std{db}, o)
 		if err == nil && !exists {
-			err = inTx(ctx, db, func(tx *sql.Tx) error { return t.createMissing(ctx, tx, o) })
+			err = inTx(ctx, db, func(tx querier) error { return t.createMissing(ctx, tx, o) })
 		}
 		if err != nil {
 			return err
@@ -41,7 +41,7 @@ func (t *table) create(ctx context.Context, db *sql.DB, objects ...object) error
 const lockCreation = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; " +
 	"SELECT pg_advisory_xact_lock(hashtext('oncesql {table}'))"
 
-func (t *table) createMissing(ctx context.Context, tx *sql.Tx, o object) error {
+func (t *table) createMissing(ctx context.Context, tx querier, o object) error {
 	if t.dialect == postgres { // PostgreSQL refuses the second of two concurrent CREATEs
 		if _, err := t.exec(ctx, tx, lockCreation); err != nil {
 			return err

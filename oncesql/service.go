@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/oncesql/internal/otherdb"
+	"github.com/oncemq/oncemq/oncesql/internal/backend"
 )
 
 // Service is a program's one connection between the broker and its database. It handles messages (see [Handle]), and
@@ -54,11 +54,10 @@ type ServiceOptions struct {
 type service struct {
 	name, urls string
 	opts       ServiceOptions
-	pool       otherdb.Pool
+	pool       backend.Database
 	tables     serviceTables
 	life       life
 	reporting  sync.Mutex
-	sends      sync.Map // maps the *sql.Tx of each call of Deliver to its *[]row
 }
 
 const (
@@ -75,22 +74,13 @@ func NewService(name, urls string, db *sql.DB, opts *ServiceOptions) (*Service[*
 		return nil, errors.New("oncesql: the service's database is nil")
 	}
 	s := new(Service[*sql.Tx])
-	if err := s.init(name, urls, sqlPool{db}, opts); err != nil {
+	if err := s.init(name, urls, poolOf(db), opts); err != nil {
 		return nil, err
 	}
 	return s, nil
 }
 
-func init() {
-	type initializer interface {
-		init(name, urls string, pool otherdb.Pool, opts *ServiceOptions) error
-	}
-	otherdb.InitService = func(s any, name, urls string, pool otherdb.Pool, opts any) error {
-		return s.(initializer).init(name, urls, pool, opts.(*ServiceOptions))
-	}
-}
-
-func (s *Service[Tx]) init(name, urls string, pool otherdb.Pool, opts *ServiceOptions) error {
+func (s *Service[Tx]) init(name, urls string, pool backend.Database, opts *ServiceOptions) error {
 	s.core = &service{name: name, urls: urls, pool: pool, opts: *cmp.Or(opts, new(ServiceOptions))}
 	s.core.tables.preparing = make(chan struct{}, 1)
 	return s.core.complete()
@@ -155,17 +145,12 @@ func (s *Service[Tx]) Send(ctx context.Context, tx Tx, address string, value any
 		return err
 	}
 	m.To = address
-	return s.core.pool.AsSQL(ctx, tx, func(ctx context.Context, view *sql.Tx) error {
-		outbox, err := s.core.outboxFor(ctx, view)
-		if err != nil {
-			return err
-		}
-		err = outbox.Add(ctx, view, m)
-		if w := workIn(ctx); err == nil && w != nil && w.view == view {
-			w.hasSent.Store(true)
-		}
+	q := s.core.pool.QuerierOf(tx)
+	outbox, err := s.core.outboxFor(ctx, q)
+	if err != nil {
 		return err
-	})
+	}
+	return outbox.addIn(ctx, q, m)
 }
 
 // compose returns a new message.
@@ -229,15 +214,12 @@ func (s *Service[Tx]) TransactionAt(
 	}
 	ctx, cancel := context.WithTimeout(ctx, core.opts.Timeout)
 	defer cancel()
-	w := new(work)
-	call := func(ctx context.Context, view *sql.Tx) error {
-		return core.call(ctx, view, func(tx any) error {
-			return w.run(ctx, view, func(ctx context.Context) error { return fn(ctx, tx.(Tx)) })
-		})
+	call := func(ctx context.Context, tx *transaction) error {
+		return core.call(ctx, tx, func(native any) error { return new(work).run(ctx, backend.FuncOf(fn), native) })
 	}
 	options := optionsFor(level, core.opts.Timeout)
-	return inCheckedTx(ctx, core.pool.Work(), options, commitRule{}, call, func(tx *transaction) error {
-		if !w.hasSent.Load() {
+	return t.inbox.inCheckedTx(ctx, core.pool.Pool(), options, commitRule{}, call, func(tx *transaction) error {
+		if !tx.hasSent.Load() {
 			if err := newEntry(t.inbox, core.name, "").confirmRepeat(ctx, tx); err != nil {
 				return err
 			}
@@ -255,20 +237,4 @@ func explainCommit(err error) error {
 		return err
 	}
 	return fmt.Errorf("%w: %w", ErrCommitUnknown, err)
-}
-
-// sqlPool is a pool of database/sql.
-type sqlPool struct{ db *sql.DB }
-
-func (p sqlPool) DB() *sql.DB   { return p.db }
-func (p sqlPool) Work() *sql.DB { return p.db }
-func (p sqlPool) Size() int     { return p.db.Stats().MaxOpenConnections }
-func (sqlPool) Close()          {}
-
-func (sqlPool) Grow(int) error { return nil }
-
-func (sqlPool) Call(_ context.Context, view *sql.Tx, fn func(tx any) error) error { return fn(view) }
-
-func (sqlPool) AsSQL(ctx context.Context, tx any, fn func(context.Context, *sql.Tx) error) error {
-	return fn(ctx, tx.(*sql.Tx))
 }

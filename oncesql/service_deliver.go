@@ -2,7 +2,6 @@ package oncesql
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 
@@ -51,19 +50,19 @@ func (s *Service[Tx]) Deliver(ctx context.Context, address string, value any) (R
 	var sent []*oncemq.Message
 	err = h.run(ctx, Attempt{m, 1}, func(ctx context.Context, call txFunc, onBegin func()) error {
 		var added []row
-		noting := func(ctx context.Context, view *sql.Tx) error {
+		noting := func(ctx context.Context, tx *transaction) error {
 			onBegin()
-			core.sends.Store(view, &added)
-			defer core.sends.Delete(view)
-			return call(ctx, view)
+			tx.added = &added
+			return call(ctx, tx)
 		}
 		options := optionsFor(h.opts.Isolation, h.opts.Timeout)
-		return inCheckedTx(ctx, core.pool.Work(), options, commitRule{}, noting, func(tx *transaction) (err error) {
+		commit := func(tx *transaction) (err error) {
 			if sent, err = t.outboxTable.takeBack(ctx, tx, added); err != nil {
 				return err
 			}
 			return tx.commit(ctx)
-		})
+		}
+		return t.inbox.inCheckedTx(ctx, core.pool.Pool(), options, commitRule{}, noting, commit)
 	})
 	switch {
 	case err == nil:
@@ -89,11 +88,11 @@ func asReceived(value any) (*oncemq.Message, error) {
 	return oncemq.ParseMessage(encoded)
 }
 
-// noteSend remembers a row of the outbox if tx is that of Deliver.
-func (s *service) noteSend(tx *sql.Tx, order int64, encoded []byte) {
-	if found, ok := s.sends.Load(tx); ok {
-		added := found.(*[]row)
-		*added = append(*added, row{order: order, encoded: encoded})
+// noteSend notes a row that the function has added to an outbox.
+func (tx *transaction) noteSend(order int64, encoded []byte) {
+	tx.hasSent.Store(true)
+	if tx.added != nil {
+		*tx.added = append(*tx.added, row{order: order, encoded: encoded})
 	}
 }
 

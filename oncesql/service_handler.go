@@ -11,7 +11,7 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/client/received"
-	"github.com/oncemq/oncemq/oncesql/internal/otherdb"
+	"github.com/oncemq/oncemq/oncesql/internal/backend"
 )
 
 // HandlerOptions configures one handler of a Service. Nil or the zero value selects the defaults.
@@ -120,14 +120,14 @@ func (h *handler) handle(ctx context.Context, _ *oncemq.Tx, d *oncemq.Delivery) 
 		return oncemq.Reject(err)
 	}
 	return h.run(ctx, Attempt{d.Message, d.Attempt()}, func(ctx context.Context, call txFunc, onBegin func()) error {
-		work := func(ctx context.Context, tx *sql.Tx) error {
+		work := func(ctx context.Context, tx *transaction) error {
 			err := call(ctx, tx)
 			if err == nil {
 				received.AskNext(d)
 			}
 			return err
 		}
-		return h.inbox.once(otherdb.With(ctx, h.service.pool.Work()), d, work, onBegin)
+		return h.inbox.once(ctx, h.service.pool.Pool(), d, work, onBegin)
 	})
 }
 
@@ -149,17 +149,15 @@ func AttemptOf(ctx context.Context) Attempt {
 
 // work is a running function of the program, in a transaction of a service.
 type work struct {
-	attempt         Attempt
-	view            *sql.Tx
-	hasSent, isOver atomic.Bool
+	attempt Attempt
+	isOver  atomic.Bool
 }
 
 type workKey struct{}
 
-func (w *work) run(ctx context.Context, view *sql.Tx, fn func(context.Context) error) error {
-	w.view = view
+func (w *work) run(ctx context.Context, fn backend.Func, native any) error {
 	defer w.isOver.Store(true)
-	return fn(context.WithValue(ctx, workKey{}, w))
+	return fn(context.WithValue(ctx, workKey{}, w), native)
 }
 
 // workIn returns the running work to which ctx belongs, or nil.
@@ -173,7 +171,7 @@ func workIn(ctx context.Context) *work {
 const defaultConcurrency = 4
 
 // divide sets the number of workers of each handler. They leave reserved connections of the pool.
-func divide(handlers []*handler, pool otherdb.Pool, reserved int) error {
+func divide(handlers []*handler, pool backend.Database, reserved int) error {
 	needed, flexible := reserved, 0
 	for _, h := range handlers {
 		needed += max(h.opts.Concurrency, 1)

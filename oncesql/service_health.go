@@ -5,6 +5,8 @@ import (
 	"database/sql"
 	"slices"
 	"time"
+
+	"github.com/oncemq/oncemq/oncesql/internal/backend"
 )
 
 // Health is the state of a Service. It takes transactions while Database is true, even if Broker is not.
@@ -46,14 +48,14 @@ func (t *table) takesRows(ctx context.Context, db *sql.DB) bool {
 	if t.dialect == sqlite {
 		return t.takesRowsInSQLite(ctx, db)
 	}
-	tx, err := begin(ctx, db, t.dialect, txOptions{})
+	tx, err := begin(ctx, poolOf(db), t.dialect, backend.Options{})
 	if err != nil {
 		return false
 	}
 	defer tx.rollback(ctx)
-	_, err = tx.ExecContext(ctx, t.sql(insertNothing))
+	_, err = tx.Exec(ctx, t.sql(insertNothing))
 	if err == nil && t.dialect == mysql {
-		_, err = tx.ExecContext(ctx, t.sql(lockNothing))
+		_, err = tx.Exec(ctx, t.sql(lockNothing))
 	}
 	code, _ := codeOf(err)
 	tx.spoiled = code.readOnly() // a new connection may reach the new primary

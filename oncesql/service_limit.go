@@ -6,12 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"sync/atomic"
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/client/sqltx"
-	"github.com/oncemq/oncemq/oncesql/internal/otherdb"
+	"github.com/oncemq/oncemq/oncesql/internal/backend"
 )
 
 // This file keeps a service's time limits, and decides whose fault it is when a handler exceeds its own.
@@ -31,12 +29,11 @@ func (h *handler) lifetime() time.Duration {
 }
 
 // optionsFor returns the options of a transaction whose function has that time limit.
-func optionsFor(level sql.IsolationLevel, limit time.Duration) txOptions {
-	const margin = 5 * time.Second // so that the service ends it first if it can
-	return txOptions{level, min(limit, math.MaxInt64-margin) + margin}
+func optionsFor(level sql.IsolationLevel, limit time.Duration) backend.Options {
+	const margin = 5 * time.Second                // so that the service ends it first if it can
+	const most = math.MaxInt32 * time.Millisecond // that servers accept
+	return backend.Options{Level: level, Idle: min(limit, most-margin) + margin}
 }
-
-type txFunc = func(context.Context, *sql.Tx) error
 
 // run makes an attempt within the limits. transact must begin a transaction, call onBegin and call, and commit.
 func (h *handler) run(
@@ -51,13 +48,13 @@ func (h *handler) run(
 	limit := time.AfterFunc(connectionWait, end)
 	defer limit.Stop()
 	var overrun error
-	call := func(ctx context.Context, view *sql.Tx) error {
+	call := func(ctx context.Context, tx *transaction) error {
 		defer time.AfterFunc(h.opts.Timeout+timeoutGrace, end).Stop()
-		return h.service.call(ctx, view, func(tx any) (err error) {
-			limited, cancel := context.WithTimeoutCause(otherdb.With(ctx, nil), h.opts.Timeout, slowError{h.opts.Timeout})
+		return h.service.call(ctx, tx, func(native any) (err error) {
+			limited, cancel := context.WithTimeoutCause(ctx, h.opts.Timeout, slowError{h.opts.Timeout})
 			defer cancel()
-			isStalled := watchStatements(limited, view, tx, h.opts.Timeout/2)
-			err = (&work{attempt: a}).run(limited, view, func(ctx context.Context) error { return fn(ctx, tx) })
+			isStalled := tx.Watch(limited, h.opts.Timeout/2)
+			err = (&work{attempt: a}).run(limited, fn, native)
 			if hasWaited := isStalled(); errors.Is(limited.Err(), context.DeadlineExceeded) {
 				overrun = h.explainOverrun(hasWaited, err)
 				return errors.Join(overrun, err)
@@ -98,32 +95,9 @@ func (e slowError) Error() string {
 }
 func (slowError) Unwrap() error { return context.DeadlineExceeded }
 
-// watchStatements returns a function to call once the handler has returned. It reports whether one statement has
-// lasted from the given time until ctx ended.
-func watchStatements(ctx context.Context, view *sql.Tx, native any, from time.Duration) (isStalled func() bool) {
-	if counter, ok := native.(otherdb.Counter); ok {
-		var before atomic.Int64
-		timer := time.AfterFunc(from, func() { before.Store(counter.Statements()) })
-		return func() bool { return !timer.Stop() && counter.Statements() == before.Load() && counter.WasCutOff() }
-	}
-	var wasIdle atomic.Bool
-	tx := lenderOf(view)
-	conn := tx.conn
-	timer := time.AfterFunc(from, func() {
-		tx.closing.RLock()
-		defer tx.closing.RUnlock()
-		_ = conn.Raw(func(any) error { // it waits for a running statement, and fails only if conn is closed
-			wasIdle.Store(ctx.Err() == nil)
-			return nil
-		})
-	})
-	return func() bool { return !timer.Stop() && !wasIdle.Load() }
-}
-
-// call calls fn with the native form of view. When ctx ends, the transaction ends and its pool gets the connection's
+// call calls fn with the native form of tx. When ctx ends, the transaction ends and its pool gets the connection's
 // place back, even if fn goes on.
-func (s *service) call(ctx context.Context, view *sql.Tx, fn func(tx any) error) (err error) {
-	tx := lenderOf(view)
+func (s *service) call(ctx context.Context, tx *transaction, fn func(native any) error) (err error) {
 	kill := func() {}
 	if tx.dialect == mysql {
 		session, err := sessionOf(ctx, tx)
@@ -136,17 +110,17 @@ func (s *service) call(ctx context.Context, view *sql.Tx, fn func(tx any) error)
 	stop := context.AfterFunc(ctx, func() {
 		defer close(abandoned)
 		kill()
-		tx.abandon()
+		tx.Discard()
 	})
 	defer func() {
 		if !stop() {
 			<-abandoned
-		} else if errors.Is(err, context.DeadlineExceeded) && tx.hasUnreadRows() {
+		} else if errors.Is(err, context.DeadlineExceeded) && tx.std.hasUnreadRows() {
 			tx.spoiled = true // the driver closes the connection of an interrupted statement, which looks like unread rows
 			kill()
 		}
 	}()
-	return s.pool.Call(ctx, view, fn)
+	return tx.Call(fn)
 }
 
 // mysqlSession is a session of MySQL or MariaDB. When its client leaves, it goes on with its statement, and keeps its
@@ -160,11 +134,11 @@ const selectSession = "SELECT CONCAT_WS(' ', @@hostname, @@port, @@server_id), C
 
 // sessionOf asks the server only once for each connection.
 func sessionOf(ctx context.Context, tx *transaction) (session mysqlSession, err error) {
-	known := sqltx.MemoOf(tx.hook.driverConn)
+	known := memoOf(tx.std.hook.driverConn)
 	if session, ok := known.Load().(mysqlSession); ok {
 		return session, nil
 	}
-	if err = tx.QueryRowContext(ctx, selectSession).Scan(&session.server, &session.id); err == nil {
+	if err = queryRow(ctx, tx, selectSession)(&session.server, &session.id); err == nil {
 		known.Store(session)
 	}
 	return session, err
@@ -174,11 +148,11 @@ func sessionOf(ctx context.Context, tx *transaction) (session mysqlSession, err 
 func (x mysqlSession) kill(db *sql.DB) {
 	ctx, cancel := context.WithTimeout(context.Background(), silenceLimit)
 	defer cancel()
-	_ = inTx(ctx, db, func(tx *sql.Tx) error {
+	_ = inTx(ctx, db, func(tx querier) error {
 		var own mysqlSession
-		err := tx.QueryRowContext(ctx, selectSession).Scan(&own.server, &own.id)
+		err := queryRow(ctx, tx, selectSession)(&own.server, &own.id)
 		if err == nil && own.server == x.server { // after a failover, the number is that of another session
-			_, err = tx.ExecContext(ctx, fmt.Sprint("KILL ", x.id))
+			_, err = tx.Exec(ctx, fmt.Sprint("KILL ", x.id))
 		}
 		return err
 	})

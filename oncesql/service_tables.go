@@ -3,7 +3,6 @@ package oncesql
 import (
 	"cmp"
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 	"slices"
@@ -78,7 +77,7 @@ func (s *service) prepare(ctx context.Context) (*preparedTables, error) {
 	if t := s.tables.prepared.Load(); t != nil {
 		return t, nil
 	}
-	t, err := s.prepareTables(ctx, s.pool.DB())
+	t, err := s.prepareTables(ctx, poolOf(s.pool.DB()))
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +87,7 @@ func (s *service) prepare(ctx context.Context) (*preparedTables, error) {
 
 // outboxFor returns the outbox for a send in tx. It needs no second connection unless it must create a table on a
 // server, because all of a pool's connections may be those of such callers.
-func (s *service) outboxFor(ctx context.Context, tx *sql.Tx) (*Outbox, error) {
+func (s *service) outboxFor(ctx context.Context, tx querier) (*Outbox, error) {
 	if t := s.tables.prepared.Load(); t != nil {
 		return t.outbox, nil
 	}
@@ -119,7 +118,7 @@ func (s *service) outboxFor(ctx context.Context, tx *sql.Tx) (*Outbox, error) {
 }
 
 // isVisibleIn reports whether an outbox exists on a server. It leaves tx able to use one that is created afterwards.
-func (t *table) isVisibleIn(ctx context.Context, tx *sql.Tx) (bool, error) {
+func (t *table) isVisibleIn(ctx context.Context, tx querier) (bool, error) {
 	if t.dialect == mysql { // the catalogue would begin a snapshot, which refuses later tables
 		_, err := hasRow(ctx, tx, t.sql("SELECT 1 FROM {table}_locks WHERE 1 = 0"))
 		if code, _ := codeOf(err); code.missingOrForbidden() {
@@ -137,8 +136,8 @@ func (t *table) isVisibleIn(ctx context.Context, tx *sql.Tx) (bool, error) {
 
 // createOutboxIn creates a missing outbox on SQLite, where tx may have the only right to write. It writes before it
 // reads, because a transaction that has read does not wait for another writer.
-func (t *table) createOutboxIn(ctx context.Context, tx *sql.Tx) error {
-	_, err := tx.ExecContext(ctx, t.sql(upgradeLocks[sqlite]))
+func (t *table) createOutboxIn(ctx context.Context, tx querier) error {
+	_, err := tx.Exec(ctx, t.sql(upgradeLocks[sqlite]))
 	if err != nil {
 		if err = t.createMissing(ctx, tx, outboxObjects(sqlite)[0]); err == nil {
 			err = t.wrap(t.upgradeIn(ctx, tx))
@@ -147,7 +146,7 @@ func (t *table) createOutboxIn(ctx context.Context, tx *sql.Tx) error {
 	return classifyOwn(ctx, err)
 }
 
-func (s *service) prepareTables(ctx context.Context, db *sql.DB) (*preparedTables, error) {
+func (s *service) prepareTables(ctx context.Context, db stdPool) (*preparedTables, error) {
 	database, err := databaseOf(ctx, db)
 	if err == nil {
 		err = dialectOf[database].checkDurable(ctx, db, s.opts.AcceptCrashLoss)
@@ -174,7 +173,7 @@ func (s *service) prepareTables(ctx context.Context, db *sql.DB) (*preparedTable
 	return t, err
 }
 
-func checkExist(ctx context.Context, db *sql.DB, tables ...*table) error {
+func checkExist(ctx context.Context, db querier, tables ...*table) error {
 	for _, t := range tables {
 		if exists, err := t.has(ctx, db, object{}); !exists {
 			return cmp.Or(err, t.wrap(errors.New("it is missing, and NoCreateTables is set: run the statements of DDL")))
@@ -185,7 +184,7 @@ func checkExist(ctx context.Context, db *sql.DB, tables ...*table) error {
 
 func createTables(ctx context.Context, database Database, inbox *Inbox, outbox *Outbox) error {
 	if usesServiceSchema(database, inbox, outbox) {
-		err := inTx(ctx, inbox.DB, func(tx *sql.Tx) error { return createServiceSchema(ctx, tx) })
+		err := inTx(ctx, inbox.DB, func(tx querier) error { return createServiceSchema(ctx, tx) })
 		if err != nil {
 			return fmt.Errorf("oncesql: creating the schema %s: %w; run the statements of DDL as a user who may, "+
 				"or name tables in another schema", serviceSchema, err)
@@ -198,7 +197,7 @@ func createTables(ctx context.Context, database Database, inbox *Inbox, outbox *
 }
 
 // createServiceSchema asks the catalogue first, because even IF NOT EXISTS needs the permission to create schemas.
-func createServiceSchema(ctx context.Context, tx *sql.Tx) error {
+func createServiceSchema(ctx context.Context, tx querier) error {
 	if _, err := newTable(PostgreSQL, serviceSchema).exec(ctx, tx, lockCreation); err != nil {
 		return err
 	}
@@ -206,7 +205,7 @@ func createServiceSchema(ctx context.Context, tx *sql.Tx) error {
 	if err != nil || exists {
 		return err
 	}
-	if _, err := tx.ExecContext(ctx, createSchema); err != nil {
+	if _, err := tx.Exec(ctx, createSchema); err != nil {
 		return err
 	}
 	if isDefault, err := hasRow(ctx, tx, "SELECT 1 WHERE current_schema() = '"+serviceSchema+"'"); !isDefault {
@@ -225,7 +224,7 @@ const findByColumns = `SELECT CAST(CAST(c.oid AS regclass) AS text) FROM pg_clas
 
 // checkNoOtherTables keeps a program that has used an Inbox or an Outbox from beginning again with empty tables. It
 // would repeat the work of redelivered messages, and leave stored ones behind.
-func (s *service) checkNoOtherTables(ctx context.Context, db *sql.DB) error {
+func (s *service) checkNoOtherTables(ctx context.Context, db querier) error {
 	for _, kind := range []struct {
 		option, named, own string
 		columns            []any
@@ -253,11 +252,11 @@ func (s *service) checkNoOtherTables(ctx context.Context, db *sql.DB) error {
 }
 
 // checkDriver reports a PostgreSQL driver that hides a cancelled wait for the standby, if there is a standby.
-func (s *service) checkDriver(ctx context.Context, db *sql.DB) error {
+func (s *service) checkDriver(ctx context.Context, db stdPool) error {
 	if lacksStandby(ctx, db) {
 		return nil
 	}
-	conn, err := db.Conn(ctx)
+	conn, err := db.DB().Conn(ctx)
 	if err != nil {
 		return classifyOwn(ctx, fmt.Errorf("oncesql: connecting to the database: %w", err))
 	}

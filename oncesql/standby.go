@@ -2,12 +2,11 @@ package oncesql
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/oncesql/internal/otherdb"
+	"github.com/oncemq/oncemq/oncesql/internal/backend"
 )
 
 // PostgreSQL shows a commit that its synchronous standby lacks, if a cancellation or a restart has ended the wait for
@@ -45,11 +44,11 @@ var errClosedAfterCommit = oncemq.RetryLater(
 var errMayBeCancelled = errors.New("the commit may not have reached a standby")
 
 // lacksStandby reports whether PostgreSQL certainly has no synchronous standby. It also works after ctx has ended.
-func lacksStandby(ctx context.Context, db *sql.DB) bool {
+func lacksStandby(ctx context.Context, db querier) bool {
 	ctx, cancel := cleanupContext(ctx)
 	defer cancel()
 	var hasStandby bool
-	err := db.QueryRowContext(ctx, "SELECT "+hasStandbySQL).Scan(&hasStandby)
+	err := queryRow(ctx, db, "SELECT "+hasStandbySQL)(&hasStandby)
 	return err == nil && !hasStandby
 }
 
@@ -57,16 +56,13 @@ func lacksStandby(ctx context.Context, db *sql.DB) bool {
 // PostgreSQL's log.
 func writeAndUndo(ctx context.Context, tx querier, write string) error {
 	const undo = "; ROLLBACK TO oncesql_write; RELEASE oncesql_write; SELECT " + waitForDisk
-	_, err := tx.ExecContext(ctx, "SAVEPOINT oncesql_write; "+write+undo)
+	_, err := tx.Exec(ctx, "SAVEPOINT oncesql_write; "+write+undo)
 	return classifyOwn(ctx, err)
 }
 
 // inConfirmedTx is inTx with the checks of confirmCommit.
-func (d dialect) inConfirmedTx(ctx context.Context, db *sql.DB, fn func(context.Context, *sql.Tx) error) error {
-	if d == sqlite {
-		return inTx(ctx, db, func(tx *sql.Tx) error { return fn(ctx, tx) })
-	}
-	tx, err := begin(ctx, db, d, txOptions{})
+func (d dialect) inConfirmedTx(ctx context.Context, db backend.Pool, fn func(context.Context, querier) error) error {
+	tx, err := begin(ctx, db, d, backend.Options{})
 	if err != nil {
 		return err
 	}
@@ -75,24 +71,25 @@ func (d dialect) inConfirmedTx(ctx context.Context, db *sql.DB, fn func(context.
 }
 
 // commitAfter calls a function of this package, and commits unless that fails.
-func (tx *transaction) commitAfter(ctx context.Context, fn func(context.Context, *sql.Tx) error) error {
-	if err := tx.call(ctx, fn, commitRule{}); err != nil {
+func (tx *transaction) commitAfter(ctx context.Context, fn func(context.Context, querier) error) error {
+	own := func(ctx context.Context, tx *transaction) error { return fn(ctx, tx) }
+	if err := tx.call(ctx, own, commitRule{}); err != nil {
 		return err
 	}
 	return tx.commit(ctx)
 }
 
 // confirmCommit calls commit, and also fails if that may have been cancelled, which PostgreSQL reports as a success
-// with a warning. conn is nil if the application began the transaction.
-func (d dialect) confirmCommit(ctx context.Context, conn *sql.Conn, commit func() error) error {
-	if d != postgres || conn == nil {
+// with a warning.
+func (d dialect) confirmCommit(ctx context.Context, takeWarning func() bool, commit func() error) error {
+	if d != postgres {
 		return commit()
 	}
-	takeWarning(conn) // of an earlier transaction
+	takeWarning() // of an earlier transaction
 	switch err := commit(); {
 	case err != nil:
 		return err
-	case takeWarning(conn):
+	case takeWarning():
 		return errUnconfirmed
 	case ctx.Err() != nil: // the driver may have sent a cancellation
 		return fmt.Errorf("%w: %w", errMayBeCancelled, ctx.Err())
@@ -100,17 +97,20 @@ func (d dialect) confirmCommit(ctx context.Context, conn *sql.Conn, commit func(
 	return nil
 }
 
-// takeWarning reports whether oncepgx.OnNotice has seen a cancelled commit since the last call.
-func takeWarning(conn *sql.Conn) (warned bool) {
-	_ = conn.Raw(func(driverConn any) error { // it fails only if the connection is closed
+// TakeWarning reports whether oncepgx.OnNotice has seen a cancelled commit since the last call.
+func (c *stdConn) TakeWarning() (warned bool) {
+	if c.conn == nil {
+		return false
+	}
+	_ = c.conn.Raw(func(driverConn any) error { // it fails only if the connection is closed
 		pgx := pgxConn(untraced(driverConn))
 		if !pgx.IsValid() {
 			return nil
 		}
 		pgConn := pgx.MethodByName("PgConn").Call(nil)[0].Interface()
 		if holder, ok := pgConn.(interface{ CustomData() map[string]any }); ok {
-			_, warned = holder.CustomData()[otherdb.CancelledCommit]
-			delete(holder.CustomData(), otherdb.CancelledCommit)
+			_, warned = holder.CustomData()[backend.CancelledCommit]
+			delete(holder.CustomData(), backend.CancelledCommit)
 		}
 		return nil
 	})

@@ -5,15 +5,13 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"math"
-	"runtime"
+	"reflect"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
-	"weak"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/oncesql/internal/backend"
 )
 
 // ErrTxEnded means that a database transaction ended before its commit, so it no longer holds all of its work. On
@@ -34,28 +32,26 @@ var ErrTxEnded = errors.New("oncesql: the database transaction ended before its 
 //
 // If the connection is lost or ctx ends during the commit, InTx can return an error although the commit has happened.
 func InTx(ctx context.Context, db *sql.DB, fn func(context.Context, *sql.Tx) error) error {
-	return inCheckedTx(ctx, db, txOptions{}, commitAtEnd, fn, func(tx *transaction) error { return tx.commit(ctx) })
-}
-
-// inCheckedTx is InTx with options, another rule for fn, and the caller's way to commit.
-func inCheckedTx(
-	ctx context.Context, db *sql.DB, o txOptions, rule commitRule,
-	fn func(context.Context, *sql.Tx) error, commit func(*transaction) error,
-) error {
 	d, err := cachedDialect(ctx, db)
 	if err != nil {
 		return err
 	}
+	commit := func(tx *transaction) error { return tx.commit(ctx) }
+	return d.inCheckedTx(ctx, poolOf(db), backend.Options{}, commitAtEnd, ofProgram(backend.FuncOf(fn)), commit)
+}
+
+// inCheckedTx is InTx with options, another rule for fn, and the caller's way to commit.
+func (d dialect) inCheckedTx(
+	ctx context.Context, db backend.Pool, o backend.Options, rule commitRule, fn txFunc, commit func(*transaction) error,
+) error {
 	tx, err := begin(ctx, db, d, o)
 	if err != nil {
 		return err
 	}
 	defer tx.rollback(ctx)
-	undone := new(atomic.Bool)
-	running.Store(tx.Tx, undone)
-	defer running.Delete(tx.Tx)
+	tx.hasFailed = new(atomic.Bool)
 	if err := tx.run(ctx, fn, rule); err != nil {
-		undone.Store(tx.undone && !errors.Is(err, errInDoubt))
+		tx.hasFailed.Store(tx.undone && !errors.Is(err, errInDoubt))
 		return err
 	}
 	err = commit(tx)
@@ -65,40 +61,19 @@ func inCheckedTx(
 	return err
 }
 
-// running maps the *sql.Tx of each call of InTx to an *atomic.Bool, which is set if it ends without a commit.
-var running sync.Map
-
-// dialects maps a weak.Pointer[sql.DB] to its dialect.
-var dialects sync.Map
-
 func cachedDialect(ctx context.Context, db *sql.DB) (dialect, error) {
-	handle := weak.Make(db)
-	if d, ok := dialects.Load(handle); ok {
-		return d.(dialect), nil
+	known := memoOf(db)
+	if d, ok := known.Load().(dialect); ok {
+		return d, nil
 	}
-	database, err := databaseOf(ctx, db)
-	if err != nil {
-		return 0, err
+	database, err := databaseOf(ctx, std{db})
+	if err == nil {
+		known.Store(dialectOf[database])
 	}
-	d := dialectOf[database]
-	if _, raced := dialects.LoadOrStore(handle, d); !raced {
-		runtime.AddCleanup(db, func(handle weak.Pointer[sql.DB]) { dialects.Delete(handle) }, handle)
-	}
-	return d, nil
+	return dialectOf[database], err
 }
 
-// txOptions are those of a service's transaction. The zero value leaves everything to the database.
-type txOptions struct {
-	level sql.IsolationLevel
-	// idle is how long the server waits for a statement. It may never learn that the service has given a connection up,
-	// and would then keep that session's locks.
-	idle time.Duration
-}
-
-// idleMillis returns 0 for no limit, and otherwise one that servers accept.
-func (o txOptions) idleMillis() int64 { return min(o.idle.Milliseconds(), math.MaxInt32) }
-
-// limitOnServer is an expression for PostgreSQL, with the text of idleMillis in place of ?. It also ends a statement
+// limitOnServer is an expression for PostgreSQL, with the milliseconds of Options.Idle in place of ?. It also ends a statement
 // whose client has left, because a pooler drops that client's cancellation. The database's own limits stay.
 const limitOnServer = `(SELECT concat(
 	CASE WHEN current_setting('idle_in_transaction_session_timeout') = '0'
@@ -110,23 +85,48 @@ FROM CAST(? AS text) AS ms WHERE ms <> '0')`
 
 // transaction is a database transaction in which the application's code runs. It is for one goroutine.
 type transaction struct {
-	*sql.Tx
+	backend.Conn
+	std     *stdConn // the same, or nil for another driver
 	dialect dialect
-	options txOptions
-	conn    *sql.Conn // nil after the end, and if the application began the transaction
-	hook    hook
-	cancel  context.CancelFunc // ends the context of Tx
-
-	closing sync.RWMutex // sql.Conn.Raw can panic if another goroutine closes conn
+	options backend.Options
+	cancel  context.CancelFunc // ends the context of Begin; nil after the release
 
 	endsBefore endCounts // from before the function
 	seen       ending
 	undone     bool // it is certainly rolled back
 	spoiled    bool // its connection must not return to the pool
+
+	// Outboxes find these through lenderOf.
+	hasFailed *atomic.Bool // only in inCheckedTx, which sets it after a certain rollback
+	ids       *workIDs     // only in an inbox
+	added     *[]row       // only in Deliver
+	hasSent   atomic.Bool
+}
+
+// txFunc is a function that runs in tx.
+type txFunc = func(ctx context.Context, tx *transaction) error
+
+func ofProgram(fn backend.Func) txFunc {
+	return func(ctx context.Context, tx *transaction) error {
+		return tx.Call(func(native any) error { return fn(ctx, native) })
+	}
+}
+
+// lent maps the Owner of each running function's transaction to its *transaction.
+var lent sync.Map
+
+// lenderOf returns the transaction in which a function runs that was given q, or nil.
+func lenderOf(q querier) *transaction {
+	if !reflect.ValueOf(q.Owner()).Comparable() { // a program can wrap a pgx.Tx in any type
+		return nil
+	}
+	found, _ := lent.Load(q.Owner())
+	tx, _ := found.(*transaction)
+	return tx
 }
 
 // begin starts a transaction. The caller must call rollback, also after commit.
-func begin(ctx context.Context, db *sql.DB, d dialect, o txOptions) (*transaction, error) {
+func begin(ctx context.Context, db backend.Pool, d dialect, o backend.Options) (*transaction, error) {
 	if d == sqlite { // BEGIN may wait for a lock
 		return beginWithin(ctx, ctx, db, d, o)
 	}
@@ -150,25 +150,18 @@ const maxDeadConnections = 100
 var errBegin = errors.New("oncesql: beginning a database transaction")
 
 // beginWithin gives up when limited ends. Once begun, the transaction lasts as long as ctx.
-func beginWithin(ctx, limited context.Context, db *sql.DB, d dialect, o txOptions) (*transaction, error) {
-	conn, err := db.Conn(limited)
+func beginWithin(ctx, limited context.Context, db backend.Pool, d dialect, o backend.Options) (*transaction, error) {
+	conn, err := db.Acquire(limited)
 	if err != nil {
 		return nil, markEnvironmental(ctx, fmt.Errorf("oncesql: connecting to the database: %w", err))
 	}
 	lasting, cancel := context.WithCancel(ctx)
-	tx := &transaction{dialect: d, options: o, conn: conn, hook: hook{dialect: d}, cancel: cancel}
+	tx := &transaction{Conn: conn, dialect: d, options: o, cancel: cancel}
+	if tx.std, _ = conn.(*stdConn); tx.std != nil {
+		tx.std.hook.dialect = d
+	}
 	stop := context.AfterFunc(limited, cancel)
-	if err = tx.hook.install(conn); err == nil && d == mysql {
-		// A deadlock ends the transaction. With autocommit on, each later statement would commit by itself.
-		set := "SET @oncesql_autocommit = @@autocommit, autocommit = 0"
-		if o.idle > 0 {
-			set += fmt.Sprint(", @oncesql_wait = @@session.wait_timeout, SESSION wait_timeout = ", o.idleMillis()/1000)
-		}
-		_, err = conn.ExecContext(lasting, set)
-	}
-	if err == nil {
-		tx.Tx, err = conn.BeginTx(lasting, &sql.TxOptions{Isolation: o.level})
-	}
+	err = conn.Begin(lasting, o)
 	if !stop() && err == nil {
 		tx.rollback(ctx)
 		err = limited.Err()
@@ -189,16 +182,19 @@ func markEnvironmental(ctx context.Context, err error) error {
 }
 
 // call calls fn. Pass its error to fail.
-func (tx *transaction) call(ctx context.Context, fn func(context.Context, *sql.Tx) error, rule commitRule) (err error) {
+func (tx *transaction) call(ctx context.Context, fn txFunc, rule commitRule) (err error) {
 	if tx.endsBefore, err = tx.dialect.countEnds(ctx, tx); err != nil {
 		return markEnvironmental(ctx, fmt.Errorf("oncesql: reading the session's status: %w", err))
 	}
-	tx.hook.rule = rule
-	lent.Store(tx.Tx, tx)
-	defer lent.Delete(tx.Tx)
-	err = fn(ctx, tx.Tx)
-	tx.Tx = tx.hook.closeRows(ctx, tx.conn, tx.Tx)
-	switch tx.seen = tx.hook.remove(tx.conn); {
+	owner := tx.Owner()
+	lent.Store(owner, tx)
+	defer lent.Delete(owner)
+	if tx.std == nil {
+		return fn(ctx, tx)
+	}
+	tx.std.hook.rule = rule
+	err = fn(ctx, tx)
+	switch tx.seen = tx.std.unhook(ctx); {
 	case tx.seen.rolledBack:
 		tx.rollback(ctx)
 	case tx.dialect == mysql && errors.Is(tx.seen.err, ErrTxEnded):
@@ -225,12 +221,12 @@ func (tx *transaction) fail(ctx context.Context, cause error) error {
 var commitAtEnd = commitRule{atEnd: true, proof: releaseSavepoint}
 
 // run calls fn, and verifies that the transaction lasted until fn returned.
-func (tx *transaction) run(ctx context.Context, fn func(context.Context, *sql.Tx) error, rule commitRule) error {
+func (tx *transaction) run(ctx context.Context, fn txFunc, rule commitRule) error {
 	opening := setSavepoint
-	if tx.dialect == postgres && tx.options.idle > 0 {
-		opening += "; SELECT " + strings.Replace(limitOnServer, "?", fmt.Sprintf("'%d'", tx.options.idleMillis()), 1)
+	if tx.dialect == postgres && tx.options.Idle > 0 {
+		opening += "; SELECT " + strings.Replace(limitOnServer, "?", fmt.Sprintf("'%d'", tx.options.Idle.Milliseconds()), 1)
 	}
-	if _, err := tx.ExecContext(ctx, opening); err != nil {
+	if _, err := tx.Exec(ctx, opening); err != nil {
 		return markEnvironmental(ctx, fmt.Errorf("oncesql: setting a savepoint: %w", err))
 	}
 	cause := tx.call(ctx, fn, rule)
@@ -240,7 +236,7 @@ func (tx *transaction) run(ctx context.Context, fn func(context.Context, *sql.Tx
 	} else if tx.dialect == postgres {
 		check += "; SELECT " + waitForDisk
 	}
-	_, err := tx.ExecContext(ctx, check)
+	_, err := tx.Exec(ctx, check)
 	switch code, _ := codeOf(err); {
 	case code.noTransaction() && code.state != postgresAborted:
 		cause = tx.lost(ctx, cause)
@@ -254,7 +250,7 @@ func (tx *transaction) run(ctx context.Context, fn func(context.Context, *sql.Tx
 	case errors.Is(err, sql.ErrTxDone):
 		cause = errInDoubt
 	default:
-		cause = explainOpenRows(ctx, tx.Tx, tx.dialect.checkError(ctx, err))
+		cause = explainOpenRows(ctx, tx, tx.dialect.checkError(ctx, err))
 	}
 	return tx.fail(ctx, cause)
 }
@@ -288,35 +284,35 @@ func (d dialect) ended() error {
 
 // checkOpen verifies that a transaction which the application began is still open. Otherwise the next statement would
 // commit by itself.
-func (t *table) checkOpen(ctx context.Context, tx *sql.Tx) error {
+func (t *table) checkOpen(ctx context.Context, tx querier) error {
 	switch t.database {
 	case PostgreSQL:
 		// This takes the same lock as an insert, but is an error outside a transaction.
-		_, err := tx.ExecContext(ctx, t.sql("LOCK TABLE {table} IN ROW EXCLUSIVE MODE"))
+		_, err := tx.Exec(ctx, t.sql("LOCK TABLE {table} IN ROW EXCLUSIVE MODE"))
 		return explainOpenRows(ctx, tx, t.checkError(ctx, err))
 	case MySQL: // a savepoint outside a transaction is gone at once
-		_, err := tx.ExecContext(ctx, "SAVEPOINT oncesql_open")
+		_, err := tx.Exec(ctx, "SAVEPOINT oncesql_open")
 		if err == nil {
-			_, err = tx.ExecContext(ctx, "RELEASE SAVEPOINT oncesql_open")
+			_, err = tx.Exec(ctx, "RELEASE SAVEPOINT oncesql_open")
 		}
 		return explainOpenRows(ctx, tx, t.checkError(ctx, err))
 	case MariaDB:
 		var open bool
-		if err := tx.QueryRowContext(ctx, "SELECT @@in_transaction").Scan(&open); err != nil || open {
+		if err := queryRow(ctx, tx, "SELECT @@in_transaction")(&open); err != nil || open {
 			return explainOpenRows(ctx, tx, t.checkError(ctx, err))
 		}
 	case SQLite:
-		if _, err := tx.ExecContext(ctx, "BEGIN"); err != nil {
+		if _, err := tx.Exec(ctx, "BEGIN"); err != nil {
 			return nil //nolint:nilerr // BEGIN fails inside a transaction; any other cause fails the next statement too
 		}
-		_, _ = tx.ExecContext(ctx, "ROLLBACK") // ends the empty transaction that BEGIN started
+		_, _ = tx.Exec(ctx, "ROLLBACK") // ends the empty transaction that BEGIN started
 	}
 	return t.ended()
 }
 
 func (tx *transaction) commit(ctx context.Context) (err error) {
-	err = tx.dialect.confirmCommit(ctx, tx.conn, tx.Commit)
-	if tx.seen.committed && !tx.hook.rule.anyTime { // the function has called Commit
+	err = tx.dialect.confirmCommit(ctx, tx.TakeWarning, func() error { return tx.Commit(ctx) })
+	if tx.seen.committed && !tx.std.hook.rule.anyTime { // the function has called Commit
 		err = nil
 	}
 	if lost := tx.release(ctx, err == nil); lost && ctx.Err() == nil {
@@ -331,61 +327,24 @@ func (tx *transaction) commit(ctx context.Context) (err error) {
 // rollback rolls back, unless the transaction has already ended. It reports whether the connection turned out
 // to be lost.
 func (tx *transaction) rollback(ctx context.Context) (disconnected bool) {
-	err := tx.Rollback()
+	if tx.cancel == nil {
+		return false
+	}
+	err := tx.Rollback(ctx)
 	tx.undone = tx.undone || tx.seen.rolledBack || !errors.Is(err, sql.ErrTxDone)
 	tx.release(ctx, err == nil)
 	return err != nil && !errors.Is(err, sql.ErrTxDone) && tx.dialect != sqlite
 }
 
-// abandon gives up the connection while the function may still run in another goroutine.
-func (tx *transaction) abandon() {
-	_ = tx.Rollback() // database/sql may be doing that already
-	tx.closing.Lock()
-	defer tx.closing.Unlock()
-	tx.hook.remove(tx.conn)
-	if tx.dialect != sqlite { // which would delete an in-memory database
-		discard(tx.conn)
-	}
-	_ = tx.conn.Close() // fails only if it is closed already
-}
-
-// hasUnreadRows is for the function's goroutines.
-func (tx *transaction) hasUnreadRows() bool {
-	tx.closing.RLock()
-	defer tx.closing.RUnlock()
-	return tx.dialect == mysql && hasUnreadRows(tx.conn)
-}
-
-// release returns the connection to its pool as it was before begin. clean is set if the transaction has
-// certainly ended. lost is set if MySQL has then failed to answer.
+// release returns the connection to its pool as it was before begin; see backend.Conn. It may be called again.
 func (tx *transaction) release(ctx context.Context, clean bool) (lost bool) {
-	conn := tx.conn
-	tx.conn = nil
-	if conn == nil {
+	if tx.cancel == nil {
 		return false
 	}
 	defer tx.cancel()
-	tx.hook.remove(conn)
-	switch {
-	case tx.spoiled:
-		discard(conn)
-	case tx.dialect == mysql:
-		// Turning autocommit on would commit a transaction that is still open.
-		if clean {
-			reset := "SET autocommit = @oncesql_autocommit"
-			if tx.options.idle > 0 {
-				reset += ", SESSION wait_timeout = @oncesql_wait"
-			}
-			_, err := conn.ExecContext(ctx, reset)
-			lost = err != nil
-		}
-		if lost || !clean {
-			discard(conn)
-		}
-	case tx.dialect == sqlite && !clean:
-		// A failed COMMIT leaves the transaction open. Closing the connection would delete an in-memory database.
-		_, _ = conn.ExecContext(ctx, "ROLLBACK")
+	tx.cancel = nil
+	if tx.spoiled {
+		tx.Discard()
 	}
-	_ = conn.Close() // fails only if it is closed already
-	return lost
+	return tx.Release(ctx, clean && !tx.spoiled)
 }

@@ -92,7 +92,7 @@ func (b Branch) XID() string {
 func (b Branch) runStep(ctx context.Context, q querier, s step) error {
 	for _, statement := range steps[b.dialect][s] {
 		statement = strings.ReplaceAll(statement, "{xid}", b.XID())
-		switch _, err := q.ExecContext(ctx, statement); {
+		switch _, err := q.Exec(ctx, statement); {
 		case err == nil:
 		case statement == releaseSavepoint:
 			return fmt.Errorf("oncesql: database %s: %w", b.Database, b.dialect.checkError(ctx, err))
@@ -116,7 +116,8 @@ func (x *XA) dialect(ctx context.Context, name string) (dialect, error) {
 	if err := errors.Join(checkName(x.Name), checkName(name)); err != nil {
 		return 0, err
 	}
-	database, err := databaseOf(ctx, x.Databases[name])
+	db := std{x.Databases[name]}
+	database, err := databaseOf(ctx, db)
 	d := dialectOf[database]
 	if database == SQLite {
 		err = mistake(fmt.Errorf("oncesql: database %s is SQLite, which can't prepare: use LastResource", name))
@@ -125,10 +126,10 @@ func (x *XA) dialect(ctx context.Context, name string) (dialect, error) {
 		err = mistake(fmt.Errorf("oncesql: database %s is MySQL, which XA does not support: use LastResource", name))
 	}
 	if err == nil {
-		err = d.checkDurable(ctx, x.Databases[name], x.AcceptCrashLoss)
+		err = d.checkDurable(ctx, db, x.AcceptCrashLoss)
 	}
 	if err == nil {
-		err = x.checkServer(ctx, name, x.Databases[name], d)
+		err = x.checkServer(ctx, name, db, d)
 	}
 	if err == nil {
 		x.dialects.Store(name, d)
@@ -265,7 +266,7 @@ func (g *globalTx) begin(ctx context.Context) error {
 // begin starts the branch. Its prepare lifts any fence, and without that its connection is closed.
 func (b Branch) begin(ctx context.Context, conn *sql.Conn) error {
 	if b.dialect == mysql {
-		return b.runStep(ctx, conn, stepBegin)
+		return b.runStep(ctx, std{conn}, stepBegin)
 	}
 	statement := "BEGIN"
 	fenced, err := raiseFence(ctx, conn)
@@ -278,7 +279,7 @@ func (b Branch) begin(ctx context.Context, conn *sql.Conn) error {
 	if err != nil {
 		return fmt.Errorf("oncesql: database %s: %w", b.Database, err)
 	}
-	return b.runStep(ctx, conn, stepBegin)
+	return b.runStep(ctx, std{conn}, stepBegin)
 }
 
 // prepare adds the coordinator's log record to the broker's transaction, and prepares the database branches.
@@ -297,13 +298,13 @@ func (g *globalTx) prepare(ctx context.Context) error {
 			return fmt.Errorf("database %s: %w", b.Database, err)
 		}
 		prepare := func() error {
-			err := b.runStep(ctx, conn, stepPrepare)
+			err := b.runStep(ctx, std{conn}, stepPrepare)
 			if err == nil {
 				g.prepared++ // even without the standby, so that end rolls it back
 			}
 			return err
 		}
-		if err := b.dialect.confirmCommit(ctx, conn, prepare); err != nil {
+		if err := b.dialect.confirmCommit(ctx, (&stdConn{conn: conn}).TakeWarning, prepare); err != nil {
 			return err
 		}
 	}
@@ -317,7 +318,7 @@ func (g *globalTx) end(ctx context.Context, outcome oncemq.Outcome) {
 	defer cancel()
 	for i, b := range g.branches {
 		conn := g.conns[b.Database]
-		finished := i < g.prepared && outcome != oncemq.Unknown && b.runStep(ctx, conn, stepFor(outcome)) == nil
+		finished := i < g.prepared && outcome != oncemq.Unknown && b.runStep(ctx, std{conn}, stepFor(outcome)) == nil
 		switch {
 		case g.unusable[conn] != nil:
 			// database/sql waits for open rows before it gives up a connection. The branch's locks must not wait too.

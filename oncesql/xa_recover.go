@@ -79,7 +79,7 @@ func (x *XA) list(ctx context.Context, name string, d dialect) ([]string, error)
 		return nil, err
 	}
 	defer func() { _ = conn.Close() }()
-	return x.listOn(ctx, conn, name, d)
+	return x.listOn(ctx, std{conn}, name, d)
 }
 
 // listConfirmed is list, but returns only once no failover can bring back a branch that is missing from the result.
@@ -107,7 +107,7 @@ func (x *XA) listConfirmed(ctx context.Context, s *oncemq.Session, name string, 
 	if _, err := conn.ExecContext(ctx, "BEGIN"); err != nil {
 		return nil, err
 	}
-	if xids, err = x.listOn(ctx, conn, name, d); err != nil {
+	if xids, err = x.listOn(ctx, std{conn}, name, d); err != nil {
 		return nil, err
 	}
 	empty := Branch{Coordinator: x.Name, Database: name, ID: id, Began: time.Now(), dialect: d}
@@ -116,7 +116,7 @@ func (x *XA) listConfirmed(ctx context.Context, s *oncemq.Session, name string, 
 
 // awaitStandby ends the transaction of conn. If there is a synchronous standby, it first prepares it as branch b.
 func (b Branch) awaitStandby(ctx context.Context, conn *sql.Conn) error {
-	hasStandby, err := hasRow(ctx, conn, "SELECT 1 WHERE "+hasStandbySQL)
+	hasStandby, err := hasRow(ctx, std{conn}, "SELECT 1 WHERE "+hasStandbySQL)
 	if err != nil {
 		return err
 	}
@@ -124,12 +124,12 @@ func (b Branch) awaitStandby(ctx context.Context, conn *sql.Conn) error {
 		_, err := conn.ExecContext(ctx, "ROLLBACK")
 		return err
 	}
-	err = b.dialect.confirmCommit(ctx, conn, func() error {
+	err = b.dialect.confirmCommit(ctx, (&stdConn{conn: conn}).TakeWarning, func() error {
 		_, err := conn.ExecContext(ctx, "PREPARE TRANSACTION "+b.XID())
 		return classifyOwn(ctx, err)
 	})
 	if err == nil {
-		_ = b.runStep(ctx, conn, stepRollback) // any Recover rolls it back too, and another may have been faster
+		_ = b.runStep(ctx, std{conn}, stepRollback) // any Recover rolls it back too, and another may have been faster
 	}
 	return err
 }
@@ -179,7 +179,7 @@ func (x *XA) resolve(ctx context.Context, s *oncemq.Session, b Branch, overdue b
 	if err != nil || outcome == oncemq.Unknown {
 		return err
 	}
-	return b.runStep(ctx, x.Databases[b.Database], stepFor(outcome))
+	return b.runStep(ctx, std{x.Databases[b.Database]}, stepFor(outcome))
 }
 
 // outcomeFromLog returns the outcome of a transaction that the broker has forgotten, and that therefore cannot

@@ -13,12 +13,12 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/client/sqltx"
 	"github.com/oncemq/oncemq/oncesql"
-	"github.com/oncemq/oncemq/oncesql/internal/otherdb"
+	"github.com/oncemq/oncemq/oncesql/internal/backend"
 )
 
 // Open is sql.Open for pgx's driver, with [OnNotice] set. It also works behind a pooler such as PgBouncer. It does not
@@ -39,27 +39,31 @@ func Open(url string) (*sql.DB, error) {
 // A cancelled commit of a transaction that oncesql has begun then returns an error that matches oncemq.ErrRetryLater.
 func OnNotice(conn *pgconn.PgConn, notice *pgconn.Notice) {
 	if notice.Routine == "SyncRepWaitForLSN" { // the warning has no SQLSTATE of its own, and its text is translated
-		conn.CustomData()[otherdb.CancelledCommit] = true
+		conn.CustomData()[backend.CancelledCommit] = true
 	}
+}
+
+// Handle is [oncesql.Inbox.Handle] in a transaction of pool, with the same rules for repeats, errors and failovers. To
+// send from fn, pass its transaction to [Add]. If fn leaves pgx.Rows open, nothing is committed, and the error is
+// oncesql.ErrRowsOpen.
+func Handle(
+	ctx context.Context, inbox *oncesql.Inbox, pool *pgxpool.Pool, d *oncemq.Delivery,
+	fn func(context.Context, pgx.Tx) error,
+) error {
+	return backend.Handle(ctx, inbox, lender{querier: querier{pool}, pool: pool}, d, backend.FuncOf(fn))
 }
 
 // RecordDelivery is [oncesql.Inbox.RecordDelivery] in tx. It closes a read-only connection, so that its pool makes a
 // new one, which may reach the new primary after a failover.
 func RecordDelivery(ctx context.Context, inbox *oncesql.Inbox, tx pgx.Tx, d *oncemq.Delivery) (fresh bool, err error) {
-	err = asSQL(ctx, tx, func(ctx context.Context, view *sql.Tx) error {
-		fresh, err = inbox.RecordDelivery(ctx, view, d)
-		return closeIfReadOnly(ctx, tx, err)
-	})
-	return fresh, err
+	fresh, err = backend.RecordDelivery(ctx, inbox, querierOf(tx), d)
+	return fresh, closeIfReadOnly(ctx, tx, err)
 }
 
 // Record is [oncesql.Inbox.Record] in tx. It closes a read-only connection too.
 func Record(ctx context.Context, inbox *oncesql.Inbox, tx pgx.Tx, id string) (fresh bool, err error) {
-	err = asSQL(ctx, tx, func(ctx context.Context, view *sql.Tx) error {
-		fresh, err = inbox.Record(ctx, view, id)
-		return closeIfReadOnly(ctx, tx, err)
-	})
-	return fresh, err
+	fresh, err = backend.Record(ctx, inbox, querierOf(tx), id)
+	return fresh, closeIfReadOnly(ctx, tx, err)
 }
 
 // closeIfReadOnly returns err.
@@ -74,20 +78,5 @@ func closeIfReadOnly(ctx context.Context, tx pgx.Tx, err error) error {
 // Add is [oncesql.Outbox.Add] in tx. Outside [Handle], it derives an ID only from a delivery that was recorded with the
 // same value of tx, and not with an enclosing or nested transaction.
 func Add(ctx context.Context, outbox *oncesql.Outbox, tx pgx.Tx, m *oncemq.Message) error {
-	return asSQL(ctx, tx, func(ctx context.Context, view *sql.Tx) error { return outbox.Add(ctx, view, m) })
-}
-
-// asSQL calls fn with a sql.Tx that runs its statements in tx.
-func asSQL(ctx context.Context, tx pgx.Tx, fn func(context.Context, *sql.Tx) error) error {
-	if handled, ok := tx.(handledTx); ok {
-		return fn(ctx, handled.view)
-	}
-	db := sql.OpenDB(adapter{tx})
-	defer func() { _ = db.Close() }()
-	view, err := db.BeginTx(context.WithoutCancel(ctx), nil) // or another goroutine could still use tx afterwards
-	if err != nil {
-		return err
-	}
-	defer func() { _ = view.Rollback() }()
-	return fn(sqltx.WithOwner(ctx, tx), view)
+	return backend.Add(ctx, outbox, querierOf(tx), m)
 }

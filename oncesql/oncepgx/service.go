@@ -17,7 +17,7 @@ import (
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/oncemq/oncemq/oncesql"
-	"github.com/oncemq/oncemq/oncesql/internal/otherdb"
+	"github.com/oncemq/oncemq/oncesql/internal/backend"
 )
 
 // NewService is [oncesql.NewService] for pgx. database is a connection string, or a pool that the service neither
@@ -43,20 +43,19 @@ func NewService[D string | *pgxpool.Pool](
 	}
 	p.db = sql.OpenDB(p)
 	p.db.SetMaxIdleConns(0)
-	p.work = lend(p.current.Load)
 	s := new(oncesql.Service[pgx.Tx])
-	if err := otherdb.InitService(s, name, urls, p, opts); err != nil {
+	if err := backend.InitService(s, name, urls, p, opts); err != nil {
 		p.Close()
 		return nil, err
 	}
 	return s, nil
 }
 
-// servicePool implements otherdb.Pool, and the driver.Connector of its db.
+// servicePool implements backend.Database, and the driver.Connector of its db.
 type servicePool struct {
 	current        atomic.Pointer[pgxpool.Pool] // a pool cannot grow, so a larger one replaces it
 	isOwn, mayGrow bool
-	db, work       *sql.DB
+	db             *sql.DB
 }
 
 // The defaults of a pool that a service opens.
@@ -115,33 +114,17 @@ func (p *servicePool) Connect(ctx context.Context) (driver.Conn, error) {
 
 func (*servicePool) Driver() driver.Driver { return stdlib.GetDefaultDriver() }
 func (p *servicePool) DB() *sql.DB         { return p.db }
-func (p *servicePool) Work() *sql.DB       { return p.work }
 func (p *servicePool) Size() int           { return int(p.current.Load().Stat().MaxConns()) }
 
-func (*servicePool) Call(ctx context.Context, view *sql.Tx, fn func(tx any) error) error {
-	return inSession(ctx, view, func(s *session, tx pgx.Tx) error {
-		// No other goroutine may roll back while fn can use the connection, but any may close the socket.
-		socket, hijacked := s.conn.PgConn().Conn(), make(chan *pgx.Conn, 1)
-		stop := context.AfterFunc(ctx, func() {
-			_ = socket.Close()
-			hijacked <- s.lent.Hijack()
-		})
-		defer func() {
-			if !stop() {
-				_ = (<-hijacked).Close(ctx) // it is closed in any case
-			}
-		}()
-		return fn(tx)
-	})
-}
+func (*servicePool) QuerierOf(native any) backend.Querier { return querierOf(native.(pgx.Tx)) }
 
-func (*servicePool) AsSQL(ctx context.Context, tx any, fn func(context.Context, *sql.Tx) error) error {
-	return asSQL(ctx, tx.(pgx.Tx), fn)
+func (p *servicePool) Pool() backend.Pool {
+	pool := p.current.Load()
+	return lender{querier: querier{pool}, pool: pool}
 }
 
 func (p *servicePool) Close() {
-	_ = p.db.Close() // these two have no connections of their own
-	_ = p.work.Close()
+	_ = p.db.Close() // it has no connections of its own
 	if p.isOwn {
 		p.current.Load().Close()
 	}
