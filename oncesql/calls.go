@@ -24,7 +24,7 @@ func init() {
 	backend.Record = func(ctx context.Context, b any, tx querier, id string) (bool, error) {
 		return b.(*Inbox).recordID(ctx, tx, id)
 	}
-	backend.Add = func(ctx context.Context, o any, tx querier, m *oncemq.Message) error {
-		return o.(*Outbox).addIn(ctx, tx, m)
+	backend.AddAll = func(ctx context.Context, o any, tx querier, all []*oncemq.Message) error {
+		return o.(*Outbox).addAll(ctx, tx, all)
 	}
 }

@@ -214,7 +214,7 @@ func (c errorCode) noTransaction() bool {
 	const mysqlNoSuchSavepoint = 1305
 	switch c.dialect {
 	case postgres:
-		return c.state == "25P01" || c.state == postgresAborted || c.state == "3B001"
+		return c.state == "25P01" || c.state == postgresAborted || c.state == postgresNoSavepoint
 	case mysql:
 		return c.number == mysqlNoSuchSavepoint || (c.number == mysqlWrongXAState && c.transient())
 	default:
@@ -224,6 +224,8 @@ func (c errorCode) noTransaction() bool {
 
 // postgresAborted is the SQLSTATE of each statement that follows a failed one. The transaction is still open.
 const postgresAborted = "25P02"
+
+const postgresNoSavepoint, postgresDivisionByZero = "3B001", "22012"
 
 // rollsBack reports whether the database itself may end a transaction with this error.
 func (c errorCode) rollsBack() bool {

@@ -61,6 +61,16 @@ func inDoubt(cause error) error {
 	return fmt.Errorf("%w; the cause: %s", errInDoubt, cause.Error())
 }
 
+// inDoubtAt explains the error of a held statement that has that SQLSTATE if the function has ended its transaction.
+func inDoubtAt(state string) func(error) error {
+	return func(err error) error {
+		if code, _ := codeOf(err); code.state == state {
+			return errInDoubt
+		}
+		return err
+	}
+}
+
 // lost returns the outcome of a function after which its transaction is gone. cause is its error, or nil. The result
 // matches errInDoubt unless the database shows that nothing was committed.
 func (tx *transaction) lost(ctx context.Context, cause error) error {

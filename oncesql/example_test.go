@@ -148,6 +148,24 @@ func ExampleService_TransactionAt() {
 	// Output: serializable
 }
 
+func ExampleService_SendAll() {
+	options := &oncesql.ServiceOptions{InboxTable: "oncemq.inbox", OutboxTable: "oncemq.outbox"}
+	service := must(oncesql.NewService("grocer", urls, db, options))
+	oncesql.Handle(service, "harvests", nil, func(ctx context.Context, tx *sql.Tx, fruits []string) error {
+		var all []oncesql.Outgoing
+		for _, fruit := range fruits {
+			all = append(all, oncesql.Outgoing{Address: "offers", Value: fruit, Fields: &oncemq.Message{GroupID: fruit}})
+		}
+		return service.SendAll(ctx, tx, all)
+	})
+	for _, m := range must(service.Deliver(ctx, "harvests", []string{"figs", "dates"})).Sent {
+		fmt.Println(m.To, m.Value)
+	}
+	// Output:
+	// offers "figs"
+	// offers "dates"
+}
+
 // An order is delivered twice but recorded as one sale.
 func ExampleInbox() {
 	inbox := &oncesql.Inbox{DB: db, Consumer: "sales"}
@@ -186,9 +204,10 @@ func ExampleOutbox() {
 	tx := must(db.Begin())
 	must(tx.Exec("INSERT INTO sales VALUES ('plums')"))
 	check(outbox.Add(ctx, tx, &oncemq.Message{To: "shipping", GroupID: "customer 7", Value: "plums"}))
+	check(outbox.AddAll(ctx, tx, []*oncemq.Message{{To: "boxing", Value: "box"}, {To: "printing", Value: "label"}}))
 	check(tx.Commit())
-	fmt.Println(sold("plums"), receive("shipping"))
-	// Output: 1 plums
+	fmt.Println(sold("plums"), receive("shipping"), receive("boxing"), receive("printing"))
+	// Output: 1 plums box label
 }
 
 // A health check reports the rows that wait, and why some of them cannot go.

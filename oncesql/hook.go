@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/oncesql/internal/backend"
 )
 
 // hook wraps the driver's connection while the program's function runs. It is the only use of a private field of
@@ -31,8 +32,9 @@ type hook struct {
 	dialect dialect
 	rule    commitRule
 
-	seen     ending
-	returned bool // the function has returned
+	seen         ending
+	followsGuard bool // no statement has run since the guard was set on PostgreSQL
+	returned     bool // the function has returned
 }
 
 type driverConn interface {
@@ -145,6 +147,9 @@ func (h *hook) Rollback() error {
 }
 
 func (h *hook) ExecContext(ctx context.Context, text string, args []driver.NamedValue) (driver.Result, error) {
+	if h.followsGuard {
+		text = backend.AllowLevel(text)
+	}
 	word := strings.Trim(text, "; \t\r\n")
 	commits, rollsBack := strings.EqualFold(word, "COMMIT"), strings.EqualFold(word, "ROLLBACK")
 	switch {
@@ -171,6 +176,7 @@ func (h *hook) QueryContext(ctx context.Context, text string, args []driver.Name
 // saw notes the result of a statement. After a rollback it begins a transaction that is never committed, for prepared
 // statements, which bypass the hook. On SQLite, BEGIN fails if an error was no rollback after all.
 func (h *hook) saw(ctx context.Context, err error, rollsBack bool) {
+	h.followsGuard = false
 	if errors.Is(err, driver.ErrSkip) || h.seen.committed {
 		return
 	}

@@ -35,7 +35,7 @@ func (a *attempt) run(ctx context.Context, fn txFunc) (err error) {
 	}
 	defer a.tx.rollback(ctx)
 	a.onBegin()
-	a.idleMillis = a.inbox.options.Idle.Milliseconds()
+	a.limits = a.inbox.options.limits
 	if a.rights, err = a.inbox.rightsOn(ctx, a.table, a.tx); err != nil {
 		return a.failClaim(err)
 	}
@@ -112,6 +112,10 @@ func (a *attempt) failClaim(err error) error {
 
 // work calls fn and commits.
 func (a *attempt) work(ctx context.Context, fn txFunc) error {
+	isPrepared, err := a.prepareFinish(ctx, a.tx)
+	if err != nil {
+		return oncemq.RetryLater(err)
+	}
 	if cause := a.tx.call(ctx, fn, a.commitRule()); cause != nil {
 		if a.markerIsGone(ctx, a.tx) {
 			cause = a.tx.lost(ctx, cause)
@@ -122,6 +126,10 @@ func (a *attempt) work(ctx context.Context, fn txFunc) error {
 		return err
 	}
 	committed := a.hasLineage() && a.tx.hasCommitted(ctx)
+	if p := pipelineOf(a.tx); p != nil && isPrepared && ctx.Err() == nil {
+		p.Hold(func() []statement { return a.finishing(a.lastRows(committed)) })
+		return a.tx.commit(ctx)
+	}
 	switch err := a.finish(ctx, a.tx, a.lastRows(committed)); {
 	case err == nil:
 		return a.tx.commit(ctx)

@@ -29,7 +29,7 @@ type entry struct {
 	otherKey     bool           // on PostgreSQL, the primary key is not that of CreateTable
 	job          *received.Work // empty if the ID is not that of a delivery
 	handledAt    int64          // of the rows that it adds: a marker, or the time
-	idleMillis   int64          // of Options.Idle; PostgreSQL gets it with the claim
+	limits       []string       // as in txOptions; PostgreSQL gets them with the claim
 
 	addedID bool     // the ID row is this message's
 	scope   scope    // on PostgreSQL, as it was before the work

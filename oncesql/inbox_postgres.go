@@ -23,7 +23,9 @@ const (
 	claimSQL = "WITH own AS (" + insertRow + "), " +
 		"side AS (" + insertLists + ", own {if new} RETURNING id) " +
 		"SELECT EXISTS (SELECT 1 FROM own), COALESCE(string_agg(id, ' '), ''), " +
-		scopeColumns + ", " + hasOtherKey + ", " + waitForDisk + ", " + limitOnServer + " FROM side"
+		scopeColumns + ", " + hasOtherKey + ", " + waitForDisk + ", " + setLimits + " FROM side"
+	setLimits = "(SELECT count(set_config(split_part(s, '=', 1), split_part(s, '=', 2), true)) " +
+		"FROM unnest(string_to_array(?, ' ')) AS s)"
 )
 
 func (e *entry) addsAtOnce(rows []sideRow) bool {
@@ -34,7 +36,7 @@ func (e *entry) addsAtOnce(rows []sideRow) bool {
 func (e *entry) addIDAtOnce(ctx context.Context, q querier, rows []sideRow) (isNew bool, added rowSet, err error) {
 	var ids string
 	args := append([]any{key(e.consumer), key(e.id), e.handledAt}, e.lists(rows)...)
-	scan := queryRow(ctx, q, e.sql(claimSQL), append(args, strconv.FormatInt(e.idleMillis, 10))...)
+	scan := queryRow(ctx, q, e.sql(claimSQL), append(args, strings.Join(e.limits, " "))...)
 	err = scan(&isNew, &ids, &e.scope.role, &e.scope.searchPath, &e.otherKey, new(any), new(any))
 	return isNew, setOf(strings.Fields(ids)), classifyOwn(ctx, e.wrap(err))
 }
@@ -76,6 +78,35 @@ func (e *entry) finishAtOnce(ctx context.Context, q querier, rows []sideRow) err
 		return err
 	}
 	return errNoMarker
+}
+
+// finishSQL is finishAtOnce with arguments. It divides by zero if the marker is gone, so that the server skips a COMMIT
+// in the same round trip.
+const finishSQL = "WITH written AS (" + insertInto + "SELECT * FROM unnest($1::text[], $2::text[], $3::bigint[]) " +
+	"ON CONFLICT (consumer, id) DO UPDATE SET handled_at = $4 WHERE t.handled_at = $5 RETURNING id, handled_at) " +
+	leaveScope + ", " + waitForDisk + ", 1 / COALESCE(bool_or(id = $6 AND handled_at = $4), false)::int FROM written"
+
+// prepareFinish reports whether finishing can be used. It must precede the function, which may hide the table.
+func (e *entry) prepareFinish(ctx context.Context, q querier) (bool, error) {
+	p := pipelineOf(q)
+	if p == nil || e.otherKey {
+		return false, nil
+	}
+	isPrepared, err := p.Prepare(ctx, e.sql(finishSQL))
+	return isPrepared, e.wrap(err)
+}
+
+// finishing returns the statements of finish for a pipeline.
+func (e *entry) finishing(rows []sideRow) []statement {
+	consumers, ids, times := []string{key(e.consumer)}, []string{key(e.id)}, []int64{e.handledAt}
+	for _, row := range slices.Concat(e.markedRows(), rows) {
+		consumers, ids, times = append(consumers, placesOf(e.consumer)), append(ids, row.id), append(times, row.handledAt)
+	}
+	args := []any{consumers, ids, times, time.Now().UnixMilli(), e.handledAt, e.placeID()}
+	return []statement{
+		{Text: fmt.Sprintf(enterScope, "$1", "$2"), Args: []any{e.scope.role, e.scope.searchPath}},
+		{Text: e.sql(finishSQL), Args: args, Explain: inDoubtAt(postgresDivisionByZero)},
+	}
 }
 
 // upsertMarked returns SQL that adds rows, inserts the marked rows again, and sets the time in those that conflict.
@@ -127,7 +158,7 @@ const (
 	scopeColumns = "current_setting('role'), current_setting('search_path')"
 	enterScope   = "SELECT set_config('oncesql.role', current_setting('role'), true), " +
 		"set_config('oncesql.search_path', current_setting('search_path'), true), " +
-		"set_config('role', %s, true), set_config('search_path', %s, true); "
+		"set_config('role', %s, true), set_config('search_path', %s, true)"
 	// leaveScope returns to the function's settings, which its deferred triggers need.
 	leaveScope = "SELECT set_config('role', current_setting('oncesql.role'), true), " +
 		"set_config('search_path', current_setting('oncesql.search_path'), true)"
@@ -137,6 +168,6 @@ const (
 // without arguments can share a round trip.
 func (s scope) find(ctx context.Context, q querier, query string) (bool, error) {
 	enter := fmt.Sprintf(enterScope, postgres.literal(s.role), postgres.literal(s.searchPath))
-	n, err := q.Exec(ctx, enter+query)
+	n, err := q.Exec(ctx, enter+"; "+query)
 	return n > 0, err
 }

@@ -77,14 +77,16 @@ func (e *entry) addRows(ctx context.Context, q querier, rows ...sideRow) (rowSet
 // On PostgreSQL, a lock would do that too, but needs the right to update. It writes an ID row there, because Record may
 // store no other kind, and a row-level policy or a partition may rely on that. MySQL's row stays until it is cleaned.
 func (e *entry) confirmRepeat(ctx context.Context, q querier) error {
-	id, now := fmt.Sprintf("repeat.%016x%016x", rand.Uint64(), rand.Uint64()), time.Now().UnixMilli()
 	if e.dialect == postgres {
-		return e.wrap(writeAndUndo(ctx, q, e.sql(insertInto)+"VALUES "+e.tuple(key(e.consumer), id, now)))
+		const values = "VALUES (%s, 'repeat.' || md5(concat(pg_backend_pid(), clock_timestamp(), random())), {now})"
+		insert := fmt.Sprintf(e.outboxSQL(insertInto+values), e.literal(key(e.consumer)))
+		return classifyOwn(ctx, e.wrap(execSoon(ctx, q, undoing(insert)...)))
 	}
 	if hasReplica, err := e.dialect.hasReplica(ctx, q); !hasReplica {
 		return e.wrap(err)
 	}
-	_, err := e.addRows(ctx, q, sideRow{id, now})
+	id := fmt.Sprintf("repeat.%016x%016x", rand.Uint64(), rand.Uint64())
+	_, err := e.addRows(ctx, q, sideRow{id, time.Now().UnixMilli()})
 	return err
 }
 

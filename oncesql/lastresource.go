@@ -87,7 +87,7 @@ func (r *LastResource) inTx(ctx context.Context, tx *oncemq.Tx, fn func(context.
 	if err != nil {
 		return abort(ctx, tx, err)
 	}
-	sqlTx, err := begin(ctx, poolOf(r.DB), t.dialect, backend.Options{})
+	sqlTx, err := begin(ctx, poolOf(r.DB), t.dialect, txOptions{})
 	if err != nil {
 		return abort(ctx, tx, err)
 	}

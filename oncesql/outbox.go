@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/oncemq/oncemq"
@@ -38,7 +39,7 @@ type Outbox struct {
 	// retried after four times as long, or after 1 s if that is shorter.
 	Poll time.Duration
 	// PollOnly disables PostgreSQL's NOTIFY and LISTEN. Set it if the commit rate is so high that NOTIFY's lock
-	// becomes a bottleneck.
+	// becomes a bottleneck. A [Service] needs no such option, because it notifies after its commits.
 	PollOnly bool
 	// Logger receives the errors that a relay retries. If nil, slog.Default() is used.
 	Logger *slog.Logger
@@ -110,27 +111,37 @@ const maxMessage = 64 << 20
 //
 // Add returns ErrTxEnded if tx is no longer open. Begin tx with [InTx] to check that at its end too.
 func (o *Outbox) Add(ctx context.Context, tx *sql.Tx, m *oncemq.Message) error {
-	return o.addIn(ctx, std{tx}, m)
+	return o.AddAll(ctx, tx, []*oncemq.Message{m})
 }
 
-func (o *Outbox) addIn(ctx context.Context, tx querier, m *oncemq.Message) (err error) {
-	if m.TTL > 0 && m.TTL <= max(m.DeliveryDelay, time.Until(m.DeliveryTime)) {
-		return errors.New("oncesql: the message would expire before it is due: make its TTL longer than its delay")
+// AddAll is Add for each message in turn, with few statements. If one is invalid, it adds none. It locks their groups
+// in a fixed order, so that two calls do not deadlock.
+func (o *Outbox) AddAll(ctx context.Context, tx *sql.Tx, all []*oncemq.Message) error {
+	return o.addAll(ctx, std{tx}, all)
+}
+
+func (o *Outbox) addAll(ctx context.Context, tx querier, all []*oncemq.Message) (err error) {
+	if slices.Contains(all, nil) {
+		return errors.New("oncesql: a message for the outbox is nil")
 	}
-	if o.Tracing != nil {
-		var end func(error)
-		m, end = o.Tracing.StartSend(ctx, m.To, m)
-		defer func() { end(err) }()
+	rows := make([]newRow, len(all))
+	for i := 0; i < len(all) && err == nil; i++ {
+		m := all[i]
+		if o.Tracing != nil {
+			var end func(error)
+			m, end = o.Tracing.StartSend(ctx, m.To, m)
+			defer func() { end(err) }()
+		}
+		err = rows[i].fill(ctx, tx, m)
 	}
-	own, row, err := forOutbox(m)
-	if err != nil {
-		return err
+	if err == nil && len(rows) > 0 {
+		err = o.store(ctx, tx, rows)
 	}
-	if err = identify(ctx, tx, &own, recordedWorkOf(m)); err == nil {
-		err = o.add(ctx, tx, own, row)
+	if err == nil {
+		return nil
 	}
-	if err != nil {
-		row.Forget()
+	for _, x := range rows {
+		x.part.Forget()
 	}
 	if code, _ := codeOf(err); code.state == postgresAborted {
 		return ErrTxEnded
@@ -138,90 +149,38 @@ func (o *Outbox) addIn(ctx context.Context, tx querier, m *oncemq.Message) (err 
 	return explainOpenRows(ctx, tx, err)
 }
 
-func (o *Outbox) add(ctx context.Context, tx querier, own oncemq.Message, row *received.Row) error {
-	encoded, err := own.MarshalBinary()
+// newRow is a message on its way into the table.
+type newRow struct {
+	order    int64
+	encoded  []byte
+	hasGroup bool
+	part     *received.Row // as from forOutbox
+}
+
+func (x *newRow) fill(ctx context.Context, tx querier, m *oncemq.Message) error {
+	if m.TTL > 0 && m.TTL <= max(m.DeliveryDelay, time.Until(m.DeliveryTime)) {
+		return errors.New("oncesql: the message would expire before it is due: make its TTL longer than its delay")
+	}
+	own, part, err := forOutbox(m)
+	if x.part = part; err == nil {
+		err = identify(ctx, tx, &own, recordedWorkOf(m))
+	}
+	if err == nil {
+		x.encoded, err = own.MarshalBinary()
+	}
 	if err != nil {
 		return err
 	}
 	// Check the encoded form, because a message from ParseMessage is sent as it came, regardless of its fields.
-	m, err := oncemq.ParseMessage(encoded)
-	if err != nil || m.To == "" || m.DuplicateID == "" {
+	if m, err = oncemq.ParseMessage(x.encoded); err != nil || m.To == "" || m.DuplicateID == "" {
 		return errors.New("oncesql: an outbox message needs its address in To; " +
 			"one from ParseMessage needs To and a DuplicateID in its encoded bytes")
 	}
-	if len(encoded) > maxMessage {
-		return fmt.Errorf("oncesql: the message is %d bytes; the broker's limit is %d", len(encoded), maxMessage)
+	if len(x.encoded) > maxMessage {
+		return fmt.Errorf("oncesql: the message is %d bytes; the broker's limit is %d", len(x.encoded), maxMessage)
 	}
-	t, err := o.table(ctx, tx)
-	if err != nil {
-		return err
-	}
-	lender := lenderOf(tx)
-	if lender == nil || lender.ids == nil || t.dialect != postgres { // an inbox checks that at its end
-		if err := t.checkOpen(ctx, tx); err != nil {
-			return err
-		}
-	}
-	if err := o.checkSize(ctx, t, tx, len(encoded)); err != nil {
-		return err
-	}
-	order := orderKey(m.To + "\x00" + cmp.Or(m.GroupID, m.DuplicateID))
-	if err := t.replaceRivals(ctx, tx, row); err != nil {
-		return err
-	}
-	if m.GroupID != "" {
-		if err := o.locks.once(ctx, t, tx, o.SingleWriter); err != nil {
-			return err
-		}
-		if err := t.lockGroup(ctx, tx, order); err != nil { // before the insert assigns seq
-			return err
-		}
-	}
-	if err = o.insert(ctx, t, tx, order, encoded); err == nil && lender != nil {
-		lender.noteSend(order, encoded)
-	}
-	return err
-}
-
-const (
-	// smallMessage is the size in bytes up to which a message is assumed to fit into a MariaDB packet.
-	smallMessage = 4 << 10
-	// packetOverhead is the space in a MariaDB packet that is left for the rest of the statement.
-	packetOverhead = 1 << 10
-)
-
-// checkSize refuses a message that MariaDB would answer by closing the connection.
-func (o *Outbox) checkSize(ctx context.Context, t *table, tx querier, size int) error {
-	if t.dialect != mysql || size <= smallMessage {
-		return nil
-	}
-	var packet int
-	if err := queryRow(ctx, tx, "SELECT @@max_allowed_packet")(&packet); err != nil {
-		return classifyOwn(ctx, t.wrap(err))
-	}
-	if size+packetOverhead > packet {
-		return fmt.Errorf("oncesql: the message is %d bytes, but the server's max_allowed_packet is %d: "+
-			"raise it to at least %d", size, packet, size+2*packetOverhead)
-	}
+	x.order, x.hasGroup = orderKey(m.To+"\x00"+cmp.Or(m.GroupID, m.DuplicateID)), m.GroupID != ""
 	return nil
-}
-
-func (o *Outbox) insert(ctx context.Context, t *table, tx querier, order int64, encoded []byte) error {
-	template := "INSERT INTO {table} (order_key, message) VALUES (?, ?) {to disk}" // before a relay can see the row
-	if t.dialect == postgres && !o.PollOnly {
-		template += ", pg_notify('{index}', '')"
-	}
-	if t.dialect != mysql || len(encoded) <= smallMessage {
-		_, err := t.exec(ctx, tx, template, order, encoded)
-		return err
-	}
-	// A driver that interpolates arguments would escape the message, which can double its size.
-	statement, err := tx.Owner().(*sql.Tx).PrepareContext(ctx, t.sql(template))
-	if err == nil {
-		_, err = statement.ExecContext(ctx, order, encoded)
-		err = cmp.Or(err, statement.Close())
-	}
-	return classifyOwn(ctx, t.wrap(err))
 }
 
 func orderKey(s string) int64 {

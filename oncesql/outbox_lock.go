@@ -2,6 +2,8 @@ package oncesql
 
 import (
 	"context"
+	"fmt"
+	"slices"
 )
 
 // These keys are locked like groups. No orderKey is negative.
@@ -15,41 +17,66 @@ const (
 // once. The server's lock table has space for 64 locks per allowed connection, which all transactions share.
 const escalateAt = 500
 
-// lock locks a key until tx ends. SQLite needs no lock, because it has only one writer at a time.
-func (t *table) lock(ctx context.Context, tx querier, key int64) (err error) {
-	switch t.dialect {
-	case postgres:
-		_, err = t.exec(ctx, tx, "SELECT pg_advisory_xact_lock(?)", t.advisory(key))
-	case mysql:
-		_, err = t.exec(ctx, tx, "INSERT INTO {table}_locks VALUES (?) ON DUPLICATE KEY UPDATE slot = slot", key%(1<<16))
-	case sqlite:
+// lockOrder returns the distinct keys in the order in which a call locks them. MySQL has one lock for many keys.
+func (t *table) lockOrder(keys []int64) []int64 {
+	for i := 0; t.dialect == mysql && i < len(keys); i++ {
+		keys[i] %= 1 << 16
 	}
-	return err
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}
+
+// lockSlots locks keys of MySQL until tx ends. It has no arguments, for which the driver would prepare it first.
+func (t *table) lockSlots(ctx context.Context, tx querier, slots ...int64) error {
+	const template = "INSERT INTO {table}_locks VALUES (%s) ON DUPLICATE KEY UPDATE slot = slot"
+	_, err := tx.Exec(ctx, fmt.Sprintf(t.sql(template), joined(slots, "), (")))
+	return classifyOwn(ctx, t.wrap(err))
 }
 
 // advisory is the PostgreSQL advisory lock for a key of this table.
 func (t *table) advisory(key int64) int64 { return key ^ orderKey(t.name) }
 
-// lockGroupSQL counts its calls in a setting that lasts as long as the locks do. The count is -1 once the transaction
-// has locked all groups. The group's lock comes first, so that a transaction which waits for it does not keep the
-// holder from escalating.
-const lockGroupSQL = `SELECT
-	CASE WHEN n >= 0 THEN pg_advisory_xact_lock(?)::text END,
-	CASE WHEN n >= 0 THEN pg_advisory_xact_lock_shared(?)::text END,
-	set_config('oncesql.{index}', (CASE WHEN n >= 0 THEN n + 1 ELSE n END)::text, true)::int
+// lockGroupsSQL counts its locks in a setting that lasts as long as they do. The count is -1 once the transaction has
+// locked all groups. The groups' locks come first, so that a transaction which waits for one does not keep the holder
+// from escalating.
+const lockGroupsSQL = `SELECT set_config('oncesql.{index}', (CASE WHEN n < 0 THEN n ELSE n
+	+ (SELECT count(pg_advisory_xact_lock(k)::text) FROM unnest(string_to_array(?, ' ')::bigint[]) AS k)
+	+ length(pg_advisory_xact_lock_shared(?)::text) END)::text, true)::int
 FROM (SELECT COALESCE(NULLIF(current_setting('oncesql.{index}', true), ''), '0')::int AS n OFFSET 0) AS calls`
 
-// lockGroup keeps other transactions from adding to a group until tx ends.
-func (t *table) lockGroup(ctx context.Context, tx querier, key int64) error {
-	if t.dialect != postgres {
-		return t.lock(ctx, tx, key)
+// lockOf returns PostgreSQL's statement for up to escalateAt groups.
+func (t *table) lockOf(keys []int64) statement {
+	locks := make([]int64, len(keys))
+	for i, key := range keys {
+		locks[i] = t.advisory(key)
 	}
-	var calls int
-	err := queryRow(ctx, tx, t.sql(lockGroupSQL), t.advisory(key), t.advisory(allGroupsKey))(new(any), new(any), &calls)
-	if err != nil || calls%escalateAt != 0 {
-		return classifyOwn(ctx, t.wrap(err))
+	return statement{Text: t.sql(lockGroupsSQL), Args: []any{joined(locks, " "), t.advisory(allGroupsKey)}}
+}
+
+// reachesCheck reports whether a transaction must call escalate after its count has grown by n.
+func reachesCheck(count, n int) bool { return count > 0 && count%escalateAt < n }
+
+// lockGroups keeps other transactions from adding to the groups until tx ends. keys is a result of lockOrder. SQLite
+// needs no lock, because it has only one writer at a time.
+func (t *table) lockGroups(ctx context.Context, tx querier, keys []int64) (err error) {
+	for some := range slices.Chunk(keys, escalateAt) {
+		count := 0
+		switch t.dialect {
+		case postgres:
+			lock := t.lockOf(some)
+			err = classifyOwn(ctx, t.wrap(queryRow(ctx, tx, lock.Text, lock.Args...)(&count)))
+		case mysql:
+			err = t.lockSlots(ctx, tx, some...)
+		case sqlite:
+		}
+		if err == nil && reachesCheck(count, len(some)) {
+			err = t.escalate(ctx, tx)
+		}
+		if err != nil {
+			return err
+		}
 	}
-	return t.escalate(ctx, tx)
+	return nil
 }
 
 // mustEscalateSQL returns a row if the transaction should lock all groups, because it has many locks and more would

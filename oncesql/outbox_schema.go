@@ -7,7 +7,7 @@ import (
 )
 
 // outboxWords expand the parts of the outbox's statements that differ between databases. They name the indexes, because
-// a table's statistics are wrong as soon as many rows become blocked. lockRelay does the same for PostgreSQL.
+// a table's statistics are wrong as soon as many rows become blocked. lockRelaySQL does the same for PostgreSQL.
 var outboxWords = [...]*strings.Replacer{
 	postgres: strings.NewReplacer("{by address}", "", "{by group}", "", "{by seq}", "",
 		"{now}", "CAST(extract(epoch FROM statement_timestamp()) * 1000 AS BIGINT)"),

@@ -11,10 +11,19 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/client/received"
+	"github.com/oncemq/oncemq/oncesql/internal/backend"
 )
 
 // retryRest is how many times as long as an unsuccessful retry took the relay then keeps to other rows.
 const retryRest = 4
+
+const (
+	// gatherFor is how long a relay rests after a batch that several senders may have filled in part, so that the next
+	// is larger. A service leaves as much time between its notifications.
+	gatherFor = 5 * time.Millisecond
+	// idlePassAfter is how long an idle relay without a floor only polls.
+	idlePassAfter = 30 * time.Second
+)
 
 // relay is one call of Relay. Python's relay has the same rules.
 //
@@ -27,12 +36,14 @@ type relay struct {
 	courier courier
 	waited  time.Duration // for the database's first answers, since the last prompt one
 
-	floor   floor     // for the new rows on PostgreSQL
-	checked *table    // nil until it is checked
-	blocked bool      // there may be blocked rows
-	retryAt time.Time // when the round goes on, or the next begins
-	turn    string    // the address that was retried last in this round
-	flowing []string  // the addresses that take their blocked rows again
+	passAt   time.Time // when a pass is due even if the poll finds nothing
+	isBehind bool      // new rows are known to be left
+	floor    floor     // for the new rows on PostgreSQL
+	checked  *table    // nil until it is checked
+	blocked  bool      // there may be blocked rows
+	retryAt  time.Time // when the round goes on, or the next begins
+	turn     string    // the address that was retried last in this round
+	flowing  []string  // the addresses that take their blocked rows again
 	// resume has the seq after which an address's rows are tried if its first ones are still refused.
 	resume map[string]int64
 }
@@ -67,23 +78,40 @@ func (o *Outbox) Relay(ctx context.Context, c *oncemq.Client) error {
 		courier: courier{client: c, warn: o.warn, closed: make(map[string]closure)},
 	}
 	wake := make(chan struct{}, 1)
+	if o.owner != nil {
+		wake = o.owner.news.wake
+	}
 	defer r.courier.close(ctx)
 	listening.Go(func() { r.listen(ctx, wake) })
-	for ctx.Err() == nil {
-		switch busy, err := r.pass(ctx); {
+	for isWoken := false; ctx.Err() == nil; {
+		rest := r.poll()
+		switch moved, err := r.pass(ctx, isWoken); {
 		case ctx.Err() != nil:
 		case errors.Is(err, oncemq.ErrClosed), received.IsMistake(err):
 			return err
 		case err != nil:
 			r.warn("the outbox relay will try again", err)
 			r.courier.close(ctx)
-			r.checked, r.floor = nil, floor{} // the table or the permissions may have changed
-			_ = pause(ctx, r.poll(), nil)
-		case busy:
-		case r.blocked:
-			_ = pause(ctx, min(r.poll(), time.Until(r.retryAt)), wake)
-		default:
-			_ = pause(ctx, r.poll(), wake)
+			r.checked, r.floor, r.passAt = nil, floor{}, time.Time{} // the table or the permissions may have changed
+			_ = pause(ctx, rest, nil)
+			continue
+		case r.isBehind, len(r.flowing) > 0:
+			isWoken = true
+			continue
+		case moved > 0 && !isWoken: // its writer may send more, and wakes nobody
+			rest = 0
+		case moved > 1:
+			_ = pause(ctx, gatherFor, nil)
+		}
+		if r.blocked {
+			rest = min(rest, time.Until(r.retryAt))
+		}
+		select {
+		case <-wake:
+			isWoken = true
+		case <-time.After(rest):
+			isWoken = false
+		case <-ctx.Done():
 		}
 	}
 	return ctx.Err()
@@ -91,25 +119,43 @@ func (o *Outbox) Relay(ctx context.Context, c *oncemq.Client) error {
 
 func (r *relay) poll() time.Duration { return cmp.Or(max(r.Poll, 0), 250*time.Millisecond) }
 
+func (r *relay) pool() backend.Pool {
+	if r.owner != nil {
+		return r.owner.pool.Pool()
+	}
+	return poolOf(r.DB)
+}
+
 func (r *relay) nextRound() time.Time { return time.Now().Add(min(4*r.poll(), time.Second)) }
 
-// pass moves one batch of new rows, and then blocked rows if it is their turn. It reports whether more may be ready.
-func (r *relay) pass(ctx context.Context) (busy bool, err error) {
+// pass moves one batch of new rows, and then blocked rows if it is their turn. It returns the number of new ones.
+// Unless it expects rows, it first polls for them without a lock.
+func (r *relay) pass(ctx context.Context, expectsRows bool) (moved int, err error) {
 	if r.checked == nil {
 		if r.checked, err = askForRelay(ctx, r, r.checkTable, nil); err != nil {
-			return false, err
+			return 0, err
 		}
 	}
-	t := r.checked
+	t, floor := r.checked, r.floor.seq // a late try may outlast this call
 	r.courier.renew(ctx)
+	if !expectsRows && time.Now().Before(r.passAt) {
+		poll := func(ctx context.Context) (bool, error) { return t.mayHaveRows(ctx, r.pool(), floor) }
+		if found, err := askForRelay(ctx, r, poll, nil); !found {
+			r.blocked = false
+			return 0, t.wrap(err)
+		}
+	}
 	batch, err := r.move(ctx, t, selection{})
 	if err != nil {
-		return false, err
+		return 0, err
+	}
+	if r.passAt = time.Now().Add(idlePassAfter); r.floor.isInUse() {
+		r.passAt = r.floor.reviewAt
 	}
 	r.blocked = r.report(batch) || r.blocked
 	if !time.Now().Before(r.retryAt) {
 		if err := r.continueRound(ctx, t); err != nil {
-			return false, err
+			return 0, err
 		}
 	}
 	if len(r.flowing) > 0 {
@@ -117,7 +163,7 @@ func (r *relay) pass(ctx context.Context) (busy bool, err error) {
 		r.flowing = r.flowing[1:]
 		err = r.retry(ctx, t, address)
 	}
-	return len(batch) > 0 || len(r.flowing) > 0, err
+	return len(batch), err
 }
 
 var errCannotMark = errors.New("it is missing, lacks columns, or may not be updated: " +
@@ -138,7 +184,7 @@ func (r *relay) checkTable(ctx context.Context) (*table, error) {
 // continueRound retries the next address that has blocked rows.
 func (r *relay) continueRound(ctx context.Context, t *table) error {
 	last := r.turn // a late try may outlast this call
-	find := func(ctx context.Context) (string, error) { return t.nextBlocked(ctx, std{r.DB}, last) }
+	find := func(ctx context.Context) (string, error) { return t.nextBlocked(ctx, r.pool(), last) }
 	next, err := askForRelay(ctx, r, find, nil)
 	if err != nil {
 		return err
@@ -230,7 +276,10 @@ func (r *relay) move(ctx context.Context, t *table, s selection) (batch []*row, 
 			}
 			s.after = r.floor.seq
 		}
-		batch, err = t.readBatch(ctx, q, s)
+		var isFull bool
+		if batch, isFull, err = t.readBatch(ctx, q, s); s.address == "" {
+			r.isBehind = isFull
+		}
 		return t.wrap(err)
 	}
 	settle := func(ctx context.Context, q querier) error { return t.wrap(t.settleBatch(ctx, q, s, batch)) }
@@ -253,15 +302,17 @@ func (r *relay) move(ctx context.Context, t *table, s selection) (batch []*row, 
 		return l.do(ctx, settle)
 	}
 	confirmed := map[int64]bool{} // by seq
-	err = r.withLease(ctx, t, func(l *lease) error {
-		if err := l.do(ctx, read); err != nil || len(batch) == 0 {
-			return err
+	err = r.withLease(ctx, t, read, func(l *lease) error {
+		if len(batch) == 0 {
+			return nil
 		}
 		mustConfirm, err := l.mustConfirm(ctx)
 		if err != nil {
 			return t.wrap(err)
 		}
-		if !mustConfirm {
+		if known := r.countConfirmed(batch, mustConfirm); known > 0 {
+			r.isBehind = r.isBehind || known < len(batch)
+			batch = batch[:known]
 			return send(l)
 		}
 		for _, x := range batch {
@@ -272,12 +323,23 @@ func (r *relay) move(ctx context.Context, t *table, s selection) (batch []*row, 
 	if err != nil || len(confirmed) == 0 {
 		return batch, err
 	}
-	err = r.withLease(ctx, t, func(l *lease) error {
-		if err := l.do(ctx, read); err != nil {
-			return err
-		}
+	err = r.withLease(ctx, t, read, func(l *lease) error {
 		batch = slices.DeleteFunc(batch, func(x *row) bool { return !confirmed[x.seq] })
 		return send(l)
 	})
 	return batch, err
+}
+
+// countConfirmed returns how many of a batch's first rows need no confirmation.
+func (r *relay) countConfirmed(batch []*row, hasStandby bool) int {
+	if r.owner != nil {
+		r.owner.news.isWanted.Store(hasStandby && r.owner.pool.IsOwn())
+	}
+	switch {
+	case !hasStandby:
+		return len(batch)
+	case r.owner == nil:
+		return 0
+	}
+	return r.owner.news.takeConfirmed(batch)
 }

@@ -48,6 +48,8 @@ type floor struct {
 	recheckIn int // reviews
 }
 
+func (f *floor) isInUse() bool { return f.recheckIn > 0 }
+
 // review moves the floor, at most once a second. q is the transaction that has the relay's lock.
 func (f *floor) review(ctx context.Context, t *table, q querier) error {
 	if time.Now().Before(f.reviewAt) {

@@ -2,11 +2,12 @@ package oncesql
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/oncemq/oncemq/oncesql/internal/backend"
 )
 
 const (
@@ -27,9 +28,9 @@ var (
 //
 // It is no sql.Tx, because go-sql-driver's Commit and Rollback take no context.
 type lease struct {
-	conn       *sql.Conn
-	dialect    dialect
-	hasStandby bool
+	conn                   backend.Conn
+	dialect                dialect
+	hasStandby, isReadOnly bool
 
 	mu sync.Mutex
 	// confirmed is when the latest answered statement was sent. A process that thaws may find an old answer.
@@ -45,19 +46,23 @@ var (
 	afterLease = [...][]string{postgres: nil, mysql: {"SET SESSION wait_timeout = @oncesql_wait"}}
 )
 
-// withLease calls fn while no other relay can, and commits unless that fails.
-func (r *relay) withLease(ctx context.Context, t *table, fn func(*lease) error) error {
-	l, err := askForRelay(ctx, r, func(ctx context.Context) (*lease, error) { return newLease(ctx, r.DB, t.dialect) },
+type leaseStep = func(context.Context, querier) error
+
+// withLease calls read and then fn while no other relay can, and commits unless that fails.
+func (r *relay) withLease(ctx context.Context, t *table, read leaseStep, fn func(*lease) error) error {
+	l, err := askForRelay(ctx, r, func(ctx context.Context) (*lease, error) { return newLease(ctx, r.pool(), t.dialect) },
 		func(l *lease) { _ = l.end(ctx, "ROLLBACK") })
 	if err != nil {
 		return fmt.Errorf("oncesql: beginning a database transaction: %w", err)
 	}
 	waiting := r.warnIfSlow(errLockedOut)
-	err = l.do(ctx, func(ctx context.Context, q querier) (err error) {
-		l.hasStandby, err = t.lockRelay(ctx, q)
-		return err
-	})
+	if err = l.do(ctx, func(ctx context.Context, _ querier) error { return l.lock(ctx, t) }); err == nil {
+		err = l.do(ctx, read)
+	}
 	waiting.Stop()
+	if l.isReadOnly { // it could send rows but not delete them, and a standby's lock keeps nobody out
+		err = t.wrap(errReadOnly)
+	}
 	if err == nil {
 		err = fn(l)
 	}
@@ -65,7 +70,7 @@ func (r *relay) withLease(ctx context.Context, t *table, fn func(*lease) error) 
 		return t.wrap(l.end(ctx, "COMMIT"))
 	}
 	if code, _ := codeOf(err); code.readOnly() || errors.Is(err, errReadOnly) {
-		discard(l.conn)
+		l.conn.Discard()
 	}
 	_ = l.end(ctx, "ROLLBACK") // if that fails, the connection is closed
 	return err
@@ -75,45 +80,58 @@ func (r *relay) warnIfSlow(cause error) *time.Timer {
 	return time.AfterFunc(warnOfWaitAfter, func() { r.warn("the outbox relay is waiting", cause) })
 }
 
-func newLease(ctx context.Context, db *sql.DB, d dialect) (*lease, error) {
-	conn, err := db.Conn(ctx)
+func newLease(ctx context.Context, db backend.Pool, d dialect) (*lease, error) {
+	conn, err := db.Acquire(ctx)
 	if err != nil {
 		return nil, err
 	}
 	l := &lease{conn: conn, dialect: d}
-	return l, l.exec(ctx, beginLease[d]...)
+	if err := l.exec(ctx, beginLease[d]...); err != nil {
+		conn.Release(ctx, false)
+		return nil, err
+	}
+	return l, nil
 }
 
 // end returns the connection to its pool as it was before, or closes it.
 func (l *lease) end(ctx context.Context, how string) error {
-	defer func() { _ = l.conn.Close() }()
+	defer l.conn.Release(ctx, true)
 	return l.do(ctx, func(ctx context.Context, _ querier) error {
 		statements := append([]string{how}, afterLease[l.dialect]...)
-		return l.dialect.confirmCommit(ctx, (&stdConn{conn: l.conn}).TakeWarning, func() error { return l.exec(ctx, statements...) })
+		return l.dialect.confirmCommit(ctx, l.conn.TakeWarning, func() error { return l.execNow(ctx, statements...) })
 	})
 }
 
-// exec closes the connection if a statement fails.
-func (l *lease) exec(ctx context.Context, statements ...string) error {
-	for _, statement := range statements {
-		if _, err := l.conn.ExecContext(ctx, statement); err != nil {
-			discard(l.conn)
+// exec closes the connection if a statement fails. A pipeline holds the statements back.
+func (l *lease) exec(ctx context.Context, texts ...string) error {
+	for _, text := range texts {
+		if err := runSoon(ctx, l.conn, statement{Text: text}); err != nil {
+			l.conn.Discard()
 			return err
 		}
 	}
 	return nil
 }
 
+// execNow is exec with a round trip.
+func (l *lease) execNow(ctx context.Context, texts ...string) error {
+	err := l.exec(ctx, texts...)
+	if p, ok := l.conn.(backend.Pipeline); ok && err == nil {
+		return p.Flush(ctx)
+	}
+	return err
+}
+
 // do calls step, which must run a statement, and gives it silenceLimit.
-func (l *lease) do(ctx context.Context, step func(context.Context, querier) error) error {
+func (l *lease) do(ctx context.Context, step leaseStep) error {
 	sent := time.Now()
 	limited, cancel := context.WithTimeout(ctx, silenceLimit)
 	defer cancel()
-	err := step(limited, std{l.conn})
+	err := step(limited, l.conn)
 	if err == nil {
 		l.confirmed = sent
 	} else if limited.Err() != nil {
-		discard(l.conn)
+		l.conn.Discard()
 		return fmt.Errorf("oncesql: the database has not answered within %v: %w", silenceLimit, err)
 	}
 	return err
@@ -136,7 +154,7 @@ func (l *lease) mustConfirm(ctx context.Context) (must bool, err error) {
 func (l *lease) confirm(ctx context.Context) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	ping := func(ctx context.Context, _ querier) error { return l.exec(ctx, "SELECT 1") }
+	ping := func(ctx context.Context, _ querier) error { return l.execNow(ctx, "SELECT 1") }
 	// Only the wall clock counts the time in which the machine was suspended.
 	for max(time.Since(l.confirmed), time.Since(l.confirmed.Round(0))) > confirmEvery {
 		if err := l.do(ctx, ping); err != nil {

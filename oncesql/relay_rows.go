@@ -3,6 +3,7 @@ package oncesql
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,9 +17,10 @@ const (
 
 // row is a row of the outbox table, and what a relay has done with it.
 type row struct {
-	seq, order, size, ageMillis int64
-	behind                      bool // an earlier row of its group is blocked, and is not in the batch
-	encoded                     []byte
+	seq, order, size   int64
+	addedAt, ageMillis int64
+	behind             bool // an earlier row of its group is blocked, and is not in the batch
+	encoded            []byte
 
 	address string
 	fate    fate
@@ -51,24 +53,41 @@ const lockRelaySQL = `SELECT current_setting('transaction_read_only') = 'on', pg
 			THEN set_config('tcp_user_timeout', ms, true) END), ` + hasStandbySQL + `
 FROM CAST(? AS text) AS ms`
 
-// lockRelay makes relays take turns until tx ends. It reports whether PostgreSQL has a synchronous standby.
-func (t *table) lockRelay(ctx context.Context, tx querier) (hasStandby bool, err error) {
+// lock makes relays take turns until the lease ends. The next round trip sets isReadOnly and hasStandby.
+func (l *lease) lock(ctx context.Context, t *table) error {
+	if t.dialect == mysql {
+		return t.lockSlots(ctx, l.conn, relayKey)
+	}
+	return runSoon(ctx, l.conn, statement{
+		Text: t.sql(lockRelaySQL), Args: []any{t.advisory(relayKey), strconv.FormatInt(silenceLimit.Milliseconds(), 10)},
+		Into: []any{&l.isReadOnly, new(any), new(any), &l.hasStandby}, Explain: t.wrap,
+	})
+}
+
+// anyRowSQL finds a row if the table has one, or the connection cannot be trusted to see one. On PostgreSQL it has the
+// floor in place of an argument, so that no plan is kept from the time when the table was small.
+var anyRowSQL = [...]string{
+	postgres: "SELECT 1 WHERE current_setting('transaction_read_only') = 'on' OR (SELECT seq FROM {table} " +
+		"WHERE (blocked_address, seq) > ('', %d) ORDER BY blocked_address, seq LIMIT 1) IS NOT NULL",
+	mysql: "SELECT 1 FROM DUAL WHERE @@read_only NOT IN ('0', 'OFF') OR NOT @@autocommit " +
+		"OR EXISTS (SELECT 1 FROM {table})",
+	sqlite: "SELECT 1 FROM {table} LIMIT 1",
+}
+
+// mayHaveRows is the poll of an idle relay.
+func (t *table) mayHaveRows(ctx context.Context, q querier, floor int64) (bool, error) {
+	query := t.sql(anyRowSQL[t.dialect])
 	if t.dialect != postgres {
-		return false, t.lock(ctx, tx, relayKey)
+		return hasRow(ctx, q, query)
 	}
-	var readOnly bool
-	limit := strconv.FormatInt(silenceLimit.Milliseconds(), 10)
-	err = queryRow(ctx, tx, t.sql(lockRelaySQL), t.advisory(relayKey), limit)(&readOnly, new(any), new(any), &hasStandby)
-	if readOnly { // it could send rows but not delete them, and a standby's lock keeps nobody out
-		err = errReadOnly
-	}
-	return hasStandby, t.wrap(err)
+	n, err := q.Exec(ctx, fmt.Sprintf(query, floor))
+	return n > 0, err
 }
 
 // query returns the statement that lists the rows of s, and its arguments. A single statement sees each row together
 // with all earlier rows of its group.
 func (s selection) query(d dialect) (template string, args []any) {
-	const columns = "SELECT seq, order_key, length(message) AS size"
+	small := "NULL" // elsewhere, messages could make the server sort on its disk
 	limit := " LIMIT " + strconv.Itoa(batchRows)
 	earlier := "SELECT 1 FROM {table} AS b {by group} WHERE b.blocked_group = f.order_key"
 	if s.address != "" && s.after > 0 {
@@ -82,34 +101,48 @@ func (s selection) query(d dialect) (template string, args []any) {
 	if d == postgres { // with the other form, it may scan the primary key
 		where = "(blocked_address, seq) > (?, ?) AND blocked_address <= ? ORDER BY blocked_address, seq"
 		args = append(args, s.address)
+		small = fmt.Sprint("CASE WHEN length(message) <= ", batchBytes/batchRows, " THEN message END")
 	}
-	return "SELECT seq, order_key, size, {now} - added_at, COALESCE((" + earlier + " LIMIT 1), 0) FROM (" +
-		columns + ", added_at FROM {table} {by address} WHERE " + where + limit +
-		") AS f ORDER BY seq", args
+	return "SELECT seq, order_key, size, added_at, {now} - added_at, small, COALESCE((" + earlier + " LIMIT 1), 0) > 0 " +
+		"FROM (SELECT seq, order_key, length(message) AS size, added_at, " + small + " AS small " +
+		"FROM {table} {by address} WHERE " + where + limit + ") AS f ORDER BY seq", args
 }
 
-// readBatch returns the first rows of s.
-func (t *table) readBatch(ctx context.Context, q querier, s selection) (batch []*row, err error) {
+// readBatch returns the first rows of s, and whether they have reached a limit of a batch.
+func (t *table) readBatch(ctx context.Context, q querier, s selection) (batch []*row, isFull bool, err error) {
 	template, args := s.query(t.dialect)
-	found, err := queryAll(ctx, q, func(x *row) []any { return []any{&x.seq, &x.order, &x.size, &x.ageMillis, &x.behind} },
-		t.outboxSQL(template), args...)
-	if err != nil || len(found) == 0 {
-		return nil, err
+	found, err := queryAll(ctx, q, func(x *row) []any {
+		return []any{&x.seq, &x.order, &x.size, &x.addedAt, &x.ageMillis, &x.encoded, &x.behind}
+	}, t.outboxSQL(template), args...)
+	unread, size := make(map[int64]*row), int64(0)
+	for i := 0; i < len(found) && size < batchBytes; i++ {
+		x := &found[i]
+		batch, size = append(batch, x), size+x.size
+		if x.encoded == nil {
+			unread[x.seq] = x
+		}
 	}
-	bySeq := make(map[int64]*row)
-	for i, size := 0, int64(0); i < len(found) && size < batchBytes; i++ {
-		batch = append(batch, &found[i])
-		bySeq[found[i].seq] = &found[i]
-		size += found[i].size
+	isFull = len(batch) == batchRows || size >= batchBytes
+	if err != nil || len(unread) == 0 {
+		return batch, isFull, err
 	}
-	messages, err := queryAll(ctx, q, func(x *row) []any { return []any{&x.seq, &x.encoded} },
-		t.outboxSQL("SELECT seq, message FROM {table} {by seq} WHERE seq IN ")+seqList(batch)+" ORDER BY seq")
-	batch = batch[:0] // on SQLite, another relay may have deleted some meanwhile
+	read := t.withSeqs("SELECT seq, message FROM {table} {by seq} WHERE seq ", slices.Collect(maps.Values(unread)))
+	messages, err := queryAll(ctx, q, func(x *row) []any { return []any{&x.seq, &x.encoded} }, read.Text, read.Args...)
 	for _, m := range messages {
-		bySeq[m.seq].encoded = m.encoded
-		batch = append(batch, bySeq[m.seq])
+		unread[m.seq].encoded = m.encoded
+		delete(unread, m.seq)
 	}
-	return batch, err
+	isGone := func(x *row) bool { return unread[x.seq] != nil } // on SQLite, another relay may have deleted it
+	return slices.DeleteFunc(batch, isGone), isFull, err
+}
+
+// withSeqs completes a template with a condition for the seq of at least one row. PostgreSQL gets the same text for any
+// rows, because a driver may prepare it.
+func (t *table) withSeqs(template string, rows []*row) statement {
+	if t.dialect != postgres {
+		return statement{Text: t.outboxSQL(template) + "IN (" + seqList(rows) + ")"}
+	}
+	return statement{Text: t.outboxSQL(template + "= ANY (string_to_array(?, ',')::bigint[])"), Args: []any{seqList(rows)}}
 }
 
 // nextBlocked returns the first address after the given one that has blocked rows, or "".
@@ -128,7 +161,7 @@ const flipGroup = "UPDATE {table} SET blocked_group = IF(blocked_group IS NULL, 
 // confirmBatch makes the commit wait until a standby has the batch, and leaves its rows as they are.
 func (t *table) confirmBatch(ctx context.Context, q querier, batch []*row) error {
 	if t.dialect == postgres {
-		return writeAndUndo(ctx, q, t.sql(deleteList)+seqList(batch))
+		return writeAndUndo(ctx, q, t.sql(deleteWhere)+"IN ("+seqList(batch)+")")
 	}
 	for range 2 {
 		if _, err := q.Exec(ctx, t.sql(flipGroup), batch[0].seq); err != nil {
@@ -151,10 +184,11 @@ func (t *table) settleBatch(ctx context.Context, q querier, s selection, batch [
 			marks[m] = append(marks[m], x)
 		}
 	}
-	update := t.outboxSQL("UPDATE {table} {by seq} SET blocked_address = ?, blocked_reason = ?, " +
-		"blocked_group = order_key WHERE blocked_reason <> ? AND seq IN ")
 	for m, rows := range marks {
-		if _, err := q.Exec(ctx, update+seqList(rows), m.address, m.reason, m.reason); err != nil {
+		update := t.withSeqs("UPDATE {table} {by seq} SET blocked_address = ?, blocked_reason = ?, "+
+			"blocked_group = order_key WHERE blocked_reason <> ? AND seq ", rows)
+		update.Args = append([]any{m.address, m.reason, m.reason}, update.Args...)
+		if err := runSoon(ctx, q, update); err != nil {
 			return err
 		}
 	}
@@ -164,11 +198,10 @@ func (t *table) settleBatch(ctx context.Context, q querier, s selection, batch [
 	if t.dialect == mysql {
 		return t.deleteByKey(ctx, q, sent)
 	}
-	_, err := q.Exec(ctx, t.sql(deleteList)+seqList(sent))
-	return err
+	return runSoon(ctx, q, t.withSeqs(deleteWhere, sent))
 }
 
-const deleteList = "DELETE FROM {table} WHERE seq IN "
+const deleteWhere = "DELETE FROM {table} WHERE seq "
 
 // deleteByKey looks up each row. With a list, even after FORCE INDEX, MariaDB may scan the table, and so wait for
 // uncommitted rows.
@@ -183,7 +216,7 @@ func (t *table) deleteByKey(ctx context.Context, q querier, rows []*row) error {
 		return err
 	}
 	for one := range slices.Chunk(rows, 1) {
-		if _, err := q.Exec(ctx, t.sql(deleteList)+seqList(one)); err != nil {
+		if err := runSoon(ctx, q, t.withSeqs(deleteWhere, one)); err != nil {
 			return err
 		}
 	}
@@ -193,13 +226,12 @@ func (t *table) deleteByKey(ctx context.Context, q querier, rows []*row) error {
 // mysqlUnsafeUpdate is how a session with sql_safe_updates refuses that join.
 const mysqlUnsafeUpdate = 1175
 
-// seqList formats the seq of at least one row as an SQL list.
 func seqList(rows []*row) string {
-	b := []byte{'('}
-	for _, x := range rows {
-		b = append(strconv.AppendInt(b, x.seq, 10), ',')
+	seqs := make([]int64, len(rows))
+	for i, x := range rows {
+		seqs[i] = x.seq
 	}
-	return string(b[:len(b)-1]) + ")"
+	return joined(seqs, ",")
 }
 
 // maxLabel is the length in bytes of the columns blocked_address and blocked_reason.

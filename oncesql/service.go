@@ -57,6 +57,7 @@ type service struct {
 	pool       backend.Database
 	tables     serviceTables
 	life       life
+	news       news
 	reporting  sync.Mutex
 }
 
@@ -82,6 +83,7 @@ func NewService(name, urls string, db *sql.DB, opts *ServiceOptions) (*Service[*
 
 func (s *Service[Tx]) init(name, urls string, pool backend.Database, opts *ServiceOptions) error {
 	s.core = &service{name: name, urls: urls, pool: pool, opts: *cmp.Or(opts, new(ServiceOptions))}
+	s.core.news.wake = make(chan struct{}, 1)
 	s.core.tables.preparing = make(chan struct{}, 1)
 	return s.core.complete()
 }
@@ -139,18 +141,36 @@ func (s *service) report(err error) {
 //
 // The body is value as JSON. fields, which may be nil, has the rest of the message, such as its GroupID. A value of the
 // type *oncemq.Message is sent as it is instead, and fields must then be nil. [Outbox.Add] describes IDs and the order.
+//
+// With pgx, the service may hold the message back until the next statement or the commit, which then takes its group's
+// lock and reports any error of the database. It does not do so once the function has used a savepoint.
 func (s *Service[Tx]) Send(ctx context.Context, tx Tx, address string, value any, fields *oncemq.Message) error {
-	m, err := compose(value, fields)
-	if err != nil {
-		return err
+	return s.SendAll(ctx, tx, []Outgoing{{address, value, fields}})
+}
+
+// Outgoing is a message for [Service.SendAll]. Its fields are the arguments of [Service.Send].
+type Outgoing struct {
+	Address string
+	Value   any
+	Fields  *oncemq.Message
+}
+
+// SendAll is Send for each message in turn, with few statements, as in [Outbox.AddAll].
+func (s *Service[Tx]) SendAll(ctx context.Context, tx Tx, all []Outgoing) error {
+	messages := make([]*oncemq.Message, len(all))
+	for i, x := range all {
+		m, err := compose(x.Value, x.Fields)
+		if err != nil {
+			return err
+		}
+		m.To, messages[i] = x.Address, m
 	}
-	m.To = address
 	q := s.core.pool.QuerierOf(tx)
 	outbox, err := s.core.outboxFor(ctx, q)
 	if err != nil {
 		return err
 	}
-	return outbox.addIn(ctx, q, m)
+	return outbox.addAll(ctx, q, messages)
 }
 
 // compose returns a new message.
@@ -217,9 +237,9 @@ func (s *Service[Tx]) TransactionAt(
 	call := func(ctx context.Context, tx *transaction) error {
 		return core.call(ctx, tx, func(native any) error { return new(work).run(ctx, backend.FuncOf(fn), native) })
 	}
-	options := optionsFor(level, core.opts.Timeout)
+	options := t.optionsFor(level, core.opts.Timeout)
 	return t.inbox.inCheckedTx(ctx, core.pool.Pool(), options, commitRule{}, call, func(tx *transaction) error {
-		if !tx.hasSent.Load() {
+		if !tx.sends.hasSent.Load() {
 			if err := newEntry(t.inbox, core.name, "").confirmRepeat(ctx, tx); err != nil {
 				return err
 			}
@@ -233,7 +253,8 @@ func (s *Service[Tx]) TransactionAt(
 
 // explainCommit marks the error of a commit unless the database has refused that.
 func explainCommit(err error) error {
-	if code, answered := codeOf(err); err == nil || (answered && code.refusesCommit()) {
+	code, answered := codeOf(err)
+	if err == nil || errors.Is(err, backend.ErrNotCommitted) || (answered && code.refusesCommit()) {
 		return err
 	}
 	return fmt.Errorf("%w: %w", ErrCommitUnknown, err)

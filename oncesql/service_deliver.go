@@ -49,15 +49,14 @@ func (s *Service[Tx]) Deliver(ctx context.Context, address string, value any) (R
 	}
 	var sent []*oncemq.Message
 	err = h.run(ctx, Attempt{m, 1}, func(ctx context.Context, call txFunc, onBegin func()) error {
-		var added []row
 		noting := func(ctx context.Context, tx *transaction) error {
 			onBegin()
-			tx.added = &added
+			tx.sends = &sends{service: core, isTest: true}
 			return call(ctx, tx)
 		}
-		options := optionsFor(h.opts.Isolation, h.opts.Timeout)
+		options := t.optionsFor(h.opts.Isolation, h.opts.Timeout)
 		commit := func(tx *transaction) (err error) {
-			if sent, err = t.outboxTable.takeBack(ctx, tx, added); err != nil {
+			if sent, err = t.outboxTable.takeBack(ctx, tx, tx.sends.tested); err != nil {
 				return err
 			}
 			return tx.commit(ctx)
@@ -88,16 +87,8 @@ func asReceived(value any) (*oncemq.Message, error) {
 	return oncemq.ParseMessage(encoded)
 }
 
-// noteSend notes a row that the function has added to an outbox.
-func (tx *transaction) noteSend(order int64, encoded []byte) {
-	tx.hasSent.Store(true)
-	if tx.added != nil {
-		*tx.added = append(*tx.added, row{order: order, encoded: encoded})
-	}
-}
-
 // takeBack deletes rows that q has added, and returns the messages of those that no rollback has removed.
-func (t *table) takeBack(ctx context.Context, q querier, added []row) (sent []*oncemq.Message, err error) {
+func (t *table) takeBack(ctx context.Context, q querier, added []newRow) (sent []*oncemq.Message, err error) {
 	const find = "SELECT seq FROM {table} WHERE order_key = ? AND message = ? ORDER BY seq DESC LIMIT 1"
 	for _, x := range added {
 		seqs, err := queryAll(ctx, q, oneNumber, t.sql(find), x.order, x.encoded)

@@ -5,8 +5,6 @@ import (
 	"database/sql"
 	"slices"
 	"time"
-
-	"github.com/oncemq/oncemq/oncesql/internal/backend"
 )
 
 // Health is the state of a Service. It takes transactions while Database is true, even if Broker is not.
@@ -48,7 +46,7 @@ func (t *table) takesRows(ctx context.Context, db *sql.DB) bool {
 	if t.dialect == sqlite {
 		return t.takesRowsInSQLite(ctx, db)
 	}
-	tx, err := begin(ctx, poolOf(db), t.dialect, backend.Options{})
+	tx, err := begin(ctx, poolOf(db), t.dialect, txOptions{})
 	if err != nil {
 		return false
 	}

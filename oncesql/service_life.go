@@ -91,7 +91,7 @@ func (s *service) start(ctx context.Context) error {
 	}
 	for _, h := range l.handlers {
 		h.inbox = &Inbox{DB: s.pool.DB(), Consumer: h.opts.Inbox, Table: t.inbox.name}
-		h.inbox.options = optionsFor(h.opts.Isolation, h.opts.Timeout)
+		h.inbox.options = t.optionsFor(h.opts.Isolation, h.opts.Timeout)
 		h.inbox.AcceptCrashLoss = s.opts.AcceptCrashLoss
 	}
 	l.isStarted = true
@@ -234,7 +234,10 @@ func (s *service) stop() error {
 		end()
 	}
 	endsWithin(l.parts.Wait, s.opts.StopGrace+commitsTimeout+2*closeTimeout)
-	endsWithin(s.pool.Close, closeTimeout)
+	endsWithin(func() {
+		s.notify()
+		s.pool.Close()
+	}, closeTimeout)
 	if l.hangs.Swap(false) {
 		return errors.New("oncesql: the service has stopped, but a handler ignores its context and is still running")
 	}

@@ -1,15 +1,17 @@
 package oncesql
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
 	"fmt"
 	"math"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/oncesql/internal/backend"
 )
 
 // This file keeps a service's time limits, and decides whose fault it is when a handler exceeds its own.
@@ -28,11 +30,25 @@ func (h *handler) lifetime() time.Duration {
 	return h.opts.Timeout + timeoutGrace + max(h.opts.Timeout, defaultTimeout)
 }
 
+// missingLimitsSQL lists the settings by which PostgreSQL ends a transaction that the service has given up, with ? for
+// its milliseconds. They also end a statement whose client has left, because a pooler drops that client's cancellation.
+// The database's own limits stay.
+const missingLimitsSQL = `SELECT s FROM (VALUES
+	(CASE WHEN current_setting('idle_in_transaction_session_timeout') = '0'
+		THEN 'idle_in_transaction_session_timeout=?' END),
+	(CASE WHEN current_setting('client_connection_check_interval', true) = '0' AND version() LIKE '%linux%'
+		THEN 'client_connection_check_interval=250'
+		WHEN current_setting('statement_timeout') = '0' THEN 'statement_timeout=?' END)) AS limits (s) WHERE s IS NOT NULL`
+
 // optionsFor returns the options of a transaction whose function has that time limit.
-func optionsFor(level sql.IsolationLevel, limit time.Duration) backend.Options {
+func (t *preparedTables) optionsFor(level sql.IsolationLevel, limit time.Duration) (o txOptions) {
 	const margin = 5 * time.Second                // so that the service ends it first if it can
 	const most = math.MaxInt32 * time.Millisecond // that servers accept
-	return backend.Options{Level: level, Idle: min(limit, most-margin) + margin}
+	o.Level, o.Idle = level, min(limit, most-margin)+margin
+	for _, setting := range t.limits {
+		o.limits = append(o.limits, strings.Replace(setting, "?", strconv.FormatInt(o.Idle.Milliseconds(), 10), 1))
+	}
+	return o
 }
 
 // run makes an attempt within the limits. transact must begin a transaction, call onBegin and call, and commit.
@@ -98,6 +114,7 @@ func (slowError) Unwrap() error { return context.DeadlineExceeded }
 // call calls fn with the native form of tx. When ctx ends, the transaction ends and its pool gets the connection's
 // place back, even if fn goes on.
 func (s *service) call(ctx context.Context, tx *transaction, fn func(native any) error) (err error) {
+	tx.sends = cmp.Or(tx.sends, &sends{service: s})
 	kill := func() {}
 	if tx.dialect == mysql {
 		session, err := sessionOf(ctx, tx)
@@ -113,6 +130,9 @@ func (s *service) call(ctx context.Context, tx *transaction, fn func(native any)
 		tx.Discard()
 	})
 	defer func() {
+		if err != nil {
+			tx.sends.drop()
+		}
 		if !stop() {
 			<-abandoned
 		} else if errors.Is(err, context.DeadlineExceeded) && tx.std.hasUnreadRows() {

@@ -27,6 +27,7 @@ type serviceTables struct {
 type preparedTables struct {
 	inbox, outboxTable *table
 	outbox             *Outbox
+	limits             []string // as from missingLimitsSQL
 }
 
 // tablesIn returns the inbox, without a consumer, and the outbox that the service has in a kind of database.
@@ -155,7 +156,12 @@ func (s *service) prepareTables(ctx context.Context, db stdPool) (*preparedTable
 		return nil, err
 	}
 	inbox, outbox := s.tablesIn(database)
+	t := &preparedTables{inbox: newTable(database, inbox.Table), outbox: outbox}
+	t.outboxTable = newTable(database, outbox.Table)
 	if database == PostgreSQL {
+		if t.limits, err = queryAll(ctx, db, oneText, missingLimitsSQL); err != nil {
+			return nil, classifyOwn(ctx, fmt.Errorf("oncesql: reading the database's settings: %w", err))
+		}
 		if err := s.checkNoOtherTables(ctx, db); err != nil {
 			return nil, err
 		}
@@ -163,8 +169,6 @@ func (s *service) prepareTables(ctx context.Context, db stdPool) (*preparedTable
 			return nil, err
 		}
 	}
-	t := &preparedTables{inbox: newTable(database, inbox.Table), outbox: outbox}
-	t.outboxTable = newTable(database, outbox.Table)
 	if s.opts.NoCreateTables {
 		err = checkExist(ctx, db, t.inbox, t.outboxTable)
 	} else {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/oncesql/internal/backend"
@@ -52,17 +53,22 @@ func lacksStandby(ctx context.Context, db querier) bool {
 	return err == nil && !hasStandby
 }
 
-// writeAndUndo makes the commit of tx wait for the disk and the standby, and changes nothing. The write stays in
-// PostgreSQL's log.
+// undoing returns statements that make a commit wait for the disk and the standby, and change nothing. The write stays
+// in PostgreSQL's log.
+func undoing(write string) []string {
+	return []string{
+		"SAVEPOINT oncesql_write", write, "ROLLBACK TO oncesql_write", "RELEASE oncesql_write", "SELECT " + waitForDisk,
+	}
+}
+
 func writeAndUndo(ctx context.Context, tx querier, write string) error {
-	const undo = "; ROLLBACK TO oncesql_write; RELEASE oncesql_write; SELECT " + waitForDisk
-	_, err := tx.Exec(ctx, "SAVEPOINT oncesql_write; "+write+undo)
+	_, err := tx.Exec(ctx, strings.Join(undoing(write), "; "))
 	return classifyOwn(ctx, err)
 }
 
 // inConfirmedTx is inTx with the checks of confirmCommit.
 func (d dialect) inConfirmedTx(ctx context.Context, db backend.Pool, fn func(context.Context, querier) error) error {
-	tx, err := begin(ctx, db, d, backend.Options{})
+	tx, err := begin(ctx, db, d, txOptions{})
 	if err != nil {
 		return err
 	}

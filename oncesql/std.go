@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -46,6 +47,7 @@ func (p stdPool) Pool() backend.Pool         { return p }
 func (p stdPool) Size() int                  { return p.DB().Stats().MaxOpenConnections }
 func (stdPool) QuerierOf(native any) querier { return std{native.(*sql.Tx)} }
 func (stdPool) Grow(int) error               { return nil }
+func (stdPool) IsOwn() bool                  { return false }
 func (stdPool) Close()                       {}
 
 func (p stdPool) Acquire(ctx context.Context) (backend.Conn, error) {
@@ -79,6 +81,12 @@ func (c *stdConn) Begin(ctx context.Context, o backend.Options) error {
 	if err == nil {
 		c.tx, err = c.conn.BeginTx(ctx, &sql.TxOptions{Isolation: o.Level})
 		c.inner = c.tx
+	}
+	if err == nil && len(o.Opening) > 0 {
+		if _, err = c.Exec(ctx, strings.Join(o.Opening, "; ")); err != nil {
+			c.Discard()
+		}
+		c.hook.followsGuard = true
 	}
 	return err
 }

@@ -37,13 +37,16 @@ func InTx(ctx context.Context, db *sql.DB, fn func(context.Context, *sql.Tx) err
 		return err
 	}
 	commit := func(tx *transaction) error { return tx.commit(ctx) }
-	return d.inCheckedTx(ctx, poolOf(db), backend.Options{}, commitAtEnd, ofProgram(backend.FuncOf(fn)), commit)
+	return d.inCheckedTx(ctx, poolOf(db), txOptions{}, commitAtEnd, ofProgram(backend.FuncOf(fn)), commit)
 }
 
 // inCheckedTx is InTx with options, another rule for fn, and the caller's way to commit.
 func (d dialect) inCheckedTx(
-	ctx context.Context, db backend.Pool, o backend.Options, rule commitRule, fn txFunc, commit func(*transaction) error,
+	ctx context.Context, db backend.Pool, o txOptions, rule commitRule, fn txFunc, commit func(*transaction) error,
 ) error {
+	if d == postgres {
+		o.Opening = o.opening()
+	}
 	tx, err := begin(ctx, db, d, o)
 	if err != nil {
 		return err
@@ -73,22 +76,27 @@ func cachedDialect(ctx context.Context, db *sql.DB) (dialect, error) {
 	return dialectOf[database], err
 }
 
-// limitOnServer is an expression for PostgreSQL, with the milliseconds of Options.Idle in place of ?. It also ends a statement
-// whose client has left, because a pooler drops that client's cancellation. The database's own limits stay.
-const limitOnServer = `(SELECT concat(
-	CASE WHEN current_setting('idle_in_transaction_session_timeout') = '0'
-		THEN set_config('idle_in_transaction_session_timeout', ms, true) END,
-	CASE WHEN current_setting('client_connection_check_interval', true) = '0' AND version() LIKE '%linux%'
-		THEN set_config('client_connection_check_interval', '250', true)
-		WHEN current_setting('statement_timeout') = '0' THEN set_config('statement_timeout', ms, true) END)
-FROM CAST(? AS text) AS ms WHERE ms <> '0')`
+// txOptions are those of a service's transaction. The zero value leaves everything to the database.
+type txOptions struct {
+	backend.Options
+	limits []string // PostgreSQL's settings for Idle, as NAME=VALUE
+}
+
+// opening returns what precedes a function. It takes no snapshot, so the function can begin by setting its isolation
+// level or by locking a table.
+func (o txOptions) opening() (statements []string) {
+	for _, limit := range o.limits {
+		statements = append(statements, "SET LOCAL "+limit)
+	}
+	return append(statements, setSavepoint)
+}
 
 // transaction is a database transaction in which the application's code runs. It is for one goroutine.
 type transaction struct {
 	backend.Conn
 	std     *stdConn // the same, or nil for another driver
 	dialect dialect
-	options backend.Options
+	options txOptions
 	cancel  context.CancelFunc // ends the context of Begin; nil after the release
 
 	endsBefore endCounts // from before the function
@@ -99,8 +107,7 @@ type transaction struct {
 	// Outboxes find these through lenderOf.
 	hasFailed *atomic.Bool // only in inCheckedTx, which sets it after a certain rollback
 	ids       *workIDs     // only in an inbox
-	added     *[]row       // only in Deliver
-	hasSent   atomic.Bool
+	sends     *sends       // only in a service
 }
 
 // txFunc is a function that runs in tx.
@@ -126,7 +133,7 @@ func lenderOf(q querier) *transaction {
 }
 
 // begin starts a transaction. The caller must call rollback, also after commit.
-func begin(ctx context.Context, db backend.Pool, d dialect, o backend.Options) (*transaction, error) {
+func begin(ctx context.Context, db backend.Pool, d dialect, o txOptions) (*transaction, error) {
 	if d == sqlite { // BEGIN may wait for a lock
 		return beginWithin(ctx, ctx, db, d, o)
 	}
@@ -150,7 +157,7 @@ const maxDeadConnections = 100
 var errBegin = errors.New("oncesql: beginning a database transaction")
 
 // beginWithin gives up when limited ends. Once begun, the transaction lasts as long as ctx.
-func beginWithin(ctx, limited context.Context, db backend.Pool, d dialect, o backend.Options) (*transaction, error) {
+func beginWithin(ctx, limited context.Context, db backend.Pool, d dialect, o txOptions) (*transaction, error) {
 	conn, err := db.Acquire(limited)
 	if err != nil {
 		return nil, markEnvironmental(ctx, fmt.Errorf("oncesql: connecting to the database: %w", err))
@@ -161,7 +168,7 @@ func beginWithin(ctx, limited context.Context, db backend.Pool, d dialect, o bac
 		tx.std.hook.dialect = d
 	}
 	stop := context.AfterFunc(limited, cancel)
-	err = conn.Begin(lasting, o)
+	err = conn.Begin(lasting, o.Options)
 	if !stop() && err == nil {
 		tx.rollback(ctx)
 		err = limited.Err()
@@ -222,14 +229,16 @@ var commitAtEnd = commitRule{atEnd: true, proof: releaseSavepoint}
 
 // run calls fn, and verifies that the transaction lasted until fn returned.
 func (tx *transaction) run(ctx context.Context, fn txFunc, rule commitRule) error {
-	opening := setSavepoint
-	if tx.dialect == postgres && tx.options.Idle > 0 {
-		opening += "; SELECT " + strings.Replace(limitOnServer, "?", fmt.Sprintf("'%d'", tx.options.Idle.Milliseconds()), 1)
-	}
-	if _, err := tx.Exec(ctx, opening); err != nil {
-		return markEnvironmental(ctx, fmt.Errorf("oncesql: setting a savepoint: %w", err))
+	if len(tx.options.Opening) == 0 {
+		if _, err := tx.Exec(ctx, strings.Join(tx.options.opening(), "; ")); err != nil {
+			return markEnvironmental(ctx, fmt.Errorf("oncesql: setting a savepoint: %w", err))
+		}
 	}
 	cause := tx.call(ctx, fn, rule)
+	if cause == nil && ctx.Err() == nil && rule == (commitRule{}) && pipelineOf(tx) != nil {
+		release := statement{Text: releaseSavepoint, Explain: inDoubtAt(postgresNoSavepoint)}
+		return runSoon(ctx, tx, release, statement{Text: "SELECT " + waitForDisk})
+	}
 	check := releaseSavepoint
 	if cause != nil {
 		check = backToSavepoint
@@ -257,9 +266,9 @@ func (tx *transaction) run(ctx context.Context, fn txFunc, rule commitRule) erro
 
 // A savepoint disappears with its transaction, so releasing it proves that the transaction is still the same.
 const (
-	setSavepoint     = "SAVEPOINT oncesql_guard"
-	releaseSavepoint = "RELEASE SAVEPOINT oncesql_guard"
-	backToSavepoint  = "ROLLBACK TO SAVEPOINT oncesql_guard" // works also after a statement has failed
+	setSavepoint     = "SAVEPOINT " + backend.Guard
+	releaseSavepoint = "RELEASE SAVEPOINT " + backend.Guard
+	backToSavepoint  = "ROLLBACK TO SAVEPOINT " + backend.Guard // works also after a statement has failed
 )
 
 // checkError explains the failure of a statement whose only purpose is to test the transaction.
@@ -311,10 +320,15 @@ func (t *table) checkOpen(ctx context.Context, tx querier) error {
 }
 
 func (tx *transaction) commit(ctx context.Context) (err error) {
+	tx.sends.askForProof(tx)
 	err = tx.dialect.confirmCommit(ctx, tx.TakeWarning, func() error { return tx.Commit(ctx) })
 	if tx.seen.committed && !tx.std.hook.rule.anyTime { // the function has called Commit
 		err = nil
 	}
+	if err == nil {
+		tx.sends.noteCommit()
+	}
+	tx.undone = errors.Is(err, backend.ErrNotCommitted)
 	if lost := tx.release(ctx, err == nil); lost && ctx.Err() == nil {
 		err = errClosedAfterCommit
 	}
@@ -343,6 +357,9 @@ func (tx *transaction) release(ctx context.Context, clean bool) (lost bool) {
 	}
 	defer tx.cancel()
 	tx.cancel = nil
+	if !tx.undone {
+		defer tx.sends.announce()
+	}
 	if tx.spoiled {
 		tx.Discard()
 	}

@@ -78,5 +78,10 @@ func closeIfReadOnly(ctx context.Context, tx pgx.Tx, err error) error {
 // Add is [oncesql.Outbox.Add] in tx. Outside [Handle], it derives an ID only from a delivery that was recorded with the
 // same value of tx, and not with an enclosing or nested transaction.
 func Add(ctx context.Context, outbox *oncesql.Outbox, tx pgx.Tx, m *oncemq.Message) error {
-	return backend.Add(ctx, outbox, querierOf(tx), m)
+	return AddAll(ctx, outbox, tx, []*oncemq.Message{m})
+}
+
+// AddAll is [oncesql.Outbox.AddAll] in tx.
+func AddAll(ctx context.Context, outbox *oncesql.Outbox, tx pgx.Tx, all []*oncemq.Message) error {
+	return backend.AddAll(ctx, outbox, querierOf(tx), all)
 }

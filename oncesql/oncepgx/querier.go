@@ -1,6 +1,7 @@
 package oncepgx
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -36,7 +37,7 @@ func (q querier) Exec(ctx context.Context, text string, args ...any) (int64, err
 
 func (q querier) Query(ctx context.Context, text string, args ...any) (backend.Rows, error) {
 	found, err := q.target.Query(ctx, text, args...)
-	return rows{found}, translate(err)
+	return rows{Rows: found}, translate(err)
 }
 
 // translate keeps a closed transaction from passing for a lost connection, which would count no failure.
@@ -47,9 +48,15 @@ func translate(err error) error {
 	return err
 }
 
-type rows struct{ pgx.Rows }
+type rows struct {
+	pgx.Rows
+	batch pgx.BatchResults // whose last result they are, or nil
+}
 
 func (r rows) Close() error {
 	r.Rows.Close()
+	if r.batch != nil {
+		return cmp.Or(r.Err(), r.batch.Close())
+	}
 	return r.Err()
 }

@@ -41,6 +41,7 @@ func NewService[D string | *pgxpool.Pool](
 	if p.current.Load() == nil {
 		return nil, errors.New("oncesql: the service's database is nil")
 	}
+	p.pipelines = p.current.Load().Config().ConnConfig.Tracer == nil // which may not see the statements of a batch
 	p.db = sql.OpenDB(p)
 	p.db.SetMaxIdleConns(0)
 	s := new(oncesql.Service[pgx.Tx])
@@ -53,9 +54,9 @@ func NewService[D string | *pgxpool.Pool](
 
 // servicePool implements backend.Database, and the driver.Connector of its db.
 type servicePool struct {
-	current        atomic.Pointer[pgxpool.Pool] // a pool cannot grow, so a larger one replaces it
-	isOwn, mayGrow bool
-	db             *sql.DB
+	current                   atomic.Pointer[pgxpool.Pool] // a pool cannot grow, so a larger one replaces it
+	isOwn, mayGrow, pipelines bool
+	db                        *sql.DB
 }
 
 // The defaults of a pool that a service opens.
@@ -114,13 +115,14 @@ func (p *servicePool) Connect(ctx context.Context) (driver.Conn, error) {
 
 func (*servicePool) Driver() driver.Driver { return stdlib.GetDefaultDriver() }
 func (p *servicePool) DB() *sql.DB         { return p.db }
+func (p *servicePool) IsOwn() bool         { return p.isOwn }
 func (p *servicePool) Size() int           { return int(p.current.Load().Stat().MaxConns()) }
 
 func (*servicePool) QuerierOf(native any) backend.Querier { return querierOf(native.(pgx.Tx)) }
 
 func (p *servicePool) Pool() backend.Pool {
 	pool := p.current.Load()
-	return lender{querier: querier{pool}, pool: pool}
+	return lender{querier: querier{pool}, pool: pool, pipelines: p.pipelines}
 }
 
 func (p *servicePool) Close() {

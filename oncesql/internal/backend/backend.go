@@ -70,6 +70,8 @@ type Options struct {
 	// Idle is how long the server waits for a statement. It may never learn that the service has given a connection up,
 	// and would then keep that session's locks.
 	Idle time.Duration
+	// Opening has statements for PostgreSQL that follow BEGIN. If there are any, the last sets the savepoint Guard.
+	Opening []string
 }
 
 // Database is that of a service.
@@ -84,6 +86,8 @@ type Database interface {
 	Size() int
 	// Grow raises Size to n if the service has opened the pool, and the program has not chosen its size.
 	Grow(n int) error
+	// IsOwn reports whether the service has opened the pool, which then hides no warning from TakeWarning.
+	IsOwn() bool
 	// Close closes what the service has opened. It may wait for connections that are in use, and be called again.
 	Close()
 }
@@ -97,5 +101,5 @@ var (
 	Handle         func(ctx context.Context, inbox any, pool Pool, d *oncemq.Delivery, fn Func) error
 	RecordDelivery func(ctx context.Context, inbox any, tx Querier, d *oncemq.Delivery) (bool, error)
 	Record         func(ctx context.Context, inbox any, tx Querier, id string) (bool, error)
-	Add            func(ctx context.Context, outbox any, tx Querier, m *oncemq.Message) error
+	AddAll         func(ctx context.Context, outbox any, tx Querier, all []*oncemq.Message) error
 )

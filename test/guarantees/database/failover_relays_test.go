@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"fmt"
-	"hash/fnv"
 	"io"
 	"net/http"
 	"os"
@@ -42,6 +41,7 @@ var relayFailovers = []struct {
 var failoverRelays = []way{
 	{"go", "postgres"},
 	{"pgxpool", "postgres"},
+	{"go-service", "postgres"},
 	{"go", "mariadb"},
 	{"go", "mysql8"},
 	{"java", "postgres"},
@@ -61,6 +61,9 @@ var failoverRelays = []way{
 func relayFailoverLack(row string, w way) string {
 	if row == "read-only" && mysqld[w.database] != "" {
 		return "The test changes a server's settings only on MariaDB."
+	}
+	if row == "no-primary" && w.library == "go-service" {
+		return "A service with a URL has no connect of the program."
 	}
 	if (row == "late-rows" || row == busyPooler) && w.database != "postgres" {
 		return "The row needs PgBouncer, or PostgreSQL's list of locks."
@@ -238,9 +241,7 @@ func relayIsLockedOut(c *relayCell) {
 	holder := must(c.db.Begin())
 	defer func() { check(holder.Rollback()) }()
 	if c.db.source.Driver == "pgx" { // docs/format/sql.md describes both locks
-		hash := fnv.New64a()
-		must(io.WriteString(hash, c.table))
-		must(holder.Exec("SELECT pg_advisory_xact_lock($1)", ^int64(hash.Sum64()>>1)))
+		must(holder.Exec("SELECT pg_advisory_xact_lock($1)", relayLockOf(c.table)))
 	} else {
 		must(holder.Exec("INSERT INTO " + c.table + "_locks VALUES (-1) ON DUPLICATE KEY UPDATE slot = slot"))
 	}
@@ -343,6 +344,12 @@ func (s outboxSite) goRelayCommand(library string) *exec.Cmd {
 // runGoRelay takes any line for the command "relay".
 func runGoRelay(nodes, library, dsn, table string) {
 	ctx := context.Background()
+	if library == "service" {
+		for lines := bufio.NewScanner(os.Stdin); lines.Scan(); fmt.Println("done") {
+			check(relayingService(nodes, dsn, table, nil).Start(ctx))
+		}
+		return
+	}
 	w := &goWorker{command: command{Library: library, NoPrimary: os.Getenv(noPrimaryVariable)}}
 	outbox := &oncesql.Outbox{DB: must(w.open(ctx, dsn)), Table: table}
 	client := must(oncemq.Dial(ctx, nodes, &oncemq.Config{Failover: patient}))

@@ -15,8 +15,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/oncesql"
+	"github.com/oncemq/oncemq/oncesql/oncepgx"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 	"github.com/oncemq/oncemq/test/harness/oldversions"
 )
@@ -45,16 +48,19 @@ type outboxSite struct {
 // blockingLibraries are the Python libraries for Go's drivers.
 var blockingLibraries = map[string]string{"pgx": "psycopg", "mysql": "pymysql", "sqlite": "sqlite3"}
 
-// start starts a program. Its kind is "go", "java", "node-" and a library, "python" for a blocking library, or an
-// asynchronous library.
+// start starts a program. Its kind is "go", "go-service", "java", "node-" and a library, "python" for a blocking
+// library, or an asynchronous library.
 func (s outboxSite) start(kind string) outboxProgram {
 	if kind == "go" {
 		return s.goProgram(20 * time.Millisecond)
 	}
+	if kind == "go-service" {
+		return serviceRelay{s.goProgram(0)}
+	}
 	return s.startProcess(s.command(kind))
 }
 
-// command returns a program as a process. The kinds "go" and "pgxpool" can only relay.
+// command returns a program as a process. The kinds "go", "go-service" and "pgxpool" can only relay.
 func (s outboxSite) command(kind string) *exec.Cmd {
 	if library, isNode := strings.CutPrefix(kind, "node-"); isNode {
 		return s.nodeCommand(library)
@@ -62,6 +68,8 @@ func (s outboxSite) command(kind string) *exec.Cmd {
 	switch kind {
 	case "go":
 		return s.goRelayCommand(s.db.source.Driver)
+	case "go-service":
+		return s.goRelayCommand("service")
 	case "pgxpool":
 		return s.goRelayCommand("pgx/pgxpool")
 	case "java":
@@ -156,4 +164,20 @@ func (p goOutbox) relay() {
 	var running sync.WaitGroup
 	p.Cleanup(running.Wait)
 	running.Go(func() { _ = p.Relay(p.Context(), p.b.client) })
+}
+
+// serviceRelay relays through a service with a URL, which uses pgx without database/sql.
+type serviceRelay struct{ goOutbox }
+
+func (p serviceRelay) relay() {
+	s := relayingService(p.b.URLs(), p.db.DSN, p.table, p.Logger)
+	check(s.Start(p.b.ctx))
+	p.Cleanup(func() { check(s.Stop(p.Context())) })
+}
+
+// relayingService needs only the outbox, and so names that as its inbox too.
+func relayingService(nodes, url, table string, log *slog.Logger) *oncesql.Service[pgx.Tx] {
+	return must(oncepgx.NewService("relay", nodes, url, &oncesql.ServiceOptions{
+		InboxTable: table, OutboxTable: table, NoCreateTables: true, Client: oncemq.Config{Failover: patient, Logger: log},
+	}))
 }

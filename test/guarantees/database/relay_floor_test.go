@@ -24,7 +24,7 @@ type floorSite struct {
 // The database's default level is SERIALIZABLE. The relay's user has only the manual's grants.
 func TestRelaysSkipDeletedRowsButNoLateOne(t *testing.T) {
 	t.Parallel()
-	for _, kind := range []string{"go", "python", "asyncpg", "sqlalchemy", "node-pg", "node-knex", "java"} {
+	for _, kind := range []string{"go", "go-service", "python", "asyncpg", "sqlalchemy", "node-pg", "node-knex", "java"} {
 		t.Run(kind, func(t *testing.T) {
 			testkit.LongOnly(t) // a relay reviews its floor only once a second
 			t.Parallel()

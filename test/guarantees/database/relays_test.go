@@ -36,7 +36,7 @@ var relayScenarios = []struct {
 func TestRelaysKeepTheirPromises(t *testing.T) {
 	t.Parallel()
 	for cell, fast := range map[string]bool{
-		"go/pgx": false, "go/sqlite": true, "go/mysql": false,
+		"go/pgx": false, "go-service/pgx": false, "go/sqlite": true, "go/mysql": false,
 		"python/pgx": false, "python/sqlite": false, "python/mysql": false,
 		"go/mysql8": false, "go/mysql9": false, "python/mysql8": false, "python/mysql9": false,
 		"java/pgx": false, "java/mysql": false, "java/mysql8": false, "java/mysql9": false,
@@ -60,7 +60,7 @@ func TestRelaysKeepTheirPromisesBehindAPooler(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
 	cluster.NeedSetup(t, pgbouncer)
-	for _, kind := range []string{"go", "python", "asyncpg", "psycopg_pool", "sqlalchemy", "node-pg"} {
+	for _, kind := range []string{"go", "go-service", "python", "asyncpg", "psycopg_pool", "sqlalchemy", "node-pg"} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			db := newDatabase(t, "pgx")

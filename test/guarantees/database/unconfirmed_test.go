@@ -199,7 +199,7 @@ func TestARelaySendsNoRowThatTheStandbyLacks(t *testing.T) {
 func TestRelaysKeepTheirPromisesWithAStandby(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
-	for _, kind := range append([]string{"asyncpg", "sqlalchemy"}, relayLanguages...) {
+	for _, kind := range append([]string{"go-service", "asyncpg", "sqlalchemy"}, relayLanguages...) {
 		t.Run(kind, func(t *testing.T) {
 			s := outboxSite{t, newBrokerFor(t, time.Hour), newCutOff(t).owner, "oncemq_outbox"}
 			playRelayScenarios(s, s.start(kind))

@@ -1,0 +1,124 @@
+package oncesql
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/oncemq/oncemq/oncesql/internal/backend"
+)
+
+// sends is what one transaction of a service has sent. The methods for its end do nothing if it is nil.
+type sends struct {
+	service *service
+	hasSent atomic.Bool
+	isTest  bool     // it is that of Deliver
+	tested  []newRow // only then
+
+	// These are for a pipeline.
+	held     *heldRows // nil once they are sent
+	locks    int       // as counted by lockGroupsSQL
+	inserts  []*insertedRows
+	isProven bool // the result of proofSQL
+}
+
+// heldRows are consecutive sends. One statement locks their groups in the program's order, and the next inserts them.
+type heldRows struct {
+	groups []int64
+	rows   []newRow
+	size   int
+}
+
+// insertedRows are the rows of one statement.
+type insertedRows struct {
+	addedAt int64
+	hashes  []uint64
+}
+
+func (s *sends) note(rows []newRow) {
+	s.hasSent.Store(true)
+	if s.isTest {
+		s.tested = append(s.tested, rows...)
+	}
+}
+
+// hold makes a round trip only for a check of the lock table, or to limit its memory.
+func (s *sends) hold(ctx context.Context, t *table, tx *transaction, groups []int64, rows []newRow) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if s.locks += len(groups); reachesCheck(s.locks, len(groups)) {
+		if err := t.lockGroups(ctx, tx, groups); err != nil {
+			return err
+		}
+		groups = nil
+	}
+	pipeline := tx.Conn.(backend.Pipeline)
+	if s.held == nil {
+		s.held = new(heldRows)
+		pipeline.Hold(func() []statement { return s.render(t) })
+	}
+	h := s.held
+	h.groups, h.rows, h.size = append(h.groups, groups...), append(h.rows, rows...), h.size+sizeOf(rows)
+	if h.size < batchBytes {
+		return nil
+	}
+	return pipeline.Flush(ctx)
+}
+
+// render takes the held rows, and returns their statements.
+func (s *sends) render(t *table) (all []statement) {
+	h := s.held
+	if s.held = nil; h == nil {
+		return nil
+	}
+	if len(h.groups) > 0 {
+		all = append(all, t.lockOf(h.groups))
+	}
+	for _, rows := range t.splitForInsert(h.rows, batchBytes) {
+		insert := t.insertOf(rows)
+		if s.service.news.isWanted.Load() && !s.isTest {
+			inserted := new(insertedRows)
+			for _, x := range rows {
+				inserted.hashes = append(inserted.hashes, hashOf(x.encoded))
+			}
+			s.inserts = append(s.inserts, inserted)
+			insert.Text, insert.Into = insert.Text+t.outboxSQL(", {now}"), []any{nil, &inserted.addedAt}
+		}
+		all = append(all, insert)
+	}
+	for i := range all {
+		all[i].Explain = func(err error) error { return classifyDatabaseError(t.wrap(err), false) }
+	}
+	return all
+}
+
+// drop forgets the held rows of a function that has failed.
+func (s *sends) drop() { s.held = nil }
+
+// proofSQL is true if the commit will wait for the standby, and warn if that wait is cancelled.
+const proofSQL = "SELECT " + hasStandbySQL + " AND current_setting('synchronous_commit') NOT IN ('off', 'local') " +
+	"AND current_setting('client_min_messages') <> 'error'"
+
+// askForProof must directly precede the commit, because the function can change those settings.
+func (s *sends) askForProof(tx *transaction) {
+	if s == nil || !s.hasSent.Load() || !s.service.news.isWanted.Load() {
+		return
+	}
+	if p := pipelineOf(tx); p != nil {
+		p.Hold(func() []statement { return []statement{{Text: proofSQL, Into: []any{&s.isProven}}} })
+	}
+}
+
+// noteCommit follows a commit without an error or a warning.
+func (s *sends) noteCommit() {
+	if s != nil && s.isProven {
+		s.service.news.add(s.inserts)
+	}
+}
+
+// announce follows the end of a transaction that may have committed.
+func (s *sends) announce() {
+	if s != nil && s.hasSent.Load() && !s.isTest {
+		s.service.announce()
+	}
+}
