@@ -2,8 +2,6 @@ package io.github.oncemq.jms;
 
 import java.nio.charset.StandardCharsets;
 import java.sql.SQLException;
-import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.List;
 import java.util.Set;
 import java.util.stream.Collectors;
@@ -67,10 +65,10 @@ final class OutboxLocks {
         return hash >>> 1;
     }
 
-    /** Keeps other transactions from adding to some groups. It goes by their slots, which groups can share. */
+    /** Keeps other transactions from adding to some groups. All languages lock them in this order. */
     static void lockGroups(Table table, Set<Long> keys) throws SQLException {
-        List<Long> sorted = new ArrayList<>(keys);
-        sorted.sort(Comparator.<Long>comparingLong(key -> key % SLOTS).thenComparingLong(key -> key));
+        List<Long> sorted = keys.stream().map(key -> table.isPostgres() ? key : key % SLOTS).distinct().sorted()
+                .collect(Collectors.toList());
         for (int first = 0; first < sorted.size(); first += ESCALATE_AT) {
             lockSome(table, sorted.subList(first, Math.min(first + ESCALATE_AT, sorted.size())));
         }
@@ -78,8 +76,7 @@ final class OutboxLocks {
 
     private static void lockSome(Table table, List<Long> keys) throws SQLException {
         if (!table.isPostgres()) {
-            table.execute(String.format(LOCK_SLOTS, ", (?)".repeat(keys.size() - 1)),
-                    keys.stream().map(key -> key % SLOTS).toArray());
+            table.execute(String.format(LOCK_SLOTS, ", (?)".repeat(keys.size() - 1)), keys.toArray());
             return;
         }
         long salt = keyOf(table.name);
