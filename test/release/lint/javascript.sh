@@ -34,5 +34,7 @@ check_types --types node tools/*.js
 mapfile -t scripts < <(find npm -name '*.js')
 "$tools/node_modules/.bin/tsc" --strict --project npm/javascript || status=1
 check_types --types node "${scripts[@]}"
-"$tools/node_modules/.bin/eslint" --config tools/eslint.config.js web tools npm/javascript/src "${scripts[@]}" || status=1
+cp "$root/test/bench/service/node/main.mjs" npm/ # the types of its peers are not installed
+"$tools/node_modules/.bin/eslint" --config tools/eslint.config.js web tools npm/javascript/src npm/main.mjs \
+  "${scripts[@]}" || status=1
 exit $status

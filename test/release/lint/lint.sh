@@ -97,7 +97,9 @@ lint_go() {
     module=$(module_of "$dir")
     patterns[$module]+=" ./$(realpath --relative-to="$module" "$dir")/..."
     [ "$dir" = . ] || continue
-    for module in onceotel test packaging/mkimage examples/shop/shipping; do patterns[$module]=./...; done
+    for module in onceotel test test/bench/service/go packaging/mkimage examples/shop/shipping; do
+      patterns[$module]=./...
+    done
   done
   for module in "${!patterns[@]}"; do
     read -ra packages <<<"${patterns[$module]}"
@@ -191,7 +193,7 @@ lint_javascript() { ((${#javascript[@]} == 0)) || check "$rules/javascript.sh"; 
 
 lint_go
 remembered lint_all_java '*.java' '*pom.xml' test/harness/clients
-remembered lint_javascript '*.js' '*.ts' '*tsconfig.json' '*package.json' docs/openapi.json
+remembered lint_javascript '*.js' '*.mjs' '*.ts' '*tsconfig.json' '*package.json' docs/openapi.json
 ((${#shell[@]} == 0)) || check "$cache/bin/shellcheck" "${shell[@]}"
 ((${#workflows[@]} == 0)) || check "$cache/bin/actionlint" -shellcheck "$cache/bin/shellcheck" "${workflows[@]}"
 ((${#python[@]} == 0)) || check "$cache/python/bin/ruff" check -q -n --config "$rules/ruff.toml" "${python[@]}"

@@ -1,0 +1,133 @@
+"""Compares the services with River, pg-boss, Graphile Worker and Procrastinate, in interleaved rounds.
+
+"make bench-job-queues" runs it. docs/reference/benchmarks.md has the method. A ratio above 1 means that the service
+is faster.
+"""
+
+import argparse
+import json
+import os
+import shutil
+import signal
+import sys
+import time
+from pathlib import Path
+
+from report import PEERS, RATES, details, summary
+from setting import Setting, run
+
+HERE = Path(__file__).resolve().parent
+ROOT = HERE.parents[2]
+CACHE = ROOT / ".cache/job-queues"
+
+TIMED = [*RATES, "latency", "chain", "fanout", "fanout-grouped"]
+COUNTED = ["send", "send-grouped", "enqueue16", "drain4", "drain32", "latency", "fanout", "fanout-grouped", "idle"]
+BACKLOG = {"go": 4000, "node": 2500, "python": 800}
+UNTUNED = ("river", "pg-boss", "graphile", "procrastinate")
+
+
+def parse_arguments():
+    def words(text):
+        return text.split(",")
+
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--count", action="store_true", help="count round trips, which needs no idle machine")
+    parser.add_argument("--languages", type=words, default=list(PEERS))
+    parser.add_argument("--settings", type=words, default=["local", "deployed"], help="local, deployed, or three")
+    parser.add_argument("--systems", type=words, help="only these")
+    parser.add_argument("--workloads", type=words, help="only these")
+    parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--seconds", type=float, default=1.0, help="how long a rate is measured")
+    parser.add_argument("--before", type=Path, help="another checkout, whose libraries run as oncemq-before")
+    parser.add_argument("--port", type=int, default=12700, help="the first of 40 ports")
+    parser.add_argument("--save", type=Path, help="append each result to this file")
+    parser.add_argument("--show", type=Path, help="measure nothing, and use the results in this file")
+    parser.add_argument("--table", type=Path, help="write the manual's table to this file")
+    return parser.parse_args()
+
+
+def build(language, name, checkout):
+    """Returns the command of a language's program, and the library that it loads."""
+    home = CACHE / language
+    shutil.copytree(HERE / language, home, dirs_exist_ok=True)
+    if language == "go":
+        run("go", "mod", "edit", f"-replace=github.com/oncemq/oncemq={checkout}", cwd=home)
+        run("go", "build", "-mod=mod", "-trimpath", "-buildvcs=false", "-o", name, cwd=home)
+        return [home / name], ""
+    if language == "node":
+        if not (home / "node_modules").exists():
+            run("npm", "install", "--silent", "--ignore-scripts", cwd=home)
+        built = shutil.ignore_patterns("lib", "node_modules", "test")
+        shutil.copytree(checkout / "javascript", home / name, dirs_exist_ok=True, ignore=built)
+        run("node", "node_modules/typescript/bin/tsc", "--noCheck", "--project", name, cwd=home)
+        return ["node", home / "main.mjs"], home / name / "lib/index.js"
+    if not (home / "venv").exists():
+        run(sys.executable, "-m", "venv", home / "venv")
+        run(home / "venv/bin/pip", "-q", "install", "-r", home / "requirements.txt")
+    return [home / "venv/bin/python", "-B", home / "main.py"], checkout / "python"
+
+
+def workloads_of(args, system, turn):
+    """Later rounds leave out what takes seconds, and hardly varies."""
+    workloads = args.workloads or (COUNTED if args.count else TIMED)
+    if system == "pg-boss-single":
+        return [name for name in workloads if name.startswith("drain")]
+    if turn and system == "pg-boss":  # the others wait for its poll of 2 s
+        return [name for name in workloads if name.startswith("enqueue")]
+    if turn and system in (*UNTUNED, "oncemq-before"):  # they send one message at a time
+        return [name for name in workloads if not name.startswith("fanout")]
+    return workloads
+
+
+def measure(args, setting, language, programs):
+    """Yields the results of all rounds of a language."""
+    systems = [name for name in [*programs, *PEERS[language]] if not args.systems or name in args.systems]
+    for turn in range(1 if args.count else args.rounds):
+        for system in reversed(systems) if turn % 2 else systems:
+            command, library = programs.get(system, programs["oncemq"])
+            # The pause between samples must cover a system's timer, or they would all meet it in the same phase.
+            has_timer = system in ("river", "pg-boss") or (system in programs and language != "go")
+            config = {
+                "system": system,
+                "library": str(library),
+                "workloads": workloads_of(args, system, turn),
+                "seconds": args.seconds,
+                "gap": 0.105 if has_timer or args.count else 0.02,
+                "backlog": BACKLOG[language],
+                "fanout": 2000,
+            }
+            began = time.monotonic()
+            for result in setting.play(command, config):
+                yield {"language": language, "setting": setting.name, "system": system, **result}
+            took = time.monotonic() - began
+            print(f"{setting.name}, {language}, round {turn + 1}, {system}: {took:.0f} s", file=sys.stderr)
+
+
+def measure_all(args):
+    checkouts = {"oncemq": ROOT, **({"oncemq-before": args.before.resolve()} if args.before else {})}
+    programs = {
+        language: {name: build(language, name, checkout) for name, checkout in checkouts.items()}
+        for language in args.languages
+    }
+    run("go", "build", "-o", CACHE / "proxy", ".", cwd=HERE / "proxy")
+    for name in args.settings:
+        with Setting(name, os.environ["ONCEMQ"], CACHE / "proxy", args.port, args.count) as setting:
+            for language in args.languages:
+                for result in measure(args, setting, language, programs[language]):
+                    if args.save:
+                        with args.save.open("a") as saved:
+                            print(json.dumps(result), file=saved)
+                    yield result
+
+
+def main():
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit("stopped"))
+    args = parse_arguments()
+    results = list(map(json.loads, args.show.read_text().splitlines()) if args.show else measure_all(args))
+    print(details(results))
+    if args.table:
+        args.table.write_text(summary(results))
+
+
+if __name__ == "__main__":
+    main()
