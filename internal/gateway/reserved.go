@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
@@ -17,20 +16,8 @@ func (n *Node) loginSuffix() string { return fmt.Sprintf("@%x", n.cfg.ClusterID(
 // checkReservation refuses an outbox's row that may be for another cluster. Programs with different brokers can share a
 // table, and a refused row stays there until its own relay sends it.
 func (n *Node) checkReservation(payload []byte) *Refusal {
-	head := message.SplitHead(payload)
-	if message.SectionValue(head.DeliveryAnnotations).Lookup(forward.FromOutbox) == nil ||
-		message.SectionValue(head.MessageAnnotations).Lookup(forward.Reserved) == nil {
+	if login, isReserved := forward.ReservationOf(payload); !isReserved || strings.HasSuffix(login, n.loginSuffix()) {
 		return nil
-	}
-	annotations, err := message.DecodeMessageAnnotations(head.MessageAnnotations, message.Limits{})
-	if err != nil {
-		return refuse(command.CondInvalid, err.Error())
-	}
-	value, _ := annotations.Lookup(forward.Reserved)
-	if names, _ := value.(message.List); len(names) > 0 {
-		if login, _ := names[0].(string); strings.HasSuffix(login, n.loginSuffix()) {
-			return nil
-		}
 	}
 	return refuse(command.CondNotAllowed,
 		"the row may be for another broker, so it waits for the relay of the Java application that wrote it")

@@ -46,7 +46,7 @@ async def start_service(url, concurrency=4, queues=(), relay=True):
         return service.send(db, queue, job, **({"group_id": group} if group else {}))
 
     def send_many(db, queue, jobs):
-        return service.send_all(db, [(queue, job, {"group_id": group} if group else {}) for job, group in jobs])
+        return service.send_all(db, [(queue, oncemq.json_message(job, group_id=group)) for job, group in jobs])
 
     async def handler(db, job):
         await handle(s, db, job)
