@@ -23,7 +23,14 @@ CACHE = ROOT / ".cache/job-queues"
 TIMED = [*RATES, "latency", "chain", "fanout", "fanout-grouped"]
 COUNTED = ["send", "send-grouped", "enqueue16", "drain4", "drain32", "latency", "fanout", "fanout-grouped", "idle"]
 BACKLOG = {"go": 4000, "node": 2500, "python": 800}
-UNTUNED = ("river", "pg-boss", "graphile", "procrastinate")
+LEFT_OUT = {
+    "oncemq-before": ("fanout",),
+    "river": ("fanout", "drain"),
+    "pg-boss": ("fanout", "drain", "latency", "chain"),
+    "pg-boss-single": ("fanout", "enqueue", "latency", "chain"),
+    "graphile": ("fanout", "drain"),
+    "procrastinate": ("fanout",),
+}
 
 
 def parse_arguments():
@@ -68,15 +75,10 @@ def build(language, name, checkout):
 
 
 def workloads_of(args, system, turn):
-    """Later rounds leave out what takes seconds, and hardly varies."""
+    """A system plays no workload in which it takes seconds for what another setting does at once."""
     workloads = args.workloads or (COUNTED if args.count else TIMED)
-    if system == "pg-boss-single":
-        return [name for name in workloads if name.startswith("drain")]
-    if turn and system == "pg-boss":  # the others wait for its poll of 2 s
-        return [name for name in workloads if name.startswith("enqueue")]
-    if turn and system in (*UNTUNED, "oncemq-before"):  # they send one message at a time
-        return [name for name in workloads if not name.startswith("fanout")]
-    return workloads
+    left_out = () if args.count or (system == "oncemq-before" and turn == 0) else LEFT_OUT.get(system, ())
+    return [name for name in workloads if not name.startswith(left_out)]
 
 
 def measure(args, setting, language, programs):
