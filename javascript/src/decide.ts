@@ -1,11 +1,13 @@
 // What makes two messages the same. docs/reference/identity.md has the rule, and nothing here has any state.
-import { createHash } from "node:crypto";
+import * as crypto from "node:crypto";
 import { Reject } from "./errors.js";
 
 /** In an ID, this is followed by the hash of an address or a queue that a message came from. */
 export const ONWARD = "#from-";
 export const PREFIX = /^(?:(?:queue|topic):\/\/|\/(?:queue|topic)\/|jms\.(?:queue|topic)\.)/;
 const MAX_NOTES = 16;
+/** It exists since Node.js 20.12, and takes half the time of createHash for a short text. */
+const { hash } = crypto as { hash?: (algorithm: string, content: string | Buffer) => string };
 
 /** Where a received message comes from. Origin describes the fields. */
 export interface Place {
@@ -106,7 +108,7 @@ export function isWildcard(address: string): boolean {
 
 /** Returns the first digits of a SHA-256, in hexadecimal. */
 export function digest(content: string | Buffer, digits = 32): string {
-  return createHash("sha256").update(content).digest("hex").slice(0, digits);
+  return (hash?.("sha256", content) ?? crypto.createHash("sha256").update(content).digest("hex")).slice(0, digits);
 }
 
 /** Returns the short form of an address or a queue. */

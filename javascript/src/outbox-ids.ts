@@ -12,16 +12,20 @@ import { encode } from "./sections.js";
  * another ID, so it is never skipped.
  */
 export class WorkIds {
-  readonly #work: string;
+  /** It is made on demand, because many handlers send nothing. */
+  #work?: string;
   /** By the hash of a content, how often it was sent. */
   readonly #counts = new Map<string, number>();
 
+  constructor(readonly entry: Entry, readonly isRedelivered: boolean) {}
+
   /** No two deliveries get the same IDs, except through a replay: an earlier one may have sent equal messages. */
-  constructor(readonly entry: Entry, isRedelivered: boolean) {
+  #nameWork(): string {
+    const { entry } = this;
     const { annotations } = entry.origin;
     const isUnfinished = "unfinished" in Object(annotations["x-opt-oncemq-replay"]); // its original was redelivered
-    const work = jsonMessage([entry.table, entry.name(), deathsOf(annotations)]).body;
-    this.#work = isRedelivered || isUnfinished ? randomUUID() : work;
+    if (this.isRedelivered || isUnfinished) return randomUUID();
+    return jsonMessage([entry.table, entry.name(), deathsOf(annotations)]).body;
   }
 
   /** Returns the ID of the next message. It leaves out the fields that differ in a repeat. */
@@ -32,6 +36,7 @@ export class WorkIds {
     const content = digest(encode({ to, message: bare }));
     const count = (this.#counts.get(content) ?? 0) + 1;
     this.#counts.set(content, count);
+    this.#work ??= this.#nameWork();
     return digest(`${this.#work} ${content} ${count}`);
   }
 

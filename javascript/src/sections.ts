@@ -202,6 +202,7 @@ export function aged(stored: Buffer, ms: number): { address: string; sections: B
     annotations.set(DELAY, [symbol(DELAY), new Writer().value(Math.max(delay - ms, 0))]);
     head.set(ANNOTATIONS, map([...annotations.values()].flat()));
   }
+  if (!(ttl > 0 || delay > 0)) return { address, sections: stored };
   const changed = [...head].flatMap(([code, value]) => section(code, value));
   return { address, sections: Buffer.concat([...changed, stored.subarray(reader.at)]) };
 }
