@@ -10,7 +10,7 @@ import { idOf, inboxId } from "./identity.js";
 import { Lineage } from "./lineage.js";
 import { type Message, ORIGIN } from "./message.js";
 import type { Origin } from "./origin.js";
-import { notUndone, type Query, type Share, WAIT_FOR_DISK } from "./sql-query.js";
+import { notUndone, type Query, runSoon, type Share, type Statement, WAIT_FOR_DISK } from "./sql-query.js";
 
 /** From here on, handled_at marks work of Go or Python that was committed in part. */
 const UNFINISHED = 1n << 62n;
@@ -50,11 +50,13 @@ export class Entry {
   readonly #place: string[];
   readonly #idRow: [string, string];
   readonly #placeRow: [string, string];
+  /** It is there from claim on. */
+  #query!: Query;
+  /** How many rows the opening statement has added: none, only the ID row, or both. */
+  #added?: number;
 
   /** It throws Reject if the message has no ID. A transaction that belongs to the program needs its mark. */
-  constructor(
-    readonly query: Query, readonly table: string, consumer: string, message: Message, readonly mark?: Share["mark"],
-  ) {
+  constructor(readonly table: string, consumer: string, message: Message, readonly mark?: Share["mark"]) {
     if (!message[ORIGIN]) throw new TypeError("an inbox takes only received messages");
     if (!idOf(message)) throw new Reject("the message has neither a duplicate ID nor an ID: its sender must set one");
     this.origin = message[ORIGIN];
@@ -87,10 +89,31 @@ export class Entry {
     return rowNote(this.#placeRow[0], this.#placeRow[1].split("-")[0]);
   }
 
+  /** Returns the first statement of claim, which the caller may run earlier. Without one, a check must come first. */
+  opening(): Statement | undefined {
+    return this.#id.includes(ONWARD) ? undefined : this.#addBoth();
+  }
+
+  #addBoth(): Statement {
+    const { text, values } = this.#inserting("$2::text", this.#idRow);
+    const place = `$${values.length + 1}::text, $${values.length + 2}::text, handled_at`;
+    return {
+      text: `WITH id AS (${text} RETURNING handled_at), place AS (INSERT INTO ${this.table} (consumer, id, handled_at)
+        SELECT ${place} FROM id ON CONFLICT DO NOTHING RETURNING handled_at) TABLE id UNION ALL TABLE place`,
+      values: [...values, ...this.#placeRow],
+      onRows: (rows) => this.#added = rows.length,
+    };
+  }
+
   /** Adds the rows and returns true, unless the message was handled before. It throws Reject if that is unknown. */
-  async claim(): Promise<boolean> {
-    await this.#checkReturn(this.#id);
-    if (!await this.#insert(this.#idRow)) {
+  async claim(query: Query): Promise<boolean> {
+    this.#query = query;
+    if (this.#added === undefined) {
+      await this.#checkReturn(this.#id);
+      const { text, values } = this.#addBoth();
+      this.#added = (await query(text, values)).length;
+    }
+    if (this.#added === 0) {
       if (await this.#wasHandled()) {
         await this.#checkSends();
         return false;
@@ -99,7 +122,7 @@ export class Entry {
     }
     await this.#checkOrder();
     await this.#followLineage();
-    if (!await this.#insert(this.#placeRow)) { // clean has deleted only the ID row
+    if (this.#added < 2 && !await this.#insert(this.#placeRow)) { // clean has deleted only the ID row
       await this.#wasHandled();
       await this.#touch(this.#placeRow);
     }
@@ -132,15 +155,15 @@ export class Entry {
       if (!counts && Number(rows.get(`${name}.done`)) > time) {
         throw this.#reject(`was sent by work that has since been done again without it: ${ADVICE}`);
       }
-      await this.#insert(this.#workRow(hasGap ? `${name}.cut` : step));
+      await this.#addSteps([hasGap ? `${name}.cut` : step]);
     }
   }
 
   /** Unlike a query, an insert waits for a transaction that is adding the row. */
   async #has(row: string[]): Promise<boolean> {
-    await this.query("SAVEPOINT oncemq_probe");
+    await this.#query("SAVEPOINT oncemq_probe");
     const isNew = await this.#insert(row);
-    await this.query("ROLLBACK TO SAVEPOINT oncemq_probe");
+    await this.#query("ROLLBACK TO SAVEPOINT oncemq_probe");
     return !isNew;
   }
 
@@ -156,8 +179,15 @@ export class Entry {
       throw this.#reject("has sent a message in an earlier attempt, and that has been handled: " +
         "if the attempt had only put this message off, remove the dead letter");
     }
-    await this.#insert(this.#workRow(done));
-    for (const step of sent) await this.#insert(this.#workRow(step), Date.now() + 1); // so that clean deletes them last
+    await this.#addSteps([done]);
+    if (sent.size > 0) await this.#addSteps([...sent], Date.now() + 1); // so that clean deletes them last
+  }
+
+  /** Adds rows of work whose lock it has. */
+  #addSteps(steps: string[], at?: number): Promise<void> {
+    const ids = steps.map((step) => this.#workRow(step)[1]).join();
+    const { text, values } = this.#inserting("unnest(string_to_array($2::text, ','))", [this.#placeRow[0], ids], at);
+    return runSoon(this.#query, text, values);
   }
 
   /** Returns the times of the work's other rows, by step. */
@@ -173,19 +203,25 @@ export class Entry {
     return [this.#placeRow[0], `work.${name}`];
   }
 
-  async #insert(row: string[], at = Date.now()): Promise<boolean> {
-    const insert = `INSERT INTO ${this.table} (consumer, id, handled_at) SELECT $1::text, $2::text, $3::bigint
-      WHERE ${this.mark ? notUndone(4) : WAIT_FOR_DISK} ON CONFLICT DO NOTHING RETURNING 1`;
-    return (await this.query(insert, [...row, at, ...this.mark ?? []])).length === 1;
+  async #insert(row: string[]): Promise<boolean> {
+    const { text, values } = this.#inserting("$2::text", row);
+    return (await this.#query(`${text} RETURNING 1`, values)).length === 1;
+  }
+
+  #inserting(id: string, row: string[], at = Date.now()): { text: string; values: (string | number)[] } {
+    const text = `INSERT INTO ${this.table} (consumer, id, handled_at) SELECT $1::text, ${id}, $3::bigint
+      WHERE ${this.mark ? notUndone(4) : WAIT_FOR_DISK} ON CONFLICT DO NOTHING`;
+    return { text, values: [...row, at, ...this.mark ?? []] };
   }
 
   async #touch(row: string[]): Promise<void> {
-    await this.query(`UPDATE ${this.table} SET handled_at = $1 WHERE consumer = $2 AND id = $3`, [Date.now(), ...row]);
+    const update = `UPDATE ${this.table} SET handled_at = $1 WHERE consumer = $2 AND id = $3`;
+    await this.#query(update, [Date.now(), ...row]);
   }
 
   #select(condition: string, values: string[]): Promise<Row[]> {
     // As text, because programs often tell pg to round a BIGINT to a number.
-    return this.query(`SELECT id, handled_at::text AS at FROM ${this.table} ${condition}`, values);
+    return this.#query(`SELECT id, handled_at::text AS at FROM ${this.table} ${condition}`, values);
   }
 
   #rowsBelow(prefix: string): Promise<Row[]> {

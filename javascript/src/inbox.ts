@@ -4,8 +4,8 @@ import { BadHandler, checkOptions, checkResult, describe, Reject, RetryLater, WE
 import { consumerKeys, Entry } from "./inbox-rows.js";
 import type { Message } from "./message.js";
 import { isTransient, sqlState } from "./sql-errors.js";
-import { begin, borrow, READ_ONLY, rollBack } from "./sql-pool.js";
-import { checkTable, joinTransaction, type Query, type QueryFunction, queryOf } from "./sql-query.js";
+import { borrow, firstAnswer, READ_ONLY, rollBack } from "./sql-pool.js";
+import { checkTable, joinTransaction, type Query, type QueryFunction, queryOf, type Share } from "./sql-query.js";
 import { shelter } from "./sql-shelter.js";
 import { type Transaction, Work } from "./transaction.js";
 
@@ -63,7 +63,8 @@ export class Inbox {
       if (!(tx instanceof Work)) throw new BadHandler("the parameters of an inbox's handler are (tx, message)");
       tx.inboxCalls++;
       try {
-        await inTransaction(pool, (db) => this.once(queryOf(db), message, () => guarded(db, async (guard) => {
+        const entry = this.entryOf(message);
+        await inTransaction(pool, (db) => this.once(queryOf(db), entry, () => guarded(db, async (guard) => {
           checkResult(await work(guard, message));
           tx.checkUse();
         })));
@@ -73,14 +74,18 @@ export class Inbox {
     };
   }
 
+  /** @internal It throws Reject if the message has no ID. */
+  entryOf(message: Message, mark?: Share["mark"]): Entry {
+    return new Entry(this.#table, this.#consumer, message, mark);
+  }
+
   /** @internal Calls work in the open transaction of query, unless the message was handled before. */
-  async once(query: Query, message: Message, work: (entry: Entry) => Promise<void>): Promise<void> {
-    const entry = new Entry(query, this.#table, this.#consumer, message);
-    if (!await entry.claim().catch(retryLater)) return;
+  async once(query: Query, entry: Entry, work: () => Promise<void>): Promise<void> {
+    if (!await entry.claim(query).catch(retryLater)) return;
     entry.origin.working = entry.note();
     entry.origin.lineage = entry.lineage;
     try {
-      await work(entry);
+      await work();
     } finally {
       entry.origin.working = "";
       entry.origin.lineage = undefined;
@@ -95,8 +100,8 @@ export class Inbox {
    */
   async record(db: Database | QueryFunction, message: Message): Promise<boolean> {
     const { query, mark } = await joinTransaction(db, this.#table);
-    const entry = new Entry(query, this.#table, this.#consumer, message, mark);
-    if (!await entry.claim()) return false;
+    const entry = this.entryOf(message, mark);
+    if (!await entry.claim(query)) return false;
     await entry.closeWork();
     entry.origin.recorded.push(entry.note());
     return true;
@@ -136,7 +141,7 @@ async function inTransaction(pool: DatabasePool, work: (db: Database) => Promise
   const { db } = loan;
   let isReusable = false;
   try {
-    await begin(pool, db).catch(retryLater); // any later statement may have to wait for a lock
+    await firstAnswer(pool, db.query("BEGIN")).catch(retryLater); // any later statement may have to wait for a lock
     try {
       await work(db);
       // PostgreSQL answers the COMMIT of a failed transaction with ROLLBACK, and no error.

@@ -12,7 +12,7 @@ export { jsonMessage, readJson } from "./json.js";
 export { Message } from "./message.js";
 export type { DeadLetter, MessageFields, MessageId, Property } from "./message.js";
 export { Outbox } from "./outbox.js";
-export type { Blockage, OutboxStatus, RelayOptions } from "./outbox.js";
+export type { Blockage, OutboxStatus, RelayOptions, SendArguments } from "./outbox.js";
 export { Service } from "./service.js";
 export type { HandlerOptions, Health, ServiceOptions, TransactionOptions } from "./service.js";
 export type { DeliveryResult, HandlerAttempt } from "./service-handler.js";

@@ -1,13 +1,13 @@
 // The advisory locks that the writers and relays of all languages share. Each lasts until its transaction ends.
-import { notUndone, type Share } from "./sql-query.js";
+import type { Query } from "./sql-query.js";
 
 // These keys are locked like groups, whose keys are never negative.
 export const RELAY = -1n;
 const ALL_GROUPS = -2n; // shared with each group's lock, or exclusive
 const ESCALATION = -3n; // held by the one transaction that may wait for ALL_GROUPS
 
-/** After this many sends, a transaction checks PostgreSQL's small lock table, which all transactions share. */
-const ESCALATE_AT = 500;
+/** After this many groups, a transaction checks PostgreSQL's small lock table, which all transactions share. */
+export const ESCALATE_AT = 500;
 
 /**
  * It returns a row if the transaction has many locks, and more would fill half of that table. Two transactions that
@@ -22,9 +22,14 @@ const MUST_ESCALATE = `SELECT 1 FROM (SELECT count(*) + ${ESCALATE_AT} AS needed
 
 /** Returns the 64-bit FNV-1a hash of a text, without its lowest bit. */
 export function orderKey(text: string): bigint {
-  let hash = 0xcbf29ce484222325n;
-  for (const byte of Buffer.from(text)) hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);
-  return hash >> 1n;
+  // It works in two halves, because a bigint for each byte is slow. The prime is 2^40 + 0x1b3.
+  let [high, low] = [0xcbf29ce4, 0x84222325];
+  for (const byte of Buffer.from(text)) {
+    low = (low ^ byte) >>> 0;
+    high = (high * 0x1b3 + (low << 8) + Math.floor(low * 0x1b3 / 2 ** 32)) >>> 0;
+    low = low * 0x1b3 >>> 0;
+  }
+  return (BigInt(high) << 31n) + BigInt(low >>> 1);
 }
 
 /** Returns the number of a key's lock. */
@@ -33,23 +38,30 @@ export function lockOf(table: string, key: bigint): string {
 }
 
 /**
- * Keeps other transactions from adding to a group, and then inserts a row. It counts its calls in a setting, which is
- * -1 once all groups are locked. The group's lock comes first, so that a transaction which waits for it lets the holder
- * escalate.
+ * Returns a query that keeps other transactions from adding to the groups, if a condition holds. Its column calls
+ * counts the transaction's groups, and is -1 once all are locked. The groups' own locks come first, so that a
+ * transaction which waits for one lets the holder escalate. list and condition add placeholders.
  */
-export async function insertInGroup(share: Share, table: string, key: bigint, message: Buffer): Promise<void> {
-  const { query, mark } = share;
-  const setting = `'oncesql.${table.replace(".", "_")}'`;
-  const all = lockOf(table, ALL_GROUPS);
-  const [added] = await query<{ calls: string }>(`WITH locked AS (SELECT
-      set_config(${setting}, (CASE WHEN n >= 0 THEN n + 1 ELSE n END)::text, true) AS calls,
-      CASE WHEN n >= 0 THEN pg_advisory_xact_lock($1::bigint)::text END AS own,
-      CASE WHEN n >= 0 THEN pg_advisory_xact_lock_shared($2::bigint)::text END AS shared
+export function lockGroups(
+  table: string, keys: bigint[], list: (items: string[]) => string, condition: () => string,
+): string {
+  const setting = settingOf(table);
+  const [salt, count] = [orderKey(table), keys.length];
+  return `SELECT set_config(${setting}, (CASE WHEN n >= 0 THEN n + ${count} ELSE n END)::text, true) AS calls,
+      CASE WHEN n >= 0 THEN (SELECT count(pg_advisory_xact_lock(key)::text)
+        FROM unnest(${list(keys.map((key) => String(key ^ salt)))}::bigint[]) AS key) END AS own,
+      CASE WHEN n >= 0 THEN pg_advisory_xact_lock_shared(${ALL_GROUPS ^ salt})::text END AS shared
     FROM (SELECT COALESCE(NULLIF(current_setting(${setting}, true), ''), '0')::int AS n
-      WHERE ${notUndone(3)} OFFSET 0) AS c),
-    added AS (INSERT INTO ${table} (order_key, message) SELECT $5::bigint, $6::bytea FROM locked)
-    SELECT calls FROM locked`, [lockOf(table, key), all, ...mark, String(key), message]);
-  if (!added || Number(added.calls) % ESCALATE_AT !== 0) return;
+      WHERE ${condition()} OFFSET 0) AS c`;
+}
+
+/** Locks all groups if the lock table needs that. */
+export async function checkLockTable(query: Query, table: string): Promise<void> {
   if ((await query(MUST_ESCALATE, [lockOf(table, ESCALATION)])).length === 0) return;
-  await query(`SELECT pg_advisory_xact_lock($1::bigint)::text, set_config(${setting}, '-1', true)`, [all]);
+  const escalate = `SELECT pg_advisory_xact_lock($1::bigint)::text, set_config(${settingOf(table)}, '-1', true)`;
+  await query(escalate, [lockOf(table, ALL_GROUPS)]);
+}
+
+function settingOf(table: string): string {
+  return `'oncesql.${table.replace(".", "_")}'`;
 }

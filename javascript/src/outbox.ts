@@ -6,14 +6,13 @@ import { checkOptions } from "./errors.js";
 import { checkedId, Parts } from "./identity.js";
 import { asMessage, type Message, type MessageFields, ORIGIN } from "./message.js";
 import type { WorkIds } from "./outbox-ids.js";
-import { insertInGroup, orderKey } from "./outbox-locks.js";
+import { orderKey } from "./outbox-locks.js";
+import { type NewRow, type Owner, Writer } from "./outbox-writer.js";
 import { checkAddress } from "./receiver.js";
 import { Relay } from "./relay.js";
 import { NOW } from "./relay-rows.js";
 import { encode } from "./sections.js";
-import {
-  checkTable, joinTransaction, notUndone, type Query, type QueryFunction, queryOf, type Share,
-} from "./sql-query.js";
+import { checkTable, joinTransaction, type Query, type QueryFunction, queryOf } from "./sql-query.js";
 import { shelter } from "./sql-shelter.js";
 import { Tracing } from "./tracing.js";
 
@@ -45,14 +44,16 @@ export interface Blockage {
   firstSeq: number;
 }
 
-/** @internal How a message is added. */
+/** One of many sends, as the arguments of a single one. */
+export type SendArguments = readonly [address: string, value: unknown, fields?: MessageFields];
+
+/** @internal How messages are added. */
 export interface Adding {
-  /** The duplicate ID among the fields of the call. */
-  passedId?: string;
+  messageOf: (value: unknown, fields?: MessageFields) => Message;
   /** The message belongs to a handler's work, which gives it its lineage and its default ID. */
   ids?: WorkIds;
-  /** The caller lets no statement outlast the transaction, and makes its commit wait for the disk. */
-  isGuarded?: boolean;
+  /** That of a service's transaction, which lets no statement outlast it, and makes its commit wait for the disk. */
+  writer?: Writer;
   /** Creates the table if that is missing. */
   create?: () => Promise<void>;
   /** It gets the address, by the row's bytes. */
@@ -64,6 +65,8 @@ export class Outbox {
   readonly #table: string;
   readonly #isNamed: boolean;
   readonly #spans: Tracing;
+  /** The latest, which a service's commits wake. */
+  #relay?: Relay;
 
   /**
    * table is oncemq_outbox by default, which is created as for an Inbox. tracing makes an OpenTelemetry span of each
@@ -125,38 +128,45 @@ export class Outbox {
    * transaction ends. The ttl and the delay count from this call, so a ttl must be the longer one.
    */
   async add(db: Database | QueryFunction, address: string, message: unknown, fields?: MessageFields): Promise<string> {
-    return this.addFor(db, address, asMessage(message, fields), { passedId: fields?.duplicateId });
+    return (await this.addAll(db, [[address, message, fields]]))[0];
+  }
+
+  /**
+   * Does add for each item, in order and in few round trips, and returns the IDs. If one is invalid, it stores none.
+   * It throws RangeError above 512 MiB. With more than 100 groups, a call that overlaps it can overtake it.
+   */
+  addAll(db: Database | QueryFunction, sends: Iterable<SendArguments>): Promise<string[]> {
+    return this.addFor(db, sends, { messageOf: asMessage });
+  }
+
+  /** @internal Returns the writer for a transaction of a service. */
+  writerFor(direct: Owner["direct"]): Writer {
+    return new Writer(this.#table, { direct, relay: this.#relay });
   }
 
   /** @internal */
-  addFor(db: Database | QueryFunction, to: string, given: Message, how: Adding): Promise<string> {
-    checkAddress(to);
-    return this.#spans.sending(to, given, (traced) => this.#insert(db, to, traced, how));
-  }
-
-  async #insert(db: Database | QueryFunction, address: string, given: Message, how: Adding): Promise<string> {
-    const { passedId, ids, isGuarded, create, rows } = how;
-    if (given.ttl && given.delay && given.ttl <= given.delay) {
-      throw new RangeError("the message would expire before it is due: make its ttl longer than its delay");
-    }
-    const chosenId = passedId ?? ownId(given);
-    const duplicateId = chosenId ?? ids?.derive(address, given) ?? randomUUID();
-    const parts = new Parts(({ message, trail }) => {
-      const notes = ids?.notesFor(duplicateId, Boolean(chosenId), trail?.notes) ?? trail?.notes ?? [];
-      const inventedId = chosenId ? undefined : duplicateId;
-      // A relay sends a row to its field to. With a list of earlier addresses, the broker would store its repeats.
-      return encode({ message, to: address, trail: { ...trail, notes, via: undefined, inventedId } });
-    });
-    const sections = parts.add(address, { ...given, duplicateId }, duplicateId);
-    const order = orderKey(`${address}\0${given.groupId || duplicateId}`);
-    rows?.set(sections, address);
-    const share: Share =
-      isGuarded ? { query: queryOf(db), mark: ["0", "0"] } : await joinTransaction(db, this.#table, create);
-    // Each call inserts after as many statements as any other, so concurrent calls keep their order on a connection.
-    const insert = `INSERT INTO ${this.#table} (order_key, message) SELECT $1::bigint, $2::bytea WHERE ${notUndone(3)}`;
-    if (given.groupId) await insertInGroup(share, this.#table, order, sections);
-    else await share.query(insert, [String(order), sections, ...share.mark]);
-    return duplicateId;
+  async addFor(db: Database | QueryFunction, sends: Iterable<SendArguments>, how: Adding): Promise<string[]> {
+    const rows: (NewRow & { id: string })[] = [];
+    let settle!: (outcome: Promise<void>) => void;
+    const stored = new Promise<void>((resolve) => settle = resolve); // it ends the spans
+    const store = async () => {
+      for (const send of sends) {
+        if (!Array.isArray(send)) throw new TypeError("each send must be an array of an address, a value and fields");
+        const [to, content, fields] = send as SendArguments;
+        checkAddress(to);
+        void this.#spans.sending(to, how.messageOf(content, fields), (traced) => {
+          rows.push(rowOf(to, traced, fields?.duplicateId, how));
+          return stored;
+        });
+      }
+      if (rows.length === 0) return;
+      // Each call inserts after as many statements as any other, so concurrent calls keep their order on a connection.
+      const share = how.writer ? { query: queryOf(db) } : await joinTransaction(db, this.#table, how.create);
+      await (how.writer ?? new Writer(this.#table)).write(share, rows);
+    };
+    settle(store());
+    await stored;
+    return rows.map(({ id }) => id);
   }
 
   /** @internal Deletes the rows with those bytes, and returns an item for each. */
@@ -179,7 +189,10 @@ export class Outbox {
     }
     if (typeof poll !== "number" || !(poll > 0)) throw new RangeError("poll must be a number of ms, above 0");
     const source = { pool, table: this.#table };
-    await client.serve((broker, stopping) => new Relay(broker, { ...source, stopping }, poll).run(), signal);
+    await client.serve((broker, stopping) => {
+      this.#relay = new Relay(broker, { ...source, stopping }, poll);
+      return this.#relay.run();
+    }, signal);
   }
 
   /** Reports on the table, in any process. It reads every row, so call it at the pace of a metrics scrape. */
@@ -194,6 +207,25 @@ export class Outbox {
       ({ address, reason, rows: Number(total), firstSeq: Number(first) }));
     return { rows: Number(total), blockedRows: Number(marked), oldestAge: Number(age), blocked };
   }
+}
+
+/** passedId is the duplicate ID among the fields of the call. */
+function rowOf(address: string, given: Message, passedId: string | undefined, how: Adding): NewRow & { id: string } {
+  const { ids, rows } = how;
+  if (given.ttl && given.delay && given.ttl <= given.delay) {
+    throw new RangeError("the message would expire before it is due: make its ttl longer than its delay");
+  }
+  const chosenId = passedId ?? ownId(given);
+  const id = chosenId ?? ids?.derive(address, given) ?? randomUUID();
+  const parts = new Parts(({ message, trail }) => {
+    const notes = ids?.notesFor(id, Boolean(chosenId), trail?.notes) ?? trail?.notes ?? [];
+    const inventedId = chosenId ? undefined : id;
+    // A relay sends a row to its field to. With a list of earlier addresses, the broker would store its repeats.
+    return encode({ message, to: address, trail: { ...trail, notes, via: undefined, inventedId } });
+  });
+  const sections = parts.add(address, { ...given, duplicateId: id }, id);
+  rows?.set(sections, address);
+  return { id, sections, order: orderKey(`${address}\0${given.groupId || id}`), isGrouped: Boolean(given.groupId) };
 }
 
 /** Returns the duplicate ID unless it was received. The broker and inboxes would skip a copy that is sent back. */

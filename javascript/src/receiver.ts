@@ -95,6 +95,16 @@ export class Receiver {
     this.connection.ask(this.#id, false);
   }
 
+  /** Takes back the request of ask, and returns any message to its queue. It never throws. */
+  async retract(): Promise<void> {
+    try {
+      const delivery = this.#take() ?? await this.drain();
+      if (delivery) this.giveBack(delivery.headers);
+    } catch {
+      // The end of the connection has returned it.
+    }
+  }
+
   /** Returns the next message, or undefined at the deadline. It throws if the connection has ended. */
   async next(deadline: Deadline): Promise<Delivery | undefined> {
     this.ask();

@@ -1,11 +1,14 @@
-// Lets a relay's polls skip the deleted rows that PostgreSQL keeps for an old snapshot. See docs/format/sql.md.
+// A relay's polls. They skip the deleted rows that PostgreSQL keeps for an old snapshot. See docs/format/sql.md.
 import type { Turn } from "./relay-turn.js";
+import { firstColumn } from "./sql-query.js";
 
 /** From this many pages on, a poll is worth shortening. */
 const COSTLY_PAGES = 1000;
 /** A poll starts at the beginning after this many reviews, and one more for each RECHECK_PAGES that it has cost. */
 const RECHECK_REVIEWS = 5;
 const RECHECK_PAGES = 10_000;
+const REVIEW_MS = 1000;
+const EXPLAIN = "EXPLAIN (ANALYZE, BUFFERS, TIMING OFF)";
 
 /**
  * The others that may write to what this transaction has read, which includes the table behind a view. A transaction
@@ -27,21 +30,35 @@ export class Floor {
   #reviewAt = 0;
   #recheckIn = 0;
 
+  /**
+   * Returns "new" if a turn has work to do, and "blocked" if such rows exist. Without either, it asks only one query,
+   * which needs no lock. Once a second that query also measures itself.
+   */
+  async poll(table: string, ask: (query: string) => Promise<object[]>): Promise<string[]> {
+    const query = `SELECT 'new' WHERE current_setting('transaction_read_only') = 'on'
+      UNION ALL (${firstNew(table, this.seq, "'new'")})
+      UNION ALL (SELECT 'blocked' FROM ${table} WHERE blocked_address > '' ORDER BY blocked_address LIMIT 1)`;
+    if (performance.now() < this.#reviewAt) return firstColumn(await ask(query));
+    const plan = this.#drawn === 0n && firstColumn(await ask(`${EXPLAIN} ${query}`));
+    if (!plan || pagesOf(plan) >= COSTLY_PAGES) return ["new", "blocked"]; // only a turn can review it
+    this.#reviewAt = performance.now() + REVIEW_MS;
+    return /actual rows=0\b/.test(plan[0]) ? [] : firstColumn(await ask(query));
+  }
+
   /** Moves the floor, at most once a second. */
   async review(turn: Turn): Promise<void> {
     if (performance.now() < this.#reviewAt) return;
-    this.#reviewAt = performance.now() + 1000;
+    this.#reviewAt = performance.now() + REVIEW_MS;
     const start = --this.#recheckIn > 0 ? this.seq : 0n;
-    const firstNew = `SELECT seq FROM ${turn.table} WHERE (blocked_address, seq) > ('', ${start})
-      AND blocked_address <= '' ORDER BY blocked_address, seq LIMIT 1`;
-    const pages = await pagesOf(turn, firstNew);
+    const first = firstNew(turn.table, start);
+    const pages = pagesOf(await texts(turn, `${EXPLAIN} ${first}`));
     if (start === 0n && pages < COSTLY_PAGES) {
       this.seq = this.#settled = this.#drawn = 0n;
       return;
     }
     if (start === 0n) this.#recheckIn = RECHECK_REVIEWS + pages / RECHECK_PAGES;
     if (start < this.#settled) {
-      this.seq = BigInt((await texts(turn, `SELECT LEAST((${firstNew}) - 1, ${this.#settled})::text`))[0]);
+      this.seq = BigInt((await texts(turn, `SELECT LEAST((${first}) - 1, ${this.#settled})::text`))[0]);
     } else if (pages >= COSTLY_PAGES && this.#settled === this.#drawn) {
       await this.#draw(turn);
     }
@@ -65,13 +82,17 @@ export class Floor {
   }
 }
 
-/** Returns the pages that a query reads. Those of a plan's outermost step include the others'. */
-async function pagesOf(turn: Turn, query: string): Promise<number> {
-  const plan = await texts(turn, `EXPLAIN (ANALYZE, BUFFERS) ${query}`);
+function firstNew(table: string, start: bigint, column = "seq"): string {
+  return `SELECT ${column} FROM ${table} WHERE (blocked_address, seq) > ('', ${start})
+    AND blocked_address <= '' ORDER BY blocked_address, seq LIMIT 1`;
+}
+
+/** Returns the pages that a query has read. Those of a plan's outermost step include the others'. */
+function pagesOf(plan: string[]): number {
   const counts = plan.find((line) => line.includes("Buffers:"))?.match(/(?<=hit=|read=)\d+/g) ?? [];
   return counts.map(Number).reduce((sum, each) => sum + each, 0);
 }
 
 async function texts(turn: Turn, query: string): Promise<string[]> {
-  return (await turn.query<Record<string, string>>(query)).map((row) => Object.values(row)[0]);
+  return firstColumn(await turn.query(query));
 }

@@ -1,4 +1,5 @@
 // A relay's statements. An address is a value of the column blocked_address, which is empty for new rows.
+import { digest } from "./decide.js";
 import { describe } from "./errors.js";
 import type { Turn } from "./relay-turn.js";
 import { aged } from "./sections.js";
@@ -21,13 +22,20 @@ export interface Row {
   /** Whether an earlier row of its group is blocked, and is not in the batch. */
   behind: boolean;
   address: string;
+  stored: Buffer;
+  /** The stored bytes, with the time in the table taken off their TTL and delay. */
   sections: Buffer;
   fate: Fate;
   /** Why it stays in the table. */
   reason: string;
 }
 
-type Head = Pick<Row, "seq" | "order" | "behind"> & { size: number; age: string };
+type Head = Pick<Row, "seq" | "order" | "behind"> & { size: number; age: string; message: Buffer | null };
+
+/** Returns the name of a row. Its seq alone is not enough, because a restore or a promotion reuses numbers. */
+export function fingerprint(seq: string, stored: Buffer): string {
+  return `${seq} ${digest(stored)}`;
+}
 
 /** Returns the first rows of an address that follow a seq. */
 export async function readBatch(turn: Turn, address: string, after: bigint): Promise<Row[]> {
@@ -38,28 +46,30 @@ export async function readBatch(turn: Turn, address: string, after: bigint): Pro
     heads.set(head.seq, head);
     bytes += head.size;
   }
-  if (heads.size === 0) return [];
-  const found = await turn.query<{ seq: string; message: Buffer }>(
-    `SELECT seq::text, message FROM ${turn.table} AS t WHERE seq = ANY($1) ORDER BY t.seq`, [[...heads.keys()]], bytes);
-  return found.map(({ seq, message }) => load(heads.get(seq) as Head, message));
+  const large = [...heads.values()].filter(({ message }) => !message).map(({ seq }) => seq);
+  const found = large.length === 0 ? [] : await turn.query<{ seq: string; message: Buffer }>(
+    `SELECT seq::text, message FROM ${turn.table} WHERE seq = ANY($1)`, [large], bytes);
+  for (const { seq, message } of found) (heads.get(seq) as Head).message = message;
+  return [...heads.values()].flatMap((head) => head.message ? load(head, head.message) : []);
 }
 
 /** It uses a single statement, which sees each row together with all earlier rows of its group. */
 function list(turn: Turn, address: string, after: bigint): Promise<Head[]> {
   const limit = address ? `AND b.seq <= ${after}` : "";
   return turn.query(`SELECT seq::text, order_key::text AS order, size, GREATEST(${NOW} - added_at, 0)::text AS age,
+      CASE WHEN size <= ${BATCH_BYTES / BATCH_ROWS} THEN message END AS message,
       (SELECT 1 FROM ${turn.table} AS b WHERE b.blocked_group = f.order_key ${limit} LIMIT 1) IS NOT NULL AS behind
-    FROM (SELECT seq, order_key, length(message) AS size, added_at FROM ${turn.table}
+    FROM (SELECT seq, order_key, message, length(message) AS size, added_at FROM ${turn.table}
       WHERE (blocked_address, seq) > ($1, ${after}) AND blocked_address <= $1
       ORDER BY blocked_address, seq LIMIT ${BATCH_ROWS}) AS f ORDER BY f.seq`, [address]);
 }
 
 function load({ seq, order, behind, age }: Head, stored: Buffer): Row {
   try {
-    return { seq, order, behind, ...aged(stored, Number(age)), fate: "pending", reason: "" };
+    return { seq, order, behind, stored, ...aged(stored, Number(age)), fate: "pending", reason: "" };
   } catch (error) {
     const reason = `the message is unreadable: ${describe(error)}`;
-    return { seq, order, behind, address: "?", sections: stored, fate: "refused", reason };
+    return { seq, order, behind, stored, address: "?", sections: stored, fate: "refused", reason };
   }
 }
 
@@ -71,10 +81,14 @@ export async function nextBlocked(turn: Turn, after: string): Promise<string> {
 }
 
 /** Makes the commit wait until the standby has the rows. It waits only after a write, even an undone one. */
-export async function writeAndUndo(turn: Turn, batch: Row[]): Promise<void> {
-  await turn.query("SAVEPOINT oncemq_write");
-  await turn.query(`DELETE FROM ${turn.table} WHERE seq = ANY($1)`, [batch.map(({ seq }) => seq)]);
-  await turn.query("ROLLBACK TO SAVEPOINT oncemq_write");
+export function writeAndUndo(turn: Turn, batch: Row[]): void {
+  turn.hold("SAVEPOINT oncemq_write");
+  remove(turn, batch);
+  turn.hold("ROLLBACK TO SAVEPOINT oncemq_write");
+}
+
+function remove(turn: Turn, rows: Row[]): void {
+  turn.hold(`DELETE FROM ${turn.table} WHERE seq = ANY($1)`, `{${rows.map(({ seq }) => seq).join()}}`);
 }
 
 /** Deletes the rows that are done, and marks the others as blocked. address is that of readBatch. */
@@ -87,8 +101,8 @@ export async function settle(turn: Turn, address: string, batch: Row[]): Promise
       WHERE t.seq = ANY($1) AND t.seq = m.seq AND blocked_reason <> m.reason`,
     [marked.map(({ seq }) => seq), marked.map((row) => label(row.address)), marked.map((row) => label(row.reason))]);
   }
-  const done = batch.filter(({ fate }) => fate === "done").map(({ seq }) => seq);
-  if (done.length > 0) await turn.query(`DELETE FROM ${turn.table} WHERE seq = ANY($1)`, [done]);
+  const done = batch.filter(({ fate }) => fate === "done");
+  if (done.length > 0) remove(turn, done);
 }
 
 /** Returns a text as all languages write it into the columns blocked_address and blocked_reason. */

@@ -1,10 +1,11 @@
 // The SQL transaction in which one relay has its table to itself.
-import type { Database, DatabasePool } from "./database.js";
+import type { DatabasePool } from "./database.js";
 import type { Deadline } from "./deadline.js";
 import { describe } from "./errors.js";
 import { lockOf, RELAY } from "./outbox-locks.js";
+import type { Batch } from "./sql-batch.js";
 import { sqlState } from "./sql-errors.js";
-import { begin, limited, SILENCE_MS, withLoan } from "./sql-pool.js";
+import { firstAnswer, limited, SILENCE_MS, withLoan } from "./sql-pool.js";
 import { WAIT_FOR_DISK } from "./sql-query.js";
 
 /** The server ends this wait before the relay would. It would otherwise keep a waiting session for each attempt. */
@@ -20,7 +21,8 @@ const MARGIN_MS = 15_000;
  * sends a large batch, only tcp_user_timeout applies, which exists since PostgreSQL 12.
  */
 const LOCK = `SELECT current_setting('transaction_read_only') AS read_only, pg_advisory_xact_lock($1),
-    current_setting('synchronous_standby_names') AS standbys
+    current_setting('synchronous_standby_names') AS standbys,
+    current_setting('default_transaction_isolation') AS isolation
   FROM (SELECT ${WAIT_FOR_DISK}, set_config('lock_timeout', '${LOCK_WAIT_MS}', true),
     set_config('idle_in_transaction_session_timeout', '${SILENCE_MS}', true),
     CASE WHEN version() LIKE '%linux%' AND current_setting('tcp_user_timeout', true) > '' THEN
@@ -35,32 +37,49 @@ export interface Source {
   stopping: Deadline;
 }
 
+/** The settings of a server that matter to a relay. */
+export interface Server {
+  read_only: string;
+  standbys: string;
+  isolation: string;
+}
+
 /** The server ends the session of a relay that is frozen or cut off, so that another can go on. */
 export class Turn {
-  /** Whether the server has a synchronous standby. It is known after lock. */
-  hasStandby = false;
+  readonly table: string;
+  /** It is known after the first query, whose round trip also begins the transaction and takes the lock. */
+  server?: Server;
   #heardAt = 0;
   #idleMs = SILENCE_MS;
 
-  constructor(readonly db: Database, readonly table: string) {}
+  constructor(readonly batch: Batch, readonly source: Source) {
+    const onRows = ([row]: object[]) => this.server = row as Server;
+    this.table = source.table;
+    this.hold("BEGIN ISOLATION LEVEL READ COMMITTED");
+    batch.hold(() => ({ text: LOCK, values: [lockOf(this.table, RELAY)], onRows }));
+  }
 
   /** Runs a statement, and returns its rows. It waits longer for one that reads many bytes. */
-  async query<Row>(text: string, values: unknown[] = [], bytes = 0, stopping?: Deadline): Promise<Row[]> {
+  async query<Row>(text: string, values: unknown[] = [], bytes = 0): Promise<Row[]> {
     const askedAt = performance.now(); // the answer may have waited for a frozen process
-    const { rows } = await limited(this.db.query<Row>(text, values), SILENCE_MS + transferTime(bytes), stopping);
+    const answer = this.batch.run(text, values);
+    const { rows } = await (this.#heardAt ? limited(answer, SILENCE_MS + transferTime(bytes)) : this.#locked(answer));
     this.#heardAt = askedAt;
     return rows;
   }
 
-  async lock(stopping: Deadline): Promise<void> {
-    const key = lockOf(this.table, RELAY);
-    const [{ read_only, standbys }] = await this.query<Record<string, string>>(LOCK, [key], 0, stopping)
-      .catch((cause) => {
-        if (sqlState(cause) !== LOCK_TIMEOUT) throw cause;
-        throw new Error(`another relay has kept the table's lock for ${LOCK_WAIT_MS / 1000} s`, { cause });
-      });
-    if (read_only === "on") throw new Error("the database is read-only"); // its table may stay empty for ever
-    this.hasStandby = standbys !== "";
+  async #locked<T>(answer: Promise<T>): Promise<T> {
+    const result = await firstAnswer(this.source.pool, answer, this.source.stopping).catch((cause) => {
+      if (sqlState(cause) !== LOCK_TIMEOUT) throw cause;
+      throw new Error(`another relay has kept the table's lock for ${LOCK_WAIT_MS / 1000} s`, { cause });
+    });
+    if (this.server?.read_only === "on") throw new Error("the database is read-only"); // its table may stay empty
+    return result;
+  }
+
+  /** Lets a statement go with the next one, or with the commit. */
+  hold(text: string, ...values: string[]): void {
+    this.batch.hold(() => ({ text, values }));
   }
 
   /** Makes sure that the lock is still held, and that it outlasts a wait of that many ms. */
@@ -80,12 +99,9 @@ export function transferTime(bytes: number): number {
 }
 
 /** Calls work with the lock, and commits. After any error it closes the connection, as a new one may do better. */
-export function takeTurn<T>({ pool, table, stopping }: Source, work: (turn: Turn) => Promise<T>): Promise<T> {
-  return withLoan(pool, stopping, async (loan) => {
-    const turn = new Turn(loan.db, table);
-    await begin(pool, loan.db, "BEGIN ISOLATION LEVEL READ COMMITTED", stopping);
-    await turn.lock(stopping);
-    const result = await work(turn);
+export function takeTurn<T>(source: Source, work: (turn: Turn) => Promise<T>): Promise<T> {
+  return withLoan(source.pool, source.stopping, async (loan) => {
+    const result = await work(new Turn(loan.batch, source));
     await limited(loan.commit());
     return result;
   });

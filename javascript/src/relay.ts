@@ -1,16 +1,20 @@
 // Moving messages from an outbox to the broker. The relays of our other languages have the same rules.
-import { backOff } from "./deadline.js";
+import { backOff, Deadline } from "./deadline.js";
 import { describe, OncemQError } from "./errors.js";
 import type { Pool } from "./pool.js";
 import { Floor } from "./relay-floor.js";
-import { BATCH_ROWS, nextBlocked, readBatch, type Row, settle, writeAndUndo } from "./relay-rows.js";
+import { BATCH_ROWS, fingerprint, nextBlocked, readBatch, type Row, settle, writeAndUndo } from "./relay-rows.js";
 import { Courier, MAX_REMEMBERED } from "./relay-send.js";
-import { type Source, takeTurn } from "./relay-turn.js";
+import { type Server, type Source, takeTurn } from "./relay-turn.js";
+import { firstAnswer, withLoan } from "./sql-pool.js";
 
 /** How many times as long as an unsuccessful retry took the relay then keeps to other rows. */
 const REST = 4;
 const LONGEST_PAUSE_MS = 2000;
 const LONGEST_ROUND_PAUSE_MS = 1000;
+/** The pause after a batch of a few rows, so that a busy relay works in larger ones. */
+const GATHER_MS = 5;
+const MAX_CONFIRMED = 10_000;
 
 /**
  * One call of Outbox.relay.
@@ -21,6 +25,11 @@ const LONGEST_ROUND_PAUSE_MS = 1000;
  */
 export class Relay {
   readonly #courier: Courier;
+  /** The fingerprints of rows that the standby has. Forgetting one only costs a turn. */
+  readonly #confirmed = new Set<string>();
+  /** It passes at a commit of this process since the latest pass began. */
+  #woken = new Deadline();
+  #server?: Server;
   #floor = new Floor();
   /** When the round goes on, or the next begins. */
   #retryAt = 0;
@@ -35,14 +44,28 @@ export class Relay {
     this.#courier = new Courier(broker);
   }
 
+  /** Whether its latest turn has found a synchronous standby. */
+  get hasStandby(): boolean {
+    return Boolean(this.#server?.standbys);
+  }
+
+  /** Makes it look for new rows at once. The standby is known to have those with these fingerprints. */
+  wake(confirmed: string[]): void {
+    for (const each of confirmed.slice(0, Math.max(MAX_CONFIRMED - this.#confirmed.size, 0))) this.#confirmed.add(each);
+    this.#woken.pass("a commit");
+  }
+
   async run(): Promise<void> {
     const { stopping, table } = this.source;
     let failures = 0;
+    this.wake([]);
     while (!stopping.passed) {
+      // A poll has no limit on the server, where each one that fails could leave a waiting session.
+      const skipsPoll = this.#woken.passed || failures > 0;
+      this.#woken = new Deadline();
       try {
-        const isBusy = await this.#pass();
+        await this.#pass(skipsPoll ? undefined : await this.#poll());
         failures = 0;
-        if (!isBusy) await stopping.sleep(Math.max(0, Math.min(this.poll, this.#retryAt - performance.now())));
       } catch (cause) {
         this.#floor = new Floor();
         if (!stopping.passed) this.#warn(`the relay of ${table} will try again: ${describe(cause)}`, cause);
@@ -51,18 +74,33 @@ export class Relay {
     }
   }
 
-  /** Moves one batch of new rows, and then blocked rows if they are due. Returns whether more may be ready. */
-  async #pass(): Promise<boolean> {
-    const rows = await this.#move("");
-    this.#report(rows);
-    if (performance.now() >= this.#retryAt) await this.#continueRound();
-    const address = this.#flowing.shift();
-    if (address) await this.#retry(address);
-    return rows.length > 0 || this.#flowing.length > 0;
+  #poll(): Promise<string[]> {
+    const { pool, table, stopping } = this.source;
+    // At that level, even a query can make the program's transactions fail.
+    const level = this.#server?.isolation === "serializable" ? "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; " : "";
+    return withLoan(pool, stopping, ({ db }) => this.#floor.poll(table, async (query) =>
+      [await firstAnswer(pool, db.query(level + query), stopping)].flat().slice(-1)[0].rows));
   }
 
-  async #continueRound(): Promise<void> {
-    const address = await takeTurn(this.source, (turn) => nextBlocked(turn, this.#retried));
+  /** Moves one batch of new rows, and then blocked rows if they are due. It then waits, unless more may be ready. */
+  async #pass(polled = ["new", "blocked"]): Promise<void> {
+    const { stopping } = this.source;
+    const rows = polled.includes("new") ? await this.#move("") : [];
+    this.#report(rows);
+    if (!polled.includes("blocked") && rows.length === 0) await this.#continueRound("");
+    else if (performance.now() >= this.#retryAt) {
+      await this.#continueRound(await takeTurn(this.source, (turn) => nextBlocked(turn, this.#retried)));
+    }
+    const address = this.#flowing.shift();
+    if (address) await this.#retry(address);
+    if (this.#flowing.length > 0) return;
+    const pause = Math.max(0, Math.min(this.poll, this.#retryAt - performance.now()));
+    if (rows.length === 0) await stopping.sleep(pause, this.#woken);
+    else if (rows.length > 1 && rows.length < BATCH_ROWS) await stopping.sleep(GATHER_MS);
+  }
+
+  /** address is the next one with blocked rows, or empty at the end of a round. */
+  async #continueRound(address: string): Promise<void> {
     if (!address && !this.#retried || this.#resume.size >= MAX_REMEMBERED) {
       this.#resume.clear();
       this.#courier.closed.clear();
@@ -98,24 +136,28 @@ export class Relay {
   /**
    * Sends the blocked rows of an address that follow a seq, or new rows for "", and records their fates.
    *
-   * PostgreSQL can show rows that its synchronous standby lacks. So a first transaction only confirms a batch. Its
-   * commit frees the lock, so the second reads again, and sends the rows whose seq is confirmed.
+   * PostgreSQL can show rows that its synchronous standby lacks. So a turn sends only up to the first row that is not
+   * confirmed, and its commit confirms the others. That frees the lock, so the next turn reads them again.
    */
-  async #move(address: string, after = 0n, confirmed?: Set<string>): Promise<Row[]> {
+  async #move(address: string, after = 0n): Promise<Row[]> {
+    const confirmed = this.#confirmed;
+    const nameOf = ({ seq, stored }: Row) => fingerprint(seq, stored);
     this.#courier.closed.delete(address);
-    const { batch, isMoved } = await takeTurn(this.source, async (turn) => {
+    const [batch, others] = await takeTurn(this.source, async (turn) => {
       if (!address) await this.#floor.review(turn);
-      const found = await readBatch(turn, address, address ? after : this.#floor.seq);
-      const batch = found.filter(({ seq }) => confirmed?.has(seq) ?? true);
-      if (turn.hasStandby && batch.length > 0 && !confirmed) {
-        await writeAndUndo(turn, batch);
-        return { batch, isMoved: false };
-      }
+      const batch = await readBatch(turn, address, address ? after : this.#floor.seq);
+      this.#server = turn.server;
+      const end = this.hasStandby ? batch.findIndex((row) => !confirmed.delete(nameOf(row))) : -1;
+      const others = end < 0 ? [] : batch.splice(end);
       await this.#courier.deliver(turn, batch, address ? 1 : BATCH_ROWS);
       await settle(turn, address, batch);
-      return { batch, isMoved: true };
+      if (others.length > 0) writeAndUndo(turn, others);
+      return [batch, others];
     });
-    return isMoved ? batch : this.#move(address, after, new Set(batch.map(({ seq }) => seq)));
+    const isWaiting = batch.length === 0 && others.length > 0;
+    if (isWaiting && confirmed.size >= MAX_CONFIRMED) confirmed.clear(); // other relays have sent those
+    for (const row of others) confirmed.add(nameOf(row));
+    return isWaiting ? this.#move(address, after) : batch;
   }
 
   #report(rows: Row[]): void {

@@ -3,11 +3,12 @@ import { callFor } from "./caller.js";
 import { Deadline, LONGEST } from "./deadline.js";
 import { checkResult, CommitUnknown, describe, OncemQError, RetryLater, WENT_ON } from "./errors.js";
 import type { WorkIds } from "./outbox-ids.js";
+import type { Writer } from "./outbox-writer.js";
 import type { StreamWatch } from "./service-stream.js";
 import { classify, sqlState } from "./sql-errors.js";
-import type { Query } from "./sql-query.js";
+import type { Query, Statement } from "./sql-query.js";
 
-const ABORTED = "25P02";
+export const ABORTED = "25P02";
 /** The SQLSTATEs with which a commit has certainly failed: conflicts, bad data, constraints and triggers. */
 const REFUSES_COMMIT = /^(40(?!003)|22|23|P0)/;
 /** The methods that begin a nested transaction: those of Drizzle and Knex, and that of Prisma. */
@@ -54,7 +55,12 @@ export class Attempt {
   hasOutage = false;
   /** Only a handler's attempt has them. */
   ids?: WorkIds;
+  /** Returns the inbox's first statement, for a library that can send it with BEGIN. */
+  opening?: () => Statement | undefined;
   hasSent = false;
+  writer?: Writer;
+  /** Whether it has committed, and the server has confirmed that a synchronous standby has that. */
+  isOnStandby = false;
   /** Only a unit test's attempt has them: the addresses of its outbox rows, by their bytes. */
   rows?: Map<Buffer, string>;
   /** The call of the program's function, which may outlast the attempt. */
@@ -70,6 +76,8 @@ export class Attempt {
   /** All statements wait for it. */
   #stream?: StreamWatch;
   #signal?: AbortSignal;
+  /** It is there while the program's function runs. */
+  #open?: OpenTransaction;
 
   constructor(halted: Deadline, readonly rules: Rules) {
     this.ended = new Deadline(Infinity, halted);
@@ -104,6 +112,11 @@ export class Attempt {
     this.#waitingSince = performance.now();
   }
 
+  /** Returns the service's own query while that can hold a send. One that comes too late must get the guard's error. */
+  holding(): Query | undefined {
+    return !this.ended.passed && this.#open?.query.hold?.() ? this.#open.query : undefined;
+  }
+
   /** Notes a running statement, and returns its result. */
   async track<T>(statement: Promise<T>): Promise<T> {
     if (this.statements.size === 0) this.#waitingSince = performance.now();
@@ -127,8 +140,9 @@ export class Attempt {
     this.stage = "work";
     await open.lend(async (tx) => {
       if (this.ended.passed) throw this.ended.reason;
+      this.#open = open;
       this.running = callFor(this, async () => await work(this.#adopt(tx) as never));
-      result = checkResult(await this.running as T);
+      result = checkResult(await this.running.finally(() => this.#open = undefined) as T);
       while (this.sends.size > 0) await Promise.all(this.sends);
       if (this.#stream) await open.query("SELECT 1"); // a commit that waits behind it would seem to be in doubt
     });
@@ -178,6 +192,7 @@ export class Attempt {
     } finally {
       clearTimeout(this.#timer);
       this.ended.pass("the transaction has ended");
+      if (this.stage === "commit") this.writer?.announce(this.isOnStandby);
     }
   }
 }

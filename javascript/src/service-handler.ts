@@ -55,12 +55,15 @@ export class ServiceHandler {
   /** Handles a delivery. After an early end the message goes back at once, but the handler keeps its worker. */
   async handle(tx: Work, message: Message): Promise<void> {
     const { records, halted } = this.definition;
+    const entry = records.entryOf(message);
     const attempt = new Attempt(halted, this.definition);
+    attempt.opening = () => entry.opening();
+    attempt.ids = new WorkIds(entry, message.redelivered);
     tx.commitsElsewhere = true; // if the message is lost, the redelivery finds the inbox's row
     try {
-      await this.#run(attempt, message, tx.attempt, (open, call) => records.once(open.query, message, (entry) => {
-        attempt.ids = new WorkIds(entry, message.redelivered);
-        return call();
+      await this.#run(attempt, message, tx.attempt, (open, call) => records.once(open.query, entry, async () => {
+        await call();
+        if (!attempt.ended.passed) tx.askAhead(); // otherwise the worker has gone on
       }));
     } catch (error) {
       if (attempt.stage === "work" && error === attempt.ended.reason) {

@@ -1,26 +1,19 @@
 // The kinds of database that a service takes. All their packages are optional, and so are their types.
 /* eslint-disable @typescript-eslint/no-explicit-any, @typescript-eslint/no-require-imports */
 import { randomUUID } from "node:crypto";
-import { type Database, type DatabasePool, guarded, refusalOf } from "./database.js";
+import { type Database, type DatabasePool, refusalOf } from "./database.js";
 import { LONGEST } from "./deadline.js";
-import { OncemQError, WENT_ON } from "./errors.js";
+import { OncemQError } from "./errors.js";
 import type { Attempt, Body, Transact } from "./service-attempt.js";
 import { framed } from "./service-framed.js";
-import { StreamWatch } from "./service-stream.js";
-import { isClosed, sqlState } from "./sql-errors.js";
-import { begin, borrow, limited, READ_ONLY, rollBack, SILENCE_MS } from "./sql-pool.js";
+import { transactIn } from "./service-pg.js";
+import { isClosed } from "./sql-errors.js";
+import { limited, SILENCE_MS } from "./sql-pool.js";
 import { type QueryFunction, queryOf, WAIT_FOR_DISK } from "./sql-query.js";
 
 /** A send makes the commit wait too, but not if it was rolled back to a savepoint. */
 const TO_DISK = `SELECT ${WAIT_FOR_DISK}`;
-/** What the server does about a transaction that its client has given up. Only Linux is sure to check the socket. */
-const SERVER_LIMITS = `SELECT current_setting('statement_timeout') <> '0' AS has_timeout,
-  current_setting('idle_in_transaction_session_timeout') <> '0' AS has_idle_limit,
-  current_setting('client_connection_check_interval', true) = '0' AND version() LIKE '%linux%' AS can_check,
-  pg_backend_pid() AS pid`;
 const END_SESSION = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = $1";
-/** A rollback may wait behind a statement that the program has given up. After this time, the connection is closed. */
-const ROLLBACK_MS = 1000;
 /** The connections that Prisma's hidden pool probably has, which is the default of pg. */
 export const PRISMA_POOL = 10;
 
@@ -85,68 +78,6 @@ function withPool(pool: any): Library {
   return { pool, size: max, transact: transactIn(pool), queryIn: (tx) => tx, check };
 }
 
-/** When an attempt ends early, this closes its connection, so nothing that the function does later can commit. */
-function transactIn(pool: DatabasePool): Transact {
-  let server: Record<"has_timeout" | "has_idle_limit" | "can_check", boolean> | undefined;
-  /** A pooler makes up its process IDs. With one of those, Knex could cancel another session's statement. */
-  let hasTrueIds = false;
-  // By default the server keeps the locks of a client that is cut off, or that leaves while a statement runs.
-  const beginLimited = async (db: Database, { ended, rules: { timeout, level } }: Attempt) => {
-    if (!server) {
-      const [row] = (await limited(db.query(SERVER_LIMITS), SILENCE_MS, ended)).rows;
-      server = row;
-      hasTrueIds = row.pid === db.processID;
-    }
-    let script = level ? `BEGIN ISOLATION LEVEL ${level}` : "BEGIN";
-    if (!server?.has_timeout) script += `; SET LOCAL statement_timeout = ${Math.min(timeout + 1000, LONGEST)}`;
-    const idleMs = Math.min(timeout + SILENCE_MS, LONGEST); // the function may block the event loop past its limit
-    if (!server?.has_idle_limit) script += `; SET LOCAL idle_in_transaction_session_timeout = ${idleMs}`;
-    if (server?.can_check) script += "; SET LOCAL client_connection_check_interval = 500";
-    await begin(pool, db, script, ended);
-  };
-  const transact = async (attempt: Attempt, body: Body, others: number): Promise<void> => {
-    const { ended } = attempt;
-    const loan = await borrow(pool, ended);
-    try {
-      await beginLimited(loan.db, attempt);
-    } catch (error) {
-      loan.giveBack(false);
-      // The pool may not have noticed yet that the server has closed its connections.
-      if ((loan.isLost || isClosed(error)) && others > 0 && !ended.passed) return transact(attempt, body, others - 1);
-      throw error;
-    }
-    const query = (...args: any[]): unknown => {
-      const isStream = typeof args[0]?.submit === "function";
-      const callback = !isStream && typeof args.at(-1) === "function" && args.pop();
-      if (isStream) new StreamWatch(args[0], (open) => attempt.noteStream(open));
-      const result = Reflect.apply(loan.db.query, loan.db, args);
-      if (!(result instanceof Promise)) return result;
-      const tracked = attempt.track(result);
-      return callback ? void tracked.then((rows) => callback(null, rows), callback) : tracked;
-    };
-    const db = { query, processID: hasTrueIds ? loan.db.processID : undefined } as Database;
-    let isReusable = false;
-    try {
-      await ended.race(body({ query: queryOf(db), lend: (work) => guarded(db, work) }));
-      attempt.beginCommit();
-      if (await ended.race(loan.commit(attempt.hasSent ? `${TO_DISK}; COMMIT` : "COMMIT")) !== "COMMIT") {
-        attempt.stage = "check"; // the outcome is known
-        throw new OncemQError(WENT_ON);
-      }
-      isReusable = true;
-    } catch (error) {
-      const mayAnswer = attempt.stage !== "begin" && !ended.passed && sqlState(error) !== READ_ONLY;
-      attempt.limit(Infinity); // a wait for the rollback must not replace the error
-      isReusable = mayAnswer && await rollBack(loan, ROLLBACK_MS);
-      attempt.hasOutage ||= loan.isLost;
-      throw error;
-    } finally {
-      loan.giveBack(isReusable);
-    }
-  };
-  return (attempt, body) => transact(attempt, body, pool.totalCount);
-}
-
 function withDrizzle(orm: any): Library {
   const plain = withPool(orm.$client);
   let copying: ReturnType<typeof copyDrizzle> | undefined;
@@ -193,8 +124,9 @@ function withKnex(knex: any): Library {
       db.end(() => setImmediate(() => client.releaseConnection(db)));
       db.connection.stream.destroy(); // a silent server would never confirm the end
     };
-    const { processID } = db;
-    return { query: db.query.bind(db), processID, on: db.on.bind(db), off: db.off.bind(db), release };
+    const { processID, connection, constructor } = db;
+    const [query, on, off] = [db.query, db.on, db.off].map((method) => method.bind(db));
+    return { query, on, off, release, processID, connection, constructor };
   };
   const size = client.config.connectionPool?.options?.max ?? client.config.pool?.max ?? 10;
   const pool = { totalCount: size, connect } as unknown as DatabasePool; // the service and the relay only borrow

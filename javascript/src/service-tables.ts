@@ -7,7 +7,7 @@ import { Inbox } from "./inbox.js";
 import { Outbox } from "./outbox.js";
 import type { ConnectOptions } from "./settings.js";
 import { SILENCE_MS, withLoan } from "./sql-pool.js";
-import { type Query, WAIT_FOR_DISK } from "./sql-query.js";
+import { type Query, runSoon, WAIT_FOR_DISK } from "./sql-query.js";
 
 /** A schema of their own keeps the tables out of generated migrations. */
 const SCHEMA = "oncemq";
@@ -123,7 +123,7 @@ export class Tables {
 
   /** Writes a row and undoes that, so that the commit waits until a synchronous standby has all that was read. */
   async confirmReads(query: Query): Promise<void> {
-    await query(`DO $$ BEGIN PERFORM ${WAIT_FOR_DISK}; BEGIN
+    await runSoon(query, `DO $$ BEGIN PERFORM ${WAIT_FOR_DISK}; BEGIN
       INSERT INTO ${this.#names[0]} (consumer, id, handled_at) VALUES ('', 'repeat.${randomUUID()}', 0);
       RAISE SQLSTATE 'UNDO0'; EXCEPTION WHEN SQLSTATE 'UNDO0' THEN END; END $$`);
   }

@@ -6,7 +6,7 @@ import { Deadline } from "./deadline.js";
 import { checkOptions, describe, OncemQError, RetryLater } from "./errors.js";
 import { jsonMessage } from "./json.js";
 import { asMessage, type Message, type MessageFields, ORIGIN } from "./message.js";
-import type { OutboxStatus } from "./outbox.js";
+import type { OutboxStatus, SendArguments } from "./outbox.js";
 import { Pool } from "./pool.js";
 import { checkAddress } from "./receiver.js";
 import { Attempt, attempts, levelOf, type Rules } from "./service-attempt.js";
@@ -156,18 +156,27 @@ export class Service<Db extends string | object = string> {
   /**
    * Stores value as JSON, or a Message as it is, to be sent once if tx commits. tx is that of a handler or of
    * transaction, or one that the caller has begun. It needs neither the broker nor start. Outbox.add has the order.
+   * In the service's transactions, its statement may go with the next one or the commit, which then has its error and
+   * its wait for a group.
    */
-  async send(tx: TransactionOf<Db>, address: string, value: unknown, fields?: MessageFields): Promise<void> {
+  send(tx: TransactionOf<Db>, address: string, value: unknown, fields?: MessageFields): Promise<void> {
+    return this.sendAll(tx, [[address, value, fields]]);
+  }
+
+  /** Does send for each item, in order and in few round trips. If one is invalid, it stores none. */
+  async sendAll(tx: TransactionOf<Db>, sends: Iterable<SendArguments>): Promise<void> {
+    const { outbox } = this.#tables;
     const attempt = attempts.get(tx as object);
     const owner = attempt ?? caller(); // tx may be a nested transaction
     const { ids, rows } = owner instanceof Attempt ? owner : {} as Partial<Attempt>;
+    if (attempt) attempt.writer ??= outbox.writerFor(() => attempt.holding());
     // All of a pool's connections may be those of such callers, so only a missing table takes a second one.
     const create = () => this.#tables.prepare();
-    const how = { passedId: fields?.duplicateId, ids, rows, isGuarded: Boolean(attempt), create };
-    const sending = this.#tables.outbox.addFor(this.#library.queryIn(tx), address, messageOf(value, fields), how);
+    const how = { messageOf, ids, rows, writer: attempt?.writer, create };
+    const sending = outbox.addFor(this.#library.queryIn(tx), sends, how);
     attempt?.sends.add(sending);
-    await sending.finally(() => attempt?.sends.delete(sending));
-    if (attempt) attempt.hasSent = true;
+    const added = await sending.finally(() => attempt?.sends.delete(sending));
+    if (attempt && added.length > 0) attempt.hasSent = true;
   }
 
   /**

@@ -1,8 +1,9 @@
 // Connections of a pg.Pool, any of which may have been lost or have fallen silent.
 import type { EventEmitter } from "node:events";
-import type { Database, DatabasePool, PoolClient } from "./database.js";
+import type { DatabasePool, PoolClient } from "./database.js";
 import { Deadline } from "./deadline.js";
 import { RetryLater } from "./errors.js";
+import { Batch } from "./sql-batch.js";
 
 /** How long this package waits for a database that has no reason to be slow. */
 export const SILENCE_MS = 30_000;
@@ -17,19 +18,21 @@ export function limited<T>(answer: Promise<T>, ms = SILENCE_MS, stopping?: Deadl
 /** A connection that its holder must give back. */
 export class Loan {
   isLost = false;
+  readonly batch: Batch;
   readonly #onError = () => {
     this.isLost = true;
   };
 
   constructor(readonly db: PoolClient) {
+    this.batch = new Batch(db);
     db.on("error", this.#onError); // without a listener, a lost connection would end the process
   }
 
   /**
    * Commits, and returns the command that the server reports. It throws RetryLater if the wait for a synchronous
-   * standby was cancelled, which PostgreSQL reports as a success with a warning. The script ends with COMMIT.
+   * standby was cancelled, which PostgreSQL reports as a success with a warning. The held statements go first.
    */
-  async commit(script = "COMMIT"): Promise<string> {
+  async commit(): Promise<string> {
     const events = this.db as PoolClient & EventEmitter;
     let isCancelled = false;
     const onNotice = ({ routine }: { routine?: string }): void => {
@@ -37,7 +40,7 @@ export class Loan {
     };
     events.on("notice", onNotice);
     try {
-      const [{ command }] = [await this.db.query(script)].flat().slice(-1);
+      const { command } = await this.batch.run("COMMIT");
       if (!isCancelled) return command;
       throw new RetryLater("the wait for the database's standby was cancelled, so a failover may undo the commit");
     } finally {
@@ -90,15 +93,15 @@ export async function withLoan<T>(pool: DatabasePool, until: Deadline, work: (lo
 
 /** A busy PgBouncer looks like silence, and lets its clients wait for up to 120 s. */
 const BUSY_MS = 130_000;
-/** By pool, since when no BEGIN has got a prompt answer. */
+/** By pool, since when no first statement has got a prompt answer. */
 const slowSince = new WeakMap<DatabasePool, number>();
 
-/** Begins a transaction. It takes a connection for silent, until a minute of that makes a busy server more likely. */
-export async function begin(pool: DatabasePool, db: Database, statement = "BEGIN", stopping?: Deadline): Promise<void> {
+/** Waits for a loan's first answer. It suspects silence, until a minute of that makes a busy server more likely. */
+export async function firstAnswer<T>(pool: DatabasePool, answer: Promise<T>, stopping?: Deadline): Promise<T> {
   const asked = performance.now();
   const since = slowSince.get(pool) ?? asked;
   try {
-    await limited(db.query(statement), asked - since < 2 * SILENCE_MS ? SILENCE_MS : BUSY_MS, stopping);
+    return await limited(answer, asked - since < 2 * SILENCE_MS ? SILENCE_MS : BUSY_MS, stopping);
   } finally {
     if (performance.now() - asked < SILENCE_MS / 2) slowSince.delete(pool);
     else slowSince.set(pool, since);

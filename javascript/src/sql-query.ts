@@ -10,7 +10,21 @@ import { sqlState } from "./sql-errors.js";
 export type QueryFunction = (text: string, values: (string | number | Buffer)[]) => PromiseLike<unknown>;
 
 /** Runs one statement, and returns its rows. */
-export type Query = <Row>(text: string, values?: (string | number | Buffer)[]) => Promise<Row[]>;
+export interface Query {
+  <Row>(text: string, values?: Statement["values"]): Promise<Row[]>;
+  /**
+   * Returns whether a statement can wait for the transaction's next one or its commit, which then gets its error.
+   * If so, it keeps make, and calls it when that time has come.
+   */
+  hold?(make?: () => Statement): boolean;
+}
+
+export interface Statement {
+  text: string;
+  values?: (string | number | Buffer)[];
+  /** Gets its rows. They are arrays if they share the round trip of a query that asks for those. */
+  onRows?(rows: object[]): unknown;
+}
 
 const NO_TRANSACTION = "25P01";
 
@@ -39,6 +53,15 @@ export function queryOf(db: Database | QueryFunction): Query {
   };
 }
 
+/** Runs a statement whose result nobody needs, or lets it go with the next one. */
+export async function runSoon(query: Query, text: string, values?: Statement["values"]): Promise<void> {
+  if (!query.hold?.(() => ({ text, values }))) await query(text, values);
+}
+
+export function firstColumn(rows: object[]): string[] {
+  return rows.map((row) => Object.values(row)[0]);
+}
+
 /**
  * One call's part in the program's transaction. The program may end that before the call's last statement, as under
  * Promise.all. The statement then commits by itself, or with the connection's next transaction.
@@ -47,9 +70,9 @@ export interface Share {
   query: Query;
   /**
    * The values for the placeholders of notUndone: the transaction's ID, and the number of this call in it. Both are 0
-   * if the call has only one statement, or if the program's query function drops the rows.
+   * if the program's query function drops the rows. A service's own transaction needs none.
    */
-  mark: [id: string, call: string];
+  mark?: [id: string, call: string];
 }
 
 /** The calls of this transaction so far. A rollback to a savepoint takes later ones back. */

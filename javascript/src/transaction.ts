@@ -59,6 +59,7 @@ export interface Job {
   session: Session;
   subject: Delivery;
   stopping: Deadline;
+  askAhead(): void;
 }
 
 /** @internal */
@@ -110,6 +111,11 @@ export class Work implements Transaction {
   get signal(): AbortSignal {
     this.#loss ??= new AbortController();
     return this.#loss.signal;
+  }
+
+  /** Lets the worker fetch its next message. The handler's work must be done, apart from a database's commit. */
+  askAhead(): void {
+    this.#job?.askAhead();
   }
 
   /** Tells the handler that it has lost its message. */

@@ -20,6 +20,8 @@ const BYPASS_PAUSE_MS = 100;
 const FEW_GROUPS = 20;
 /** Its pause after each further one. If it grew, a batch of failing groups would hold up the others for minutes. */
 const GROUP_PAUSE_MS = 100;
+/** How long a message may wait for the database's commit of the one before it. Another worker can then have it. */
+const AHEAD_MS = 2000;
 
 /** Handles one message. It may be async, and must await all of its work. */
 export type Handler<Body = unknown> = (tx: Transaction, message: Message<Body>) => unknown;
@@ -54,6 +56,8 @@ export class Worker {
   #setbacks = 0;
   /** The same for messages of serial groups. */
   #waitingGroups = 0;
+  /** The broker's commit that the latest handler has not waited for. The session serves nothing else until its end. */
+  #earlier?: Promise<void>;
   #hasSubscribed = false;
   #lastBypassed = "";
   /** Whether it asks for a topic. It gives that up if the name is that of a queue. */
@@ -111,13 +115,14 @@ export class Worker {
       }
       this.#noteSubscribed();
       if (this.#retries.size === 0) this.#setbacks = 0;
-      while (!stopping.passed && !connection.ended.passed && connection.doubts === 0) {
+      while (!stopping.passed && !connection.ended.passed && (this.#earlier || connection.doubts === 0)) {
         const delivery = await receiver.next(stopping).catch((error) => {
           if (error instanceof Refused) this.#report(error); // the next subscription shows whether it is final
         });
         if (delivery && !stopping.passed) await this.#take(delivery);
       }
     } finally {
+      await this.#earlier;
       await receiver.close(this.pool.settings.silence);
     }
   }
@@ -135,12 +140,12 @@ export class Worker {
     const replyTo = typeof message.replyTo === "string" ? message.replyTo : "";
     if (replyTo && this.#callers.has(replyTo)) return this.#leaveCaller(delivery, replyTo);
     const earlier = this.task.running.find(delivery);
+    if (earlier?.tx.commitsElsewhere) return this.#awaitCommit(delivery);
     if (earlier?.hangs) {
       const failure = new Error(STILL_HANDLED);
       receiver.giveBack(headers, failure);
       return this.#report(failure);
     }
-    if (earlier?.tx.commitsElsewhere) return this.#awaitCommit(delivery);
     if (earlier && mayBePassed(headers)) return receiver.postpone(headers, RECHECK_MS, STILL_HANDLED);
     const key = headers["oncemq-position"];
     const { attempts = 0, due = 0 } = this.#retries.get(key) ?? {};
@@ -155,10 +160,7 @@ export class Worker {
       return;
     }
     this.#retries.delete(key);
-    const error = await this.#handle(delivery, replyTo);
-    if (error) return this.#retryLater(delivery, error, serialAttempt(headers) || attempts + 1);
-    this.#setbacks = 0;
-    this.#waitingGroups = 0;
+    await this.#handle(delivery, replyTo, serialAttempt(headers) || attempts + 1);
   }
 
   /** Holds a redelivery while its earlier handler may still commit. The broker would send it again and again. */
@@ -199,21 +201,47 @@ export class Worker {
     }
   }
 
-  /** Runs the handler, and ends its transaction. Returns the error if the message must be retried after a pause. */
-  async #handle(subject: Delivery, replyTo: string): Promise<Error | undefined> {
+  /**
+   * Runs the handler, and ends its transaction. After askAhead, the next message need not wait for the broker's commit:
+   * the work is in the database, so even a redelivery cannot change the order.
+   */
+  async #handle(subject: Delivery, replyTo: string, attempts: number): Promise<void> {
     const { stopping } = this.task;
-    const tx = new Work(this.pool, { session: this.#session, subject, stopping });
+    const { receiver } = subject;
+    let timer: NodeJS.Timeout | undefined;
+    let retracted: Promise<void> | undefined;
+    const askAhead = () => {
+      if (stopping.passed || receiver.connection.ended.passed) return;
+      receiver.ask();
+      timer = setTimeout(() => retracted = receiver.retract(), Math.min(AHEAD_MS, receiver.settleTimeout / 4));
+    };
+    const tx = new Work(this.pool, { session: this.#session, subject, stopping, askAhead });
     let failure: Error | undefined;
     try {
       checkResult(await this.#call(tx, subject));
       tx.checkComplete();
     } catch (error) {
       failure = this.#failureOf(error);
-      await tx.abort(failure);
-      if (failure instanceof BadHandler) throw failure;
-      if (failure !== tx.reported) this.#report(failure);
+      if (timer) retracted ??= receiver.retract(); // the next message must not overtake this one
     }
-    let result = await tx.finish({}, !stopping.passed);
+    clearTimeout(timer);
+    if (retracted || this.#earlier) await Promise.all([retracted, this.#earlier]);
+    if (failure) await tx.abort(failure);
+    if (failure instanceof BadHandler) throw failure;
+    if (failure && failure !== tx.reported) this.#report(failure);
+    const finished = this.#finish(tx, replyTo, !timer, failure).then((error) => {
+      if (error) return this.#retryLater(subject, error, attempts);
+      this.#setbacks = 0;
+      this.#waitingGroups = 0;
+    });
+    if (!timer || failure) return finished;
+    this.#earlier = finished.catch(this.#report).finally(() => this.#earlier = undefined);
+  }
+
+  /** Returns the error if the message must be retried after a pause. */
+  async #finish(tx: Work, replyTo: string, asksNext: boolean, failure?: Error): Promise<Error | undefined> {
+    const { stopping } = this.task;
+    let result = await tx.finish({}, asksNext && !stopping.passed);
     while (result instanceof OutcomeUnknown && !(result instanceof OutcomeExpired) && !stopping.passed) {
       if (result !== failure) this.#report(result);
       await stopping.sleep(1000);

@@ -50,6 +50,17 @@ test("concurrent calls of add in one transaction keep their order", async (t) =>
   assert.deepEqual((await relayed()).map(({ body }) => body), numbers);
 });
 
+test("addAll keeps the order, returns the IDs, and stores nothing after a rollback that overtakes it", async (t) => {
+  const { name, outbox, transact, relayed } = await setUp(t);
+  const large = "x".repeat(20_000); // the relay reads it with a second statement
+  const ids = await transact((db) => outbox.addAll(db, [[name, 1, { groupId: "g" }], [name, large], [name, 3]]));
+  /** @type {import("oncemq").SendArguments[]} */
+  const undone = Array.from({ length: 700 }, (_, n) => [name, n, { groupId: `g${n}` }]);
+  await transact((db) => Promise.all([outbox.addAll(db, undone), db.query("ROLLBACK; BEGIN")]));
+  assert.deepEqual((await relayed()).map((each) => [each.body, each.duplicateId]),
+    [[1, ids[0]], [large, ids[1]], [3, ids[2]]]);
+});
+
 for (const groupId of [undefined, "g"]) {
   test(`an add with the group ${groupId} shares the outcome of a transaction that ends before it`, async (t) => {
     const { name, outbox, transact, relayed } = await setUp(t);

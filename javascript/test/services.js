@@ -106,8 +106,9 @@ export function gate() {
  * Creates a database with the table bookings, and a service that has not started. One failure makes a dead letter.
  * @param {TestContext} t
  * @param {ServiceOptions} [options]
+ * @param {number} [port] That of a proxy, through which the library reaches the server.
  */
-export async function setUp(t, options) {
+export async function setUp(t, options, port) {
   const name = newQueue();
   const server = new pg.Client(site.postgres);
   await server.connect();
@@ -115,7 +116,7 @@ export async function setUp(t, options) {
   const url = site.postgres.replace("/postgres?", `/${name}?`);
   const admin = new pg.Pool({ connectionString: url });
   await admin.query("CREATE TABLE bookings (account TEXT PRIMARY KEY, cents INT)");
-  const library = await LIBRARIES[site.library](url);
+  const library = await LIBRARIES[site.library](port ? Object.assign(new URL(url), { port }).href : url);
   const client = await open(t);
   /** @type {string[]} */
   const errors = [];

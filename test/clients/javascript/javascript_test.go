@@ -116,7 +116,9 @@ func TestService(t *testing.T) {
 	url := startPostgres(t, "synchronous_standby_names=*", "synchronous_commit=local")
 	for _, library := range testkit.ByForm([]string{"url"}, []string{"url", "pg", "prisma", "drizzle", "knex"}) {
 		t.Run(library, func(t *testing.T) {
-			runTests(t, "service.test.js", c, map[string]string{"postgres": url, "library": library})
+			for _, file := range []string{"service.test.js", "service-trips.test.js"} {
+				runTests(t, file, c, map[string]string{"postgres": url, "library": library})
+			}
 		})
 	}
 	t.Run("life", func(t *testing.T) {
