@@ -333,7 +333,7 @@ func (r *relay) move(ctx context.Context, t *table, s selection) (batch []*row, 
 // countConfirmed returns how many of a batch's first rows need no confirmation.
 func (r *relay) countConfirmed(batch []*row, hasStandby bool) int {
 	if r.owner != nil {
-		r.owner.news.isWanted.Store(hasStandby && r.owner.pool.IsOwn())
+		r.owner.news.isWanted.Store(hasStandby && r.owner.pool.ShowsWarnings())
 	}
 	switch {
 	case !hasStandby:

@@ -47,7 +47,7 @@ func (p stdPool) Pool() backend.Pool         { return p }
 func (p stdPool) Size() int                  { return p.DB().Stats().MaxOpenConnections }
 func (stdPool) QuerierOf(native any) querier { return std{native.(*sql.Tx)} }
 func (stdPool) Grow(int) error               { return nil }
-func (stdPool) IsOwn() bool                  { return false }
+func (stdPool) ShowsWarnings() bool          { return false }
 func (stdPool) Close()                       {}
 
 func (p stdPool) Acquire(ctx context.Context) (backend.Conn, error) {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"reflect"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -41,7 +42,11 @@ func NewService[D string | *pgxpool.Pool](
 	if p.current.Load() == nil {
 		return nil, errors.New("oncesql: the service's database is nil")
 	}
-	p.pipelines = p.current.Load().Config().ConnConfig.Tracer == nil // which may not see the statements of a batch
+	config := p.current.Load().Config()
+	p.pipelines = config.ConnConfig.Tracer == nil // which may not see the statements of a batch
+	// Another handler may not pass a warning on, and BeforeConnect may replace the handler.
+	p.showsWarnings = p.isOwn || config.BeforeConnect == nil &&
+		reflect.ValueOf(config.ConnConfig.OnNotice).Pointer() == reflect.ValueOf(OnNotice).Pointer()
 	p.db = sql.OpenDB(p)
 	p.db.SetMaxIdleConns(0)
 	s := new(oncesql.Service[pgx.Tx])
@@ -54,9 +59,10 @@ func NewService[D string | *pgxpool.Pool](
 
 // servicePool implements backend.Database, and the driver.Connector of its db.
 type servicePool struct {
-	current                   atomic.Pointer[pgxpool.Pool] // a pool cannot grow, so a larger one replaces it
-	isOwn, mayGrow, pipelines bool
-	db                        *sql.DB
+	current                  atomic.Pointer[pgxpool.Pool] // a pool cannot grow, so a larger one replaces it
+	isOwn, mayGrow           bool
+	pipelines, showsWarnings bool
+	db                       *sql.DB
 }
 
 // The defaults of a pool that a service opens.
@@ -115,7 +121,7 @@ func (p *servicePool) Connect(ctx context.Context) (driver.Conn, error) {
 
 func (*servicePool) Driver() driver.Driver { return stdlib.GetDefaultDriver() }
 func (p *servicePool) DB() *sql.DB         { return p.db }
-func (p *servicePool) IsOwn() bool         { return p.isOwn }
+func (p *servicePool) ShowsWarnings() bool { return p.showsWarnings }
 func (p *servicePool) Size() int           { return int(p.current.Load().Stat().MaxConns()) }
 
 func (*servicePool) QuerierOf(native any) backend.Querier { return querierOf(native.(pgx.Tx)) }

@@ -86,8 +86,8 @@ type Database interface {
 	Size() int
 	// Grow raises Size to n if the service has opened the pool, and the program has not chosen its size.
 	Grow(n int) error
-	// IsOwn reports whether the service has opened the pool, which then hides no warning from TakeWarning.
-	IsOwn() bool
+	// ShowsWarnings reports whether the pool certainly hides no warning from TakeWarning.
+	ShowsWarnings() bool
 	// Close closes what the service has opened. It may wait for connections that are in use, and be called again.
 	Close()
 }

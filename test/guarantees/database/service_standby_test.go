@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/oncemq/oncemq"
@@ -22,15 +23,20 @@ type standbyService struct {
 	r    *replicated
 }
 
-// newStandbyService returns a service whose relay has sent one message, and so has seen the standby.
-func newStandbyService(t *testing.T, b *broker, r *replicated, name string, passesPool bool) standbyService {
+// newStandbyService returns a service whose relay has sent one message, and so has seen the standby. With
+// setUp, it gets a pool instead of a URL.
+func newStandbyService(
+	t *testing.T, b *broker, r *replicated, name string, setUp func(*pgxpool.Config),
+) standbyService {
 	s := standbyService{name: name, b: b, r: r}
 	url := "postgres://postgres@" + r.front.address + "/postgres?sslmode=disable&application_name=" + name
 	options := &oncesql.ServiceOptions{
 		InboxTable: "inbox", OutboxTable: name, OnError: func(error) {}, Client: oncemq.Config{Failover: patient},
 	}
-	if passesPool {
-		pool := must(pgxpool.New(b.ctx, url))
+	if setUp != nil {
+		config := must(pgxpool.ParseConfig(url))
+		setUp(config)
+		pool := must(pgxpool.NewWithConfig(b.ctx, config))
 		t.Cleanup(pool.Close)
 		s.Service = must(oncepgx.NewService(name, b.URLs(), pool, options))
 	} else {
@@ -72,7 +78,7 @@ func TestARelaySkipsTheConfirmationOnlyOfRowsThatTheStandbyHas(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
 	b, r := newBroker(t), newReplicated(t)
-	usual := newStandbyService(t, b, r, "usual", false)
+	usual := newStandbyService(t, b, r, "usual", func(c *pgxpool.Config) { c.ConnConfig.OnNotice = oncepgx.OnNotice })
 	must(r.primary.Exec(`CREATE SEQUENCE deletes; SELECT nextval('deletes');
 		CREATE FUNCTION count_delete() RETURNS trigger LANGUAGE plpgsql
 			AS $$ BEGIN PERFORM nextval('deletes'); RETURN NULL; END $$;
@@ -80,9 +86,16 @@ func TestARelaySkipsTheConfirmationOnlyOfRowsThatTheStandbyHas(t *testing.T) {
 	deletes := func() int64 { return int64(r.primary.count("deletes, generate_series(1, last_value)")) }
 	wantBetween(t, "deletes of a confirmed row", leastCost(deletes, 5, usual.sendAndWait), 1, 1)
 
-	cancelled, passed := newStandbyService(t, b, r, "cancelled", false), newStandbyService(t, b, r, "passed", true)
-	quiet, local := newStandbyService(t, b, r, "quiet", false), newStandbyService(t, b, r, "locally", false)
-	restored := newStandbyService(t, b, r, "restored", false)
+	cancelled := newStandbyService(t, b, r, "cancelled", nil)
+	passed := newStandbyService(t, b, r, "passed", func(c *pgxpool.Config) {
+		c.ConnConfig.OnNotice = func(*pgconn.PgConn, *pgconn.Notice) {}
+	})
+	replaced := newStandbyService(t, b, r, "replaced", func(c *pgxpool.Config) {
+		c.ConnConfig.OnNotice = oncepgx.OnNotice
+		c.BeforeConnect = func(_ context.Context, c *pgx.ConnConfig) error { c.OnNotice = nil; return nil }
+	})
+	quiet, local := newStandbyService(t, b, r, "quiet", nil), newStandbyService(t, b, r, "locally", nil)
+	restored := newStandbyService(t, b, r, "restored", nil)
 	restore := must(r.primary.Begin())
 	must(restore.Exec("SELECT pg_advisory_xact_lock($1)", relayLockOf(restored.name)))
 	check(restored.send("SELECT 1"))
@@ -90,18 +103,19 @@ func TestARelaySkipsTheConfirmationOnlyOfRowsThatTheStandbyHas(t *testing.T) {
 	r.link.moveTo("")
 	wantError(t, cancelled.sendAndCancel("SELECT 1"), oncesql.ErrCommitUnknown)
 	check(passed.sendAndCancel("SELECT 1"))
+	check(replaced.sendAndCancel("SELECT 1"))
 	check(quiet.sendAndCancel("SET LOCAL client_min_messages = error"))
 	check(local.send("SET LOCAL synchronous_commit = local"))
 	must(restore.Exec("SET LOCAL synchronous_commit = local; " +
 		"UPDATE restored SET message = overlay(message PLACING 'C' FROM position('confirmed' IN message))"))
 	check(restore.Commit())
-	unconfirmed := []standbyService{cancelled, passed, quiet, local, restored}
+	unconfirmed := []standbyService{cancelled, passed, replaced, quiet, local, restored}
 	for _, s := range unconfirmed {
 		s.awaitWait()
 		want(t, "messages of "+s.name+" before the promotion", b.depth(s.name), 1)
 	}
 	r.promote()
-	for _, s := range unconfirmed[:4] {
+	for _, s := range unconfirmed[:5] {
 		s.sendAndWait()
 		want(t, "messages of "+s.name+" after it", b.depth(s.name), 2)
 	}
