@@ -129,7 +129,7 @@ class Outbox(OutboxCore):
         """
         block(self._add, db, [(address, message)], duplicate_id)
 
-    def send_all(self, db: Any, messages: Iterable[tuple[str, Message | str | bytes]]) -> None:
+    def add_all(self, db: Any, messages: Iterable[tuple[str, Message | str | bytes]]) -> None:
         """Do add for each pair of an address and a message, in order, with few statements.
 
         If one is invalid, it stores none. It locks the groups in a fixed order, so that two calls do not deadlock.
@@ -178,7 +178,7 @@ class AsyncOutbox(OutboxCore):
         """Arrange for the message to be sent if the open transaction of db commits."""
         await self._add(db, [(address, message)], duplicate_id)
 
-    async def send_all(self, db: Any, messages: Iterable[tuple[str, Message | str | bytes]]) -> None:
+    async def add_all(self, db: Any, messages: Iterable[tuple[str, Message | str | bytes]]) -> None:
         """Do add for each pair of an address and a message, in order, with few statements."""
         await self._add(db, pairs(messages))
 
@@ -196,10 +196,10 @@ class AsyncOutbox(OutboxCore):
 
 
 def pairs(messages: Iterable[tuple[str, _T]]) -> list[tuple[str, _T]]:
-    """Return the argument of send_all as a list, or raise TypeError."""
+    """Return the argument of add_all or send_all as a list, or raise TypeError."""
     given = list(messages)
     if not all(isinstance(each, tuple | list) and len(each) == 2 for each in given):
-        raise TypeError("send_all takes pairs of an address and what to send there")
+        raise TypeError("each item must be a pair of an address and what to send there")
     return given
 
 

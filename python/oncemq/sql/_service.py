@@ -246,7 +246,7 @@ class _Core:
         return self._store(db, [(address, _message_of(value, fields))])
 
     def _send_all(self, db: Any, messages: Iterable[tuple[str, object]]) -> Coroutine[Any, Any, None]:
-        """Do send for each pair of an address and a value, as Outbox.send_all does. For fields, use json_message."""
+        """Do send for each pair of an address and a value, as Outbox.add_all does. For fields, use json_message."""
         return self._store(db, [(address, _message_of(value, {})) for address, value in pairs(messages)])
 
     def _store(self, db: Any, messages: list[tuple[str, Message]]) -> Coroutine[Any, Any, None]:

@@ -247,7 +247,7 @@ def test_many_groups_take_a_bounded_number_of_locks(site):
 def test_many_sends_check_the_lock_table_as_often_as_single_ones(site):
     with site.transaction() as db, mock.patch("oncemq.sql._locks._MUST_ESCALATE", "SELECT CAST(? AS bigint)"):
         for start, end in (0, 499), (499, 2000), (2000, 2001):
-            site.outbox.send_all(db, [(site.queue, Message(group_id=str(n))) for n in range(start, end)])
+            site.outbox.add_all(db, [(site.queue, Message(group_id=str(n))) for n in range(start, end)])
         own = f"locktype = 'advisory' AND pid = {db.info.backend_pid}"
         assert site.ask(f"SELECT count(*) FROM pg_locks WHERE {own}") == [500 + 2]  # that for all groups has two modes
 
@@ -259,9 +259,9 @@ def test_many_sends_are_stored_in_order_or_not_at_all(site, client, pool):
     with site.transaction() as db:
         for last, error in ((site.queue, Message(priority=10)), ValueError), ("ab", TypeError):
             with pytest.raises(error):
-                site.outbox.send_all(db, [*((site.queue, each) for each in sent[:3]), last])
-        site.outbox.send_all(db, [])
-        site.outbox.send_all(db, ((site.queue, each) for each in sent))
+                site.outbox.add_all(db, [*((site.queue, each) for each in sent[:3]), last])
+        site.outbox.add_all(db, [])
+        site.outbox.add_all(db, ((site.queue, each) for each in sent))
     assert site.ask("SELECT count(*) FROM oncemq_outbox") == [len(sent)]
     pool.submit(site.outbox.relay, client, site.connect)
     received = []
@@ -275,7 +275,7 @@ def test_many_sends_are_stored_in_order_or_not_at_all(site, client, pool):
 def test_many_sends_to_the_same_groups_do_not_deadlock(site, pool):
     def send(groups):
         with site.transaction() as db:
-            site.outbox.send_all(db, [(site.queue, Message(group_id=each)) for each in groups])
+            site.outbox.add_all(db, [(site.queue, Message(group_id=each)) for each in groups])
 
     waiting = "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'"
     with site.transaction() as db:
