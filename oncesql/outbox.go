@@ -109,7 +109,8 @@ const maxMessage = 64 << 20
 // The encoded message can have up to 64 MiB. On MariaDB it must also be 1 KiB smaller than max_allowed_packet, which is
 // 16 MiB by default, or 64 MiB on MySQL. Add refuses a larger one, and tx stays usable.
 //
-// Add returns ErrTxEnded if tx is no longer open. Begin tx with [InTx] to check that at its end too.
+// Several goroutines may add at once, and then take turns. Add returns ErrTxEnded if tx is no longer open.
+// Begin tx with [InTx] to check that at its end too.
 func (o *Outbox) Add(ctx context.Context, tx *sql.Tx, m *oncemq.Message) error {
 	return o.AddAll(ctx, tx, []*oncemq.Message{m})
 }
@@ -124,6 +125,7 @@ func (o *Outbox) addAll(ctx context.Context, tx querier, all []*oncemq.Message) 
 	if slices.Contains(all, nil) {
 		return errors.New("oncesql: a message for the outbox is nil")
 	}
+	defer takeTurn(tx)()
 	rows := make([]newRow, len(all))
 	for i := 0; i < len(all) && err == nil; i++ {
 		m := all[i]

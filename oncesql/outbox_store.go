@@ -30,6 +30,9 @@ func (o *Outbox) store(ctx context.Context, tx querier, rows []newRow) error {
 	if lender != nil && lender.sends != nil && lender.sends.service == o.owner {
 		own = lender.sends
 	}
+	if own != nil && own.isOver {
+		return ErrTxEnded
+	}
 	mayHold := own != nil && pipelineOf(tx) != nil
 	if !mayHold && !lender.checksAtEnd() {
 		if err := t.checkOpen(ctx, tx); err != nil {

@@ -142,8 +142,8 @@ func (s *service) report(err error) {
 // The body is value as JSON. fields, which may be nil, has the rest of the message, such as its GroupID. A value of the
 // type *oncemq.Message is sent as it is instead, and fields must then be nil. [Outbox.Add] describes IDs and the order.
 //
-// With pgx, the service may hold the message back until the next statement or the commit, which then takes its group's
-// lock and reports any error of the database. It does not do so once the function has used a savepoint.
+// With pgx, the service may hold the message back until the next statement or the function's end, which then takes its
+// group's lock and reports any error of the database. It does not do so once the function has used a savepoint.
 func (s *Service[Tx]) Send(ctx context.Context, tx Tx, address string, value any, fields *oncemq.Message) error {
 	return s.SendAll(ctx, tx, []Outgoing{{address, value, fields}})
 }
@@ -166,7 +166,9 @@ func (s *Service[Tx]) SendAll(ctx context.Context, tx Tx, all []Outgoing) error 
 		m.To, messages[i] = x.Address, m
 	}
 	q := s.core.pool.QuerierOf(tx)
+	end := takeTurn(q) // it may look for the table
 	outbox, err := s.core.outboxFor(ctx, q)
+	end()
 	if err != nil {
 		return err
 	}
@@ -235,7 +237,7 @@ func (s *Service[Tx]) TransactionAt(
 	ctx, cancel := context.WithTimeout(ctx, core.opts.Timeout)
 	defer cancel()
 	call := func(ctx context.Context, tx *transaction) error {
-		return core.call(ctx, tx, func(native any) error { return new(work).run(ctx, backend.FuncOf(fn), native) })
+		return core.call(ctx, tx, func(native any) error { return new(work).run(ctx, tx, backend.FuncOf(fn), native) })
 	}
 	options := t.optionsFor(level, core.opts.Timeout)
 	return t.inbox.inCheckedTx(ctx, core.pool.Pool(), options, commitRule{}, call, func(tx *transaction) error {

@@ -155,9 +155,9 @@ type work struct {
 
 type workKey struct{}
 
-func (w *work) run(ctx context.Context, fn backend.Func, native any) error {
+func (w *work) run(ctx context.Context, tx *transaction, fn backend.Func, native any) error {
 	defer w.isOver.Store(true)
-	return fn(context.WithValue(ctx, workKey{}, w), native)
+	return tx.sends.finish(ctx, tx, fn(context.WithValue(ctx, workKey{}, w), native))
 }
 
 // workIn returns the running work to which ctx belongs, or nil.

@@ -70,7 +70,7 @@ func (h *handler) run(
 			limited, cancel := context.WithTimeoutCause(ctx, h.opts.Timeout, slowError{h.opts.Timeout})
 			defer cancel()
 			isStalled := tx.Watch(limited, h.opts.Timeout/2)
-			err = (&work{attempt: a}).run(limited, fn, native)
+			err = (&work{attempt: a}).run(limited, tx, fn, native)
 			if hasWaited := isStalled(); errors.Is(limited.Err(), context.DeadlineExceeded) {
 				overrun = h.explainOverrun(hasWaited, err)
 				return errors.Join(overrun, err)
@@ -131,7 +131,7 @@ func (s *service) call(ctx context.Context, tx *transaction, fn func(native any)
 	})
 	defer func() {
 		if err != nil {
-			tx.sends.drop()
+			tx.sends.take() // to drop them
 		}
 		if !stop() {
 			<-abandoned

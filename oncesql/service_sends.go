@@ -2,6 +2,7 @@ package oncesql
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 
 	"github.com/oncemq/oncemq/oncesql/internal/backend"
@@ -13,10 +14,12 @@ type sends struct {
 	hasSent atomic.Bool
 	isTest  bool     // it is that of Deliver
 	tested  []newRow // only then
+	isOver  bool     // the function has returned; guarded by takeTurn
 
 	// These are for a pipeline.
-	held     *heldRows // nil once they are sent
-	locks    int       // as counted by lockGroupsSQL
+	mu       sync.Mutex // guards held against a statement that the program runs during a send
+	held     *heldRows  // nil once they are sent
+	locks    int        // as counted by lockGroupsSQL
 	inserts  []*insertedRows
 	isProven bool // the result of proofSQL
 }
@@ -53,22 +56,42 @@ func (s *sends) hold(ctx context.Context, t *table, tx *transaction, groups []in
 		groups = nil
 	}
 	pipeline := tx.Conn.(backend.Pipeline)
+	s.mu.Lock()
 	if s.held == nil {
 		s.held = new(heldRows)
 		pipeline.Hold(func() []statement { return s.render(t) })
 	}
 	h := s.held
 	h.groups, h.rows, h.size = append(h.groups, groups...), append(h.rows, rows...), h.size+sizeOf(rows)
+	s.mu.Unlock()
 	if h.size < batchBytes {
 		return nil
 	}
 	return pipeline.Flush(ctx)
 }
 
+// finish follows a function that has returned err. Unless that has failed, it waits for the groups of the held rows. In
+// the commit, that wait would escape the function's time limit, and could end with an unknown outcome.
+func (s *sends) finish(ctx context.Context, tx *transaction, err error) error {
+	defer takeTurn(tx)()
+	s.isOver = true
+	if err == nil && s.held != nil && len(s.held.groups) > 0 && ctx.Err() == nil {
+		return tx.Conn.(backend.Pipeline).Flush(ctx)
+	}
+	return err
+}
+
+func (s *sends) take() (h *heldRows) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	h, s.held = s.held, nil
+	return h
+}
+
 // render takes the held rows, and returns their statements.
 func (s *sends) render(t *table) (all []statement) {
-	h := s.held
-	if s.held = nil; h == nil {
+	h := s.take()
+	if h == nil {
 		return nil
 	}
 	if len(h.groups) > 0 {
@@ -91,9 +114,6 @@ func (s *sends) render(t *table) (all []statement) {
 	}
 	return all
 }
-
-// drop forgets the held rows of a function that has failed.
-func (s *sends) drop() { s.held = nil }
 
 // proofSQL is true if the commit will wait for the standby, and warn if that wait is cancelled.
 const proofSQL = "SELECT " + hasStandbySQL + " AND current_setting('synchronous_commit') NOT IN ('off', 'local') " +

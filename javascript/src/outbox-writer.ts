@@ -55,6 +55,11 @@ export class Writer {
     await inserting;
   }
 
+  /** Whether the transaction's next statement may have to wait for a group. */
+  get holdsGroups(): boolean {
+    return Boolean(this.#held?.groups.length);
+  }
+
   /** Wakes the relay after a commit, whatever its outcome. */
   announce(isOnStandby: boolean): void {
     this.owner?.relay?.wake(isOnStandby ? this.#fingerprints : []);

@@ -144,7 +144,8 @@ export class Attempt {
       this.running = callFor(this, async () => await work(this.#adopt(tx) as never));
       result = checkResult(await this.running.finally(() => this.#open = undefined) as T);
       while (this.sends.size > 0) await Promise.all(this.sends);
-      if (this.#stream) await open.query("SELECT 1"); // a commit that waits behind it would seem to be in doubt
+      // A commit that waits behind a stream, or for a group, would seem to be in doubt.
+      if (this.#stream || this.writer?.holdsGroups) await open.query("SELECT 1");
     });
     this.stage = "check";
     return result;

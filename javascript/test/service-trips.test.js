@@ -81,9 +81,9 @@ test("a row and its sends take three round trips, in a transaction and in a hand
   const { service, name, client, book, place, meter, tripsOf } = await setUpMetered(t, { relay: false });
   /** @type {(tx: any, account: string) => Promise<void>} */
   const work = async (tx, account) => {
-    await service.send(tx, `${name}.out`, "before");
+    await service.send(tx, `${name}.out`, "before", { groupId: "g" });
     await book(tx, account);
-    for (const groupId of [undefined, "g"]) await service.send(tx, `${name}.out`, "after", { groupId });
+    await service.send(tx, `${name}.out`, "after");
   };
   await place(`${name}.out`);
   assert.equal(await tripsOf(() => service.transaction((tx) => work(tx, "a"))), 3);

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -16,7 +17,8 @@ import (
 
 // pipeline is the part of a session that holds statements back.
 type pipeline struct {
-	begin    string // it precedes held, unless it is ""
+	begin    string     // it precedes held, unless it is ""
+	holding  sync.Mutex // guards held against a statement that the program runs during a send
 	held     []func() []backend.Statement
 	hasAsked bool  // the session has made a round trip
 	isDirect bool  // the program may have a savepoint, or statements that the session does not see
@@ -64,7 +66,16 @@ func (s *session) mode() any {
 
 func (s *session) Hold(render func() []backend.Statement) {
 	s.statements.Add(1)
+	s.holding.Lock()
+	defer s.holding.Unlock()
 	s.held = append(s.held, render)
+}
+
+func (s *session) takeHeld() (held []func() []backend.Statement) {
+	s.holding.Lock()
+	defer s.holding.Unlock()
+	held, s.held = s.held, nil
+	return held
 }
 
 func (s *session) Flush(ctx context.Context) error {
@@ -86,17 +97,17 @@ func (s *session) carry(ctx context.Context, text string, args []any, mayRide bo
 	s.statements.Add(1)
 	s.isDirect = s.isDirect || strings.Contains(strings.ToLower(text), "savepoint")
 	defer func() { s.hasAsked, s.begin = true, "" }()
-	if len(s.held) == 0 && s.begin == "" {
+	renders := s.takeHeld()
+	if len(renders) == 0 && s.begin == "" {
 		return nil, nil
 	}
 	if ctx.Err() != nil { // only the statement fails, and the program may go on
 		ctx, mayRide = cmp.Or(s.ctx, ctx), false
 	}
 	var held []backend.Statement
-	for _, render := range s.held {
+	for _, render := range renders {
 		held = append(held, render()...)
 	}
-	s.held = nil
 	var last *backend.Statement
 	if mayRide && !slices.ContainsFunc(args, isOption) {
 		last = &backend.Statement{Text: text, Args: args}

@@ -11,6 +11,7 @@ func init() {
 		matrixRow{name: "slow-commit", play: givesBackDuringASlowCommit, lack: needsDeferredTriggers},
 		matrixRow{name: "order-single", play: keepsOrderAlone, lack: needsDeferredTriggers, isFast: true},
 		matrixRow{name: "order-exclusive", play: keepsOrderOfAnExclusiveQueue, lack: needsDeferredTriggers},
+		matrixRow{name: "limit-group", play: endsAWaitForAGroup, lack: needsServer},
 		matrixRow{name: "stop-backlog", play: stopsInABacklog},
 	)
 }
@@ -69,6 +70,20 @@ func (c *matrixCell) playFailingCommits(concurrency int) {
 	var committed string
 	check(c.db.QueryRow("SELECT string_agg(n::text, ' ' ORDER BY place) FROM done").Scan(&committed))
 	want(c, "the order of the commits", committed, strings.Join(sent, " "))
+}
+
+// The send is the transaction's last step, so a service could leave its wait to the commit.
+func endsAWaitForAGroup(c *matrixCell) {
+	holder := c.newProbe(probeConfig{Timeout: 600, NoRelay: true})
+	holder.do("transaction", "send out g") // it creates the tables
+	held := holder.begin("transaction", "send out g", addsRow, "say locked", "hang")
+	holder.events("locked", 1)
+	waiter := c.newProbe(probeConfig{Timeout: 4, NoRelay: true})
+	failure := waiter.ask(probeCommand{Do: "transaction", Steps: steps(addsRow, "send out g")})().Error
+	want(c, failure+" is a known failure", failure != "" && !strings.Contains(failure, "unknown"), true)
+	holder.do("release")
+	held()
+	want(c, "rows", c.db.count("done"), 1)
 }
 
 // After a stop, the broker must have exactly the messages whose work is not committed.

@@ -36,10 +36,12 @@ func TestGoServiceSharesItsRoundTrips(t *testing.T) {
 	cost := func(calls int, fn func(context.Context, pgx.Tx) error) float64 {
 		return leastCost(m.roundTrips.Load, calls, func() { check(s.Transaction(b.ctx, fn)) })
 	}
-	wantBetween(t, "a row and a send", cost(50, func(ctx context.Context, tx pgx.Tx) error {
-		check(bookSale(ctx, tx, purchase{1}))
-		return s.Send(ctx, tx, "out", 1, &oncemq.Message{GroupID: "g"})
-	}), 2, 2)
+	for group, most := range map[string]float64{"": 2, "g": 3} {
+		wantBetween(t, "a row and a send", cost(50, func(ctx context.Context, tx pgx.Tx) error {
+			check(bookSale(ctx, tx, purchase{1}))
+			return s.Send(ctx, tx, "out", 1, &oncemq.Message{GroupID: group})
+		}), 2, most)
+	}
 	for _, inGroups := range []bool{false, true} {
 		all, _ := manySends(2000, inGroups)
 		wantBetween(t, "2,000 sends", cost(2, func(ctx context.Context, tx pgx.Tx) error {

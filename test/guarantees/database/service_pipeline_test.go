@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -173,7 +174,7 @@ func TestACommitIsUnknownOnlyIfTheServerMayHaveTriedIt(t *testing.T) {
 		return p.run(func(ctx context.Context, tx pgx.Tx) error {
 			check(bookSale(ctx, tx, purchase{1}))
 			last(tx)
-			return p.send(ctx, tx, body)
+			return p.Send(ctx, tx, "sales", body, nil) // without a group, it goes with the commit
 		})
 	}
 	_, err := sell("refused", func(pgx.Tx) {})
@@ -208,6 +209,52 @@ func TestAHeldSendWaitsForItsGroupBeforeItGetsItsNumber(t *testing.T) {
 	}))
 	check(<-second)
 	want(t, "the order", strings.Join(storedBodies(p.db, "oncemq.outbox"), " "), `"1" "2" "3"`)
+}
+
+func TestAWaitForAGroupEndsWithAKnownOutcome(t *testing.T) {
+	p := newPipelined(t)
+	holder := must(p.db.Begin())
+	defer func() { check(holder.Rollback()) }()
+	outbox := &oncesql.Outbox{DB: p.db.DB, Table: "oncemq.outbox"}
+	check(outbox.Add(t.Context(), holder, &oncemq.Message{To: "sales", GroupID: "customer"}))
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	result := make(chan error, 1)
+	go func() {
+		result <- p.Transaction(ctx, func(ctx context.Context, tx pgx.Tx) error {
+			return errors.Join(bookSale(ctx, tx, purchase{1}), p.send(ctx, tx, "late"))
+		})
+	}()
+	until("it waits", func() bool {
+		return p.db.count("pg_stat_activity WHERE wait_event = 'advisory' AND datname = current_database()") == 1
+	})
+	cancel()
+	err := <-result
+	want(t, fmt.Sprint(err, " is a known failure"), err != nil && !errors.Is(err, oncesql.ErrCommitUnknown), true)
+}
+
+// sendAtOnce makes 500 sends from as many goroutines, half of them with a group.
+func sendAtOnce[Tx any](ctx context.Context, s *oncesql.Service[Tx], tx Tx) error {
+	var senders sync.WaitGroup
+	errs := make([]error, 500)
+	for i := range errs {
+		senders.Go(func() { errs[i] = s.Send(ctx, tx, "sales", i, &oncemq.Message{GroupID: strings.Repeat("g", i%2)}) })
+	}
+	senders.Wait()
+	return errors.Join(errs...)
+}
+
+func TestGoroutinesCanSendInOneTransaction(t *testing.T) {
+	p := newPipelined(t)
+	for _, first := range append(slices.Repeat([]string{"SELECT 1"}, 20), "SAVEPOINT s") {
+		want(t, "messages after "+first, must(p.run(func(ctx context.Context, tx pgx.Tx) error {
+			must(tx.Exec(ctx, first))
+			return sendAtOnce(ctx, p.Service, tx)
+		})), 500)
+	}
+	std, own := must(oncesql.NewService("shop", noBroker, p.db.DB, nil)), must(p.db.Begin())
+	check(errors.Join(sendAtOnce(t.Context(), std, own), own.Commit()))
+	want(t, "messages with those of database/sql", p.db.count("oncemq.outbox"), 1000)
 }
 
 func storedBodies(db database, table string) (bodies []string) {
