@@ -70,6 +70,7 @@ func startCrossing(t *testing.T, boot string) *crossing {
 	c.start(exec.Command("java", slices.Concat(quickJVM, []string{
 		"-cp", built + "/test-classes:" + built + "/dependency/*", "crossing.Crossing", "--oncemq.url=" + c.URLs(),
 		"--spring.datasource.url=" + newDatabase(t, "pgx").forJava(), "--spring.main.web-application-type=none",
+		"--oncemq.accept=inbox", // two listeners only write and read JSON, in a bean that could write rows
 	})...))
 	t.Cleanup(func() { c.stop() })
 	return c
@@ -83,7 +84,7 @@ func (c *crossing) start(cmd *exec.Cmd) {
 	check(cmd.Start())
 	c.stops = append(c.stops, sync.OnceValue(func() (spans []exportedSpan) {
 		check(input.Close())
-		want(c.t, "exit of "+cmd.Path, cmd.Wait(), nil)
+		exit := cmd.Wait()
 		for line := range strings.Lines(output.String()) {
 			var span exportedSpan
 			if json.Unmarshal([]byte(line), &span) == nil {
@@ -92,6 +93,7 @@ func (c *crossing) start(cmd *exec.Cmd) {
 				c.t.Logf("%.200s", line)
 			}
 		}
+		want(c.t, "exit of "+cmd.Path, exit, nil) // after its output, which has the cause
 		return spans
 	}))
 }
