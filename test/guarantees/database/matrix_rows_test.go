@@ -312,13 +312,14 @@ func worksBehindAPooler(c *matrixCell) {
 	work := steps(addsRow, "send "+c.queue+".out g")
 	var all []func() probeResult
 	for range rounds {
-		c.send(script{work, steps("reject")})
+		c.send(script{Steps: work})
 		all = append(all, p.begin("transaction", work...))
 	}
 	for _, succeeds := range all {
 		succeeds()
 	}
 	c.awaitEnd(2*rounds, 0)
+	want(c, "calls", len(p.events("began", rounds)), rounds)
 	c.await("the relay has sent all", func() bool { return c.b.depth(c.queue+".out") == 2*rounds })
 }
 
