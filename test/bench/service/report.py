@@ -74,7 +74,8 @@ def details(results):
 def summary(results):
     """Returns the manual's table of ratios."""
     groups = group(results)
-    columns = [(language, setting) for language in LANGUAGES for setting in ("deployed", "local")]
+    settings = dict.fromkeys(result["setting"] for result in results)
+    columns = [(language, setting) for language in LANGUAGES for setting in settings]
 
     def cells(workload, peers):
         for language, setting in columns:
