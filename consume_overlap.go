@@ -1,13 +1,14 @@
 package oncemq
 
 import (
+	"context"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/client/outlive"
 )
 
 // A service's worker never waits for the broker between two messages. It asks for the next one while the database
-// commits, so that message waits for a commit, but never for a handler. It need not hear the answer to its accept,
+// commits, so that message waits for a commit, but never for a handler. It goes on during the broker's commit,
 // because the inbox skips a message that comes again.
 
 // askNext asks for the worker's next message, which goes back if the job fails or its commit is slow. A single worker
@@ -21,16 +22,25 @@ func (j *job) askNext() {
 	})
 }
 
-// acceptWithoutWaiting ends a job whose handler has succeeded, unless it reports that the job needs a commit.
-func (j *job) acceptWithoutWaiting() (isAccepted bool) {
-	j.tx.s.d.do(func() {
-		if isAccepted = j.mayOverlap(); isAccepted {
-			j.tx.inner.Abort(ErrTxDone) // it is empty, so the broker has not heard of it
-			j.d.inner.Settle(&amqp.Accepted{})
-			j.d.r.inner.AskAhead()
+// commitAside starts the commit of a job whose handler has succeeded, unless the worker must wait for that.
+func (w *worker) commitAside(ctx context.Context, j *job) (hasStarted bool) {
+	w.c.d.do(func() {
+		if hasStarted = j.mayOverlap(); hasStarted {
+			w.receiver.inner.AskAhead()
 		}
 	})
-	return isAccepted
+	if !hasStarted {
+		return false
+	}
+	w.committing.Go(func() {
+		ctx, cancel := outlive.Context(ctx, finishTimeout)
+		defer cancel()
+		if err := j.commit(ctx, nil, false); err != nil {
+			j.giveBack(ctx, err)
+			w.report(j.d, err)
+		}
+	})
+	return true
 }
 
 // mayOverlap is called with mu held.

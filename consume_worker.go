@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -19,6 +20,8 @@ type worker struct {
 	session  *Session
 	receiver *Receiver
 	watching atomic.Pointer[watch] // set while its handler runs
+	// committing has at most one commit, which runs beside the next handler; see commitAside.
+	committing sync.WaitGroup
 
 	// receiverFailures counts failed receivers since the last message. blocked counts consecutive messages that
 	// must be retried later, and blockedGroups those in serial groups.
@@ -161,7 +164,8 @@ func (w *worker) next(ctx context.Context) error {
 
 // finish commits or rolls back a job whose handler returned result, and returns the error to report.
 func (w *worker) finish(ctx context.Context, j *job, result error) error {
-	if result == nil && j.acceptWithoutWaiting() {
+	w.committing.Wait()
+	if result == nil && w.commitAside(ctx, j) {
 		return nil
 	}
 	graceCtx, cancel := outlive.Context(ctx, finishTimeout)
@@ -249,6 +253,7 @@ func (w *worker) postpone(d *Delivery, wait time.Duration, reason string) {
 
 // close ends the session, which returns the messages that the worker still holds.
 func (w *worker) close(ctx context.Context) {
+	w.committing.Wait()
 	if w.session == nil {
 		return
 	}

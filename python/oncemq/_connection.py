@@ -331,14 +331,6 @@ class Connection(Channel):
             self._engine.settle(ids, terms.returned(failure))
             self._flush()
 
-    def accept(self, message: Received) -> bool:
-        """Consume a message outside a transaction, unless it is known to be lost. Return whether it did."""
-        if message not in self._held or self.has_lost(message):
-            return False
-        self._engine.settle([self._held.pop(message)], terms.ACCEPTED)
-        self._flush()
-        return True
-
     async def ask(self, properties: dict[str, Any], deadline: Deadline) -> Message:
         """Return the answer of $oncemq.outcome. Raises Refused."""
         request = self._engine.request(self._questions, question(self._answers.address, properties))

@@ -27,7 +27,7 @@ class Call:
         """By time.monotonic. It is that of the settle-timeout, unless a service replaces it."""
         self.reported = False
         self.ask_ahead = ask_ahead
-        """For a handler that has only an inbox's commit left. Its message is then consumed without a transaction."""
+        """For a handler that has only an inbox's commit left."""
 
     def hangs(self) -> bool:
         """Return whether it has outlasted its time. One that has only met a failover may be healthy."""

@@ -191,12 +191,6 @@ class TransactionState:
             if self.claim(ticket):
                 self._return(session, ticket)
 
-    async def accept(self, session: Session) -> None:
-        """End a transaction that only consumes without a wait, if its connection is sound. A failover may undo that."""
-        connection = session.connection
-        if self.only_consumes() and connection and connection.accept(*self._received):
-            await self._end(session, Outcome.COMMITTED)
-
     async def commit(self, job: Job, timeout: float | None, then: FollowUp | None = None) -> None:
         """Commit, or ask for the outcome of an earlier commit, and set the result."""
         if self.decided():  # by a thread that shares the transaction

@@ -287,8 +287,6 @@ class Worker:
     async def _commit(self, job: Job, state: TransactionState) -> None:
         """Commit, and receive the next message in the same job, which saves two switches between threads."""
         # Only this commit asks for the next message, so that none waits behind a handler that commits by itself.
-        if self._has_asked and not self._stopping():
-            await state.accept(job.session)
         await state.commit(job, None, None if self._stopping() else lambda each: each.ask_for(self._source, 1))
         if job.interrupted():  # the broker must keep the outcome, because the application may ask for it
             return
