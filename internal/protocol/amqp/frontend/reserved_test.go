@@ -22,7 +22,7 @@ func TestRelayCannotSendARowOfAnotherCluster(t *testing.T) {
 		return d
 	}
 	for _, login := range []string{"shop@0def", "shop@1" + rigCluster, "shop@" + rigCluster + "@0def", ""} {
-		wantRejected(t, send(forward.OutboxSection(), login), amqp.ErrCondNotAllowed)
+		_ = wantRejected(t, send(forward.OutboxSection(), login), amqp.ErrCondNotAllowed)
 	}
 	wantState[*amqp.Accepted](t, send(forward.OutboxSection(), "shop@"+rigCluster), true)
 	wantState[*amqp.Accepted](t, send(nil, "shop@0def"), true) // as a bridge or a consumer sends it on
