@@ -39,7 +39,7 @@ type Inbox struct {
 	// Deprecated: CountNetworkErrors has no effect, because a function's own network errors always count.
 	CountNetworkErrors bool
 
-	options      txOptions // a service sets them
+	options      *txOptions // nil outside a service; a pointer keeps Inbox comparable
 	lazy         lazyTable
 	hasAllRights atomic.Bool
 	warned       atomic.Bool // see warnOfLateSend

@@ -30,12 +30,13 @@ type attempt struct {
 func (a *attempt) run(ctx context.Context, fn txFunc) (err error) {
 	call := a.uses.CountInboxCall(nil) // tells apart the calls of Handle for one delivery, as for two databases
 	a.job = a.uses.NewWork(a.consumer, a.id, call)
-	if a.tx, err = begin(ctx, a.db, a.dialect, a.inbox.options); err != nil {
+	options := *cmp.Or(a.inbox.options, new(txOptions))
+	if a.tx, err = begin(ctx, a.db, a.dialect, options); err != nil {
 		return err
 	}
 	defer a.tx.rollback(ctx)
 	a.onBegin()
-	a.limits = a.inbox.options.limits
+	a.limits = options.limits
 	if a.rights, err = a.inbox.rightsOn(ctx, a.table, a.tx); err != nil {
 		return a.failClaim(err)
 	}

@@ -91,7 +91,7 @@ func (s *service) start(ctx context.Context) error {
 	}
 	for _, h := range l.handlers {
 		h.inbox = &Inbox{DB: s.pool.DB(), Consumer: h.opts.Inbox, Table: t.inbox.name}
-		h.inbox.options = t.optionsFor(h.opts.Isolation, h.opts.Timeout)
+		h.inbox.options = new(t.optionsFor(h.opts.Isolation, h.opts.Timeout))
 		h.inbox.AcceptCrashLoss = s.opts.AcceptCrashLoss
 	}
 	l.isStarted = true
