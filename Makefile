@@ -12,6 +12,7 @@ These need only Go:
   quick               run the unit tests, and those of delivery, faults, the simulator and the Go client
   sim                 simulate SEEDS clusters under faults; SEEDS=1 SEED=N prints one run
   generate-reference  regenerate docs/openapi.json and the tables in docs/reference
+  list-scenarios      print the tables of the worker scenarios and the database scenarios
   deb                 build the Debian package for this machine, in dist/
   image               build the container image for this machine or GOARCH, in dist/
   clean               delete all build output, and the tools that your checkouts share
@@ -60,7 +61,7 @@ STEPS   := test/harness/steps
 INSTALL := $(MAKE) -f test/tools.mk
 WITH    := GOBIN="$(CURDIR)/$(BIN)" PATH="$(CURDIR)/$(BIN):$(CURDIR)/.cache/containers/bin:$$PATH"
 
-.PHONY: build help demo sim generate-reference clean links setup long long-continue lint fmt docs
+.PHONY: build help demo sim list-scenarios generate-reference clean links setup long long-continue lint fmt docs
 .PHONY: demo-shop demo-spring deb image dist dist-host test-packaging compare generate-screenshots record-replay-logs record-fixtures
 
 build:
@@ -122,6 +123,10 @@ include test/check.mk
 
 sim:
 	@$(STEPS)/test.sh sim
+
+list-scenarios:
+	@$(GO) -C test/guarantees/workers test -table
+	@$(GO) -C test/guarantees/database test -table
 
 test-%: links $(REPORT)
 	@$(STEPS)/test.sh $*

@@ -11,7 +11,7 @@ type definition struct {
 var defined []definition
 
 // Rule returns the code of the rule that m breaks: an interleaving such as [1.1], a guarantee such as C9 or S5, a row
-// of docs/internals/testing/conformance.md, or "raft". It returns "" if m is not defined.
+// of test/clients/conformance/conformance.md, or "raft". It returns "" if m is not defined.
 func (m Mutant) Rule() string {
 	for _, d := range defined {
 		if d.name == m {

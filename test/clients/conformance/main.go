@@ -1,4 +1,4 @@
-// Command conformance runs the tests of each row of docs/internals/testing/conformance.md, and prints their results.
+// Command conformance runs the tests of each row of test/clients/conformance/conformance.md, and prints their results.
 // Run it in the directory test:
 //
 //	go run ./clients/conformance             # all rows
@@ -54,7 +54,7 @@ func report(rows []row, match string, listOnly bool) error {
 		}
 	}
 	for _, r := range rows {
-		fmt.Println(r.id, r.behaviour)
+		fmt.Println(r.id, r.text)
 		for _, t := range r.tests {
 			fmt.Printf("  %-4s %s: %s\n", results[t], t.dir, t.name)
 			if !listOnly && results[t] != "pass" {

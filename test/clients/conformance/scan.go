@@ -14,10 +14,10 @@ import (
 // test is a test function. dir is its package's directory, relative to the repository's root.
 type test struct{ dir, name string }
 
-// row is one behaviour from a table of the manual, with the tests that check it.
+// row is a row of a table, with the tests that check it. Its text is a behaviour or, for a guarantee, its clients.
 type row struct {
-	id, behaviour string
-	tests         []test
+	id, text string
+	tests    []test
 }
 
 var (
@@ -35,7 +35,7 @@ var skippedDirs = []string{"test/guarantees/faults", "internal/cluster", "intern
 func readRows(page string) (rows []row, err error) {
 	text, err := os.ReadFile(page)
 	for _, m := range tableRow.FindAllStringSubmatch(string(text), -1) {
-		r := row{id: m[1], behaviour: m[2]}
+		r := row{id: m[1], text: m[2]}
 		for _, t := range testInCell.FindAllStringSubmatch(m[3], -1) {
 			r.tests = append(r.tests, test{t[1], t[2]})
 		}
@@ -45,13 +45,13 @@ func readRows(page string) (rows []row, err error) {
 }
 
 func guaranteeRows(root string) ([]row, error) {
-	return readRows(root + "/docs/internals/testing/guarantees.md")
+	return readRows(root + "/test/guarantees/guarantees.md")
 }
 
 // conformanceRows returns the rows of conformance.md and the AMQP transaction rules, each with the tests whose
 // comments list it.
 func conformanceRows(root string) ([]row, error) {
-	rows, err := readRows(root + "/docs/internals/testing/conformance.md")
+	rows, err := readRows(root + "/test/clients/conformance/conformance.md")
 	rules, rulesErr := readRows(root + "/docs/internals/rules.md")
 	if err := errors.Join(err, rulesErr); err != nil {
 		return nil, err

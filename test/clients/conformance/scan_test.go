@@ -14,8 +14,8 @@ func TestEveryRowHasATestOrSaysThatItHasNone(t *testing.T) {
 		t.Errorf("%d rows, want 138", len(rows))
 	}
 	for _, r := range rows {
-		if untested := strings.Contains(r.behaviour, "**Not tested**"); untested != (len(r.tests) == 0) {
-			t.Errorf("row %s is listed in the comments of %d tests: %s", r.id, len(r.tests), r.behaviour)
+		if untested := strings.Contains(r.text, "**Not tested**"); untested != (len(r.tests) == 0) {
+			t.Errorf("row %s is listed in the comments of %d tests: %s", r.id, len(r.tests), r.text)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-// The driver for Node.js. docs/internals/testing/databases.md has its protocol, of which it knows "book" and "run".
+// The driver for Node.js. test/guarantees/database/databases.md has its protocol, of which it knows "book" and "run".
 import { createInterface } from "node:readline";
 import { Inbox } from "oncemq";
 import { connectTo, openLibrary } from "./libraries.js";

@@ -1,4 +1,4 @@
-"""The Python driver of the table. docs/internals/testing/databases.md has its protocol.
+"""The Python driver of the table. test/guarantees/database/databases.md has its protocol.
 
 It also runs with the released package. The steps are coroutines, which suspend only with an asynchronous library.
 """

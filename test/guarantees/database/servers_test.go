@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"flag"
 	"fmt"
 	"net/http"
 	"os"
@@ -51,6 +52,11 @@ func TestMain(m *testing.M) {
 	}
 	if os.Getenv(relayVariable) != "" {
 		runGoRelay(os.Args[1], os.Args[2], os.Args[3], os.Args[4])
+		return
+	}
+	flag.Parse()
+	if *printTable {
+		fmt.Println(wayTable())
 		return
 	}
 	m.Run()

@@ -17,7 +17,7 @@ const rows = 104
 // The catalogue has each row once and in order, and names only tests that exist. A row names each scenario whose
 // comment lists it, with a star unless that needs ONCEMQ_LONG.
 func TestCatalogueMatchesTheTests(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/internals/testing/faults.md")
+	page, err := os.ReadFile("../../../test/guarantees/faults/faults.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-// Package faults runs the scenarios of the fault catalogue (docs/internals/testing/faults.md) on real
+// Package faults runs the scenarios of the fault catalogue (test/guarantees/faults/faults.md) on real
 // processes, disks and sockets. A [Scenario] runs the demo's workload on a cluster while a test injects faults
 // through proxies, disks, cgroups, routing rules or strace. Each test's comment lists its rows of the
 // catalogue.

@@ -1,4 +1,4 @@
-// Drives the npm package. docs/internals/testing/workers.md describes the protocol.
+// Drives the npm package. test/guarantees/workers/workers.md describes the protocol.
 import { spawn, spawnSync } from "node:child_process";
 import { EventEmitter, on, once } from "node:events";
 import { createInterface } from "node:readline";

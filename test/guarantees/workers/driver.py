@@ -1,4 +1,4 @@
-"""Drives the Python client's consume. docs/internals/testing/workers.md describes the protocol."""
+"""Drives the Python client's consume. test/guarantees/workers/workers.md describes the protocol."""
 
 import dataclasses
 import itertools

@@ -10,20 +10,7 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the table into docs/internals/testing/workers.md")
-
-func TestPageShowsTheTable(t *testing.T) {
-	const path, begin, end = "../../../docs/internals/testing/workers.md", "| scenario |", "\n## "
-	page := string(must(os.ReadFile(path)))
-	before, rest, _ := strings.Cut(page, begin)
-	_, after, _ := strings.Cut(rest, end)
-	want := before + table() + end + after
-	if *rewrite {
-		must(0, os.WriteFile(path, []byte(want), 0o644))
-	} else if page != want {
-		t.Error("the page is out of date: run go test ./guarantees/workers -run TestPage -rewrite")
-	}
-}
+var printTable = flag.Bool("table", false, "print the table of scenarios, and run no test")
 
 // table returns the scenarios in Markdown, each with the clients that cannot run it, and the numbered reasons.
 func table() string {

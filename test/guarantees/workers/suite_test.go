@@ -1,6 +1,8 @@
 package workers
 
 import (
+	"flag"
+	"fmt"
 	"os"
 	"os/signal"
 	"slices"
@@ -14,6 +16,11 @@ import (
 func TestMain(m *testing.M) {
 	if os.Getenv(goDriverVariable) != "" {
 		driveGo()
+		return
+	}
+	flag.Parse()
+	if *printTable {
+		fmt.Println(table())
 		return
 	}
 	// A shell's background job ignores SIGINT, and so would the drivers. They do not inherit a handler.

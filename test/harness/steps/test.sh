@@ -220,7 +220,7 @@ kubernetes)
 	PARALLEL=${PARALLEL:-3} KEEP=${KEEP:-} bash test/operations/kubernetes/run.sh "${SCENARIO:-.}"
 	;;
 
-# The tests of the rows of a table in docs/internals/testing.
+# The tests of the rows of conformance.md and of test/guarantees/guarantees.md.
 
 amqp)
 	needs long

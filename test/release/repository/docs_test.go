@@ -151,7 +151,7 @@ func TestFormatPages(t *testing.T) {
 }
 
 func TestEveryPromiseNamesTestsThatExist(t *testing.T) {
-	page := string(must(os.ReadFile("docs/internals/testing/guarantees.md")))
+	page := string(must(os.ReadFile("test/guarantees/guarantees.md")))
 	promises := map[string]bool{}
 	for _, row := range regexp.MustCompile(`(?m)^\| ([SC]\d+|limits) .*`).FindAllStringSubmatch(page, -1) {
 		promises[row[1]] = true

@@ -14,8 +14,8 @@ import (
 
 const (
 	ruleIndex        = "docs/internals/rules.md"
-	faultCatalogue   = "docs/internals/testing/faults.md"
-	conformanceTable = "docs/internals/testing/conformance.md"
+	faultCatalogue   = "test/guarantees/faults/faults.md"
+	conformanceTable = "test/clients/conformance/conformance.md"
 )
 
 var (

@@ -25,7 +25,7 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * Drives a JMS client for test/guarantees/workers; docs/internals/testing/workers.md describes the protocol.
+ * Drives a JMS client for test/guarantees/workers; test/guarantees/workers/workers.md describes the protocol.
  * An instance is one consume or produce command. The system property "layer" selects OncemQ's factory, and "listener"
  * a MessageListener in place of a loop that receives.
  */

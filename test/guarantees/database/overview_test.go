@@ -3,26 +3,11 @@ package database
 import (
 	"flag"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
-	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the table into docs/internals/testing/databases.md")
-
-func TestPageShowsTheTable(t *testing.T) {
-	const path, begin, end = "../../../docs/internals/testing/databases.md", "| library |", "\n## "
-	page := string(must(os.ReadFile(path)))
-	before, rest, _ := strings.Cut(page, begin)
-	_, after, _ := strings.Cut(rest, end)
-	current := before + wayTable() + end + after
-	if *rewrite {
-		check(os.WriteFile(path, []byte(current), 0o644))
-	} else if page != current {
-		t.Error("the page is out of date: run go test ./guarantees/database -run TestPage -rewrite")
-	}
-}
+var printTable = flag.Bool("table", false, "print the table of libraries, and run no test")
 
 // wayTable returns the ways in Markdown, and the reasons why some cells are empty.
 func wayTable() string {
