@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The commands of "make bench-NAME". docs/reference/costs.md describes each benchmark.
+# The commands of "make bench-NAME". test/bench/README.md and docs/reference/costs.md describe them.
 # shellcheck source=test/harness/steps/common.sh
 . test/harness/steps/common.sh
 
@@ -103,7 +103,7 @@ python) # needs root
 	needs .cache/proton/libraries
 	needs_rabbitmq
 	PYTHONPATH=python isolated .cache/proton/bin/python test/clients/python/compare.py "$PEERS/rabbit" \
-		--page docs/reference/costs.md
+		--page test/bench/README.md
 	;;
 round-trips)
 	needs jms/spring/target/ready long-clients .cache/proton/ready
