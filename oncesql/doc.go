@@ -3,7 +3,7 @@
 // except for [XA]. For a pgx.Tx, see package [github.com/oncemq/oncemq/oncesql/oncepgx].
 //
 // Begin with a [Service], which handles messages and sends others in the transactions of your database. It consists of
-// an inbox and an outbox. For other needs, use the first of these that fits; docs/messaging/databases.md compares them:
+// an inbox and an outbox. For other needs, use the first of these that fits; docs/reference/databases.md compares them:
 //
 //   - [Inbox]: each message changes the database exactly once. Messages must have IDs; docs/reference/identity.md
 //     says when two are the same.

@@ -140,7 +140,7 @@ func TestProgramsOfThePageWork(t *testing.T) {
 	t.Parallel()
 	c, dir := cluster.Start(t, 1), t.TempDir()
 	page := string(must(os.ReadFile(root + "docs/clients/javascript.md")))
-	page += string(must(os.ReadFile(root + "docs/reference/javascript-inbox-outbox.md")))
+	page += string(must(os.ReadFile(root + "docs/reference/inbox-outbox.md")))
 	for _, program := range must(filepath.Glob("testdata/by-hand/*.js")) { // which that page links
 		page += "```js\n" + string(must(os.ReadFile(program))) + "```"
 	}
@@ -177,7 +177,7 @@ func TestServicesOfTheGuideWork(t *testing.T) {
 func TestSettingsOfThePageLetNoLibraryCommitHalfOfATransaction(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
-	dir, shop := t.TempDir(), must(manual.Read(root, "docs/reference/javascript-inbox-outbox.md")).In("js")[0].Code
+	dir, shop := t.TempDir(), must(manual.Read(root, "docs/reference/inbox-outbox.md")).In("js")[0].Code
 	testkit.Must(t, os.WriteFile(dir+"/shop.js", []byte(shop), 0o600))
 	testkit.Must(t, os.WriteFile(dir+"/stalled.js", must(os.ReadFile("stalled.js")), 0o600))
 	run(t, stomp.NodeWithORMs(t, dir+"/stalled.js"), "DATABASE_URL="+startPostgres(t))

@@ -1,4 +1,4 @@
-"""Runs the code of docs/reference/python-inbox-outbox.md on $DATABASE_URL: around_databases_page.py URLS CODE"""
+"""Runs the Python code of docs/reference/inbox-outbox.md on $DATABASE_URL: around_databases_page.py URLS CODE"""
 
 import os
 import sys

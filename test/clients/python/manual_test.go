@@ -65,7 +65,7 @@ func TestManualsDatabaseExamplesRun(t *testing.T) {
 	cluster.NeedSetup(t, "/usr/lib/postgresql")
 	postgres := must(localcluster.StartPostgres(t.Context(), "fsync=off"))
 	t.Cleanup(func() { testkit.Must(t, postgres.Close()) })
-	code := must(manual.Read("../../..", "docs/reference/python-inbox-outbox.md")).Code("python")
+	code := must(manual.Read("../../..", "docs/reference/inbox-outbox.md")).Code("python")
 	code += string(must(os.ReadFile("testdata/django_by_hand.py"))) // which that page links
 	cmd := cluster.Python(t, must(filepath.Abs("around_databases_page.py")), cluster.Start(t, 1).URLs(), code)
 	cmd.Env = append(cmd.Env, "DATABASE_URL="+postgres.URL)

@@ -253,7 +253,7 @@ func manualsLimits(w way) string {
 	case w.uses("pg8000"):
 		driver = "pg8000"
 	}
-	page := string(must(os.ReadFile("../../../docs/messaging/databases.md")))
+	page := string(must(os.ReadFile("../../../docs/reference/databases.md")))
 	return regexp.MustCompile("[|] " + driver + " [|] `?([^`|]+)").FindStringSubmatch(page)[1]
 }
 

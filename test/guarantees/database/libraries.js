@@ -1,4 +1,4 @@
-// Each way in which the drivers for Node.js reach PostgreSQL, as in docs/reference/javascript-inbox-outbox.md.
+// Each way in which the drivers for Node.js reach PostgreSQL, as in docs/reference/inbox-outbox.md.
 import { constants, writeFileSync } from "node:fs";
 import { classify, connect } from "oncemq";
 import pg from "pg";

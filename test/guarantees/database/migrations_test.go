@@ -14,7 +14,7 @@ func TestGeneratedMigrationsKeepOurTables(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
 	cluster.NeedSetup(t, "../../../.cache/proton/drivers")
-	blocks := must(manual.Read("../../..", "docs/reference/python-inbox-outbox.md")).In("python")
+	blocks := must(manual.Read("../../..", "docs/reference/databases.md")).In("python")
 	at := slices.IndexFunc(blocks, func(b manual.Block) bool { return strings.Contains(b.Code, "def include_name") })
 	cmd := cluster.Python(t, "migrations.py", t.TempDir()+"/shop.db", blocks[at].Code)
 	if out, err := cmd.CombinedOutput(); err != nil {

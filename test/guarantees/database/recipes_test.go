@@ -92,7 +92,7 @@ func (r *recipe) nodePage(queue string) *exec.Cmd {
 	must(r.db.Exec("CREATE TABLE bookings (account TEXT, cents INT)"))
 	r.table = "bookings"
 	r.message.Value = map[string]any{"account": "alice", "cents": int32(5)}
-	blocks := must(manual.Read("../../..", "docs/reference/javascript-inbox-outbox.md")).In("js")
+	blocks := must(manual.Read("../../..", "docs/reference/inbox-outbox.md")).In("js")
 	for _, linked := range must(filepath.Glob("../../clients/javascript/testdata/by-hand/*.js")) {
 		blocks = append(blocks, manual.Block{Code: string(must(os.ReadFile(linked)))})
 	}
@@ -113,7 +113,7 @@ func (r *recipe) pythonPage() *exec.Cmd {
 	must(r.db.Exec("CREATE TABLE orders (item TEXT); CREATE TABLE sales (item TEXT)"))
 	r.table = "sales"
 	r.message.Value = "plums"
-	page := must(manual.Read("../../..", "docs/reference/python-inbox-outbox.md"))
+	page := must(manual.Read("../../..", "docs/reference/inbox-outbox.md"))
 	code := r.onOwnQueue(page.Code("python"), "sales")
 	code += "db.execute('DELETE FROM oncemq_outbox')\ndb.commit()\n" // the page has added a message of its own
 	return cluster.Python(r.t, "-c", code+"run_worker(oncemq.connect('"+r.b.URLs()+"'))")

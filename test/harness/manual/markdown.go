@@ -66,7 +66,7 @@ func Parse(path, text string) Page {
 // details are the pages of the reference whose commands and code are tested like those of the guides.
 var details = []string{
 	"activemq", "artemis", "bridges", "clients", "command-line", "database-failover", "databases",
-	"delivery", "demo", "forwarding", "go-inbox-outbox", "identity", "java-inbox-outbox", "logins", "message-states",
+	"delivery", "demo", "forwarding", "identity", "inbox-outbox", "logins", "message-states",
 	"old-metrics", "openmq", "permissions", "policies", "selectors", "slow-clients", "stomp", "subscriptions",
 	"transactions",
 }

@@ -1,4 +1,4 @@
-"""Django without a service. docs/reference/python-inbox-outbox.md creates the tables, and runs the relay."""
+"""Django without a service. docs/reference/inbox-outbox.md creates the tables, and runs the relay."""
 
 import oncemq.sql
 from django.db import connection, transaction

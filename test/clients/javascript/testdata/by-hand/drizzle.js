@@ -1,4 +1,4 @@
-// Drizzle 0.45, without a service. docs/reference/javascript-inbox-outbox.md has shop.js.
+// Drizzle 0.45, without a service. docs/reference/inbox-outbox.md has shop.js.
 import { sql } from "drizzle-orm";
 import { drizzle } from "drizzle-orm/node-postgres";
 import { integer, pgTable, text } from "drizzle-orm/pg-core";

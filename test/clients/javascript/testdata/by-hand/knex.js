@@ -1,4 +1,4 @@
-// Knex 3.2 or later, without a service. docs/reference/javascript-inbox-outbox.md has shop.js.
+// Knex 3.2 or later, without a service. docs/reference/inbox-outbox.md has shop.js.
 import knex from "knex";
 import { classify, connect } from "oncemq";
 import { inbox, outbox, settings, stopOnSigterm } from "./shop.js";

@@ -1,4 +1,4 @@
-// Prisma 7, and a model `Booking`, without a service. docs/reference/javascript-inbox-outbox.md has shop.js.
+// Prisma 7, and a model `Booking`, without a service. docs/reference/inbox-outbox.md has shop.js.
 import { PrismaPg } from "@prisma/adapter-pg";
 import { PrismaClient } from "@prisma/client"; // or from your generator's output
 import { classify, connect } from "oncemq";
