@@ -250,6 +250,14 @@ class Connection(Channel):
         self.ask_for(source, 1)
         self._flush()
 
+    def has_arrived(self, source: Source) -> bool:
+        """Return whether a message of the source waits in the client, on a connection that seems sound."""
+        try:
+            self.check()
+        except ConnectionLost:
+            return False
+        return source in self._receivers and bool(self._receivers[source].arrived)
+
     async def receive(
         self, source: Source, limit: int, patience: Deadline, deadline: Deadline, ahead: bool
     ) -> list[Arrival]:

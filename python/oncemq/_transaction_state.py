@@ -116,9 +116,9 @@ class TransactionState:
         messages = await self.receive(job, None, source, limit, Deadline(None, self._stopping), ahead=True)
         return list(zip(self._received, messages, strict=True))
 
-    async def receive_subject(self, job: Job, source: Source) -> Message | None:
-        """Return the message for a worker's handler, or None if the worker is stopping."""
-        messages = await self.receive(job, None, source, 1, Deadline(None, self._stopping))
+    async def receive_subject(self, job: Job, source: Source, patience: float | None = None) -> Message | None:
+        """Return the message for a worker's handler, or None after patience seconds or if the worker is stopping."""
+        messages = await self.receive(job, None, source, 1, Deadline(patience, self._stopping))
         self.subject = next(iter(self._received), None)
         return messages[0] if messages else None
 

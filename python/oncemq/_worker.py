@@ -1,6 +1,7 @@
 """The loop of consume, for both interfaces."""
 
 import contextlib
+import logging
 import time
 from collections.abc import Awaitable, Callable
 from typing import Any, NamedTuple
@@ -90,6 +91,7 @@ class Worker:
         self._call: Call | None = None  # set while its handler runs
         self._has_asked = False  # for the next message, while the last handler ran
         self._ahead: tuple[TransactionState, Message | None] | None = None  # what the last commit's job has received
+        self._aside: TransactionState | None = None  # the last transaction whose commit ran beside the next handler
 
     async def subscribe(self) -> bool:
         """Subscribe ahead of run, and take no message. Return False if the worker stops first. Raises as run does."""
@@ -282,7 +284,29 @@ class Worker:
     async def _finish(self, tx: TransactionCore) -> None:
         """Commit the transaction of a handler that has returned."""
         state = tx.state
-        await tx.finish(lambda job: self._commit(job, state))
+        commit = self._take_next_or_commit if self._has_asked and state.only_consumes() else self._commit
+        await tx.finish(lambda job: commit(job, state))
+        if state is self._aside:
+            self._borrowed.post(lambda job: self._commit_aside(job, state))
+
+    async def _take_next_or_commit(self, job: Job, state: TransactionState) -> None:
+        """Put the commit off if the next message has arrived, so that its handler can start first."""
+        connection = job.session.connection
+        if self._stopping() or not connection or not connection.has_arrived(self._source):
+            await self._commit(job, state)
+            return
+        self._aside = state
+        following = TransactionState(self._timeout, self._stopping)
+        with contextlib.suppress(Unavailable, Refused):  # as in _commit
+            if message := await following.receive_subject(job, self._source, patience=0):
+                self._ahead = following, message
+
+    async def _commit_aside(self, job: Job, state: TransactionState) -> None:
+        """Nobody needs the outcome, because the inbox skips a message that comes again."""
+        await state.commit(job, None)
+        state.reported()
+        if isinstance(state.result, Error):
+            job.session.log(logging.WARNING, f"consuming {self._source.address!r}: {state.result}")
 
     async def _commit(self, job: Job, state: TransactionState) -> None:
         """Commit, and receive the next message in the same job, which saves two switches between threads."""
@@ -298,7 +322,7 @@ class Worker:
 
     async def _await_own_outcome(self, state: TransactionState) -> Error | None:
         """Return the error of a handler's transaction, if the next handler has to wait for that."""
-        return await self._await_outcome(state)
+        return None if state is self._aside else await self._await_outcome(state)
 
     async def _await_outcome(self, state: TransactionState) -> Error | None:
         """Ask until the outcome is known or has expired, or the worker stops. Return the commit's error."""

@@ -8,6 +8,8 @@ import threading
 import oncemq.sql
 import pytest
 import sqlalchemy.orm
+from oncemq._connection import Connection
+from oncemq._driver import sleep
 from oncemq.sql import _relay
 from test_service import NO_BROKER, PATIENCE, done, entered, on
 
@@ -93,6 +95,33 @@ async def test_a_handler_takes_five_round_trips_and_an_idle_relay_one_statement(
     async with entered(worker):
         await shop.until(lambda: not shop.cluster.depth(queue))
     assert [each[0] for each in meter.trips[-5:]] == ["BEGIN", "SELECT", "INSERT", "SELECT", "COMMIT"]
+
+
+@on("url async-url")
+async def test_a_worker_goes_on_during_the_brokers_commit(shop):
+    service, queue = shop.service(), shop.queue("sales")
+    may_commit, real_commit = threading.Event(), Connection.commit
+
+    @shop.handle(service, queue, concurrency=2)
+    async def book(db, sale):
+        await shop.run(db, "INSERT INTO done VALUES (1)")
+
+    async def commit(*arguments):
+        await sleep(PATIENCE, may_commit.is_set)
+        await real_commit(*arguments)
+
+    with oncemq.connect(shop.cluster.urls) as client:
+        for n in range(6):
+            client.send(queue, oncemq.json_message(n))
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(Connection, "commit", commit)
+        patch.setattr(Connection, "has_arrived", lambda *_: True)  # it need not win a race with the database's commit
+        async with entered(service):
+            await shop.until(lambda: shop.count("done") == 4)
+            assert shop.cluster.depth(queue) == 6
+            may_commit.set()
+            await shop.until(lambda: not shop.cluster.depth(queue))
+    assert shop.count("done") == 6
 
 
 @on("url async-url", long=["django", "asyncpg"])
