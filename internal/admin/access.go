@@ -60,7 +60,7 @@ type Role struct {
 
 // Granted is one grant that applies to a user: its permissions, its pattern, and the user or role that has it.
 type Granted struct {
-	Permissions []string `json:"rights"`
+	Permissions []string `json:"permissions"`
 	Pattern     string   `json:"pattern"`
 	Of          string   `json:"of"`
 }

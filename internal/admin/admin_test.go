@@ -119,8 +119,8 @@ func TestStatusHasExactlyTheDocumentedFields(t *testing.T) {
 		`"disk_reserve_bytes":3,"disk_reserve_held":true,"disk_total_bytes":2,` +
 		`"disk_waiting":true,"disks":"ok","memory":"low","memory_budget_bytes":10,"memory_used_bytes":8}`
 	want := `{"alarms":["a"],"applied_index":9,"capacity":` + capacity +
-		`,"lag_ms":7,"leader":2,"node":1,"pid":4,"role":"follower","room":` + capacity +
-		`,"safety":"on","scrub":{"bytes":12,"corruption":"d","damage":"d","passes":11},"term":3,"version":"v1"}`
+		`,"lag_ms":7,"leader":2,"node":1,"pid":4,"role":"follower"` +
+		`,"safety":"on","scrub":{"bytes":12,"corruption":"d","passes":11},"term":3,"version":"v1"}`
 	if code != 200 || string(got) != want {
 		t.Fatalf("%d %s\nwant 200 %s", code, got, want)
 	}

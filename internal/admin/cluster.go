@@ -63,7 +63,7 @@ var (
 // Cluster is the response to GET /api/v1/cluster.
 type Cluster struct {
 	ID       string   `json:"cluster"`
-	Timeline uint16   `json:"history"`
+	Timeline uint16   `json:"timeline"`
 	Node     uint64   `json:"node"`   // the node that responded
 	Leader   uint64   `json:"leader"` // 0 if unknown
 	Members  []Member `json:"members"`

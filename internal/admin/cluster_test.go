@@ -57,7 +57,7 @@ func (f *fakeCluster) Drain(over, grace time.Duration) NodeService {
 }
 
 func (f *fakeCluster) Undrain() NodeService {
-	f.ask("revive")
+	f.ask("undrain")
 	return NodeService{}
 }
 
@@ -100,7 +100,7 @@ func TestClusterRequests(t *testing.T) {
 		{"GET", "/api/v1/node/quorum", "", 200, "", "may_stop", true},
 		{"POST", "/api/v1/node/drain", "", 200, "drain 10s 8s", "drained", true},
 		{"POST", "/api/v1/node/drain", `{"over": "0s", "grace": "1m"}`, 200, "drain 0s 1m0s", "drained", true},
-		{"POST", "/api/v1/node/revive", "", 200, "revive", "drained", false},
+		{"POST", "/api/v1/node/undrain", "", 200, "undrain", "drained", false},
 		{"POST", "/api/v1/node/rebalance", `{"over": "1m"}`, 200, "rebalance 1m0s", "closing", 2.0},
 	} {
 		f := &fakeCluster{}

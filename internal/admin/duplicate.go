@@ -20,7 +20,7 @@ type DuplicateIDs struct {
 	Newest *time.Time `json:"newest,omitempty"`
 	// These come from the address's policies. It remembers up to MaxIDs IDs, each for RetentionMS milliseconds.
 	// MaxIDs is 2^53 if only memory limits their number. OnDuplicate is "skip" or "reject".
-	MaxIDs      uint64 `json:"most"`
+	MaxIDs      uint64 `json:"max_ids"`
 	RetentionMS int64  `json:"retention-ms"`
 	OnDuplicate string `json:"on-duplicate"`
 	// Known reports whether the ID in the request is remembered.

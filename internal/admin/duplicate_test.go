@@ -13,7 +13,7 @@ import (
 
 func TestDuplicateRequests(t *testing.T) {
 	all := `"ids":1,"oldest":"2026-01-02T03:04:05Z","newest":"2026-01-02T03:04:05Z",` +
-		`"max_ids":9007199254740992,"most":9007199254740992,"retention-ms":86400000,"on-duplicate":"skip"`
+		`"max_ids":9007199254740992,"retention-ms":86400000,"on-duplicate":"skip"`
 	for _, tc := range []struct {
 		name, method, path string
 		node               fakeNode

@@ -83,7 +83,7 @@ func TestFailoverRepeatsOnlyWhatIsHarmless(t *testing.T) {
 		{"crashes crashes", "GET /x", "1 2", "no node answers"},
 		{"dead ok", "POST /api/v1/node/drain", "", "admin API"},
 		{"dead ok", "POST /api/v1/reload", "", "admin API"},
-		{"unready ok", "POST /api/v1/node/revive", "1", "no quorum"},
+		{"unready ok", "POST /api/v1/node/undrain", "1", "no quorum"},
 	} {
 		m, words := startMocks(t, tc.nodes), strings.Fields(tc.request)
 		c := m.Client
@@ -116,7 +116,7 @@ func TestFailoverStaysWithTheNodeThatAnswers(t *testing.T) {
 func TestBrowseContinuesOnAnotherNodeWithoutRepeats(t *testing.T) {
 	t.Parallel()
 	f := &Failover{HeadStart: time.Hour}
-	for _, rest := range []map[string]string{{"0": `{"position":1}`}, {"1": `{"position":2}{"life":7}`}} {
+	for _, rest := range []map[string]string{{"0": `{"position":1}`}, {"1": `{"position":2}{"incarnation":7}`}} {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			text := rest[r.FormValue("after")]
 			// the first response is cut short

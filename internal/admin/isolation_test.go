@@ -306,7 +306,8 @@ func (x *isolation) act() {
 		for _, m := range list {
 			move.Positions = append(move.Positions, m.Position)
 		}
-		x.try("browse", http.MethodGet, fmt.Sprint(Path("queues", name, "messages"), "?life=", move.Incarnation), nil)
+		messages := Path("queues", name, "messages")
+		x.try("browse", http.MethodGet, fmt.Sprint(messages, "?incarnation=", move.Incarnation), nil)
 		x.try("move", http.MethodPost, Path("queues", name, "move"), move)
 	case 10:
 		if all := x.Machine.Subscriptions(x.Now); len(all) > 0 {

@@ -27,7 +27,7 @@ import (
 // Slice is a batch of a queue's messages, in queue order.
 type Slice struct {
 	// Incarnation distinguishes the queue from earlier and later queues with the same name.
-	Incarnation uint64 `json:"life"`
+	Incarnation uint64 `json:"incarnation"`
 	// Next is the value of the parameter after for the following slice. More reports that more messages may
 	// follow.
 	Next uint64 `json:"next" format:"uint64"`
@@ -141,10 +141,7 @@ func (a *api) sliceQueryOf(r *http.Request) (q sliceQuery, err error) {
 		return q, err
 	}
 	q.reader = state.Reader{User: callerOf(r).name, Permit: callerOf(r).permit}
-	for key, number := range map[string]*uint64{"life": &q.incarnation, "after": &q.after} {
-		if plain := plainKeys[key]; plain != "" && r.FormValue(plain) != "" {
-			key = plain
-		}
+	for key, number := range map[string]*uint64{"incarnation": &q.incarnation, "after": &q.after} {
 		text := cmp.Or(r.FormValue(key), "0")
 		if *number, err = strconv.ParseUint(text, 10, 64); err != nil {
 			return q, badRequest(fmt.Errorf("%s %q: want a number from an earlier response", key, text))
@@ -245,7 +242,7 @@ func (a *api) browse(w http.ResponseWriter, r *http.Request) error {
 			panic(http.ErrAbortHandler) // the client notices that the last line is missing
 		}
 	}
-	if err := json.NewEncoder(out).Encode(WithPlainKeys(&slice)); err != nil {
+	if err := json.NewEncoder(out).Encode(&slice); err != nil {
 		panic(http.ErrAbortHandler)
 	}
 	return nil
@@ -327,8 +324,8 @@ func (c Client) Browse(ctx context.Context, b Browse, fn func(*Message) error) (
 }
 
 func (c Client) browseOnce(ctx context.Context, b Browse, fn func(*Message) error) (Slice, error) {
-	path := fmt.Sprintf("%s?life=%d&after=%d&bodies=%t&selector=%s", Path("queues", b.Queue, "messages"), b.Incarnation,
-		b.After, !b.NoBodies, url.QueryEscape(b.Selector))
+	path := fmt.Sprintf("%s?incarnation=%d&after=%d&bodies=%t&selector=%s", Path("queues", b.Queue, "messages"),
+		b.Incarnation, b.After, !b.NoBodies, url.QueryEscape(b.Selector))
 	if n := b.Narrow; n != (Narrowing{}) {
 		path += fmt.Sprintf("&since=%s&until=%s&newest-first=%t&subscription=%s",
 			url.QueryEscape(n.Since), url.QueryEscape(n.Until), n.NewestFirst, url.QueryEscape(n.Subscription))

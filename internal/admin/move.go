@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -15,16 +14,13 @@ import (
 
 // Move is the JSON form of command.Move.
 type Move struct {
-	Incarnation uint64   `json:"life"`
+	Incarnation uint64   `json:"incarnation"`
 	Positions   []uint64 `json:"positions" format:"uint64"`
 	// To is a queue, or topic::name for one subscription of a topic.
 	To string `json:"to,omitempty"`
 	// Subscription names a subscription of the topic To by its ID, which is exact even if several share a name.
 	Subscription string `json:"subscription,omitempty"`
 	Keep         bool   `json:"keep,omitempty"`
-	// PlainKey receives the incarnation under its documented key. The Client leaves it 0, because released
-	// nodes refuse that key.
-	PlainKey uint64 `json:"incarnation,omitempty"`
 }
 
 // Moved is the result of a Move.
@@ -57,7 +53,7 @@ func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	c := command.Move{
-		From: r.PathValue("name"), Incarnation: command.Incarnation(cmp.Or(body.PlainKey, body.Incarnation)), To: to,
+		From: r.PathValue("name"), Incarnation: command.Incarnation(body.Incarnation), To: to,
 		Keep: body.Keep, User: callerOf(r).withQuotas(),
 	}
 	_, erases := command.CutHistory(c.From)

@@ -52,7 +52,7 @@ type Status struct {
 	Recovering string `json:"recovering,omitempty"`
 	// LagMillis is the time since this node learned that its oldest unapplied entry was committed.
 	LagMillis int64 `json:"lag_ms"`
-	Capacity  Room  `json:"room"`
+	Capacity  Room  `json:"capacity"`
 	// Alarms has a sentence for each condition that needs an operator's attention.
 	Alarms []string `json:"alarms"`
 	Scrub  Scrub    `json:"scrub"`
@@ -92,7 +92,7 @@ type Scrub struct {
 	Passes int64 `json:"passes"`
 	Bytes  int64 `json:"bytes"`
 	// Corruption describes corruption that was found and is not yet repaired.
-	Corruption string `json:"damage,omitempty"`
+	Corruption string `json:"corruption,omitempty"`
 }
 
 // Room describes the free memory and disk space. Each level is ok, low (senders get no credit) or full (sends

@@ -86,8 +86,7 @@ func openAPI() object {
 		"info": object{
 			"title": "OncemQ admin API", "version": "1", "license": object{"name": "Apache-2.0"},
 			"description": "x-permission is the permission that an operation requires, and x-permission-on is what it " +
-				"must apply to. A client certificate can replace the API token. See docs/reference/admin-api.md. " +
-				"Deprecated names keep working; docs/reference/old-names.md lists them.",
+				"must apply to. A client certificate can replace the API token. See docs/reference/admin-api.md.",
 		},
 		"components": object{"schemas": known, "securitySchemes": object{"token": object{"type": "http", "scheme": "bearer"}}},
 	}
@@ -129,9 +128,6 @@ func (s schemas) operation(op *operation, requests schemas) object {
 	for name := range strings.FieldsSeq(query) {
 		parameters = append(parameters,
 			object{"name": name, "in": "query", "description": parameterDocs[name], "schema": text})
-		if name == plainKeys["life"] {
-			parameters = append(parameters, object{"name": "life", "in": "query", "deprecated": true, "schema": text})
-		}
 	}
 	o := object{"summary": op.summary, "parameters": parameters, "responses": object{
 		"2XX": object{"description": "success", "content": answer},
@@ -142,10 +138,6 @@ func (s schemas) operation(op *operation, requests schemas) object {
 	}}
 	o["operationId"] = op.id
 	o["x-permission"], o["x-permission-on"] = op.need.permission.String(), op.need.to
-	o["x-right"], o["x-right-to"] = o["x-permission"], o["x-permission-on"] // their old names
-	if op.replacedBy != "" {
-		o["summary"], o["deprecated"] = "Old name of "+op.replacedBy, true
-	}
 	if op.in != nil {
 		o["requestBody"] = object{"content": content(jsonType, requests.of(reflect.TypeOf(op.in)))}
 	}

@@ -84,12 +84,6 @@ func (s schemas) define(t reflect.Type) object {
 	properties := object{}
 	for name, f := range fieldsOf(t) {
 		schema := s.of(f.Type)
-		if plainKeys[name] != "" {
-			if schema["$ref"] != nil { // OpenAPI 3.0 ignores keywords beside $ref
-				schema = object{"allOf": []object{schema}}
-			}
-			schema["deprecated"] = true
-		}
 		properties[name] = schema
 		if format := f.Tag.Get("format"); format != "" {
 			if items, ok := schema["items"].(object); ok {

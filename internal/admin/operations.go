@@ -21,8 +21,6 @@ type operation struct {
 	in, out any
 	// query lists the query parameters, separated by spaces. parameterDocs describes them.
 	query string
-	// replacedBy is the documented route if this is an old one, and is otherwise empty.
-	replacedBy string
 }
 
 // handler either writes the response or returns an error, which serve writes. See [withStatus].
@@ -78,9 +76,9 @@ func op(id, route, summary string, n need, handle handler, in, out any, query st
 }
 
 func operations() []operation {
-	return withOldRoutes(slices.Concat(
+	return slices.Concat(
 		addressOperations(), statusOperations(), userOperations(), clusterOperations(), diagnosisOperations(),
-		consoleOperations(), bridgeOperations(), routeOperations(), replayOperations()))
+		consoleOperations(), bridgeOperations(), routeOperations(), replayOperations())
 }
 
 func addressOperations() []operation {

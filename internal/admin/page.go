@@ -89,11 +89,7 @@ func indexes(n int) []int {
 // names is empty, they keep all fields.
 func project(items reflect.Value, order []int, names string) (any, error) {
 	if names == "" {
-		shown := showAll(order, func(at *int) any { return items.Index(*at).Addr().Interface() })
-		if hasOldKeys(items.Type()) {
-			shown = showAll(shown, func(item *any) any { return WithPlainKeys(*item) })
-		}
-		return shown, nil
+		return showAll(order, func(at *int) any { return items.Index(*at).Addr().Interface() }), nil
 	}
 	// The JSON is built by hand, because a struct type for each choice of fields would never be freed.
 	chosen, paths := slices.Compact(slices.Sorted(strings.SplitSeq(names, ","))), [][]int{}
@@ -125,7 +121,6 @@ func field(items reflect.Value, name string) (reflect.StructField, error) {
 	fields := fieldsOf(items.Type().Elem())
 	f, ok := fields[name]
 	if !ok {
-		maps.DeleteFunc(fields, func(name string, _ reflect.StructField) bool { return plainKeys[name] != "" })
 		return f, fmt.Errorf("there is no field %.100q; the fields are %s",
 			name, strings.Join(slices.Sorted(maps.Keys(fields)), ", "))
 	}
@@ -233,13 +228,12 @@ func condition(items reflect.Value, where string) (func(int) bool, error) {
 	return func(i int) bool { return (cells[i].compare(want) == sign) != (m[2] == "!=") }, err
 }
 
-// fieldsOf returns a struct's fields by their JSON names. A field with an old key also appears under its plain
-// key.
+// fieldsOf returns a struct's fields by their JSON names.
 func fieldsOf(t reflect.Type) map[string]reflect.StructField {
 	fields := map[string]reflect.StructField{}
 	for _, f := range reflect.VisibleFields(t) {
 		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "" && name != "-" {
-			fields[name], fields[cmp.Or(plainKeys[name], name)] = f, f
+			fields[name] = f
 		}
 	}
 	return fields

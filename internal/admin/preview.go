@@ -46,7 +46,7 @@ type TextMessage struct {
 // bits.
 type Previews struct {
 	Messages    []MessageSummary `json:"messages"`
-	Incarnation string           `json:"life"`
+	Incarnation string           `json:"incarnation"`
 	// Next is the parameter after for the following page, or absent at the end of the queue. A page can be short or
 	// empty before the end, because the work for one request is limited.
 	Next string `json:"next,omitempty"`
@@ -59,7 +59,7 @@ type Previews struct {
 // MessageDetail is one message, with a part of its body.
 type MessageDetail struct {
 	Message     MessageSummary `json:"message"`
-	Incarnation string         `json:"life"`
+	Incarnation string         `json:"incarnation"`
 	// Headers are the fields of the AMQP header and properties that are set.
 	Headers     map[string]string `json:"headers"`
 	Annotations map[string]string `json:"annotations"`

@@ -54,7 +54,7 @@ type Queue struct {
 	// address that uses the most of it.
 	HeldBack bool `json:"held_back,omitempty"`
 	Heaviest bool `json:"heaviest,omitempty"`
-	// History is absent unless a policy turns it on. The key history is taken: see plainKeys.
+	// History is absent unless a policy turns it on.
 	History *QueueHistory `json:"message_history,omitempty"`
 }
 

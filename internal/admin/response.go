@@ -43,9 +43,9 @@ func writeAs(w http.ResponseWriter, code int, media string, body []byte) {
 	_, _ = w.Write(append(body, '\n')) // an error means that the client has gone
 }
 
-// encode returns the JSON of a response, with plain and old keys. This package's types always encode.
+// encode returns the JSON of a response. This package's types always encode.
 func encode(v any) []byte {
-	body, _ := json.Marshal(WithPlainKeys(v))
+	body, _ := json.Marshal(v)
 	return body
 }
 

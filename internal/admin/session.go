@@ -35,9 +35,9 @@ type Identity struct {
 	SignOn bool `json:"sign_on,omitempty"`
 	// ClusterPermissions are the caller's permissions on $cluster, Permissions those on the address that the
 	// request names, and AnyPermissions those that it has on at least one address.
-	ClusterPermissions []string `json:"cluster_rights"`
-	Permissions        []string `json:"rights"`
-	AnyPermissions     []string `json:"any_rights"`
+	ClusterPermissions []string `json:"cluster_permissions"`
+	Permissions        []string `json:"permissions"`
+	AnyPermissions     []string `json:"any_permissions"`
 	// CSRF is only in the answer to a login. Every later request must have it in the header X-Oncemq-Csrf.
 	CSRF string `json:"csrf,omitempty"`
 }

@@ -84,9 +84,8 @@ func listGrants(c *call, address, right string) error {
 		return fmt.Errorf("%w: there is no permission %q; the permissions are %s",
 			config.ErrUsage, right, command.AllPerms)
 	}
-	// Released nodes know only the old names of the route and the field.
-	rows, _, err := admin.List[admin.Granted](c.Context(), c.api, admin.Path("users", c.args[0], "rights"), "grants",
-		url.Values{"address": {address}, "where": {"rights~" + right}})
+	rows, _, err := admin.List[admin.Granted](c.Context(), c.api, admin.Path("users", c.args[0], "permissions"),
+		"grants", url.Values{"address": {address}, "where": {"permissions~" + right}})
 	switch {
 	case err != nil:
 		return err

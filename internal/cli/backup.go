@@ -269,7 +269,6 @@ func printBackup(c *cobra.Command, what, file string, i *backup.Info) error {
 	return printResult(c, object{
 		"file": file, "id": fmt.Sprintf("%x", i.ID), "created": created, "bytes": i.Bytes, "files": len(m.Files),
 		"cluster": fmt.Sprintf("%x", m.Cluster), "timeline": m.Timeline, "node": m.Node, "entry": m.Index,
-		"made": created, "history": m.Timeline, // old names
 	}, "%s: %s; %d bytes, created %s by node %d of cluster %x, timeline %d, up to entry %d",
 		file, what, i.Bytes, input.MomentText(i.Made), m.Node, m.Cluster, m.Timeline, m.Index)
 }

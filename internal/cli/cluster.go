@@ -462,7 +462,7 @@ func undrainCommand() *cobra.Command {
 		Use: "undrain", Short: "Let a drained node accept clients again", Args: noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var s admin.NodeService
-			if err := callAPI(c, http.MethodPost, "/api/v1/node/revive", nil, &s); err != nil {
+			if err := callAPI(c, http.MethodPost, "/api/v1/node/undrain", nil, &s); err != nil {
 				return err
 			}
 			return printNamed(c, s, "node %d is open to clients", s.Node)

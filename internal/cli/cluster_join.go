@@ -80,7 +80,6 @@ func showBootstrapped(c *cobra.Command, cluster *node.Bootstrapped, data string)
 	fingerprint := hex.EncodeToString(cluster.Authority[:])
 	shown := map[string]any{
 		"cluster": hex.EncodeToString(cluster.Cluster[:]), "node": cluster.Node, "ca_fingerprint": fingerprint,
-		"authority": fingerprint, // the old name
 	}
 	if cluster.User != "" {
 		shown["user"], shown["password"] = cluster.User, string(cluster.Password)

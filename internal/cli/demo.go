@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cli/demo"
 	"github.com/oncemq/oncemq/internal/cli/terminal"
 	"github.com/oncemq/oncemq/internal/config"
@@ -102,7 +101,7 @@ func runDemo(c *cobra.Command, cfg demo.Config, asJSON bool) error {
 		return fmt.Errorf("the demo could not run: %w", err)
 	}
 	if asJSON {
-		if err := json.NewEncoder(c.OutOrStdout()).Encode(admin.WithPlainKeys(res)); err != nil {
+		if err := json.NewEncoder(c.OutOrStdout()).Encode(res); err != nil {
 			return err
 		}
 	} else if _, err := res.WriteTo(out); err != nil {

@@ -17,7 +17,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cli/terminal"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
@@ -51,9 +50,9 @@ func withOutput(c *cobra.Command) *cobra.Command {
 func show(c *cobra.Command, v any, text func(io.Writer) error) error {
 	switch out := c.OutOrStdout(); flagOf(c, "output") {
 	case "json":
-		return json.NewEncoder(out).Encode(admin.WithPlainKeys(v))
+		return json.NewEncoder(out).Encode(v)
 	case "yaml":
-		return writeYAML(out, admin.WithPlainKeys(v))
+		return writeYAML(out, v)
 	default:
 		return text(out)
 	}
@@ -82,7 +81,7 @@ func viaJSON[T any](v any) (x T) {
 	if x, ok := v.(T); ok {
 		return x
 	}
-	text, _ := json.Marshal(admin.WithPlainKeys(v)) // v was decoded from JSON, or is made to be encoded
+	text, _ := json.Marshal(v) // v was decoded from JSON, or is made to be encoded
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
 	_ = d.Decode(&x)

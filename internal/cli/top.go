@@ -24,7 +24,7 @@ type queueRates struct {
 	admin.Queue
 	In             uint64 `json:"in/s"`
 	Out            uint64 `json:"out/s"`
-	RedeliveryRate uint64 `json:"again/s"`
+	RedeliveryRate uint64 `json:"redelivered/s"`
 }
 
 // rates remembers the previous sample.

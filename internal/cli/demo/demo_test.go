@@ -91,7 +91,7 @@ func TestResultHasExactlyTheDocumentedKeys(t *testing.T) {
 	times := `{"n":0,"min":0,"median":0,"max":0}`
 	want := `{"kills":1,"pauses":0,"sent":0,"committed":0,"rolled_back":0,"unknown":0,` +
 		`"lost":0,"duplicated":0,"dead_lettered":0,` +
-		`"order_violations":0,"ledger_sum":0,"failover_ms":{"n":1,"min":2,"median":3,"max":4},"home_failover_ms":` +
+		`"order_violations":0,"ledger_sum":0,"failover_ms":{"n":1,"min":2,"median":3,"max":4},"client_node_failover_ms":` +
 		times + `,"pause_ms":` + times + `}`
 	if string(got) != want {
 		t.Errorf("got  %s\nwant %s", got, want)

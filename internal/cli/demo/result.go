@@ -21,7 +21,7 @@ type Result struct {
 	OrderViolations int    `json:"order_violations"`
 	LedgerSum       int64  `json:"ledger_sum"`
 	Failover        Millis `json:"failover_ms"`
-	HomeFailover    Millis `json:"home_failover_ms"`
+	HomeFailover    Millis `json:"client_node_failover_ms"`
 	Pause           Millis `json:"pause_ms"`
 	// Database is nil for a run without a database.
 	Database *DatabaseResult `json:"database,omitempty"`

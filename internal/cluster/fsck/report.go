@@ -13,12 +13,12 @@ type Report struct {
 	Directory string `json:"directory"`
 	// Intact is set if nothing is corrupt. Newer is set if a part was written by a newer version, so that this
 	// one cannot check it.
-	Intact bool `json:"sound"`
+	Intact bool `json:"intact"`
 	Newer  bool `json:"newer,omitempty"`
 
 	Node       uint64   `json:"node,omitempty"`
 	Cluster    string   `json:"cluster,omitempty"`
-	Timeline   uint16   `json:"history"`
+	Timeline   uint16   `json:"timeline"`
 	Generation uint32   `json:"generation"`
 	SafetyOff  bool     `json:"safety_off,omitempty"`
 	Voters     []uint64 `json:"voters,omitempty"` // the cluster's initial voters
@@ -26,7 +26,7 @@ type Report struct {
 	Log   *LogReport   `json:"log"`
 	State *StateReport `json:"state"`
 
-	Corruption []Corruption `json:"damage"`
+	Corruption []Corruption `json:"corruption"`
 	// Failure is the entry at which this version would stop the node, although the directory is intact.
 	Failure *rescue.Failure `json:"failure,omitempty"`
 	// Lost lists the data that the corruption has cost, Notes other findings, and Advice what is safe to do.
@@ -51,7 +51,7 @@ type LogReport struct {
 	Term            uint64  `json:"term"`
 	Vote            uint64  `json:"vote"`
 	Commit          uint64  `json:"commit"`
-	HardStateIntact bool    `json:"hard_state_sound"`
+	HardStateIntact bool    `json:"hard_state_intact"`
 	// LastTerm is the term of the last readable entry. Term can be higher, after elections without a winner.
 	LastTerm uint64 `json:"last_term"`
 }

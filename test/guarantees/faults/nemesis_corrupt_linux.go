@@ -129,7 +129,7 @@ func (x *Nemesis) drain(n *cluster.Node) func() {
 		x.sc.Until(testkit.Patience, fmt.Sprintf("node %d to be undrained", n.ID), func() bool {
 			ctx, cancel := context.WithTimeout(x.sc.ctx, time.Second)
 			defer cancel()
-			return x.call(n, "/api/v1/node/revive", nil) == nil && n.Node.WaitReady(ctx) == nil
+			return x.call(n, "/api/v1/node/undrain", nil) == nil && n.Node.WaitReady(ctx) == nil
 		})
 	})
 	if x.call(n, "/api/v1/node/drain", map[string]string{"over": "1s"}) != nil {

@@ -252,7 +252,7 @@ func (x *examiner) changeTheNode() {
 			x.field("cluster", backup), x.field("timeline", backup), x.field("created", backup)),
 		"DELETE connections/"+x.field("id", x.call("GET connections?where=user=q")), "DELETE leftovers/q",
 		"POST reload", "POST cluster/finalize", "POST cluster/set-time {}", `POST cluster/transfer {"to":1}`,
-		`POST node/rebalance {"over":"0s"}`, "POST node/undrain", "POST node/revive",
+		`POST node/rebalance {"over":"0s"}`, "POST node/undrain",
 	)
 }
 

@@ -61,7 +61,7 @@ func TestAccessTableOfTheAPI(t *testing.T) {
 			n.put(grants{}, "policies", "x")
 			n.put(admin.Access{}, "roles", "x")
 			n.put(map[string]any{"password": nil}, "users", "x")
-			permission, to := op.Extensions["x-right"].(string), op.Extensions["x-right-to"].(string)
+			permission, to := op.Extensions["x-permission"].(string), op.Extensions["x-permission-on"].(string)
 			if strings.Contains(path, "/bridge") && method != "GET" && (permission != "manage" || to != "$cluster") {
 				t.Errorf("%s %s needs only %s on %s", method, path, permission, to)
 			}

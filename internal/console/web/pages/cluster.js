@@ -45,7 +45,7 @@ function askUndrain(n) {
   ask({
     title: `Undrain ${nodeName(n)}`, label: "Undrain", about: "The node accepts clients again.",
     command: () => command("cluster undrain", [], { admin: thisNode() }),
-    run: () => change("POST", ["node", "revive"]).then(() => `${nodeName(n)} accepts clients again.`),
+    run: () => change("POST", ["node", "undrain"]).then(() => `${nodeName(n)} accepts clients again.`),
   });
 }
 

@@ -36,7 +36,7 @@ const asFacts = (entries) => facts(entries.map(([key, value]) => [key, mono(valu
  */
 async function load(queue, position) {
   const subscription = param("subscription");
-  const query = { incarnation: param("incarnation") || param("life"), subscription, "body-offset": param("offset") };
+  const query = { incarnation: param("incarnation"), subscription, "body-offset": param("offset") };
   /** @type {[API.MessageDetail, string]} */
   const [detail, lacking] = await Promise.all([
     get(["queues", queue, "previews", position], query), lacksForActions(queue)]);
