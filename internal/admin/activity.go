@@ -101,7 +101,7 @@ func showActivity(node uint64, all gateway.Activity, key string) (x activity) {
 		x.Transactions = showAll(all.Transactions, func(t *gateway.TxInfo) OpenTransaction {
 			open := OpenTransaction{
 				Owner: owner(t.Owner), Reason: t.Reason, Age: int(t.Age.Seconds()), Idle: int(t.Idle.Seconds()),
-				Sends: t.Sends, Holds: t.Holds,
+				Sends: t.Sends, Holds: t.Holds, Empty: len(t.Sends)+len(t.Holds) == 0 && t.Reason == "",
 			}
 			if !t.ID.IsZero() {
 				open.ID = t.ID.String()
@@ -130,9 +130,6 @@ func (x *activity) write(w http.ResponseWriter, r *http.Request, key string, mor
 		})
 		return writePageWith(w, r, key, "", x.Events, more)
 	default:
-		for i, t := range x.Transactions { // here, because an older node's part lacks the field
-			x.Transactions[i].Empty = len(t.Sends)+len(t.Holds) == 0 && t.Reason == ""
-		}
 		return writePageWith(w, r, key, "", x.Transactions, more)
 	}
 }
@@ -155,10 +152,7 @@ func (a *api) activityOf(ctx context.Context, node uint64, key string) (x activi
 	if err == nil {
 		err = json.Unmarshal(text, &x)
 	}
-	if err == nil && key == InspectionList && len(x.Resources) == 0 {
-		return a.activityOf(ctx, node, ResourcesList) // an older release answers an unknown list with nothing
-	}
-	if err == nil && key == ResourcesList && len(x.Resources) == 0 {
+	if err == nil && (key == ResourcesList || key == InspectionList) && len(x.Resources) == 0 {
 		err = errors.New("it runs an older version, which does not report its memory and disk to other nodes")
 	}
 	return x, err

@@ -69,7 +69,7 @@ func listProblems(a *api, w http.ResponseWriter, r *http.Request) error {
 
 // ProblemReasons is the part of the list of an address's problems that is not paged.
 type ProblemReasons struct {
-	// Reasons has the sentences that "why" prints about the address itself. An older node omits it.
+	// Reasons has the sentences that "why" prints about the address itself.
 	Reasons []string `json:"reasons"`
 }
 

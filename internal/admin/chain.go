@@ -42,7 +42,7 @@ type ChainQuery struct {
 }
 
 // Chain runs a search, and reports to progress unless that is nil. With a Failover, an interrupted search starts again
-// on another node. A node of v0.5 or earlier answers with status 404.
+// on another node.
 func (c Client) Chain(
 	ctx context.Context, q ChainQuery, progress func(searched, total uint64),
 ) (chain trace.Chain, err error) {

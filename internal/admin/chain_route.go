@@ -30,9 +30,6 @@ const (
 
 var browseEach = need{command.PermBrowse, toEach}
 
-// TextNeedsID is protocol: by this refusal, the command line recognizes a node that ignores a search for text.
-const TextNeedsID = "the parameter message-id is required"
-
 // chainQueryOf takes the ID from the query, because the audit log records paths.
 func chainQueryOf(r *http.Request, now time.Time) (trace.Query, error) {
 	who, query := callerOf(r), r.URL.Query()
@@ -44,7 +41,7 @@ func chainQueryOf(r *http.Request, now time.Time) (trace.Query, error) {
 	case err != nil:
 		return q, err
 	case q.ID == nil && q.Text == nil:
-		return q, errors.New(TextNeedsID + ", or else text")
+		return q, errors.New("the parameter message-id is required, or else text")
 	case q.ID != nil && q.Text != nil:
 		return q, errors.New("give either message-id or text")
 	case steps < 1 || steps > MaxChainSteps:

@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"reflect"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/security/auth"
@@ -57,6 +58,9 @@ type Client struct {
 	Waiting func(who string) (end func())
 	// Header is added to each request.
 	Header http.Header
+	// Recent, if not nil, makes the client refuse a node that is older than v0.9.0. It collects the addresses of the
+	// others, so that each is asked once.
+	Recent *sync.Map
 
 	// transport, if not nil, replaces the network.
 	transport http.RoundTripper

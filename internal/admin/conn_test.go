@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/testkit/bubble"
 )
 
@@ -64,13 +65,14 @@ func TestClosingAConnectionIsLeftToItsNodeIfPossible(t *testing.T) {
 
 func TestOnlyATransactionWithoutWorkOrFailureIsEmpty(t *testing.T) {
 	one := map[string]int{"q": 1}
-	x := activity{Transactions: []OpenTransaction{{Sends: one}, {Holds: one}, {Reason: "timeout"}, {ID: "idle"}}}
+	all := []gateway.TxInfo{{Sends: one}, {Holds: one}, {Reason: "timeout"}, {Idle: 7 * time.Second}}
+	x := showActivity(1, gateway.Activity{Transactions: all}, "transactions")
 	w := httptest.NewRecorder()
-	r := httptest.NewRequest(http.MethodGet, "/?where=empty=true&fields=id", nil)
+	r := httptest.NewRequest(http.MethodGet, "/?where=empty=true&fields=idle_s", nil)
 	if err := x.write(w, r, "transactions", nil); err != nil {
 		t.Fatal(err)
 	}
-	if got := strings.TrimSpace(w.Body.String()); got != `{"total":1,"transactions":[{"id":"idle"}]}` {
+	if got := strings.TrimSpace(w.Body.String()); got != `{"total":1,"transactions":[{"idle_s":7}]}` {
 		t.Error(got)
 	}
 }

@@ -110,7 +110,7 @@ func (d diagnosis) userRemoval(ctx context.Context) (any, error) {
 func (d diagnosis) trace(ctx context.Context) (any, error) {
 	id := d.query.Get("message-id")
 	if id == "" {
-		return nil, &StatusError{Code: http.StatusBadRequest, Text: TextNeedsID}
+		return nil, &StatusError{Code: http.StatusBadRequest, Text: "the parameter message-id is required"}
 	}
 	return d.by.Trace(ctx, d.from, id, d.query.Get("in"), d.scan)
 }

@@ -103,7 +103,8 @@ func changesOneNode(method, path string) bool {
 // conditional PUT would report failure for a change that succeeded, and a repeated POST would act twice.
 func (c Client) repeatable(method string) bool {
 	conditional := c.Header.Get("If-Match") != "" || c.Header.Get("If-None-Match") != ""
-	return method == http.MethodGet || method == http.MethodHead || (method == http.MethodPut && !conditional)
+	reads := method == http.MethodGet || method == http.MethodHead || method == http.MethodOptions
+	return reads || (method == http.MethodPut && !conditional)
 }
 
 // onAnyNode calls try with a client of one node, and again with others for as long as that is safe and useful.

@@ -52,10 +52,10 @@ func (h *QueueHistory) asQueue() Queue {
 	return Queue{Name: h.Name, Kind: KindQueue, Depth: h.Records, Bytes: h.Bytes}
 }
 
-// HistoryQueues returns the histories that have records, for [RiskOf]. A node of an earlier version has none.
+// HistoryQueues returns the histories that have records, for [RiskOf]. Below feature level 6 there are none.
 func HistoryQueues(ctx context.Context, api Client) ([]Queue, error) {
 	all, _, err := List[QueueHistory](ctx, api, Path("histories"), "histories", nil)
-	if status := StatusOf(err); status == http.StatusNotFound || status == http.StatusNotImplemented {
+	if StatusOf(err) == http.StatusNotImplemented {
 		return nil, nil
 	}
 	return showAll(all, (*QueueHistory).asQueue), err

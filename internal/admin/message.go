@@ -34,7 +34,7 @@ type Slice struct {
 	More bool   `json:"more"`
 	// Hidden reports that records were passed over which the caller may not read.
 	Hidden bool `json:"hidden,omitempty"`
-	// Narrowed confirms the parameters since, until, newest-first and subscription, which nodes up to v0.6 ignore.
+	// Narrowed confirms the parameters since, until, newest-first and subscription.
 	Narrowed bool `json:"narrowed,omitempty"`
 
 	Messages []Message `json:"-"`
@@ -284,8 +284,7 @@ type Browse struct {
 	Narrow   Narrowing
 }
 
-// Narrowing holds the parts of a Browse that nodes up to v0.6 ignore. With those, Client.Browse fails after its calls
-// of fn, unless this is zero.
+// Narrowing limits a Browse to a period or a subscription.
 type Narrowing struct {
 	// Since and Until are as in a ReplayRequest. They and NewestFirst need a history.
 	Since, Until string
@@ -317,9 +316,6 @@ func (c Client) Browse(ctx context.Context, b Browse, fn func(*Message) error) (
 		}
 		return err
 	})
-	if err == nil && b.Narrow != (Narrowing{}) && !slice.Narrowed {
-		err = errors.New("this node is too old to browse by time or by subscription; upgrade it")
-	}
 	return slice, cmp.Or(stopped, err)
 }
 

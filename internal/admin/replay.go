@@ -54,7 +54,7 @@ func (c Client) Replay(
 }
 
 // UnreadWarning returns a sentence if a queue has no consumers and a route moves its messages on, because moved and
-// replayed messages take no routes. It returns "" otherwise, or if the node is too old or hides the queue.
+// replayed messages take no routes. It returns "" otherwise, or if the node hides the queue.
 func UnreadWarning(ctx context.Context, from Source, queue string) string {
 	routes, _, err := List[Route](ctx, from, Path("routes"), "routes", url.Values{"where": {"from=" + queue}})
 	at := slices.IndexFunc(routes, func(r Route) bool { return !r.Copy })

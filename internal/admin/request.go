@@ -27,6 +27,9 @@ const escapedColon = "%3A"
 
 // open makes one request to c.Addr. Errors of the connection, also while the body is read, are a *url.Error.
 func (c Client) open(ctx context.Context, method, path string, body any) (*http.Response, error) {
+	if err := c.refuseOldNode(ctx, path); err != nil {
+		return nil, err
+	}
 	var connected atomic.Bool
 	ctx, cancel := context.WithCancelCause(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
@@ -59,6 +62,28 @@ func (c Client) open(ctx context.Context, method, path string, body any) (*http.
 	return nil, &StatusError{Code: resp.StatusCode, Text: cmp.Or(reasonOf(resp), resp.Status)}
 }
 
+// refuseOldNode applies Client.Recent before a request for path, because an old node would ignore some parameters. It
+// asks for a path that v0.9.0 has added. That needs no permission, and also works if the node's build names no version.
+func (c Client) refuseOldNode(ctx context.Context, path string) error {
+	recent := c.Recent
+	if recent == nil || !strings.HasPrefix(path, Path()) {
+		return nil
+	}
+	if _, asked := recent.Load(c.Addr); asked {
+		return nil
+	}
+	c.Recent = nil
+	_, err := c.callOnce(ctx, http.MethodOptions, Path("dead-letter-targets"), nil, nil)
+	switch StatusOf(err) {
+	case http.StatusNotFound:
+		return fmt.Errorf("%s is not a node of v0.9.0 or later: upgrade it first, or use its own oncemq", c.Addr)
+	case 0:
+		return err
+	}
+	recent.Store(c.Addr, true)
+	return nil
+}
+
 // reasonOf reads why a request failed from its response, or returns "".
 func reasonOf(resp *http.Response) string {
 	plain := strings.HasPrefix(resp.Header.Get("Content-Type"), "text/plain")
@@ -67,9 +92,9 @@ func reasonOf(resp *http.Response) string {
 		line, _, _ := strings.Cut(string(text), "\n")
 		return strings.TrimSuffix(resp.Status+": "+strings.TrimSpace(line), ": ")
 	}
-	var body struct{ Detail, Error string } // v0.1.0 uses the key "error"
+	var body Problem
 	_ = json.NewDecoder(io.LimitReader(resp.Body, maxResponse)).Decode(&body)
-	return cmp.Or(body.Detail, body.Error)
+	return body.Detail
 }
 
 func (c Client) newRequest(ctx context.Context, method, path string, body any) (*http.Request, error) {

@@ -126,14 +126,8 @@ func (c *call) put(kind, path string, body any) error {
 	if !c.is("new") {
 		return c.do(http.MethodPut, path, body, nil)
 	}
-	// The first release ignores If-None-Match, so the object is read first.
-	err := c.get(path, nil)
-	if status := admin.StatusOf(err); status == http.StatusNotFound || status == http.StatusForbidden {
-		if err = c.api.OnlyNew().Call(c.Context(), http.MethodPut, path, body, nil); err == nil {
-			return nil
-		}
-	}
-	if err == nil || admin.StatusOf(err) == http.StatusPreconditionFailed {
+	err := c.api.OnlyNew().Call(c.Context(), http.MethodPut, path, body, nil)
+	if admin.StatusOf(err) == http.StatusPreconditionFailed {
 		return fmt.Errorf("%s %s already exists, and was not changed; leave out --new to replace it", kind, c.args[0])
 	}
 	return err

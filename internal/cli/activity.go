@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"io"
-	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -34,17 +33,14 @@ func linkCommand() *cobra.Command {
 // or transactions.
 func activityLister(key, about, columns string) *cobra.Command {
 	c := listing(about+aboutActivity, columns, nil, func(c *call, query url.Values) (shown, total int, err error) {
-		if !c.is("local") {
-			list, err := c.clusterActivity(key, query)
-			if err == nil {
-				return len(list.rows), list.total, list.show(c, key, columns)
-			}
-			if admin.StatusOf(err) != http.StatusNotFound {
-				return 0, 0, err
-			}
-			c.PrintErrln("warning: this node runs an older version, which lists only its own clients")
+		if c.is("local") {
+			return c.showList("node/"+key, columns, query)
 		}
-		return c.showList("node/"+key, columns, query)
+		list, err := c.clusterActivity(key, query)
+		if err != nil {
+			return 0, 0, err
+		}
+		return len(list.rows), list.total, list.show(c, key, columns)
 	})
 	c.Flags().Bool("local", false, "list only the clients of the node that answers")
 	return c

@@ -21,9 +21,6 @@ func (c *call) queue(name string) (q admin.Queue, err error) {
 // address returns the address of that name, which must be of the given kind.
 func (c *call) address(kind, name string) (q admin.Queue, err error) {
 	err = c.get(addressPath(kind, name), &q)
-	if err == nil && q.Kind != kind { // nodes of earlier versions ignore the parameter
-		err = admin.WrongKind(name, q.Kind, kind)
-	}
 	return q, err
 }
 

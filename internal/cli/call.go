@@ -226,10 +226,6 @@ func listing(
 				query.Set("fields", strings.Join(strings.Fields(usual), ","))
 			}
 			shown, total, err := display(c, query)
-			if admin.StatusOf(err) == http.StatusBadRequest && query.Has("fields") {
-				query.Del("fields") // an older node refuses a column that it lacks, which then stays empty
-				shown, total, err = display(c, query)
-			}
 			if err == nil && total > shown && !c.is("watch") {
 				c.PrintErrf("showing %d of %d; --limit 0 shows all\n", shown, total)
 			}

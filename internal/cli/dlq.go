@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -50,7 +49,7 @@ func listDeadLetterQueues(c *call, query url.Values) (shown, total int, err erro
 		return 0, 0, err
 	}
 	targets, _, err := admin.List[admin.Queue](c.Context(), c.api, admin.Path("dead-letter-targets"), "queues", nil)
-	if err != nil && admin.StatusOf(err) != http.StatusNotFound { // an older node lacks the list
+	if err != nil {
 		return 0, 0, err
 	}
 	answer := object{"queues": rows}

@@ -4,6 +4,5 @@
 // The package parses arguments, validates them, waits and prints. The exit status is 0 for success, 1 for a
 // failure, 2 for wrong usage or a failed check, and 3 for a check that could not be run.
 //
-// Commands also work with nodes of earlier releases, so they use the old names of routes and JSON keys in their
-// requests. Only cmd/oncemq calls this package.
+// Commands work with nodes from v0.9.0, and those for an upgrade with any node. Only cmd/oncemq calls this package.
 package cli

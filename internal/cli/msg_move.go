@@ -140,7 +140,7 @@ func (x *mover) flush(incarnation uint64) error {
 			return err
 		case errors.Is(err, errFull), errors.Is(err, errDisplaces):
 			x.closed[d] = err
-		case d.subscription != "" && (status == http.StatusNotImplemented || status == http.StatusBadRequest):
+		case d.subscription != "" && status == http.StatusNotImplemented:
 			x.closed[d] = nil
 			x.PrintErrf("warning: dead letters of topic %s were skipped: this needs feature level 3; "+
 				"upgrade all nodes, then run \"oncemq cluster finalize\"\n", quoteIfUnsafe(d.address))
@@ -205,7 +205,7 @@ func (c *call) moveOnce(queue string, m admin.Move) (done admin.Moved, err error
 	}
 	path := admin.Path("queues", queue, "move")
 	if c.Name() == "recv" {
-		path += "?consumed=true" // a parameter, because released nodes refuse an unknown key
+		path += "?consumed=true"
 	}
 	err = c.do(http.MethodPost, path, m, &done)
 	if err == nil && done.Full {

@@ -165,7 +165,7 @@ func TestWaitsAreAnnounced(t *testing.T) {
 	t.Cleanup(func() { _ = frozen.Close() })
 	addr := frozen.Addr().String()
 	for _, tc := range []struct{ line, notice, then string }{
-		{"msg send q pears --admin " + addr, "waiting for " + addr, "may have taken effect"},
+		{"cluster step-down --admin " + addr, "waiting for " + addr, "may have taken effect"},
 		{"msg import q --url " + addr, "waiting for " + addr, "interrupted"},
 		{"check ready --wait 1h --admin " + deadAddr, "waiting for the check to pass", ""},
 		{"msg send q --admin " + addr, "waiting for standard input", "interrupted"},

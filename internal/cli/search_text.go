@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"regexp"
@@ -29,9 +28,6 @@ func (c *call) searchText(q admin.ChainQuery) (trace.Chain, error) {
 		return trace.Chain{}, err
 	}
 	found, err := c.chain(q)
-	if err != nil && strings.Contains(err.Error(), admin.TextNeedsID) { // an older node ignores the text
-		err = errors.New("this node is too old to search for text; upgrade it")
-	}
 	for _, skipped := range found.NotSearched {
 		c.PrintErrln("not searched:", skipped.Error)
 	}

@@ -7,9 +7,11 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -38,6 +40,9 @@ var targetFlags = [][2]string{
 
 // adminTimeout is how long a node's admin API may be silent.
 const adminTimeout = 15 * time.Second
+
+// forUpgrades matches the commands that an upgrade needs, which therefore accept a node of any release.
+var forUpgrades = regexp.MustCompile(`^oncemq (cluster|backup|check cluster)\b`)
 
 // reach says which of a target's nodes may answer a command.
 type reach int
@@ -182,6 +187,9 @@ func clientOf(c *cobra.Command) (admin.Client, error) {
 	}
 	api := admin.Client{Addr: nodes[0].Addr, TLS: nodes[0].TLS, Token: nodes[0].Token, Timeout: adminTimeout}
 	api.User = nodes[0].User
+	if !forUpgrades.MatchString(c.CommandPath()) {
+		api.Recent = new(sync.Map)
+	}
 	api.Waiting = func(who string) func() {
 		return waiting(c.ErrOrStderr(), func() string { return who + " to answer" })
 	}

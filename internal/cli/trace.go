@@ -95,8 +95,8 @@ func (c *call) chain(q admin.ChainQuery) (trace.Chain, error) {
 
 func (c *call) search(q admin.ChainQuery) (traced, error) {
 	chain, err := c.chain(q)
-	// An older node lacks the route. A user who may browse nothing learns from the scan which queues it would need.
-	if status := admin.StatusOf(err); status == http.StatusNotFound || status == http.StatusForbidden || q.ID == "" {
+	// A user who may browse nothing learns from the scan which queues it would need.
+	if admin.StatusOf(err) == http.StatusForbidden || q.ID == "" {
 		return c.scanWaiting(q)
 	}
 	result := traced{Messages: []admin.MessageSummary{}, Chain: chain}
@@ -115,7 +115,7 @@ func (c *call) search(q admin.ChainQuery) (traced, error) {
 	return result, err
 }
 
-// scanWaiting browses each queue for the message ID, which works with every release.
+// scanWaiting browses each queue for the message ID.
 func (c *call) scanWaiting(q admin.ChainQuery) (traced, error) {
 	found, err := diagnose.Service{}.Trace(c.Context(), c.api, q.ID, q.In, admin.Scan{})
 	result := traced{found.Messages, trace.Chain{NotSearched: found.NotSearched}}

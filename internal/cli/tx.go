@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -58,14 +57,11 @@ func showTx(c *call) error {
 		return err
 	}
 	if outcome.State == command.TxOpen.String() {
-		outcome.Why = cmp.Or(outcome.Why, admin.WhyOpen) // an older node omits it
 		return c.details(outcome, "id state why")
 	}
 	if outcome.State != command.TxExpired.String() {
 		return c.details(outcome, "id state reason decided-at xid")
 	}
-	outcome.Why = cmp.Or(outcome.Why, "This node runs an older version, which does not report the reason.")
-	outcome.Retention = cmp.Or(outcome.Retention, admin.OutcomeRetention)
 	return c.details(outcome, "id state why retention")
 }
 

@@ -6,7 +6,6 @@ package definitions
 import (
 	"cmp"
 	"context"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -132,5 +131,5 @@ func (f *File) exportBridges(ctx context.Context, api admin.Client) error {
 			f.Bridges[b.Name] = b.BridgeSpec
 		}
 	}
-	return unless(http.StatusNotFound, err) // an older node has no bridges
+	return err
 }

@@ -35,7 +35,7 @@ type Change struct {
 	DropsMessages bool `json:"-"`
 	// Replaces is the old name of a renamed route. The next change removes it, unless the cluster has done so with this.
 	Replaces string `json:"-"`
-	// WithSource marks a route that the creation of its source has put already, unless the node is too old for that.
+	// WithSource marks a route that the creation of its source has put already.
 	WithSource bool `json:"-"`
 
 	routes    map[string]admin.RouteSpec // those that start at a new address
@@ -207,10 +207,7 @@ func (c *Change) Apply(ctx context.Context, api admin.Client) error {
 		return unless(http.StatusNotFound, api.Call(ctx, http.MethodDelete, path, nil, nil))
 	}
 	if c.routes != nil {
-		err := api.Call(ctx, http.MethodPut, path+"&routes=true", admin.FirstRoutes{Routes: c.routes}, nil)
-		if admin.StatusOf(err) != http.StatusBadRequest { // an older node does not know the parameter
-			return err
-		}
+		return api.Call(ctx, http.MethodPut, path+"&routes=true", admin.FirstRoutes{Routes: c.routes}, nil)
 	}
 	if c.Replaces != "" {
 		err := api.Call(ctx, http.MethodPut, path+"?replaces="+url.QueryEscape(c.Replaces), c.To, nil)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -22,7 +21,7 @@ func (f *File) exportRoutes(ctx context.Context, api admin.Client) error {
 			f.Queues = append(f.Queues, r.To)
 		}
 	}
-	return unless(http.StatusNotFound, err) // an older node has no routes
+	return err
 }
 
 func (p *parser) checkRoutes() {

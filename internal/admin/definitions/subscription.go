@@ -78,7 +78,7 @@ func (f *File) exportSubscriptions(ctx context.Context, api admin.Client) error 
 		}
 	}
 	slices.SortFunc(f.Subscriptions, Subscription.compare)
-	return unless(http.StatusNotFound, err) // an older node has no such list
+	return err
 }
 
 // whyNotExported says why the exported file could not create s in an empty cluster, or returns "". A prune keeps such a

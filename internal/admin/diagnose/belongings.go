@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/admin"
@@ -23,13 +22,10 @@ type Belongings struct {
 // ReadBelongings returns those that the caller may view. The conditions in where, such as user=shop, narrow the
 // subscriptions and transactions. With an error of from, it still returns what it could read.
 func ReadBelongings(ctx context.Context, from admin.Source, where ...string) (Belongings, error) {
-	subscriptions, err1 := listIfKnown[admin.Subscription](ctx, from, "subscriptions", where...)
-	transactions, err2 := listIfKnown[admin.Transaction](ctx, from, "transactions", where...)
-	routes, err3 := listIfKnown[admin.Route](ctx, from, "routes")
+	subscriptions, err1 := list[admin.Subscription](ctx, from, "subscriptions", where...)
+	transactions, err2 := list[admin.Transaction](ctx, from, "transactions", where...)
+	routes, err3 := list[admin.Route](ctx, from, "routes")
 	settings, _, err4 := admin.List[admin.Setting](ctx, from, admin.Path("node", "config"), "settings", nil)
-	if admin.StatusOf(err4) == http.StatusNotFound { // the node is too old
-		err4 = nil
-	}
 	b := Belongings{Subscriptions: subscriptions, Transactions: transactions, Routes: map[string]admin.RouteSpec{}}
 	for _, r := range routes {
 		b.Routes[r.Name] = r.RouteSpec

@@ -1,9 +1,9 @@
 // Package diagnose explains the state of a broker: why messages wait, why they were dead-lettered, where a message is,
 // and whether a node, a queue or the cluster is healthy.
 //
-// It reads only through an [admin.Source], changes nothing, and needs only operations that the first release has. A
-// node runs it to answer the diagnosis routes of the admin API. The command line runs it against a remote node, so its
-// commands also work with older nodes, fail over in the middle of a scan, and can report a node that is down.
+// It reads only through an [admin.Source], and changes nothing. A node runs it to answer the diagnosis routes of the
+// admin API. The command line runs it against a remote node, so its commands fail over in the middle of a scan, and can
+// report a node that is down.
 package diagnose
 
 import (

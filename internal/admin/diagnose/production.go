@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"fmt"
 	"net"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -85,11 +84,7 @@ func (p Production) Check(ctx context.Context, from admin.Source) admin.Finding 
 		return Failed("production", withMissingPeers(ctx, from, err))
 	}
 	type page struct{ Resources []admin.Resources }
-	path := admin.Path("cluster", admin.ResourcesList)
-	answers, err := get[page](ctx, from, path+"?inspect=true")
-	if admin.StatusOf(err) == http.StatusBadRequest { // an older node does not know the parameter
-		answers, err = get[page](ctx, from, path)
-	}
+	answers, err := get[page](ctx, from, admin.Path("cluster", admin.ResourcesList)+"?inspect=true")
 	if err != nil {
 		return Failed("production", err)
 	}
@@ -105,10 +100,8 @@ func (p Production) survey(cluster admin.Cluster, answers []admin.Resources) *su
 		m.Name = cmp.Or(m.Name, fmt.Sprint("node ", m.Node))
 		at := slices.IndexFunc(answers, func(r admin.Resources) bool { return r.Node == m.Node })
 		m.Up = m.Up && at >= 0 && !answers[at].Behind
-		if at >= 0 && answers[at].Setup != nil {
-			older := &admin.Inspection{StartUnknown: "it or the node that was asked runs an older release"}
-			inspection := cmp.Or(answers[at].Inspection, older)
-			s.nodes = append(s.nodes, surveyedNode{*m, answers[at].Setup, inspection, answers[at].MemoryLimit})
+		if at >= 0 && answers[at].Setup != nil && answers[at].Inspection != nil {
+			s.nodes = append(s.nodes, surveyedNode{*m, answers[at].Setup, answers[at].Inspection, answers[at].MemoryLimit})
 		} else {
 			s.silent = append(s.silent, m.Name)
 		}

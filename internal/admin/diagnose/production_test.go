@@ -90,19 +90,8 @@ func TestProductionCheckFindsEachMistakeAlone(t *testing.T) {
 
 func TestProductionCheckDoesNotPassANodeThatReportsNothing(t *testing.T) {
 	r := goodReports()
-	r.nodes[1].Setup = nil // as from an older release
+	r.nodes[1].Inspection = nil // as from an older release
 	if f := r.check(); f.Status != admin.CheckUnknown {
-		t.Errorf("%v", f)
-	}
-}
-
-func TestProductionCheckPassesDuringAnUpgradeAndSaysWhatItLeftOut(t *testing.T) {
-	r := goodReports()
-	r.nodes[1].Inspection = nil
-	f := r.check()
-	part := f.Parts[len(f.Parts)-1]
-	if f.Status != admin.CheckOK || !strings.Contains(f.Text, "not checked: restart") ||
-		part.Status != admin.CheckUnknown || !strings.HasPrefix(part.Text, "mq2") {
 		t.Errorf("%v", f)
 	}
 }

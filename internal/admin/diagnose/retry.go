@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -14,15 +13,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
-
-// retriesOf returns the first page of an address's retries. An older node reports nothing.
-func retriesOf(ctx context.Context, from admin.Source, name string) (admin.WaitingRetries, error) {
-	page, err := get[admin.WaitingRetries](ctx, from, admin.Path("queues", name, "retries"))
-	if admin.StatusOf(err) == http.StatusNotFound {
-		return admin.WaitingRetries{}, nil
-	}
-	return page, err
-}
 
 // LevelOf returns the cluster's feature level, or 0 if the caller may not view it.
 func LevelOf(ctx context.Context, from admin.Source) uint32 {

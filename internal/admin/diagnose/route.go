@@ -1,7 +1,6 @@
 package diagnose
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -16,7 +15,7 @@ import (
 // The notes are those reasons that keep no message in the address.
 func routeReasons(ctx context.Context, from admin.Source, name string) (reasons, notes []string, err error) {
 	routes, err := routesAround(ctx, from, name)
-	if err != nil && admin.StatusOf(err) != http.StatusNotFound { // an older node has no routes
+	if err != nil {
 		return nil, nil, err
 	}
 	for _, r := range routes {
@@ -89,9 +88,7 @@ func suspensionNote(ctx context.Context, from admin.Source) string {
 
 func describeRoute(r *admin.Route) string {
 	if r.State == admin.RouteSuspended {
-		all := fmt.Sprintf("consume and manage on %q, and send on %q", r.From, r.To) // an older node does not say which
-		return fmt.Sprintf("route %s is suspended: its owner %s needs %s", r.Name, r.Owner,
-			cmp.Or(strings.Join(r.Lacks, ", "), all))
+		return fmt.Sprintf("route %s is suspended: its owner %s needs %s", r.Name, r.Owner, strings.Join(r.Lacks, ", "))
 	}
 	verb := "moves"
 	if r.Copy {

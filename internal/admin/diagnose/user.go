@@ -26,7 +26,7 @@ func (Service) UserRemoval(ctx context.Context, from admin.Source, user string) 
 		return admin.UserRemoval{},
 			&admin.StatusError{Code: http.StatusNotFound, Text: fmt.Sprintf("there is no user %.300q", user)}
 	}
-	roles, err1 := listIfKnown[admin.Role](ctx, from, "roles")
+	roles, err1 := list[admin.Role](ctx, from, "roles")
 	owned, err2 := ReadBelongings(ctx, from, "user="+user)
 	r := owned.LeftBy(user)
 	if last, others := lastAdministrator(&users[at], users, roles); last {
@@ -34,15 +34,6 @@ func (Service) UserRemoval(ctx context.Context, from admin.Source, user string) 
 		r.Warnings = append(r.Warnings, lastAdministratorWarning(user, others))
 	}
 	return r, cmp.Or(err1, err2)
-}
-
-// listIfKnown is list, but returns no items if the node is too old to have that list.
-func listIfKnown[T any](ctx context.Context, from admin.Source, name string, where ...string) ([]T, error) {
-	all, err := list[T](ctx, from, name, where...)
-	if admin.StatusOf(err) == http.StatusNotFound {
-		return []T{}, nil
-	}
-	return all, err
 }
 
 // lastAdministrator reports whether user is an administrator, and no other administrator has a password or an

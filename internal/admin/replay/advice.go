@@ -11,7 +11,7 @@ import (
 
 // Advise replaces the Notes and Warnings of the last report of a dry run. q is its request for the history of source,
 // and times are written in zone. unread returns a warning if nobody reads a queue, or else "". A command calls Advise
-// too, because older nodes give no advice.
+// too, so that times are in its own zone.
 func (r *Report) Advise(source string, q *Request, zone *time.Location, unread func(queue string) string) {
 	show := func(t time.Time) string { return t.In(zone).Format(time.DateTime + "-07:00") }
 	r.Notes, r.Warnings = nil, nil

@@ -167,7 +167,7 @@ func populatedNode(t *testing.T, v version, client string) *readOnlyNode {
 func (n *readOnlyNode) startProxy(address string) {
 	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method != http.MethodGet && r.URL.Path != "/api/v1/definitions/diff" {
+		if r.Method != http.MethodGet && r.Method != http.MethodOptions && r.URL.Path != "/api/v1/definitions/diff" {
 			n.asked.Store(int32(askedToChange))
 			http.Error(w, "this test allows no changes", http.StatusMethodNotAllowed)
 			return

@@ -2,12 +2,10 @@ package compat
 
 import (
 	"context"
-	"net/http"
 	"regexp"
 	"testing"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -59,11 +57,8 @@ func TestTextsThatClientsParseAreKept(t *testing.T) {
 
 	cluster.CLI(t, c.Nodes[0].Admin, "", "queue", "create", "small", "max-messages=1")
 	err = sendInTx("small", 2, 1)
-	pin("the services of Go, Python and Node.js", err, `"small" is full`)
+	pin("the services of Go, and the released ones of Python and Node.js", err, `"small" is full`)
 	pin("Go, which cuts off the start, and msg import", err, `oncemq: resource limit: the queue`)
 
 	pin("Go and bridges", sendInTx("large", 65, 1<<20), `together are: too large$`)
-
-	err = admin.Call(ctx, c.Nodes[0].Admin, http.MethodGet, "/api/v1/trace/chain", nil, new(any))
-	pin("searches of the command line", err, `message-id is required`)
 }
