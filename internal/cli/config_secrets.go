@@ -92,3 +92,8 @@ func (f secretFile) create(dir string, owner int) error {
 	}
 	return errors.Join(os.Rename(temp.Name(), path), certs.SyncDir(dir))
 }
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}

@@ -19,8 +19,6 @@ import (
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/config"
-	"github.com/oncemq/oncemq/internal/input"
-	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
 // loginFlags are for the commands that connect over AMQP.
@@ -40,6 +38,7 @@ func withLogin(c *cobra.Command, urlFlag string) *cobra.Command {
 		c.PersistentFlags().String(f[0], "", f[1])
 	}
 	c.Flag("password-file").Usage += "; - is standard input"
+	c.PersistentFlags().Bool("keep-spaces", false, keepSpacesUsage)
 	c.SetGlobalNormalizationFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		if name == "url" || name == "urls" {
 			name = urlFlag
@@ -83,7 +82,7 @@ func brokerOf(c *cobra.Command, urlFlag string) (b broker, err error) {
 	b.login.Logger = slog.New(slog.DiscardHandler) // the commands report their own errors
 	b.login.Credentials.User = t["user"]
 	if file := t["password-file"]; file != "" {
-		if b.login.Credentials.Password, err = readSecret(c, file, input.Password); err != nil {
+		if b.login.Credentials.Password, err = passwordIn(c, file); err != nil {
 			return b, err
 		}
 	}
@@ -170,22 +169,9 @@ func onLoopback(addr string) bool { return config.Loopback("", addr) == nil }
 // reconnectTimeout is how long a command tries to replace a connection that it has lost.
 const reconnectTimeout = time.Minute
 
-// connect opens a connection. Spaces around the password in its file may be an accident or part of the stored password,
-// so it tries both, and leaves the one that works in b.login.
-func (b *broker) connect(c *cobra.Command) (*oncemq.Client, error) {
-	client, err := b.dial(c)
-	password := &b.login.Credentials.Password
-	refused := errors.Is(err, oncemq.ErrCredentials) || errors.Is(err, auth.ErrPassword)
-	if trimmed := input.Trim(*password); refused && trimmed != *password && trimmed != "" {
-		*password = trimmed
-		return b.dial(c)
-	}
-	return client, err
-}
-
-// dial makes one attempt to log in. Unlike oncemq.Dial, it gives up: after half of noticeDelay if nothing
+// connect makes one attempt to log in. Unlike oncemq.Dial, it gives up: after half of noticeDelay if nothing
 // listens at any address, and otherwise after adminTimeout.
-func (b *broker) dial(c *cobra.Command) (*oncemq.Client, error) {
+func (b *broker) connect(c *cobra.Command) (*oncemq.Client, error) {
 	ctx, cancel := context.WithTimeout(c.Context(), adminTimeout)
 	defer cancel()
 	// The address list may contain a password before an @.

@@ -47,7 +47,7 @@ func readContexts(c *cobra.Command) (*contexts, error) {
 }
 
 // resolved returns a copy of a context for use. Its values are cleaned, and a relative path is relative to the
-// contexts file, unless the file that it names exists only under the working directory.
+// contexts file.
 func (all *contexts) resolved(t target) target {
 	clean := target{}
 	for _, f := range slices.Concat(targetFlags, loginFlags) {
@@ -56,22 +56,14 @@ func (all *contexts) resolved(t target) target {
 		if value == "" || value == "-" || !strings.Contains(f[1], "`FILE`") {
 			continue
 		}
-		path, err := input.Path(value)
-		beside := filepath.Join(filepath.Dir(all.file), path)
-		switch {
-		case err != nil: // opening the file reports it
-		case filepath.IsAbs(path) || (exists(path) && !exists(beside)):
+		if path, err := input.Path(value); err == nil { // opening the file reports an error
+			if !filepath.IsAbs(path) {
+				path = filepath.Join(filepath.Dir(all.file), path)
+			}
 			clean[f[0]] = path
-		default:
-			clean[f[0]] = beside
 		}
 	}
 	return clean
-}
-
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
 }
 
 func (all *contexts) named(name string) (target, error) {

@@ -248,9 +248,9 @@ func TestStoredPasswordKeepsItsSpaces(t *testing.T) {
 	d := newDesk(t)
 	file := d.write(t, "spaced", " \"Köln\"\u00a0#1 \r\n")
 	d.must(t, "user add old --role client -c ~/node.yaml --keep-spaces --password-file "+file)
-	if _, err := d.login(t.Context(), "old", file); err != nil {
-		t.Error(err)
-	}
+	d.must(t, "msg import inbox --url "+d.url+" --user old --keep-spaces --password-file "+file)
+	_, err := d.login(t.Context(), "old", file)
+	wantRefusal(t, err, "--keep-spaces keeps them")
 	if _, err := d.login(t.Context(), "old", d.write(t, "trimmed", "\"Köln\"\u00a0#1\n")); err == nil {
 		t.Error("the password works without its spaces")
 	}

@@ -39,21 +39,29 @@ func tokenIn(c *cobra.Command, file string) (auth.Password, error) {
 	return auth.Password(token), err
 }
 
-// newPassword returns the password to store for a user: from --password-file, or else from the terminal. Spaces around
-// a password in a file are nearly always an accident, so they are removed unless --keep-spaces is given.
+// newPassword returns the password to store for a user: from --password-file, or else from the terminal.
 func newPassword(c *call) (auth.Password, error) {
 	file := c.text("password-file")
 	if file == "" {
 		return promptTwice(c.Context(), ownTerminal, c.args[0])
 	}
-	line, err := readSecret(c.Command, file, input.Password)
+	password, err := passwordIn(c.Command, file)
+	return auth.Password(password), err
+}
+
+const keepSpacesUsage = "treat spaces around the password in --password-file as part of it"
+
+// passwordIn reads the file of --password-file. Spaces around the password are nearly always an accident, so they are
+// removed unless --keep-spaces is given.
+func passwordIn(c *cobra.Command, file string) (string, error) {
+	line, err := readSecret(c, file, input.Password)
 	trimmed := input.Trim(line)
 	switch {
-	case err != nil || trimmed == line || c.is("keep-spaces"):
-		return auth.Password(line), err
+	case err != nil || trimmed == line || flagOf(c, "keep-spaces") == "true":
+		return line, err
 	case trimmed == "":
 		return "", fmt.Errorf("%w: %s: line 1 has only spaces; put the password there", config.ErrUsage, file)
 	}
 	c.PrintErrf("warning: %s: the spaces around the password are not part of it; --keep-spaces keeps them\n", file)
-	return auth.Password(trimmed), nil
+	return trimmed, nil
 }

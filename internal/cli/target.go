@@ -75,11 +75,7 @@ func addTargetFlags(flags *pflag.FlagSet) {
 
 // flagOrEnv returns a flag's value, or else that of its environment variable.
 func flagOrEnv(c *cobra.Command, flag string) string {
-	text := os.Getenv(config.EnvName(flag))
-	if !exists(text) { // a file's name may have spaces around it
-		text = input.Clean(text)
-	}
-	return cmp.Or(flagOf(c, flag), text)
+	return cmp.Or(flagOf(c, flag), input.Clean(os.Getenv(config.EnvName(flag))))
 }
 
 // targetOf returns the flags and environment variables, merged with the context that applies.

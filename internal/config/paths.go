@@ -67,7 +67,7 @@ func (s Sources) directory() string {
 }
 
 func (v *Value) expanded(base string) (string, error) {
-	place, err := input.Expand(v.written)
+	place, err := input.Path(v.written)
 	if v.inFile && base != "" && place != "" && !filepath.IsAbs(place) {
 		place = filepath.Join(base, place)
 	}

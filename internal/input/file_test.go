@@ -133,7 +133,7 @@ func TestPath(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"~/mq": "/home/u/mq", ` "~/m q" `: "/home/u/m q", "a/~": "a/~", "-": "-", "": "",
-		"~/old": "~/old", "spaced ": "spaced ",
+		"~/old": "/home/u/old", "./~/old": "./~/old", "spaced ": "spaced",
 	} {
 		if got, err := Path(text); err != nil || got != want {
 			t.Errorf("%q: %q, %v; want %q", text, got, err, want)

@@ -8,21 +8,9 @@ import (
 	"strings"
 )
 
-// Path returns the file name that text represents. If a file has exactly that name, it is text itself. Otherwise it
-// is [Expand] of text.
-func Path(text string) (string, error) {
-	name, err := Expand(text)
-	if name != text {
-		if _, missing := os.Lstat(text); missing == nil {
-			return text, nil
-		}
-	}
-	return name, err
-}
-
-// Expand removes the spaces and quotes around a file name, and replaces a leading ~ or ~USER with the home directory.
+// Path removes the spaces and quotes around a file name, and replaces a leading ~ or ~USER with the home directory.
 // Shells do not expand ~ in files, in quotes or after --flag=.
-func Expand(text string) (string, error) {
+func Path(text string) (string, error) {
 	name := Clean(text)
 	rest, ok := strings.CutPrefix(name, "~")
 	if !ok {
