@@ -32,7 +32,7 @@ const (
 )
 
 var (
-	// Only the text names a full address if the node is v0.6.0 or older, or the handler has formatted the error with %v.
+	// Only the text names a full address if the handler has formatted the error with %v.
 	fullAddress = regexp.MustCompile(`("(?:[^"\\]|\\.)*") is full`)
 	temporaryID = regexp.MustCompile(`temp-(?:queue|topic):[^@]+`)
 )

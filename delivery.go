@@ -69,15 +69,7 @@ func newDelivery(r *Receiver, x *client.Delivery) (d *Delivery, expired bool, er
 		m.dropAnnotation(string(amqp.AnnotationLastError))
 	}
 	d.identify()
-	remaining := e.expiresIn
-	switch { // an older broker states only the remaining TTL
-	case remaining.Set:
-	case m.TTL > 0:
-		remaining = message.Some(m.TTL)
-	case m.ExpiresAt.After(x.Arrived): // otherwise the clocks disagree, and the broker would deliver it again
-		remaining = message.Some(m.ExpiresAt.Sub(x.Arrived))
-	}
-	return d, remaining.Set && time.Since(x.Arrived) >= remaining.V, nil
+	return d, e.expiresIn.Set && time.Since(x.Arrived) >= e.expiresIn.V, nil
 }
 
 // settle settles x with an outcome, and waits until that is applied.

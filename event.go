@@ -59,7 +59,6 @@ type TemporaryQueueRecreated struct {
 
 // SubscriptionRecreated reports that a receiver continues on a new subscription, and may have missed messages. The old
 // one ended while the client was disconnected, usually because it was not durable. The client also logs a warning.
-// Brokers up to v0.5.0 do not reveal this.
 type SubscriptionRecreated struct {
 	// Address is the receiver's topic.
 	Address string

@@ -110,7 +110,7 @@ func (r *Receiver) ignoredOption(source *amqp.Source) string {
 }
 
 // reportNewSubscription emits SubscriptionRecreated if the properties of the broker's Attach name another subscription
-// than those of its previous one. An older broker names none.
+// than those of its previous one. A link to a queue names none.
 func (r *Receiver) reportNewSubscription(properties message.Map) {
 	was, is := subscriptionID(r.granted), subscriptionID(properties)
 	if was != 0 && is != 0 && was != is && !r.closing {

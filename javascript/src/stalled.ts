@@ -1,6 +1,6 @@
 // Reply addresses that stay full. Waiting for one would let its caller stop a service.
 // docs/reference/delivery.md has the rule.
-import { describe, Refused } from "./errors.js";
+import { Refused } from "./errors.js";
 import { nameOf } from "./decide.js";
 import type { Result } from "./session.js";
 
@@ -12,9 +12,6 @@ const RETRY_EVERY_MS = 10_000;
 const LONGEST_PAUSE_MS = 300_000;
 /** How much longer than that pause attempts may be apart, and still count together. */
 const FORGOTTEN_AFTER_MS = 60_000;
-/** A node of v0.6.0 names a full address only in the text of its refusal. */
-const FULL_ADDRESS = /"((?:[^"\\]|\\.)*)" is full/g;
-const ESCAPE = /\\(u[0-9a-f]{4}|U00[0-9a-f]{6}|.)/g;
 
 /** What one worker knows of them. */
 export class StalledCallers {
@@ -45,15 +42,8 @@ export class StalledCallers {
   }
 }
 
-function saysFull(error: Error, address: string): boolean {
-  const { cause } = error;
-  if (cause instanceof Refused && cause.fullAddress) return names(cause.fullAddress, address);
-  return [...describe(error).matchAll(FULL_ADDRESS)].some(([, quoted]) => names(unquote(quoted), address));
-}
-
-function unquote(quoted: string): string {
-  return quoted.replace(ESCAPE, (_, code: string) =>
-    code.length > 1 ? String.fromCodePoint(parseInt(code.slice(1), 16)) : code);
+function saysFull({ cause }: Error, address: string): boolean {
+  return cause instanceof Refused && cause.fullAddress !== undefined && names(cause.fullAddress, address);
 }
 
 function names(name: string, address: string): boolean {

@@ -15,9 +15,6 @@ _STALLED_AFTER = 5.0  # seconds of failed attempts
 _RETRY_EVERY = 10.0
 _LONGEST_PAUSE = 300.0
 _FORGOTTEN_AFTER = 60.0  # how many seconds more than that pause attempts may be apart, and still count together
-# Nodes before v0.7.0 name a full address only in a refusal's text.
-_FULL_ADDRESS = re.compile(r'"((?:[^"\\]|\\.)*)" is full')
-_ESCAPE = re.compile(r"\\(u[0-9a-f]{4}|U00[0-9a-f]{6}|.)")
 
 
 class StalledCallers:
@@ -50,17 +47,10 @@ class StalledCallers:
 def _says_full(error: Exception, address: str) -> bool:
     if isinstance(error, ExceptionGroup):
         return any(_says_full(each, address) for each in error.exceptions)
-    if isinstance(error, Error) and error._full_address:
-        return _is_same(error._full_address, address)
-    return any(_is_same(_ESCAPE.sub(_unescape, quoted), address) for quoted in _FULL_ADDRESS.findall(str(error)))
+    return isinstance(error, Error) and bool(error._full_address) and _is_same(error._full_address, address)
 
 
 def _is_same(name: str, address: str) -> bool:
     if id := TEMPORARY_ID.search(name):
         return id[0] in address
     return name_of(name) == name_of(address)
-
-
-def _unescape(escape: re.Match[str]) -> str:
-    digits = escape[1][1:]
-    return chr(int(digits, 16)) if digits else escape[1]

@@ -55,16 +55,14 @@ class ClientTest(unittest.TestCase):
         wire.write()
         self.assertFalse(wire.has_output())
 
-    def test_full_address_is_known_by_its_field_or_by_its_text(self):
+    def test_full_address_is_known_by_its_field(self):
         cluster.run("policy", "set", self.name, "max-messages=1", "when-full=refuse")
         self.client.send(self.name, "fills it")
         with self.assertRaises(oncemq.RolledBack) as caught:
             self.client.send(self.name, "x")
-        only_text = oncemq.RolledBack(str(caught.exception))
         caught.exception.args = ("other words",)
-        for error in (caught.exception, only_text):
-            self.assertTrue(_stalled._says_full(error, "queue://" + self.name))
-            self.assertFalse(_stalled._says_full(error, "other"))
+        self.assertTrue(_stalled._says_full(caught.exception, "queue://" + self.name))
+        self.assertFalse(_stalled._says_full(caught.exception, "other"))
 
     def test_long_name_is_cut(self):
         with oncemq.connect(cluster.urls, name="till-" + "€" * 100_000):

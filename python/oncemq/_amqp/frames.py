@@ -35,7 +35,7 @@ _TRANSFER_LIST = b"\2\0\0\0\0\x53\x14\xd0"  # what lies between the sizes of the
 
 # Nearly all frames of a node have one of two forms, which a pattern reads much faster than a Reader.
 _NUMBER = rb"(\x43|\x52.|\x70....)"
-_TAG = rb"\xa0(\x15.{21}|\x14.{20})"  # with its length; older nodes add no flags
+_TAG = rb"\xa0(\x15.{21})"  # with its length
 _WHOLE_MESSAGE = re.compile(rb"\0\x53\x14\xc0.\x05%b%b%b\x43\x42" % (_NUMBER, _NUMBER, _TAG), re.DOTALL)
 _SUCCESS = re.compile(
     rb"\0\x53\x15\xc0.\x05\x41%b\x40\x41\0\x53(?:\x24\x45|\x33\xc0\x1b\x01\xa0\x18(.{24}))" % _NUMBER, re.DOTALL
@@ -57,7 +57,7 @@ class Condition(NamedTuple):
     description: str
     cause: str = ""
     full_address: str = ""
-    """The address of a send that it was too full for. Nodes before v0.7.0 name it only in the description."""
+    """The address of a send that it was too full for."""
 
 
 def uint(number: int) -> bytes:
