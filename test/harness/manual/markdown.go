@@ -67,8 +67,8 @@ func Parse(path, text string) Page {
 var details = []string{
 	"activemq", "artemis", "bridges", "clients", "command-line", "database-failover", "databases",
 	"delivery", "demo", "forwarding", "identity", "inbox-outbox", "logins", "message-states",
-	"old-metrics", "openmq", "permissions", "policies", "selectors", "slow-clients", "stomp", "subscriptions",
-	"transactions",
+	"openmq", "other-brokers-metrics", "permissions", "policies", "selectors", "slow-clients", "stomp",
+	"subscriptions", "transactions",
 }
 
 // Guides reads the pages that are written for users: the READMEs, the guides, and the pages of the reference that

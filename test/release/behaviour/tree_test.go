@@ -40,9 +40,10 @@ var upgraded = map[string][]string{
 	"test/guarantees/database/unconfirmed_test.go": {
 		"SELECT, DELETE ON oncemq_outbox", "SELECT, UPDATE, DELETE ON oncemq_outbox",
 	},
-	"test/guarantees/database/servers_test.go":      {"synchronous(off)", "synchronous(full)"},
-	"test/guarantees/database/mysql_server_test.go": {"at-trx-commit=2", "at-trx-commit=1"},
-	"test/operations/deployment/members_test.go":    {`m.ok("revive")`, `m.ok("undrain")`},
+	"test/guarantees/database/servers_test.go":        {"synchronous(off)", "synchronous(full)"},
+	"test/guarantees/database/mysql_server_test.go":   {"at-trx-commit=2", "at-trx-commit=1"},
+	"test/operations/deployment/members_test.go":      {`m.ok("revive")`, `m.ok("undrain")`},
+	"test/guarantees/faults/nemesis_corrupt_linux.go": {"node/revive", "node/undrain"},
 	// A test has that table too. They were apart only while a service's schema became the user's default one.
 	"oncesql/example_test.go": {`"seen", OutboxTable: "unsent"`, `"seen", OutboxTable: "pending"`},
 }
