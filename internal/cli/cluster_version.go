@@ -54,7 +54,7 @@ func finalize(c *call) error {
 	return show(c.Command, done, func(out io.Writer) error {
 		text := fmt.Sprintf("the cluster was at feature level %d and is at %d now\n", done.Was, done.Level)
 		if done.Was == done.Level {
-			text = fmt.Sprintf("the cluster is at feature level %d, the highest that this version supports\n", done.Level)
+			text = fmt.Sprintf("the cluster is at feature level %d, the highest that the answering node knows\n", done.Level)
 		}
 		_, err := io.WriteString(out, text)
 		return err
