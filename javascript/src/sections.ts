@@ -24,6 +24,8 @@ const VALUE = 0x77;
 const BY_NAME = new Map<unknown, number>([
   ["amqp:data:binary", DATA], ["amqp:amqp-sequence:list", SEQUENCE], ["amqp:amqp-value:*", VALUE],
 ]);
+/** The bytes that begin a section, by its code. */
+const HEADS: Record<number, Buffer> = {};
 const DURABLE = Buffer.of(0x41);
 const JMS_TYPE = "x-opt-jms-msg-type";
 const JMS_MAP = new TypedNumber("byte", 2);
@@ -48,7 +50,8 @@ export function encode(out: Outgoing): Buffer {
 }
 
 function section(code: number, value: Buffer): Buffer[] {
-  return [Buffer.from([0, 0x53, code]), value];
+  HEADS[code] ??= Buffer.of(0, 0x53, code);
+  return [HEADS[code], value];
 }
 
 function whole(name: string, value: number, least: number, most: number): number {
@@ -74,22 +77,21 @@ function header({ priority = 4, ttl }: Message): Buffer[] {
 
 function annotations({ message, trail }: Outgoing, writer: Writer): Buffer[] {
   const received = message[ORIGIN]?.annotations;
-  const entries = Object.entries({
-    "x-opt-oncemq-via": trail?.via,
-    "x-opt-oncemq-inbox-id": trail?.inboxId?.startsWith(`${idOf(message)} `) && trail.inboxId,
-    "x-opt-oncemq-inbox-notes": trail?.notes.join(" "),
-    "x-opt-oncemq-invented-id": trail?.inventedId,
-    [DELAY]: whole("delay", message.delay ?? 0, 0, MAX_DELAY),
-    // With these two, Python reads a datetime and a Decimal.
-    "x-opt-oncemq-datetimes": writer.hasDates || received?.["x-opt-oncemq-datetimes"],
-    "x-opt-oncemq-decimals": received?.["x-opt-oncemq-decimals"],
-    [JMS_TYPE]: isJmsMap(message.body) && JMS_MAP, // or Qpid JMS makes an ObjectMessage of it
-  }).filter(([, value]) => value);
-  const all = keptAnnotations(message);
-  for (const [name, value] of entries) {
-    if (!all.has(name)) all.set(name, [symbol(name), writer.value(value)]);
-  }
-  return all.size === 0 ? [] : section(ANNOTATIONS, map([...all.values()].flat()));
+  const kept = received && keptAnnotations(message);
+  const items = kept ? [...kept.values()].flat() : [];
+  const add = (name: string, value: unknown) => {
+    if (value && !kept?.has(name)) items.push(symbol(name), writer.value(value));
+  };
+  add("x-opt-oncemq-via", trail?.via);
+  add("x-opt-oncemq-inbox-id", trail?.inboxId?.startsWith(`${idOf(message)} `) && trail.inboxId);
+  add("x-opt-oncemq-inbox-notes", trail?.notes.join(" "));
+  add("x-opt-oncemq-invented-id", trail?.inventedId);
+  add(DELAY, whole("delay", message.delay ?? 0, 0, MAX_DELAY));
+  // With these two, Python reads a datetime and a Decimal.
+  add("x-opt-oncemq-datetimes", writer.hasDates || received?.["x-opt-oncemq-datetimes"]);
+  add("x-opt-oncemq-decimals", received?.["x-opt-oncemq-decimals"]);
+  add(JMS_TYPE, isJmsMap(message.body) && JMS_MAP); // or Qpid JMS makes an ObjectMessage of it
+  return items.length === 0 ? [] : section(ANNOTATIONS, map(items));
 }
 
 /** Returns the encoded annotations of a received message that are still true of this copy. */

@@ -189,8 +189,7 @@ export function binary(bytes: Uint8Array | ArrayBuffer): Buffer {
 }
 
 export function string(text: string): Buffer {
-  checkText(text);
-  return sized(STRING, Buffer.from(text));
+  return new Writer().value(text);
 }
 
 function checkText(text: string): void {
