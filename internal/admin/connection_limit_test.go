@@ -28,12 +28,12 @@ func TestConnectionLimitDisplacesUnauthenticatedClients(t *testing.T) {
 	dial := func(host byte) net.Conn {
 		c, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, host)}}).Dial("tcp", s.Addr().String())
 		testkit.Must(t, err)
-		t.Cleanup(func() { c.Close() })
+		t.Cleanup(func() { _ = c.Close() })
 		testkit.Must(t, c.SetDeadline(time.Now().Add(testkit.Patience)))
 		return c
 	}
 	served := func(c net.Conn) bool {
-		io.WriteString(c, "HEAD /api/v1/status HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer own\r\n\r\n")
+		_, _ = io.WriteString(c, "HEAD /api/v1/status HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer own\r\n\r\n")
 		answer := make([]byte, 4096)
 		n, _ := c.Read(answer)
 		return bytes.Contains(answer[:n], []byte("200 OK"))

@@ -106,7 +106,8 @@ func TestBackupsAreCreatedVerifiedAndRestored(t *testing.T) {
 		Bytes, Node, Entry uint64
 		Created            time.Time
 	}
-	if err := json.Unmarshal([]byte(out), &shown); err != nil || shown.File != in("b") || shown.Node != 1 || shown.Entry == 0 || len(shown.Cluster) != 32 || time.Since(shown.Created) > time.Hour {
+	if err := json.Unmarshal([]byte(out), &shown); err != nil || shown.File != in("b") || shown.Node != 1 ||
+		shown.Entry == 0 || len(shown.Cluster) != 32 || time.Since(shown.Created) > time.Hour {
 		t.Errorf("%s: %+v, %v", out, shown, err)
 	}
 

@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -56,7 +57,7 @@ func (s surface) addSchema(path string, node any) {
 			s.addSchema(path, item)
 		}
 	default:
-		s.add("%s = %v", path, node)
+		s.add("%s = %s", path, cmp.Or(fmt.Sprint(node), `""`)) // no line of the accepted breaks can end in a space
 	}
 }
 
