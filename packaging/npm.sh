@@ -12,6 +12,9 @@ sed "s/\"version\": .*/\"version\": \"$1\",/" package.json >"$work/package.json"
 ln -s "$root/.cache/stomp/node_modules" "$work"
 cd "$work"
 node_modules/.bin/tsc --project javascript
+# A declaration that names an internal type would fail in a program that checks its libraries.
+node_modules/.bin/tsc --noEmit --skipDefaultLibCheck --strict --module nodenext --target es2022 --types node \
+	javascript/lib/index.d.ts
 npm pkg delete scripts devDependencies # only an installation from git needs them
 npm pack --silent >&2
 mv oncemq-*.tgz "$target/oncemq-npm-$1.tgz"

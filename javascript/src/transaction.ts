@@ -54,7 +54,7 @@ export interface Transaction {
   rollback(): Promise<void>;
 }
 
-/** @internal What a worker gives to the transaction of a handler. */
+/** What a worker gives to the transaction of a handler. */
 export interface Job {
   session: Session;
   subject: Delivery;
@@ -62,7 +62,7 @@ export interface Job {
   askAhead(): void;
 }
 
-/** @internal */
+/** The Transaction that a program gets, with the calls that only this package makes. */
 export class Work implements Transaction {
   id: string | undefined;
   /** Whether the program has called rollback. */
