@@ -101,7 +101,7 @@ func showActivity(node uint64, all gateway.Activity, key string) (x activity) {
 		x.Transactions = showAll(all.Transactions, func(t *gateway.TxInfo) OpenTransaction {
 			open := OpenTransaction{
 				Owner: owner(t.Owner), Reason: t.Reason, Age: int(t.Age.Seconds()), Idle: int(t.Idle.Seconds()),
-				Sends: t.Sends, Holds: t.Holds, Empty: len(t.Sends)+len(t.Holds) == 0 && t.Reason == "",
+				Sends: t.Sends, Holds: t.Holds,
 			}
 			if !t.ID.IsZero() {
 				open.ID = t.ID.String()
@@ -130,6 +130,9 @@ func (x *activity) write(w http.ResponseWriter, r *http.Request, key string, mor
 		})
 		return writePageWith(w, r, key, "", x.Events, more)
 	default:
+		for i, t := range x.Transactions { // here, because the part of a node of v0.10.0 lacks the field
+			x.Transactions[i].Empty = len(t.Sends)+len(t.Holds) == 0 && t.Reason == ""
+		}
 		return writePageWith(w, r, key, "", x.Transactions, more)
 	}
 }
