@@ -147,18 +147,21 @@ func TestInboxesGoOnAfterAFailover(t *testing.T) {
 	cells.Wait()
 }
 
-// goRun runs a subtest at once, whatever -parallel says. A panic fails only that subtest. Otherwise it would stop the
-// shared servers before it is printed, and another subtest's panic could hide it.
+// goRun runs a subtest at once, whatever -parallel says.
 func goRun(group *sync.WaitGroup, t *testing.T, name string, test func(*testing.T)) {
-	group.Go(func() {
-		t.Run(name, func(t *testing.T) {
-			defer func() {
-				if cause := recover(); cause != nil {
-					t.Errorf("panic: %v\n%s", cause, debug.Stack())
-				}
-			}()
-			test(t)
-		})
+	group.Go(func() { runCell(t, name, test) })
+}
+
+// runCell runs a subtest beside others. A panic fails only that subtest. Otherwise it would stop the shared servers
+// before it is printed, and another subtest's panic could hide it.
+func runCell(t *testing.T, name string, test func(*testing.T)) {
+	t.Run(name, func(t *testing.T) {
+		defer func() {
+			if cause := recover(); cause != nil {
+				t.Errorf("panic: %v\n%s", cause, debug.Stack())
+			}
+		}()
+		test(t)
 	})
 }
 

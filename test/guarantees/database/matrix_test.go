@@ -129,7 +129,7 @@ func TestServiceMatrix(t *testing.T) {
 			slots <- struct{}{}
 			cells.Go(func() {
 				defer func() { <-slots }()
-				t.Run(w.String()+"/"+row.name, func(t *testing.T) { playCell(t, b, servers, w, row) })
+				runCell(t, w.String()+"/"+row.name, func(t *testing.T) { playCell(t, b, servers, w, row) })
 			})
 		}
 	}

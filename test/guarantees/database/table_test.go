@@ -102,7 +102,7 @@ func runColumn(t *testing.T, rows []scenario, create func(*testing.T) *cell) {
 		slots <- struct{}{}
 		cells.Go(func() {
 			defer func() { <-slots }()
-			t.Run(s.name, func(t *testing.T) {
+			runCell(t, s.name, func(t *testing.T) {
 				t.Log(s.promise)
 				c := create(t)
 				defer c.recordResult(s.name)
