@@ -14,7 +14,7 @@ import (
 // was committed. The error counts towards the redelivery limit, because another attempt would fail in the same way.
 //
 // In a transaction that the application has begun itself, go-sql-driver may report open rows as a lost connection.
-var ErrRowsOpen = errors.New("oncesql: sql.Rows are still open in the database transaction: close them first")
+var ErrRowsOpen = errors.New("oncesql: a query's rows are still open in the database transaction: close them first")
 
 // isBusy reports whether err is that of pgx or go-sql-driver for a connection with unread rows.
 func isBusy(err error) bool {

@@ -211,9 +211,9 @@ var errSecondTransaction = errors.New("oncesql: a service's transaction cannot b
 // A nil result means that the work is committed, and that a synchronous standby has it and all that fn has read.
 // After any error but [ErrCommitUnknown], nothing is committed, unless fn has ended the transaction itself.
 //
-// The transaction ends when ctx does, or after ServiceOptions.Timeout. If a statement has failed although fn returns
-// nil, the error is [ErrTxEnded]. Calling Transaction with the context of a handler or of another transaction is an
-// error.
+// The transaction ends when ctx does, or after ServiceOptions.Timeout, and the error then matches the context's. If a
+// statement has failed although fn returns nil, the error is [ErrTxEnded]. Calling Transaction with the context of a
+// handler or of another transaction is an error.
 func (s *Service[Tx]) Transaction(ctx context.Context, fn func(ctx context.Context, tx Tx) error) error {
 	return s.TransactionAt(ctx, s.core.opts.Isolation, fn)
 }
@@ -240,7 +240,7 @@ func (s *Service[Tx]) TransactionAt(
 		return core.call(ctx, tx, func(native any) error { return new(work).run(ctx, tx, backend.FuncOf(fn), native) })
 	}
 	options := t.optionsFor(level, core.opts.Timeout)
-	return t.inbox.inCheckedTx(ctx, core.pool.Pool(), options, commitRule{}, call, func(tx *transaction) error {
+	err = t.inbox.inCheckedTx(ctx, core.pool.Pool(), options, commitRule{}, call, func(tx *transaction) error {
 		if !tx.sends.hasSent.Load() {
 			if err := newEntry(t.inbox, core.name, "").confirmRepeat(ctx, tx); err != nil {
 				return err
@@ -251,6 +251,10 @@ func (s *Service[Tx]) TransactionAt(
 		}
 		return explainCommit(tx.commit(ctx))
 	})
+	if ended := ctx.Err(); err != nil && ended != nil && !errors.Is(err, ended) {
+		return fmt.Errorf("%w: %w", ended, err) // its end closes the connection, which looks like a fault of the network
+	}
+	return err
 }
 
 // explainCommit marks the error of a commit unless the database has refused that.

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -231,6 +232,17 @@ func TestAWaitForAGroupEndsWithAKnownOutcome(t *testing.T) {
 	cancel()
 	err := <-result
 	want(t, fmt.Sprint(err, " is a known failure"), err != nil && !errors.Is(err, oncesql.ErrCommitUnknown), true)
+	wantError(t, err, context.Canceled)
+}
+
+func TestATransactionThatItsContextEndsSaysSo(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	err := newPipelined(t).Transaction(ctx, func(context.Context, pgx.Tx) error {
+		cancel()
+		return net.ErrClosed // as from a statement that was running
+	})
+	wantError(t, err, context.Canceled)
+	wantError(t, err, net.ErrClosed)
 }
 
 // sendAtOnce makes 500 sends from as many goroutines, half of them with a group.
