@@ -22,6 +22,8 @@ const FEW_GROUPS = 20;
 const GROUP_PAUSE_MS = 100;
 /** How long a message may wait for the database's commit of the one before it. Another worker can then have it. */
 const AHEAD_MS = 2000;
+/** Above this utilization of the event loop, asking ahead fills no idle time, and only costs a write of its own. */
+const BUSY = 0.95;
 
 /** Handles one message. It may be async, and must await all of its work. */
 export type Handler<Body = unknown> = (tx: Transaction, message: Message<Body>) => unknown;
@@ -210,8 +212,10 @@ export class Worker {
     const { receiver } = subject;
     let timer: NodeJS.Timeout | undefined;
     let retracted: Promise<void> | undefined;
+    const began = performance.eventLoopUtilization();
     const askAhead = () => {
       if (stopping.passed || receiver.connection.ended.passed) return;
+      if (performance.eventLoopUtilization(began).utilization > BUSY) return;
       receiver.ask();
       timer = setTimeout(() => retracted = receiver.retract(), Math.min(AHEAD_MS, receiver.settleTimeout / 4));
     };

@@ -260,7 +260,30 @@ async function stateOf(queue) {
   return JSON.parse((await cli("queue", "info", queue, "-o", "json")).stdout);
 }
 
+/** @type {(t: TestContext, utilization: number) => void} */
+function setUtilization(t, utilization) {
+  t.mock.method(performance, "eventLoopUtilization", () => ({ idle: 0, active: 0, utilization }));
+}
+
+test("a worker whose event loop is busy fetches no message during a commit", async (t) => {
+  setUtilization(t, 1);
+  const all = await setUp(t);
+  const { service, name, admin, client, book, booked, count } = all;
+  const goOn = await stallCommits(all);
+  await admin.query("SELECT nextval('commits')");
+  service.handle(name, (tx, /** @type {string} */ account) => book(tx, account), { concurrency: 1 });
+  for (const body of ['"a"', '"b"']) await client.send(name, body);
+  suspendTimers(t, 2000);
+  await service.start();
+  await until(() => count(LOCKED));
+  const during = await stateOf(name);
+  goOn();
+  assert.equal(during.in_flight, 1);
+  await until(async () => await booked() === "a,b");
+});
+
 test("a worker fetches the next message during a commit, and keeps the order if that fails", async (t) => {
+  setUtilization(t, 0);
   const all = await setUp(t);
   const { service, name, client, book, booked, count } = all;
   const goOn = await stallCommits(all);
@@ -279,6 +302,7 @@ test("a worker fetches the next message during a commit, and keeps the order if 
 });
 
 test("no message waits behind a slow handler or a slow commit", async (t) => {
+  setUtilization(t, 0);
   const all = await setUp(t);
   const { service, name, client, book, booked, count, another } = all;
   const [goOn, began, bank] = [await stallCommits(all), gate(), gate()];
@@ -302,6 +326,7 @@ test("no message waits behind a slow handler or a slow commit", async (t) => {
 });
 
 test("a worker that has fetched a message ahead fetches no other while it handles that", async (t) => {
+  setUtilization(t, 0);
   const { service, name, client, book } = await setUp(t);
   const [began, bank] = [gate(), gate()];
   service.handle(name, (tx, account) => account === "a" ? book(tx, "a") : Promise.all([began.open(), bank.opened]),
@@ -315,6 +340,7 @@ test("a worker that has fetched a message ahead fetches no other while it handle
 });
 
 test("a stop starts no handler for a message that was fetched ahead", async (t) => {
+  setUtilization(t, 0);
   const all = await setUp(t);
   const { service, name, admin, client, book, booked, count, next } = all;
   const goOn = await stallCommits(all);
