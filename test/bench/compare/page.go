@@ -19,6 +19,11 @@ var pageTemplate string
 //go:embed failover.txt
 var failoverTable string
 
+// jobQueuesTable is the result of "make bench-job-queues".
+//
+//go:embed job-queues.txt
+var jobQueuesTable string
+
 // publish writes the results and the chart into dir, and the page beside it.
 func (r *results) publish(dir string) {
 	stored := string(must(json.Marshal(r)))
@@ -35,7 +40,8 @@ func (r *results) page(dir string) string {
 		"losses":  r.losses,
 		"join":    strings.Join,
 
-		"failoverTable": func() string { return failoverTable },
+		"failoverTable":  func() string { return failoverTable },
+		"jobQueuesTable": func() string { return jobQueuesTable },
 	}
 	var text strings.Builder
 	check(template.Must(template.New("page").Funcs(functions).Parse(pageTemplate)).Execute(&text, r))

@@ -72,7 +72,7 @@ def details(results):
 
 
 def summary(results):
-    """Returns one table of all ratios, with the losses in bold."""
+    """Returns the manual's table of ratios."""
     groups = group(results)
     settings = dict.fromkeys(result["setting"] for result in results)
     columns = [(language, setting) for language in LANGUAGES for setting in settings]

@@ -1,6 +1,7 @@
 """Compares the services with River, pg-boss, Graphile Worker and Procrastinate, in interleaved rounds.
 
-"make bench-job-queues" runs it. README.md has the method. A ratio above 1 means that the service is faster.
+"make bench-job-queues" runs it. docs/reference/benchmarks.md has the method. A ratio above 1 means that the service
+is faster.
 """
 
 import argparse
@@ -48,7 +49,7 @@ def parse_arguments():
     parser.add_argument("--port", type=int, default=12700, help="the first of 40 ports")
     parser.add_argument("--save", type=Path, help="append each result to this file")
     parser.add_argument("--show", type=Path, help="measure nothing, and use the results in this file")
-    parser.add_argument("--table", type=Path, help="write one table of all ratios to this file")
+    parser.add_argument("--table", type=Path, help="write the manual's table to this file")
     return parser.parse_args()
 
 

@@ -80,11 +80,13 @@ javascript-costs)
 	needs .cache/stomp/ready
 	process_test ./clients/javascript -v -timeout 0 -run '^$' -bench 'Encoding|Memory' -benchtime 1x
 	;;
-job-queues) # JOB_QUEUES can have the flags of run.py
+job-queues) # JOB_QUEUES can have the flags of run.py; without it, the manual's table is rewritten
 	use_binary
 	needs debian-postgres debian-python orms
 	# shellcheck disable=SC2086 # one word for each flag
-	PATH=$PWD/.cache/orms/node/bin:$PATH python3 -B test/bench/service/run.py ${JOB_QUEUES:-}
+	PATH=$PWD/.cache/orms/node/bin:$PATH python3 -B test/bench/service/run.py \
+		${JOB_QUEUES:---table test/bench/compare/job-queues.txt}
+	[ -n "${JOB_QUEUES:-}" ] || make compare PEERS= COMPARE="-parts none"
 	;;
 logins)
 	needs debian-directory
