@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import * as net from "node:net";
+import { performance } from "node:perf_hooks";
 import { test } from "node:test";
 import { CommitUnknown, readJson } from "oncemq";
 import pg from "pg";
