@@ -21,6 +21,8 @@ const (
 	// gatherFor is how long a relay rests after a batch that several senders may have filled in part, so that the next
 	// is larger. A service leaves as much time between its notifications.
 	gatherFor = 5 * time.Millisecond
+	// gatherAloneFor replaces it outside a service. A pass costs more there, because no statements share a round trip.
+	gatherAloneFor = 15 * time.Millisecond
 	// idlePassAfter is how long an idle relay without a floor only polls.
 	idlePassAfter = 30 * time.Second
 )
@@ -77,9 +79,9 @@ func (o *Outbox) Relay(ctx context.Context, c *oncemq.Client) error {
 		Outbox: o, resume: make(map[string]int64),
 		courier: courier{client: c, warn: o.warn, closed: make(map[string]closure)},
 	}
-	wake := make(chan struct{}, 1)
+	wake, gather := make(chan struct{}, 1), gatherAloneFor
 	if o.owner != nil {
-		wake = o.owner.news.wake
+		wake, gather = o.owner.news.wake, gatherFor
 	}
 	defer r.courier.close(ctx)
 	listening.Go(func() { r.listen(ctx, wake) })
@@ -101,7 +103,7 @@ func (o *Outbox) Relay(ctx context.Context, c *oncemq.Client) error {
 		case moved > 0 && !isWoken: // its writer may send more, and wakes nobody
 			rest = 0
 		case moved > 1:
-			_ = pause(ctx, gatherFor, nil)
+			_ = pause(ctx, gather, nil)
 		}
 		if r.blocked {
 			rest = min(rest, time.Until(r.retryAt))
