@@ -21,7 +21,7 @@ const (
 	// gatherFor is how long a relay rests after a batch that several senders may have filled in part, so that the next
 	// is larger. A service leaves as much time between its notifications.
 	gatherFor = 5 * time.Millisecond
-	// gatherAloneFor replaces it outside a service. A pass costs more there, because no statements share a round trip.
+	// gatherAloneFor replaces it outside a service, where smaller batches take too much CPU time from the workers.
 	gatherAloneFor = 15 * time.Millisecond
 	// idlePassAfter is how long an idle relay without a floor only polls.
 	idlePassAfter = 30 * time.Second
