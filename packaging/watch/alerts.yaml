@@ -197,7 +197,7 @@ groups:
         expr: >-
           (max without (reason) (max_over_time(oncemq:stall_age_seconds:overdue{reason=~"unread|behind"}[2m]))
           and on (job, namespace, service, queue) (max_over_time(oncemq_stall_max_age_seconds[2m])
-          or max_over_time(oncemq:stall_age_seconds:overdue[2m] offset 4m))
+          or max_over_time(oncemq:stall_age_seconds:overdue{reason!="paused"}[2m] offset 4m))
           or max without (instance, pod) (min_over_time(oncemq_queue_oldest_message_age_seconds{queue!~"DLQ[.].*"}[4m])
           and oncemq_queue_oldest_message_age_seconds unless on (instance) oncemq_attention_entries) > 900)
           unless on (job, namespace, service, queue, subscription)
@@ -217,6 +217,14 @@ groups:
           summary: >-
             Work waits in {{ $labels.queue }}{{ with $labels.subscription }}::{{ . }}{{ end }}, and none is finished.
           runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqworkstopped
+      - alert: OncemqQueuePaused
+        expr: max without (reason) (max_over_time(oncemq:stall_age_seconds:overdue{reason="paused"}[2m])) > 3600
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.queue }}{{ with $labels.subscription }}::{{ . }}{{ end }} is paused, and new work has waited for too long.
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqqueuepaused
       - alert: OncemqWorkLost
         expr: max without (instance, pod, reason) (max_over_time(oncemq_attention{reason="losing"}[2m]))
         for: 5m

@@ -134,7 +134,15 @@ var situations = map[string]func(*broker){
 		b.want("full q")
 		b.do(&command.QueuePause{Name: "q", Paused: true})
 		b.pass(time.Hour)
-		b.want()
+		b.want("full q")
+	},
+	"a pause excuses no hung consumer": func(b *broker) {
+		b.consume(command.LinkOpen{Address: "q"}, 1)
+		b.send("q", 2, body(1))
+		b.do(&command.QueuePause{Name: "q", Paused: true})
+		b.send("q", 1, body(1))
+		b.pass(time.Hour)
+		b.want("hung q", "paused q")
 	},
 	"a queue is full below max-bytes, also after a restart": func(b *broker) {
 		b.policy("q", command.MaxBytes, 10_000, command.FullRefuse)

@@ -42,6 +42,8 @@ func consumeCure(p *state.Problem, h *state.Holder) Cure {
 		reader = subscription(h)
 	}
 	switch {
+	case p.Paused:
+		return Cure{fmt.Sprintf("resume %q", p.Address), Command(KindOf(p)+" resume", p.Address)}
 	case h.Paused:
 		return Cure{"resume " + reader, subCommand("resume", p, h)}
 	case h.Depth > 0 && h.Waiting+h.InFlight+h.Retrying == 0:
@@ -88,6 +90,8 @@ func deleteCures(p *state.Problem) (cures []Cure) {
 func unsubscribeCures(p *state.Problem) (cures []Cure) {
 	for _, h := range p.Holders {
 		if h.Durable && h.Consumers == 0 {
+			cures = append(cures, Cure{Text: fmt.Sprintf("or, if its service was renamed, let that read %q again, and keep "+
+				"the inbox's name that it has used last, so that it repeats no work", "topic://"+p.Address+"::"+h.Name)})
 			text := fmt.Sprintf("or, if its subscriber has gone for good, delete %s with its messages", subscription(&h))
 			cures = append(cures, Cure{text, subCommand("rm", p, &h)})
 		}

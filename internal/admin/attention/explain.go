@@ -71,11 +71,16 @@ func (e *explanation) addAddress(q *state.Watched, all []state.Problem) {
 	if q.Topic && q.HeldBack {
 		awaited += ", or for disk space as dead letters"
 	}
-	e.addIf(q.Paused, "it is paused: %s", Command(KindOf(&state.Problem{Topic: q.Topic})+" resume", q.Name))
+	if q.Paused {
+		e.add(Cure{"it is paused", Command(KindOf(&state.Problem{Topic: q.Topic})+" resume", q.Name)})
+	}
 	e.addIf((q.Full || q.Refusing) && lacks(state.ProblemFull), "it is full, so sends are refused or held back")
 	e.addIf(q.Heaviest, "%q uses the most of the memory or disk space that is short", q.Name)
 	e.addIf(q.HeldBack && lacks(state.ProblemHeldBack),
 		"its senders are held back until it is consumed, or the cluster has room again")
+	e.addIf(q.Duplicates > 0, "since this node started, it has stored %d and skipped %s, the last %v ago; "+
+		"if those are no repeats, give each message its own duplicate ID",
+		q.Stored, counted(q.Duplicates, "duplicate"), seconds(q.LastDuplicate))
 	e.addIf(delayed > 0, "%d are waiting for %s", delayed, awaited)
 	e.addIf(q.Topic && q.Subscriptions == 0, "it has no direct subscriptions, so it stores nothing but scheduled messages")
 	e.addIf(q.Topic && !q.Paused && q.Depth > q.InFlight+q.Delayed,

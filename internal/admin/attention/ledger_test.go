@@ -37,7 +37,9 @@ type entry struct {
 	due, expires int64 // expires is 0 without a TTL
 	isRequest    bool
 	failed       bool
-	holder       *worker
+	// inPause and inOwnPause are true if it was sent during the present pause of its address, or of its subscription.
+	inPause, inOwnPause bool
+	holder              *worker
 }
 
 // ledger is the clients' record of one queue or subscription.
@@ -62,11 +64,12 @@ const (
 	oldWork       symptom = "old work"
 	lostWork      symptom = "lost work"
 	stoppedWork   symptom = "stopped work"
+	longPause     symptom = "a long pause"
 	blockedSender symptom = "blocked senders"
 )
 
 var (
-	stalls      = []symptom{oldWork, lostWork, stoppedWork}
+	stalls      = []symptom{oldWork, lostWork, stoppedWork, longPause}
 	allSymptoms = append([]symptom{blockedSender}, stalls...)
 )
 
@@ -76,9 +79,8 @@ var exemptions = []struct {
 	applies func(*ledger) bool
 	excuses []symptom
 }{
-	{"a paused queue or topic", func(l *ledger) bool { return l.paused }, allSymptoms},
+	{"a pause", func(l *ledger) bool { return l.paused || l.ownPause }, []symptom{oldWork, stoppedWork}},
 	{"a queue named DLQ.…", func(l *ledger) bool { return l.name == "DLQ.work" }, allSymptoms},
-	{"a paused subscription", func(l *ledger) bool { return l.ownPause }, stalls},
 	{"stall-time=0", func(l *ledger) bool { return l.stallTime == 0 }, stalls},
 	{"a temporary queue", func(l *ledger) bool { return l.temporary }, stalls},
 	{"a dead-letter-address", func(l *ledger) bool { return l.takesDeadLetters && !l.topic }, stalls},
@@ -112,7 +114,9 @@ func (l *ledger) excuse(s symptom, v verdict) verdict {
 type moment struct{ now, restarted int64 }
 
 func (l *ledger) judge(s symptom, at moment) verdict {
-	judge := map[symptom]func(moment) verdict{oldWork: l.judgeAge, lostWork: l.judgeLoss, stoppedWork: l.judgeStop}[s]
+	judge := map[symptom]func(moment) verdict{
+		oldWork: l.judgeAge, lostWork: l.judgeLoss, stoppedWork: l.judgeStop, longPause: l.judgePause,
+	}[s]
 	return l.excuse(s, judge(at))
 }
 
@@ -128,6 +132,11 @@ func (l *ledger) isOverdue(e *entry, at moment) bool { return at.now-e.due >= l.
 func (l *ledger) judgeAge(at moment) verdict {
 	isOld := slices.ContainsFunc(l.open, func(e *entry) bool { return l.isOverdue(e, at) })
 	return verdict{demands: isOld, forbids: !isOld}
+}
+
+func (l *ledger) judgePause(at moment) verdict {
+	waits := slices.ContainsFunc(l.open, func(e *entry) bool { return (e.inPause || e.inOwnPause) && l.isOverdue(e, at) })
+	return verdict{demands: waits, forbids: !waits}
 }
 
 // judgeLoss leaves open what depends on the exact window, which is 10 to 15 minutes, or on a share near a quarter.
@@ -160,6 +169,15 @@ func (l *ledger) judgeStop(at moment) verdict {
 			busy[e.group] = busy[e.group] || (l.serial && e.holder != nil)
 		}
 	}
+	overdueFailures := 0
+	for _, e := range l.open {
+		if e.failed && l.isOverdue(e, at) {
+			overdueFailures++
+		}
+	}
+	if overdueFailures > 1 {
+		return verdict{demands: at.now-at.restarted >= l.patience()}
+	}
 	for _, e := range l.open {
 		if e.failed || (l.serial && failing[e.group]) || !l.isOverdue(e, at) {
 			continue
@@ -185,11 +203,7 @@ func (l *ledger) expire(now int64) {
 	})
 }
 
-func (l *ledger) lose(now int64) {
-	if !l.paused && !l.ownPause {
-		l.lost = append(l.lost, now)
-	}
-}
+func (l *ledger) lose(now int64) { l.lost = append(l.lost, now) }
 
 func (l *ledger) finish(e *entry, now int64) {
 	l.open = slices.DeleteFunc(l.open, func(other *entry) bool { return other == e })

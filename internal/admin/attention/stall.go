@@ -27,6 +27,8 @@ func describeStall(p *state.Problem, program Program) string {
 	case p.Kind == state.ProblemLosing:
 		return fmt.Sprintf("%s has lost %d of its last %s, because their TTL ran out",
 			source, p.Lost, counted(uint64(p.Lost)+uint64(p.Consumed), "message"))
+	case p.Kind == state.ProblemPaused:
+		return fmt.Sprintf("%s is paused, and a message that has arrived since has waited for %v", source, age)
 	case p.Kind == state.ProblemHung:
 		return fmt.Sprintf("%s has left a delivery unsettled for %d s, and holds %d from %s",
 			client(p.Consumer, program), p.Age, p.Consumer.Held, source)
@@ -67,6 +69,7 @@ func causesOf(p *state.Problem) (causes []string) {
 			causes = append(causes, prefix+fmt.Sprintf(format, args...))
 		}
 	}
+	add(b.LastError != "", "a handler has returned a message with the error %q", b.LastError)
 	add(b.Reserved > 0, "%d are reserved for a disconnected client, for up to 60 s", b.Reserved)
 	add(b.Prepared > 0, "%d belong to transactions that are prepared or undecided: oncemq tx ls", b.Prepared)
 	add(h.Retrying > 0, "%d have failed and wait for a retry; once the cause has gone, you can end their delays%s: %s",
@@ -79,7 +82,8 @@ func causesOf(p *state.Problem) (causes []string) {
 		return causes
 	}
 	add(h.Consumers == 0, "no consumer is attached")
-	add(h.Consumers > 0 && b.Idle+b.Selective == 0, "its consumers have no credit: they are busy, stopped, or too few")
+	add(h.Consumers > 0 && b.Idle+b.Selective == 0 && b.LastError == "",
+		"its consumers have no credit: they are busy, stopped, or too few")
 	add(b.Selective > 0 && b.Idle == 0 && !b.Groups.Serial && !b.Groups.Halted,
 		"the consumers with credit have selectors that match no waiting message")
 	add(b.Refused > 0, "%d were settled as undeliverable-here, and only a new consumer gets them", b.Refused)
@@ -103,11 +107,14 @@ func stallCures(p *state.Problem, program Program, stallTime time.Duration) []Cu
 	case p.Kind == state.ProblemDropping, p.Kind == state.ProblemLosing:
 		cures := []Cure{consumeCure(p, h), {Text: "check that selectors match all messages, and that the TTL is enough"}}
 		return append(cures, relaxCures(p, "or, if nobody needs these messages, stop watching", "0")...)
+	case p.Kind == state.ProblemPaused:
+		longer := doubledTime(command.StallTime, max(seconds(p.Age), 13*time.Hour))
+		return append([]Cure{consumeCure(p, h)}, relaxCures(p, "or, if the pause is meant to last, allow that", longer)...)
 	case p.Kind == state.ProblemHung:
 		return hungCures(p, program, stallTime)
 	case p.Kind == state.ProblemLooping && p.Consumer.Fails:
 		return []Cure{{"move messages that keep failing to the dead-letter queue", update(p, "max-failures=10")}}
-	case p.Kind == state.ProblemLooping:
+	case p.Kind == state.ProblemLooping && p.Backlog.LastError == "":
 		return []Cure{{Text: "see that program's log: it releases the message, or its own sends are refused"}}
 	}
 	cures := backlogCures(p)
@@ -141,11 +148,12 @@ func doubledTime(s command.Setting, d time.Duration) string {
 func backlogCures(p *state.Problem) []Cure {
 	h, b := &p.Holders[0], p.Backlog
 	cures := []Cure{}
-	if h.Retrying > 0 {
+	if h.Retrying > 0 || b.LastError != "" {
 		cures = append(cures, Cure{Text: "remove the cause of the last errors"})
 	}
 	switch {
-	case b.Groups.Halted && b.Idle+b.Selective > 0: // the consumers are not what is missing
+	case b.Paused, b.Groups.Halted && b.Idle+b.Selective > 0: // the consumers are not what is missing
+	case b.LastError != "" && b.Stopped >= uint64(explainedAfter.Seconds()) && h.Consumers > 0: // nor if all fail
 	case b.Held > 0 && (b.Exclusive || (h.Waiting > 0 && b.Idle > 0)):
 		cures = append(cures, Cure{Text: "make the busy handlers faster, because more consumers would get nothing"})
 	case b.Held > 0 && h.Waiting == 0:

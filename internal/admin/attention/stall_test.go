@@ -1,11 +1,13 @@
 package attention
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/message"
 )
 
@@ -98,7 +100,7 @@ func TestAQueueOfExpiredMessagesStopsNoWorkAndItsCureHidesNoLoss(t *testing.T) {
 	b.want("losing orders")
 }
 
-func TestAPauseExcusesItsExpiriesAfterItHasEnded(t *testing.T) {
+func TestAPauseExcusesNoLoss(t *testing.T) {
 	b := newBroker(t, command.Level)
 	b.set("q", command.DefaultTTL, time.Second)
 	b.do(&command.QueueCreate{Name: "q"})
@@ -107,8 +109,79 @@ func TestAPauseExcusesItsExpiriesAfterItHasEnded(t *testing.T) {
 		b.send("q", 1, body(1))
 		b.pass(time.Minute)
 	}
-	b.do(&command.QueuePause{Name: "q"})
+	b.want("dropping q", "losing q")
+	b.wantWhy(map[string]int{"queue resume q": 1})
+}
+
+func TestAPauseIsListedOnlyForNewWork(t *testing.T) {
+	b := newBroker(t, command.Level)
+	b.send("q", 3, body(1))
+	b.do(&command.QueuePause{Name: "q", Paused: true})
+	b.Reload()
+	b.pass(time.Hour)
 	b.want()
+	b.send("q", 1, body(1))
+	b.pass(10 * time.Minute)
+	b.wantWhy(map[string]int{"has waited for 10m0s": 1, "queue resume q": 1, "start a consumer": 0})
+	b.set("q", command.StallTime, 26*time.Hour)
+	b.want()
+}
+
+func TestOneFailingMessageStopsNoWorkButTwoDo(t *testing.T) {
+	b := newBroker(t, command.Level)
+	b.do(&command.PolicyPut{Pattern: "q", Values: []command.PolicyValue{
+		{Setting: command.Groups, Number: command.GroupsSerial}, {Setting: command.RetryFor, Number: 86_400_000},
+	}})
+	b.consume(command.LinkOpen{Address: "q"}, 9)
+	for failing, group := range []string{"a", "b"} {
+		b.send("q", 3, append(message.AppendProperties(nil, &message.Properties{GroupID: group}), body(1)...))
+		b.held = b.held[len(b.held)-1:]
+		b.settleAs(command.Disposition{Outcome: command.Modified, Failed: true})
+		b.pass(time.Hour)
+		b.wantWhy(map[string]int{"no work has been finished": failing})
+	}
+}
+
+func TestWhyNamesTheErrorOfAMessageThatReturnsWithoutAFailure(t *testing.T) {
+	b := newBroker(t, command.Level)
+	b.consume(command.LinkOpen{Address: "q"}, 1)
+	b.send("q", 5, body(1))
+	var why message.MapBuilder
+	why.Text("x-opt-oncemq-last-error", "the database is read-only")
+	for range 30 {
+		b.pass(time.Second)
+		b.settleAs(command.Disposition{Outcome: command.Modified, Annotations: why.Bytes()})
+	}
+	b.wantWhy(map[string]int{"read-only": 1, "remove the cause": 1, "releases": 0, "add more": 0, "no credit": 0})
+}
+
+func TestWhyCountsSkippedDuplicates(t *testing.T) {
+	b := newBroker(t, command.Level)
+	id := message.AppendApplicationProperties(nil, message.Map{{Key: "_AMQ_DUPL_ID", Value: "order-undefined"}})
+	b.send("q", 1, append(id, body(1)...))
+	b.wantWhy(map[string]int{"duplicate": 0})
+	b.send("q", 7, append(id, body(1)...))
+	b.pass(time.Minute)
+	b.wantWhy(map[string]int{"stored 1 and skipped 7 duplicates, the last 1m0s ago": 1})
+}
+
+// A JMS client that rolls back also releases what it has prefetched.
+func TestAttemptsLeaveOutTheReturnsOfPrefetchedMessages(t *testing.T) {
+	b := newBroker(t, command.Level)
+	b.consume(command.LinkOpen{Address: "q"}, 3)
+	b.send("q", 3, body(1))
+	for _, failures := range []int{1, 1, 1, 3} {
+		for i := range 3 {
+			b.settleAs(command.Disposition{Outcome: command.Modified, Failed: i < failures})
+		}
+	}
+	var attempts []uint32
+	for _, r := range b.Machine.Retries("q").Describe(state.RetryPlace{}, 9, b.Now) {
+		attempts = append(attempts, r.Attempts)
+	}
+	if !slices.Equal(attempts, []uint32{4, 1, 1}) {
+		t.Errorf("the messages have had %v attempts", attempts)
+	}
 }
 
 func TestWorkStopsBehindAnyNumberOfWaitingMessages(t *testing.T) {
@@ -240,5 +313,5 @@ func TestAdviceForOneSubscriptionSilencesNoOther(t *testing.T) {
 	b.subscribe("q", "a")
 	b.send("q", 1, body(1))
 	b.pass(time.Hour)
-	b.wantWhy(map[string]int{"no consumer is attached": 1, "stall-time": 0})
+	b.wantWhy(map[string]int{"no consumer is attached": 1, "stall-time": 0, `"topic://q::a" again`: 1})
 }

@@ -289,10 +289,10 @@ func (w *workload) intervene() {
 		w.startWorker(l)
 	case n < 8 && len(w.workers) > 0:
 		w.stopWorker(pick(w, w.workers...))
-	case n == 8, n < 20 && w.paused:
+	case n == 8, n == 9, n < 14 && w.paused:
 		w.paused = !w.paused
 		w.do(&command.QueuePause{Name: w.name, Paused: w.paused})
-	case w.topic && (n == 20 || (n < 30 && l.ownPause)):
+	case w.topic && (n == 20 || (n < 25 && l.ownPause)):
 		l.ownPause = !l.ownPause
 		action := map[bool]command.SubscriptionAction{true: command.SubscriptionPause, false: command.SubscriptionResume}
 		id := w.Machine.SubscriptionsOf(w.name, w.Now)[slices.Index(w.ledgers, l)].ID
@@ -300,6 +300,12 @@ func (w *workload) intervene() {
 	case n == 30:
 		w.Reload()
 		w.restarted = w.Now
+	}
+	for _, l := range w.ledgers {
+		for _, e := range l.open {
+			e.inPause = e.inPause && l.paused
+			e.inOwnPause = e.inOwnPause && l.ownPause
+		}
 	}
 	w.collect()
 }
@@ -353,6 +359,7 @@ func (w *workload) sendOne() bool {
 	}
 	for _, l := range w.ledgers {
 		if !l.selectsEU || region == "EU" {
+			e.inPause, e.inOwnPause = l.paused, l.ownPause
 			l.open = append(l.open, new(e))
 			l.byPosition[firstPosition+uint64(w.sent)] = l.open[len(l.open)-1]
 			l.unsure = l.unsure || (l.ring && len(l.open) > l.maxMessages)
@@ -414,6 +421,7 @@ func (w *workload) compare() {
 		check(l, oldWork, l.judge(oldWork, at), isOld, isOld)
 		check(l, lostWork, l.judge(lostWork, at), shows("losing", "dropping"), shows("losing"))
 		check(l, stoppedWork, l.judge(stoppedWork, at), isStopped, isStopped)
+		check(l, longPause, l.judge(longPause, at), shows("paused"), shows("paused"))
 	}
 	isFull := slices.ContainsFunc(list, func(c Concern) bool { return c.Reason == "full" || c.Reason == "nearly-full" })
 	check(w.ledgers[0], blockedSender, w.judgeSenders(), isFull, isFull)

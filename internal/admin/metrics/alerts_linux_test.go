@@ -50,11 +50,13 @@ func TestEveryKindOfEntryRaisesAnAlertInTime(t *testing.T) {
 	}
 	const minutes = 22
 	kinds := problemKinds(t)
+	headStart := map[state.ProblemKind]uint64{state.ProblemPaused: 41} // in minutes
 	values := map[string][]string{}
 	for minute := range uint64(minutes) {
 		problems := []state.Problem{problem(state.ProblemBehind, "stopped", 60*minute, 60*minute)}
+		problems = append(problems, problem(state.ProblemPaused, "short pause", 60*(minute+38), 0))
 		for _, kind := range kinds {
-			problems = append(problems, problem(kind, string(kind), 60*minute, 0))
+			problems = append(problems, problem(kind, string(kind), 60*(minute+headStart[kind]), 0))
 		}
 		text := scrapeProblems(t, problems...)
 		for _, m := range regexp.MustCompile(`(?m)^(oncemq_(?:attention|stall).*) (.+)$`).FindAllStringSubmatch(text, -1) {

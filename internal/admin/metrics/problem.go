@@ -89,8 +89,8 @@ func (x *State) collectStalls(s series, named map[string]bool, entries map[probl
 		}
 	}
 	for l, age := range ages {
-		s.put("stall_age_seconds", "How long messages have been hung, looping, unread, behind or dropping, or all "+
-			"work has been stopped. A subscription is named once it needs attention.", float64(age), l.pairs()...)
+		s.put("stall_age_seconds", "How long messages have been hung, looping, unread, behind, dropping or paused, or "+
+			"all work has been stopped. A subscription is named once it needs attention.", float64(age), l.pairs()...)
 	}
 	for queue, limit := range limits {
 		s.put("stall_max_age_seconds", "The stall-time of a stalled queue or topic, if a policy sets it.",

@@ -376,6 +376,8 @@ const (
 	DeclaredSubscriptions Feature = Level11
 	// NamesakesAreRefused keeps a client from creating a durable subscription that its topic has for another user.
 	NamesakesAreRefused Feature = Level11
+	// PausesKnowNewWork stores with a pause where the messages begin that arrive during it.
+	PausesKnowNewWork Feature = Level11
 	// IDsFillMemory lifts the default limit of 20,000 duplicate IDs, and evicts those of the busiest address first.
 	IDsFillMemory Feature = Level11
 	// BodiesAreCompared makes a dead letter of a message with a used duplicate ID and another body; before, it is skipped.

@@ -95,8 +95,10 @@ type address struct {
 	traffic   Traffic
 	refused   *unmetDemand // nil if it has refused none; only monitoring reads it
 	lastLoop  *loop        // nil unless a message has looped; only monitoring reads it
-	gapEnd    int64        // see addresses_gap.go
-	deletedIn uint64       // index of the entry that deleted it, if its history was on then
+	// lastDuplicate is the result of clusterState.second when it last skipped a duplicate. Only monitoring reads it.
+	lastDuplicate uint32
+	gapEnd        int64  // see addresses_gap.go
+	deletedIn     uint64 // index of the entry that deleted it, if its history was on then
 	// head and tail cache the chunks that were last read and last appended to. A chunk is a block of
 	// consecutive sequence numbers.
 	head, tail cachedChunk

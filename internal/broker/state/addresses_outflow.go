@@ -71,7 +71,7 @@ func (ad *addressTable) noteConsumed(s *subscription, tooLate bool) {
 	}
 }
 
-// noteLost counts a message whose time has run out in s. A pause excuses that.
+// noteLost counts a message whose time has run out in s.
 func (ad *addressTable) noteLost(s *subscription) {
 	o, second := &s.outflow, ad.cluster.second()
 	if secondsBetween(o.lastLoss, second) > maxLossGap {
@@ -79,10 +79,8 @@ func (ad *addressTable) noteLost(s *subscription) {
 	}
 	o.advance(second)
 	o.lastLoss = second
-	if !s.paused() {
-		o.periods[0].lost++
-		o.spell.lost++
-	}
+	o.periods[0].lost++
+	o.spell.lost++
 }
 
 // isLiveWork reports whether the messages that expire into the named queue are still meant to be consumed. That needs a

@@ -2,7 +2,7 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
-// This file remembers refused sends, and looping and dropped messages. Only monitoring depends on them.
+// This file remembers refused and skipped sends, and looping and dropped messages. Only monitoring depends on them.
 
 // unmetDemand is the last send or transaction that an address had no room for. It is not stored.
 type unmetDemand struct {
@@ -28,6 +28,19 @@ func (ad *addressTable) noteQuotaRefusal(a *address, payer *account, bytes int64
 	}
 }
 
+// countSkipped counts a message for the named address that is not stored, so that none disappears without a trace.
+func (ad *addressTable) countSkipped(id checkedID, name string) {
+	if id.dropped {
+		ad.totals.counters.Displaced++
+		return
+	}
+	ad.totals.counters.Duplicates++
+	if a := ad.byName[name]; a != nil {
+		a.traffic.Duplicates++
+		a.lastDuplicate = ad.cluster.second()
+	}
+}
+
 // loop is a message at its latest delivery, once it has had loopingAttempts. It is not stored.
 type loop struct {
 	subscription, seq  uint64
@@ -50,12 +63,9 @@ func loopOf(s *subscription, seq uint64, d *delivery) *loop {
 // They are results of clusterState.second, or 0, and are not stored.
 type dropRun struct{ first, last uint32 }
 
-// noteExpired remembers that s has dropped an expired message. A pause excuses that.
+// noteExpired remembers that s has dropped an expired message.
 func (ad *addressTable) noteExpired(s *subscription) {
 	ad.countedIn(s.address).traffic.Expired++
-	if s.paused() {
-		return
-	}
 	ad.noteLost(s)
 	s.drops.last = ad.cluster.second()
 	if s.drops.first == 0 {

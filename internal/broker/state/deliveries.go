@@ -75,7 +75,9 @@ type delivery struct {
 	// excused is true if its last return was a failure, or no act of its handler. Only monitoring reads it, and it is
 	// not stored.
 	excused bool
-	death   pendingDeath // zero unless it is a dead letter that waits for disk space
+	// calls counts the returns that were an act of its handler. Only monitoring reads it, and it is not stored.
+	calls uint16
+	death pendingDeath // zero unless it is a dead letter that waits for disk space
 }
 
 const (

@@ -2,6 +2,8 @@ package state
 
 import (
 	"bytes"
+	"cmp"
+	"math"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/varint"
@@ -127,6 +129,7 @@ func readDeliveryRecord(s *subscription, v *varint.Reader) deliveryRecord {
 	flags := v.Byte()
 	r.flags = flags&storedFlags | deliveryStored
 	r.timed = flags&storedTimed != 0
+	r.calls = uint16(min(cmp.Or(r.failures, r.attempt), math.MaxUint16)) // an estimate
 	if flags&storedBackoff != 0 {
 		r.backoff = v.Int()
 	}

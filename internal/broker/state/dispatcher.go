@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -199,15 +200,19 @@ func (dp *dispatcher) returnDelivery(l *link, di uint32, mode returnMode) {
 	}
 }
 
-// noteReturn sets delivery.excused for a delivery that l still holds. When a JMS client rolls back, it also releases
+// noteReturn sets excused and calls of a delivery that l still holds. When a JMS client rolls back, it also releases
 // all that it has prefetched, and no handler has seen those messages.
 func (l *link) noteReturn(d *delivery, mode returnMode) {
+	isPrefetched := !mode.seen || d.prev != 0 || d.order <= l.rewoundAt
+	if (mode.failure || mode.delay > 0 || !isPrefetched) && d.calls < math.MaxUint16 {
+		d.calls++
+	}
 	if mode.count || mode.delay > 0 {
 		l.rewoundAt = l.dispatched
 		d.excused = mode.failure || mode.delay > 0
 		return
 	}
-	d.excused = !mode.seen || d.prev != 0 || d.order <= l.rewoundAt
+	d.excused = isPrefetched
 }
 
 // requeue makes a message that no link holds wait again. If some link has settled it as undeliverable-here and

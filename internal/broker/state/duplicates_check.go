@@ -45,15 +45,6 @@ type checkedID struct {
 // droppedSend is the checkedID of a message for which addressTable.dropsSend is true.
 var droppedSend = checkedID{known: true, dropped: true}
 
-// countSkipped counts a message that is not stored, so that none disappears without a trace.
-func (id checkedID) countSkipped(c *Counters) {
-	if id.dropped {
-		c.Displaced++
-	} else {
-		c.Duplicates++
-	}
-}
-
 // sentID is the duplicate ID of a message, before it is looked up.
 type sentID struct {
 	head    msgcodec.Head

@@ -152,7 +152,7 @@ func (m *loader) addressRecord(kind byte, k, v *varint.Reader) error {
 	case keys.Bypass:
 		return m.bypass(k, v)
 	case keys.Pause:
-		return m.pause(k)
+		return m.pause(k, v)
 	case keys.Disposal:
 		return m.disposal(k, v)
 	case keys.Sweep:

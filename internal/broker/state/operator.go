@@ -103,7 +103,7 @@ func (op *operator) checkPublish(c *command.Publish, p *plan) (refused *command.
 
 func (op *operator) changePublish(c *command.Publish, p *plan) command.Effect {
 	if p.id.known {
-		op.totals.counters.Duplicates++
+		op.addresses.countSkipped(p.id, c.Address)
 		return command.Effect{Existed: p.id.known}
 	}
 	sender := op.access.accounts.find(c.User)

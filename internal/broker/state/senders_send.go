@@ -128,7 +128,7 @@ func (sn *senderTable) changeSend(c *command.Send, p *plan) {
 	case p.resent:
 		sn.totals.counters.Resent++
 	case p.id.known:
-		p.id.countSkipped(&sn.totals.counters)
+		sn.addresses.countSkipped(p.id, c.Address)
 	case refused == nil:
 		sender := p.conn.account
 		p.address = sn.addresses.findOrCreate(c.Target, c.Address, c.Routing, sender)

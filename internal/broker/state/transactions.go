@@ -252,7 +252,7 @@ func (tr *transactions) applyOperations(c *command.Commit, p *plan) {
 			break
 		}
 		if p.ids[i].known {
-			p.ids[i].countSkipped(&tr.totals.counters)
+			tr.addresses.countSkipped(p.ids[i], c.Sends[i].Address)
 			tr.entry.steps++
 			continue
 		}

@@ -126,7 +126,7 @@ func (tr *transactions) prepare(c *command.Commit, xid string, p *plan) {
 	for i, s := range c.Sends {
 		tr.entry.steps++
 		if p.ids[i].known {
-			p.ids[i].countSkipped(&tr.totals.counters)
+			tr.addresses.countSkipped(p.ids[i], s.Address)
 			continue
 		}
 		if a := tr.addresses.targetOf(&s); a != nil {
@@ -293,7 +293,7 @@ func (tr *transactions) storePrepared(s *command.TxSend, send sent, from *client
 	}
 	id := tr.duplicates.checkAccepted(tr.addresses.byName[s.Address], s.Address, s.Message, accepted)
 	if id.known {
-		tr.totals.counters.Duplicates++
+		tr.addresses.countSkipped(id, s.Address)
 		return
 	}
 	a := tr.addresses.findOrCreate(0, s.Address, s.Routing, sender)

@@ -20,6 +20,8 @@ type Traffic struct {
 	Expired, Displaced uint64
 	// NoSubscription counts the messages of a topic that met no subscription, not even a wildcard's. It ignores selectors.
 	NoSubscription uint64
+	// Duplicates counts the messages that an address has skipped, because it remembered their duplicate IDs.
+	Duplicates uint64
 }
 
 func (t *Traffic) deliver(first bool) {
@@ -99,6 +101,8 @@ type Watched struct {
 	History            HistoryInfo
 	// DuplicateIDs counts the IDs that it remembers, and OldestID is the age of the first of them, in seconds.
 	DuplicateIDs, OldestID uint64
+	// LastDuplicate is the time in seconds since it last skipped a duplicate, if it has.
+	LastDuplicate uint64
 	// Workable counts the messages that consumers hold or that a new consumer could take. Only Watch sets it, and
 	// only for a queue.
 	Workable uint64
@@ -114,6 +118,7 @@ func (v *View) watch(a *address, now int64) Watched {
 		w.DuplicateIDs = ids.countIDs()
 		w.OldestID = uint64(max(0, now-v.cluster.wall.fromSteady(ids.oldestAt)) / 1000)
 	}
+	w.LastDuplicate = v.cluster.age(a.lastDuplicate, now)
 	w.Refusing = problemFinder{View: v, now: now}.refusesSends(a)
 	if short := v.survey.result; short != nil {
 		w.HeldBack = short.RoomAt(a.name) != command.CapacityOK

@@ -31,12 +31,7 @@ func (v *View) dueAge(s *subscription, delays delayIndex, now int64) (seconds ui
 	for at, next := range s.address.nextSeq {
 		visitSet(s.returned, next, x.visit)
 		visitSet(s.retrying, next, x.visit)
-		left := min(s.unreadIn(at), maxAged)
-		for seq := range x.unread(at, 0, delays) {
-			if left--; !x.visit(seq) || left == 0 {
-				break
-			}
-		}
+		x.visitUnread(at, 0, delays)
 	}
 	for i := range s.restricted {
 		x.visit(s.restricted[i].seq)
@@ -50,12 +45,52 @@ func (v *View) dueAge(s *subscription, delays delayIndex, now int64) (seconds ui
 	return x.oldest, x.found
 }
 
+// pausedFor returns the age of the oldest due message that has reached s during the pause x, which may be nil.
+func (v *View) pausedFor(s *subscription, x *pause, delays delayIndex, now int64) (seconds uint64, ok bool) {
+	if x == nil {
+		return 0, false
+	}
+	search := ageSearch{view: v, s: s, now: now}
+	for at, next := range s.address.nextSeq {
+		from := seqnum.FirstOf(next)
+		for _, seq := range x.nextSeq {
+			if seqnum.ComparePriority(seq, next) == 0 {
+				from = seq
+			}
+		}
+		visitSetFrom(s.returned, from, search.visit)
+		search.visitUnread(at, from, delays)
+	}
+	return search.oldest, search.found
+}
+
+// visitUnread visits what unread yields, for as long as an older message can follow.
+func (x *ageSearch) visitUnread(at int, from uint64, delays delayIndex) {
+	left := min(x.s.unreadIn(at), maxAged)
+	for seq := range x.unread(at, from, delays) {
+		if left--; !x.visit(seq) || left == 0 {
+			break
+		}
+	}
+}
+
 // visitSet visits the messages of a set that have the same priority as the number like, until visit is false.
 func visitSet(set seqnum.Set, like uint64, visit func(seq uint64) bool) {
-	seq, ok := set.FirstLike(like)
+	visitSetFrom(set, seqnum.FirstOf(like), visit)
+}
+
+// visitSetFrom is like visitSet, but leaves out the numbers below from.
+func visitSetFrom(set seqnum.Set, from uint64, visit func(seq uint64) bool) {
+	seq, ok := set.FirstLike(from)
+	advance := func(after uint64) {
+		seq = set.After(after)
+		ok = seq != 0 && seqnum.ComparePriority(seq, from) == 0
+	}
+	if ok && seq < from {
+		advance(from - 1)
+	}
 	for left := maxAged; ok && left > 0 && visit(seq); left-- {
-		seq = set.After(seq)
-		ok = seq != 0 && seqnum.ComparePriority(seq, like) == 0
+		advance(seq)
 	}
 }
 

@@ -36,6 +36,8 @@ const (
 	ProblemBehind ProblemKind = "behind"
 	// ProblemDropping means that messages expire, and that none has been consumed since the first of them.
 	ProblemDropping ProblemKind = "dropping"
+	// ProblemPaused means that a message has arrived during a pause, which goes on.
+	ProblemPaused ProblemKind = "paused"
 )
 
 // ProblemExpiring means that a subscription with messages is in the last quarter of its subscription-expiry.
@@ -51,7 +53,12 @@ func (k ProblemKind) IsOfReader() bool {
 
 // IsStall reports whether a problem of this kind has an age.
 func (k ProblemKind) IsStall() bool {
-	return k == ProblemHung || k == ProblemLooping || k == ProblemUnread || k == ProblemBehind || k == ProblemDropping
+	return k.ExplainsAge() || k == ProblemDropping || k == ProblemPaused
+}
+
+// ExplainsAge reports whether this kind is one of the alternative reasons why messages are old.
+func (k ProblemKind) ExplainsAge() bool {
+	return k == ProblemHung || k == ProblemLooping || k == ProblemUnread || k == ProblemBehind
 }
 
 const (
@@ -65,7 +72,8 @@ const (
 type Problem struct {
 	Kind    ProblemKind
 	Address string
-	Topic   bool
+	// Paused is true if the whole address is paused.
+	Topic, Paused bool
 	// Fill is set for the problems of senders. Holds is true if they wait instead of being refused.
 	Fill  Fill
 	Holds bool
@@ -76,7 +84,7 @@ type Problem struct {
 	Age, StallTime uint64
 	// Intended is true if the messages are meant to wait. Only ProblemsOf lists such problems.
 	Intended bool
-	// Backlog is set for all stalls except ProblemDropping.
+	// Backlog is set for all stalls except ProblemDropping and ProblemPaused.
 	Backlog *Backlog
 	// For ProblemExpiring, ExpiresIn is the time that is left of Expiry. Both are in seconds.
 	ExpiresIn, Expiry uint64
@@ -124,13 +132,13 @@ type problemFinder struct {
 	explains bool // it serves ProblemsOf
 }
 
-// Problems lists the problems of all addresses, including stalls of any age. It leaves out paused addresses and default
-// dead-letter queues. The problems of one address are adjacent, and a subscription's likeliest cause comes first.
-// now is as for Watch.
+// Problems lists the problems of all addresses, including stalls of any age. It leaves out default dead-letter
+// queues. The problems of one address are adjacent, and a subscription's likeliest cause comes first. now is as for
+// Watch.
 func (v *View) Problems(now int64) (all []Problem) {
 	finder := problemFinder{View: v, now: now}
 	for a := range v.addresses.listed {
-		if a.pause == nil && !a.isDLQ {
+		if !a.isDLQ {
 			all = finder.appendSenderProblems(all, a)
 			all = finder.appendStalls(all, a)
 		}
@@ -138,8 +146,8 @@ func (v *View) Problems(now int64) (all []Problem) {
 	return all
 }
 
-// ProblemsOf is like Problems for one address, even a paused one. It adds the problems of senders at the addresses to
-// which wildcards and routes take its messages.
+// ProblemsOf is like Problems for any one address. It adds the problems of senders at the addresses to which
+// wildcards and routes take its messages.
 func (v *View) ProblemsOf(name string, now int64) []Problem {
 	finder := problemFinder{View: v, now: now, explains: true}
 	a := v.addresses.byName[name]
@@ -162,7 +170,7 @@ func (v *View) FullAddresses(now int64) (names []string) {
 		return nil
 	}
 	for a := range v.addresses.listed {
-		if a.pause == nil && !a.isDLQ && finder.isFull(a) {
+		if !a.isDLQ && finder.isFull(a) {
 			names = append(names, a.name)
 		}
 	}
@@ -172,7 +180,9 @@ func (v *View) FullAddresses(now int64) (names []string) {
 func (v problemFinder) isFull(a *address) bool { return a.throttled || v.refusing(a) }
 
 func (v problemFinder) appendSenderProblems(all []Problem, a *address) []Problem {
-	p := Problem{Address: a.name, Topic: a.topic, Fill: v.fillOf(a), Holds: !v.policies.refuses(a, true)}
+	p := Problem{
+		Address: a.name, Topic: a.topic, Paused: a.pause != nil, Fill: v.fillOf(a), Holds: !v.policies.refuses(a, true),
+	}
 	add := func(kind ProblemKind) {
 		p.Kind, p.Holders = kind, holdersOf(a)
 		all = append(all, p)

@@ -68,7 +68,8 @@ type RetryInfo struct {
 	// HoldsAll is true if its subscription is exclusive, and waits for it as a whole.
 	HoldsAll bool
 	// Age is the time since it was stored, in seconds.
-	Age                uint64
+	Age uint64
+	// Attempts counts the calls of its handler that have ended, as far as the returns of the message show them.
 	Attempts, Failures uint32
 	LastError          string
 	// Due is the wall-clock time at which its back-off ends, in ms, or 0 if it is in none.
@@ -100,7 +101,7 @@ func (r RetryView) Describe(after RetryPlace, limit int, now int64) (all []Retry
 			Group: string(head.GroupID()), HoldsGroup: holdsGroup,
 			HoldsAll: v.policies.awaitsRetry(s) && s.retries.afterFailure.Has(v.store.messages.At(mi).seq),
 			Age:      v.cluster.age(v.store.messages.At(mi).arrival.second(), now),
-			Attempts: d.attempt, Failures: d.failures, LastError: v.deliveries.lastError(s, mi),
+			Attempts: uint32(d.calls), Failures: d.failures, LastError: v.deliveries.lastError(s, mi),
 			InFlight: d.link != 0,
 		}
 		if s.retrying.Has(place.Position) {

@@ -1,7 +1,10 @@
 package state
 
 import (
+	"cmp"
+
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
@@ -28,6 +31,9 @@ type Backlog struct {
 	// Hoarder is a busy consumer of serial groups that holds several, while they could go to others. Only ProblemsOf sets
 	// it.
 	Hoarder *StalledConsumer
+	// LastError is the error with which a handler has returned one of the next messages, or empty. Only ProblemsOf sets
+	// it.
+	LastError string
 }
 
 // appendStalls lists temporary addresses only to explain them, because late replies are often left unread there.
@@ -49,13 +55,13 @@ func (v problemFinder) appendStalls(all []Problem, a *address) []Problem {
 
 func (v problemFinder) appendStallsOf(all []Problem, s *subscription, delays delayIndex) []Problem {
 	a := s.address
-	if (s.paused() && !v.explains) || (a.depth == 0 && s.outflow.lastLoss == 0) {
+	if a.depth == 0 && s.outflow.lastLoss == 0 {
 		return all
 	}
 	rules := v.policies.rulesOf(a)
 	p := Problem{
 		Address: a.name, Topic: a.topic, Holders: []Holder{holderOf(s)}, StallTime: uint64(rules.stallSeconds),
-		Intended: s.paused() || a.owned() || rules.unwatched, Level: v.cluster.level.number,
+		Paused: a.pause != nil, Intended: a.owned() || rules.unwatched, Level: v.cluster.level.number,
 	}
 	add := func(kind ProblemKind, age uint64, consumer *StalledConsumer) {
 		p.Kind = kind
@@ -83,10 +89,16 @@ func (v problemFinder) appendStallsOf(all []Problem, s *subscription, delays del
 	if !anyDue {
 		return all
 	}
+	own, waitsForOwn := v.pausedFor(s, s.pause, delays, v.now)
+	whole, waitsForWhole := v.pausedFor(s, a.pause, delays, v.now)
+	if (waitsForOwn || waitsForWhole) && (a.topic || !v.policies.takesDeadLetters(a.name)) {
+		add(ProblemPaused, max(own, whole), nil)
+	}
 	p.Backlog = v.backlogOf(s)
 	if hung := v.silentLink(s); hung != nil {
 		add(ProblemHung, v.cluster.unsettledFor(hung, v.now), v.describeStalled(hung))
 	}
+	p.Intended = p.Intended || s.paused()
 	if seq, consumer := v.looping(s); consumer != nil {
 		x := ageSearch{view: v.View, s: s, now: v.now}
 		x.visit(seq)
@@ -140,11 +152,31 @@ func (v problemFinder) backlogOf(s *subscription) *Backlog {
 		}
 	}
 	b.Prepared = s.inFlight - b.Held - b.Reserved
+	if v.explains {
+		b.LastError = v.nextError(s)
+	}
 	if v.explains && s.groups != nil {
 		b.Group = v.longestGroup(s)
 		b.Hoarder = v.hoarder(s)
 	}
 	return b
+}
+
+// nextError returns the value of Backlog.LastError.
+func (v problemFinder) nextError(s *subscription) (text string) {
+	for _, l := range s.links {
+		if l.first != 0 && v.deliveries.records.At(l.first).calls > 0 {
+			text = cmp.Or(text, v.deliveries.lastError(s, v.deliveries.records.At(l.first).message))
+		}
+	}
+	for _, set := range []seqnum.Set{s.returned, s.retrying} {
+		if seq, ok := set.First(); ok {
+			if mi := v.store.residentIn(v.store.chunks.At(v.store.chunk(s.address, seq>>chunkBits)), seq); mi != 0 {
+				text = cmp.Or(text, v.deliveries.lastError(s, mi))
+			}
+		}
+	}
+	return text
 }
 
 // slowSeconds is how long a consumer's oldest delivery must be unsettled before it is said to hold up the others.

@@ -8,7 +8,8 @@ import (
 
 // This file tells a subscription whose consumers have all stopped from one in which only some messages fail. Work is
 // every message that is due, except the failing ones, those that wait in their group for an earlier one, and each
-// consumer's oldest delivery, which it may be handling. It reads nothing from disk.
+// consumer's oldest delivery, which it may be handling. Failing messages are work too once there are several. It reads
+// nothing from disk.
 
 // workSearch looks for the oldest work of a subscription.
 type workSearch struct {
@@ -33,7 +34,21 @@ func (v problemFinder) stoppedFor(s *subscription, delays delayIndex) uint64 {
 		}
 	}
 	x.visitWaiting(delays)
-	return min(idle, x.oldest)
+	return min(idle, max(x.oldest, v.secondFailing(s)))
+}
+
+// secondFailing returns the age of the second oldest failing message of s, or 0.
+func (v problemFinder) secondFailing(s *subscription) uint64 {
+	var first, second uint64
+	for _, next := range s.address.nextSeq {
+		visitSet(s.failing(), next, func(seq uint64) bool {
+			x := ageSearch{view: v.View, s: s, now: v.now}
+			x.visit(seq)
+			first, second = max(first, x.oldest), max(second, min(first, x.oldest))
+			return true
+		})
+	}
+	return second
 }
 
 // idleFor returns the seconds since s last consumed a message. A restart forgets that time, so consumers that are

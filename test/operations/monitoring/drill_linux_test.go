@@ -142,7 +142,7 @@ func shorten(rules string) string {
 		})
 	}
 	divide(`(for: |offset |\[|:)(\d+)m\b`, "%ds", 60)
-	divide(`(> )(900|300|60)\b`, "%d", 1)
+	divide(`(> )(3600|900|300|60)\b`, "%d", 1)
 	return rules
 }
 

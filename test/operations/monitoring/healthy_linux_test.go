@@ -35,8 +35,9 @@ func (d drill) staysQuiet() {
 		}
 	}
 	d.takes("nightly")()
+	d.run("oncemq queue purge paused --yes")
 	for _, queue := range []string{"ring", "delayed", "slow", "requests"} {
-		d.run("oncemq queue pause " + queue) // its worker ends with this test
+		d.run("oncemq policy set " + queue + " stall-time=0") // its worker ends with this test
 	}
 }
 
