@@ -48,6 +48,7 @@ type activity struct {
 	Connections map[string]peerSocket `json:"connections,omitempty"`
 	Resources   []Resources           `json:"resources,omitempty"`
 	Refusals    []refused.Series      `json:"refusals,omitempty"`
+	Blocked     []refused.Blocked     `json:"blocked,omitempty"`
 }
 
 // peerSocket is a Socket as one node describes it to another.

@@ -11,12 +11,14 @@ import (
 	"github.com/oncemq/oncemq/internal/refused"
 )
 
-// stallMonitor has only a stall time and refusals.
+// stallMonitor has only a stall time, refusals and blocked rows.
 type stallMonitor struct {
 	Monitor
 	refusals []refused.Series
+	blocked  []refused.Blocked
 }
 
+func (m stallMonitor) Blocked() []refused.Blocked { return m.blocked }
 func (m stallMonitor) Refusals() []refused.Series { return m.refusals }
 func (stallMonitor) Connected() []uint64          { return nil }
 
@@ -85,7 +87,7 @@ type calmNode struct{ brokerNode }
 
 func (calmNode) Status() Status { return Status{} }
 
-func TestRefusalsShowOnlyWhatTheCallerMayView(t *testing.T) {
+func TestRefusalsAndBlockedRowsShowOnlyWhatTheCallerMayView(t *testing.T) {
 	var tracker refused.Tracker
 	now := time.Now()
 	for range 3 {
@@ -96,10 +98,19 @@ func TestRefusalsShowOnlyWhatTheCallerMayView(t *testing.T) {
 			}, now)
 		}
 	}
+	var rows []refused.Blocked
+	for _, address := range []string{"team.in", "secret", ""} {
+		rows = append(rows, refused.Blocked{User: "shop", Host: "192.0.2.7", Address: address, Error: "too bad"})
+	}
+	showsOnlyWhatTheCallerMayView(t, stallMonitor{refusals: tracker.Recent(now)})
+	showsOnlyWhatTheCallerMayView(t, stallMonitor{blocked: rows})
+}
+
+func showsOnlyWhatTheCallerMayView(t *testing.T, monitor stallMonitor) {
 	for _, second := range []string{"other", command.ClusterAddress} {
 		b := newBroker(t, command.Level,
 			command.Grant{Pattern: second, Perms: command.PermView}, command.Grant{Pattern: "team.#", Perms: command.PermView})
-		b.api = Handler(Config{Node: calmNode{brokerNode{broker: b}}, Monitor: stallMonitor{refusals: tracker.Recent(now)}})
+		b.api = Handler(Config{Node: calmNode{brokerNode{broker: b}}, Monitor: monitor})
 		details := second == command.ClusterAddress
 		shown := map[string]bool{"team.in": true, "secret": false, "shop": details, "192.0.2.7": details, "too bad": details}
 		for _, path := range []string{"/api/v1/attention", "/api/v1/queues/team.in/problems"} {

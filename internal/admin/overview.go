@@ -33,7 +33,7 @@ type Overview struct {
 	SuspendedRoutes []string `json:"suspended_routes,omitempty"`
 	// Attention counts the problems of queues and topics in the caller's list of what needs attention.
 	Attention int `json:"attention"`
-	// Refused counts that list's entries about clients that stay refused.
+	// Refused counts that list's entries about blocked outbox rows, and about clients that stay refused.
 	Refused int `json:"refused"`
 }
 
@@ -189,7 +189,7 @@ func (o *Overview) assess(notReady error) (health, summary string) {
 		return HealthWarning, fmt.Sprintf("The cluster serves clients, but %d problems with queues or topics need attention.",
 			o.Attention)
 	case o.Refused > 0:
-		return HealthWarning, "The cluster is up, but it keeps refusing some clients."
+		return HealthWarning, "The cluster is up, but it keeps refusing some clients or their messages."
 	case o.Status.Safety == "off":
 		return HealthWarning, "Safety is off: the cluster confirms messages before they are replicated, and can lose them."
 	case len(o.SuspendedRoutes) == 1:

@@ -18,6 +18,8 @@ type Monitor interface {
 	Connected() []uint64
 	// Refusals returns the recent refusals of this node's clients. The caller owns them.
 	Refusals() []refused.Series
+	// Blocked returns the blocked outbox rows that relays have reported to this node. The caller owns them.
+	Blocked() []refused.Blocked
 	// Samples returns the samples of the last period for an address, or for the cluster if address is empty.
 	Samples(address string, last time.Duration) History
 	// Rates returns the messages per second that an address stored and that were consumed from it, between the last

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/admin"
@@ -30,7 +31,8 @@ func (c *call) writeAttention(out io.Writer, all []attention.Concern, limit int)
 	for _, p := range all[:min(len(all), limit)] {
 		c.writeWrapped(out, " ", strings.Split("needs attention: "+p.Text, " ")...)
 		// There may be no queue to ask about, or the cause lies in none.
-		if (p.Reason == attention.ReasonRefused || p.Reason == attention.ReasonForgetting) && len(p.Cures) > 0 {
+		elsewhere := []string{attention.ReasonBlocked, attention.ReasonRefused, attention.ReasonForgetting}
+		if slices.Contains(elsewhere, p.Reason) && len(p.Cures) > 0 {
 			c.writeWrapped(out, " ", strings.Split("to do: "+p.Cures[0].Text, " ")...)
 		}
 	}

@@ -16,6 +16,7 @@ const (
 	AddressOutcome  = "$oncemq.outcome"
 	AddressTx       = "$oncemq.tx"
 	AddressPrepared = "$oncemq.prepared"
+	AddressOutbox   = "$oncemq.outbox"
 )
 
 // TakesQuestions reports whether a message to an address is a request that the node answers itself.
@@ -24,7 +25,9 @@ func TakesQuestions(address string) bool {
 }
 
 // IsReserved reports whether an address is one of the reserved addresses.
-func IsReserved(address string) bool { return address == AddressTx || TakesQuestions(address) }
+func IsReserved(address string) bool {
+	return address == AddressTx || address == AddressOutbox || TakesQuestions(address)
+}
 
 // checkAddress checks the name of a queue or topic.
 func checkAddress(address string) *Refusal {
@@ -76,7 +79,7 @@ func (c *Conn) Route(address string, routing command.Routing) (Destination, *Ref
 	if first, queue, qualified := strings.Cut(address, "::"); qualified {
 		return c.routeQualified(first, queue, routing)
 	}
-	if IsManagement(address) {
+	if IsManagement(address) || address == AddressOutbox {
 		return Destination{name: address, Routing: routing}, nil
 	}
 	if !IsReserved(address) {

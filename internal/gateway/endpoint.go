@@ -41,6 +41,8 @@ type Options struct {
 	Detached func(address, reason string)
 	// NoteRefusal, which may be nil, gets the refusals that an operator should know of if they go on.
 	NoteRefusal func(refused.Refusal)
+	// NoteBlocked, which may be nil, gets the reports of the user's relays.
+	NoteBlocked func(user string, r refused.RelayReport)
 	// Output is for a host whose socket outlives the connection, and may be nil. It is a hold on budget.Output
 	// that wakes the connection. The gateway charges it until the connection is Done, and leaves it to the host then.
 	Output *budget.Hold

@@ -141,6 +141,7 @@ func (adminNode) Status() admin.Status                           { return admin.
 func (adminNode) Ready() map[string]error                        { return nil }
 func (adminNode) Cluster(context.Context) (admin.Cluster, error) { return admin.Cluster{}, nil }
 func (adminNode) StallTime() time.Duration                       { return time.Minute }
+func (adminNode) Blocked() []refused.Blocked                     { return nil }
 func (adminNode) Refusals() []refused.Series                     { return nil }
 func (adminNode) Connected() []uint64                            { return nil }
 func (adminNode) Rates(string) (stored, consumed float64)        { return 0, 0 }

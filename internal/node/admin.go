@@ -181,7 +181,7 @@ func (n *Node) activity(ctx context.Context, list string) ([]byte, error) {
 	case admin.InspectionList:
 		return admin.EncodeResources(n.inspect(ctx)), nil
 	case admin.RefusalsList:
-		return admin.EncodeRefusals(n.server.Refusals()), nil
+		return admin.EncodeRefusals(n.server.Refusals(), n.server.Blocked()), nil
 	case admin.EventsList:
 		return admin.EncodeEvents(uint64(n.replica.Status().Node), n.opts.process.Events()), nil
 	}

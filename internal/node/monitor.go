@@ -24,6 +24,9 @@ type monitor struct {
 // Refusals implements admin.Monitor.
 func (m monitor) Refusals() []refused.Series { return m.server.Refusals() }
 
+// Blocked implements admin.Monitor.
+func (m monitor) Blocked() []refused.Blocked { return m.server.Blocked() }
+
 // StallTime implements admin.Monitor.
 func (m monitor) StallTime() time.Duration { return m.watch.Load().StallTime }
 

@@ -1,4 +1,4 @@
-// Package refused remembers which clients a node keeps refusing, and why.
+// Package refused remembers which clients a node keeps refusing, and why, and which rows are blocked in their outboxes.
 //
 // A refusal belongs to a series, which has one reason and one user. Names that a client can make up never start a
 // series, so they cannot crowd out the others. Nothing here is replicated: package admin merges those of all nodes.

@@ -164,7 +164,7 @@ func (c *conn) serve(ctx context.Context) (why error) {
 			Credential: c.credential,
 		},
 		Barrier: c.mail.barrier, Browsed: c.mail.browsed, Fault: c.fault, Refused: c.refused, Unanswered: c.unanswered,
-		Output: c.outputMemory, NoteRefusal: c.noteRefusal, Detached: c.detached,
+		Output: c.outputMemory, NoteRefusal: c.noteRefusal, NoteBlocked: c.noteBlocked, Detached: c.detached,
 	}, time.Now()), (*driverSocket)(c))
 	_ = c.nc.SetDeadline(time.Time{})
 	_ = c.nc.SetReadDeadline(time.Now().Add(c.s.cfg.OpenTimeout))

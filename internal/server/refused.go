@@ -15,6 +15,14 @@ import (
 // Refusals returns the recent refusals of this node's clients.
 func (s *Server) Refusals() []refused.Series { return s.refusals.Recent(time.Now()) }
 
+// Blocked returns the blocked outbox rows that relays have recently reported to this node.
+func (s *Server) Blocked() []refused.Blocked { return s.outboxes.Recent(time.Now()) }
+
+func (c *conn) noteBlocked(user string, r refused.RelayReport) {
+	host, _, _ := net.SplitHostPort(c.socket.RemoteAddr().String())
+	c.s.outboxes.Note(user, host, r, time.Now())
+}
+
 // Alarms has a sentence while the node is at max-connections. The kernel then refuses clients, so nothing counts them.
 func (s *Server) Alarms() []string {
 	s.mu.Lock()

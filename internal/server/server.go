@@ -167,6 +167,7 @@ type Server struct {
 	table    sync.Map // local ID → *conn, for Deliver
 	orphans  orphans
 	refusals refused.Tracker
+	outboxes refused.Outboxes
 	accepted atomic.Uint64
 	panics   atomic.Uint64
 	wg       sync.WaitGroup

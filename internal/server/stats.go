@@ -5,6 +5,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/budget"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/refused"
 )
 
 // Stats holds the server's counters. The caller owns its maps.
@@ -21,6 +22,8 @@ type Stats struct {
 	Protocols, Faults map[string]uint64
 	// Refusals counts the refusals of clients, by their refused.Reason.
 	Refusals map[string]uint64
+	// Blocked is the result of Server.Blocked.
+	Blocked []refused.Blocked
 	// Memory describes the clients' budget.
 	Memory []budget.Usage
 	gateway.Stats
@@ -32,12 +35,12 @@ type Login struct{ Mechanism, Result string }
 
 // Stats returns the current counters. It is safe for concurrent use.
 func (s *Server) Stats() Stats {
-	refusals := s.refusals.Counts()
+	refusals, blocked := s.refusals.Counts(), s.Blocked()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := Stats{
 		Connections: s.sockets, Accepted: s.accepted.Load(), Panics: s.panics.Load(),
-		Closed: maps.Clone(s.closed), Logins: maps.Clone(s.logins), Refusals: refusals,
+		Closed: maps.Clone(s.closed), Logins: maps.Clone(s.logins), Refusals: refusals, Blocked: blocked,
 	}
 	st.Protocols, st.Faults = maps.Clone(s.byProtocol), maps.Clone(s.faults)
 	if s.node != nil {

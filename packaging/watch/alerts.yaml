@@ -291,6 +291,15 @@ groups:
           summary: >-
             Route {{ $labels.route }} takes no messages, because its owner lacks a permission. See oncemq route ls.
           runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqroutesuspended
+      # Each node has the reports of its own clients. The range lasts until a relay that has failed over reports again.
+      - alert: OncemqOutboxBlocked
+        expr: max without (instance, pod) (max_over_time(oncemq_outbox_blocked_age_seconds[2m])) > 900
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Messages {{ with $labels.queue }}for {{ . }}{{ else }}without a valid address{{ end }} are blocked in an outbox.
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqoutboxblocked
       # The sum follows a client that tries the nodes in turn. A single refusal leaves the range long before this fires.
       - alert: OncemqClientsRefused
         expr: sum without (instance, pod) (increase(oncemq_client_refusals_total[6m])) > 0

@@ -66,11 +66,12 @@ const (
 	stoppedWork   symptom = "stopped work"
 	longPause     symptom = "a long pause"
 	blockedSender symptom = "blocked senders"
+	blockedRows   symptom = "blocked rows"
 )
 
 var (
 	stalls      = []symptom{oldWork, lostWork, stoppedWork, longPause}
-	allSymptoms = append([]symptom{blockedSender}, stalls...)
+	allSymptoms = append([]symptom{blockedSender, blockedRows}, stalls...)
 )
 
 // exemptions is the table of docs/operations/monitoring.md. It says which symptoms each declaration excuses.

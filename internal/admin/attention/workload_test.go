@@ -1,12 +1,15 @@
 package attention
 
 import (
+	"bytes"
 	"cmp"
+	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
@@ -15,15 +18,17 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 
-// Each seed draws a queue or topic with its policy, a sender, workers and an operator, and plays two simulated hours.
-// After each step, the judge in ledger_test.go says what the list must show and what it must not.
+var firstSeed = flag.Uint64("first-seed", 0, "the first seed of TestListAgreesWithTheClientsLedger")
+
+// Each seed draws a queue or topic with its policy, a sender that may be a service, workers and an operator, and plays
+// two simulated hours. After each step, the judge in ledger_test.go says what the list must show and what it must not.
 func TestListAgreesWithTheClientsLedger(t *testing.T) {
 	seeds := uint64(150)
 	if testkit.Long() {
 		seeds = 2000
 	}
 	judged, failed := map[string]int{}, map[string]int{}
-	for seed := range seeds {
+	for seed := *firstSeed; seed < *firstSeed+seeds; seed++ {
 		w := newWorkload(t, seed)
 		for range 2 * 60 * minute / stepTime {
 			w.step()
@@ -56,6 +61,7 @@ type workload struct {
 	ledgers []*ledger
 	workers []*worker
 	sender  sender
+	service *service // nil if the sender has no outbox
 	// sent counts the messages that were stored, and refusals the steps in a row in which a send was held or refused.
 	sent, refusals int
 	restarted      int64
@@ -99,6 +105,10 @@ func newWorkload(t *testing.T, seed uint64) *workload {
 	w.createAddress()
 	w.declarePolicy()
 	w.drawSender()
+	if w.oneIn(2) {
+		w.service = &service{rows: map[string][]row{}, lastBlocked: map[string]int64{}}
+		w.startRelay()
+	}
 	for _, l := range w.ledgers {
 		for range pick(w, 0, 1, 1, 2) {
 			w.startWorker(l)
@@ -222,10 +232,8 @@ func (w *workload) startWorker(l *ledger) {
 	x.failsFor = pick(w,
 		func(*entry) bool { return false }, func(*entry) bool { return false }, func(*entry) bool { return false },
 		func(e *entry) bool { return e.group == "0" }, func(*entry) bool { return true })
-	x.failure = command.Disposition{Outcome: command.Modified, Failed: true}
-	if w.oneIn(4) {
-		x.failure = command.Disposition{Outcome: command.Released}
-	}
+	failed := command.Disposition{Outcome: command.Modified, Failed: true}
+	x.failure = pick(w, failed, failed, command.Disposition{Outcome: command.Released}, retryLater(0), retryLater(5*second))
 	open := command.LinkOpen{Address: w.name, Filter: w.filter(l.selectsEU || (!w.topic && w.oneIn(6)))}
 	if w.topic {
 		open.Routing = command.Multicast
@@ -236,6 +244,16 @@ func (w *workload) startWorker(l *ledger) {
 	w.workers = append(w.workers, x)
 	x.ledger.workers++
 	w.collect()
+}
+
+// retryLater is how a service returns a message during an outage of its database. A delay of 0 names none.
+func retryLater(delay int64) command.Disposition {
+	var notes message.MapBuilder
+	notes.Text("x-opt-oncemq-last-error", "the database is down")
+	if delay > 0 {
+		notes.Long("x-opt-delivery-delay", delay)
+	}
+	return command.Disposition{Outcome: command.Modified, Annotations: notes.Bytes()}
 }
 
 // collect hands the broker's deliveries to their workers.
@@ -266,9 +284,16 @@ func (w *workload) step() {
 			w.handle(x)
 		}
 	}
-	if w.oneIn(w.sender.every) {
+	switch sends := w.oneIn(w.sender.every); {
+	case w.service != nil:
+		if sends {
+			w.addRows()
+		}
+		w.disturbService()
+		w.runRelays()
+	case sends:
 		w.sendBurst()
-	} else {
+	default:
 		w.refusals = 0
 	}
 }
@@ -380,7 +405,7 @@ func (w *workload) handle(x *worker) {
 	how := command.Disposition{Outcome: command.Accepted}
 	if x.failsFor(r.entry) {
 		how = x.failure
-		r.entry.failed = r.entry.failed || how.Failed
+		r.entry.failed = r.entry.failed || how.Failed || bytes.Contains(how.Annotations, []byte("delay"))
 		x.ledger.expire(w.Now)
 	} else {
 		x.ledger.finish(r.entry, w.Now)
@@ -424,7 +449,16 @@ func (w *workload) compare() {
 		check(l, longPause, l.judge(longPause, at), shows("paused"), shows("paused"))
 	}
 	isFull := slices.ContainsFunc(list, func(c Concern) bool { return c.Reason == "full" || c.Reason == "nearly-full" })
-	check(w.ledgers[0], blockedSender, w.judgeSenders(), isFull, isFull)
+	if w.service == nil {
+		check(w.ledgers[0], blockedSender, w.judgeSenders(), isFull, isFull)
+		return
+	}
+	list = w.service.blockedEntries(w.Now)
+	for _, address := range []string{w.name, misspelt} {
+		at := slices.IndexFunc(list, func(c Concern) bool { return c.Address == address })
+		isOld := at >= 0 && seconds(list[at].Age) >= 5*time.Minute
+		check(w.ledgers[0], blockedRows, w.service.judge(address, w.Now), isOld, at >= 0)
+	}
 }
 
 // judgeSenders demands an entry for a sender that has been held or refused in each step of ten minutes.

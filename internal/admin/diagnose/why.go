@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"context"
+	"net/http"
 	"net/url"
 
 	"github.com/oncemq/oncemq/internal/admin"
@@ -10,7 +11,9 @@ import (
 // Why implements [admin.Diagnoses].
 func (Service) Why(ctx context.Context, from admin.Source, kind, name string) (e admin.Explanation, err error) {
 	q, err := get[admin.Queue](ctx, from, admin.Path("queues", name)+"?kind="+url.QueryEscape(kind))
-	if err != nil {
+	if admin.StatusOf(err) == http.StatusNotFound {
+		return whyMissing(ctx, from, name, err)
+	} else if err != nil {
 		return e, err
 	}
 	problems, err := get[admin.ProblemReasons](ctx, from, admin.Path("queues", name, "problems"))
@@ -44,4 +47,13 @@ func (Service) Why(ctx context.Context, from admin.Source, kind, name string) (e
 		e.Reasons = append(e.Reasons, st.Alarms...)
 	}
 	return e, nil
+}
+
+// whyMissing explains an address that does not exist, if clients or outboxes wait for it. Otherwise it returns missing.
+func whyMissing(ctx context.Context, from admin.Source, name string, missing error) (admin.Explanation, error) {
+	problems, err := get[admin.ProblemReasons](ctx, from, admin.Path("queues", name, "problems"))
+	if err != nil || len(problems.Reasons) == 0 {
+		return admin.Explanation{}, missing
+	}
+	return admin.Explanation{Name: name, Reasons: append([]string{missing.Error()}, problems.Reasons...)}, nil
 }

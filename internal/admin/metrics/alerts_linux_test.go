@@ -14,15 +14,19 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/refused"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 const root = "../../../"
 
+// scrapeProblems adds a blocked row that is as old as the first problem.
 func scrapeProblems(t *testing.T, problems ...state.Problem) string {
 	w := httptest.NewRecorder()
 	s := &State{problems: problems, stallTime: 5 * time.Minute}
-	New().Serve(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/metrics", nil), &Node{}, s)
+	n := &Node{}
+	n.Server.Blocked = []refused.Blocked{{Address: "blocked", Age: time.Duration(problems[0].Age) * time.Second}}
+	New().Serve(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/metrics", nil), n, s)
 	return w.Body.String()
 }
 
@@ -59,7 +63,7 @@ func TestEveryKindOfEntryRaisesAnAlertInTime(t *testing.T) {
 			problems = append(problems, problem(kind, string(kind), 60*(minute+headStart[kind]), 0))
 		}
 		text := scrapeProblems(t, problems...)
-		for _, m := range regexp.MustCompile(`(?m)^(oncemq_(?:attention|stall).*) (.+)$`).FindAllStringSubmatch(text, -1) {
+		for _, m := range regexp.MustCompile(`(?m)^(oncemq_(?:attention|stall|outbox).*) (.+)$`).FindAllStringSubmatch(text, -1) {
 			if values[m[1]] == nil {
 				values[m[1]] = strings.Fields(strings.Repeat("_ ", minutes))
 			}
@@ -83,7 +87,7 @@ func TestEveryKindOfEntryRaisesAnAlertInTime(t *testing.T) {
 	testkit.Must(t, os.WriteFile(file, must(json.Marshal(object{
 		"rule_files": []string{must(filepath.Abs(root + "packaging/watch/alerts.yaml"))},
 		"tests": []object{{"interval": "1m", "input_series": input, "promql_expr_test": []object{
-			firing(`alertname!="OncemqWorkStopped"`, append(kinds, "stopped")...),
+			firing(`alertname!="OncemqWorkStopped"`, append(kinds, "stopped", "blocked")...),
 			firing(`alertname="OncemqWorkStopped", severity="critical"`, "stopped"),
 		}}},
 	})), 0o600))

@@ -244,6 +244,7 @@ func (n *Node) collectClients(s series) {
 		c.Closed)
 	s.by("client_refusals_total", "Refused logins, connections, links, sends and commits, by reason. "+
 		"Full queues are left out, and a batch counts once.", "reason", c.Refusals)
+	collectBlocked(s, c.Blocked)
 	s.put("sessions", "Open client sessions.", float64(c.Sessions))
 	s.by("links", "Attached links, by the client's role.", "role",
 		map[string]uint64{"sender": uint64(c.Senders), "receiver": uint64(c.Receivers)})

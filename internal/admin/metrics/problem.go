@@ -5,6 +5,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/admin/attention"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/refused"
 )
 
 // maxListed limits the entries of the attention list that get a series.
@@ -30,7 +31,7 @@ func labelsOf(p *state.Problem) problemLabels {
 // their start, so that an alert can have its own time limit.
 func (x *State) collectProblems(s series) {
 	listed := attention.Select(x.problems, x.stallTime)
-	s.put("attention_entries", "Entries in the list of what needs attention, without alarms and refusals.",
+	s.put("attention_entries", "Entries in the list of what needs attention, without alarms, refusals and outboxes.",
 		float64(len(listed)))
 	named := map[string]bool{}
 	for _, q := range x.chosen {
@@ -59,6 +60,19 @@ func (x *State) collectProblems(s series) {
 			1, l.pairs()...)
 	}
 	x.collectStalls(s, named, entries)
+}
+
+// collectBlocked reports what relays have told this node. Relays of several users may read one outbox, so their rows
+// are not added up.
+func collectBlocked(s series, all []refused.Blocked) {
+	ages, rows := map[string]uint64{}, map[string]uint64{}
+	for _, b := range all {
+		ages[b.Address] = max(ages[b.Address], uint64(b.Age.Seconds()))
+		rows[b.Address] = max(rows[b.Address], b.Rows)
+	}
+	s.by("outbox_blocked_age_seconds", "Age of the first blocked outbox row for an address, as relays tell this node.",
+		"queue", ages)
+	s.by("outbox_blocked_rows", "Blocked rows for an address, in the outbox that has most.", "queue", rows)
 }
 
 // collectStalls reports the stalls of the named addresses, and their policies' limits. A topic may have very many

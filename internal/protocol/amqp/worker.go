@@ -19,6 +19,8 @@ const (
 	PropTagFlags message.Symbol = "oncemq:tag-flags"
 	// PropLogin, in a client's Open.Properties, asks for the same key in the node's, whose value is USER@CLUSTER.
 	PropLogin message.Symbol = "oncemq:login"
+	// CapOutboxReports, in a node's Open.OfferedCapabilities, says that it takes the reports of relays.
+	CapOutboxReports message.Symbol = "oncemq:outbox-reports"
 	// InfoFull, in Error.Info, is the address of a send that was refused because that address is full.
 	InfoFull message.Symbol = "oncemq:full"
 	// PropSettleTimeout, in Attach.Properties, is the queue's settle-timeout in ms, or 0 if it has none.

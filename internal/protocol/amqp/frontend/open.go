@@ -15,6 +15,7 @@ var offers = []message.Symbol{
 	amqp.CapAnonymousRelay,  // a message is routed by its "to" field; see send.go
 	amqp.CapDelayedDelivery, // the state machine honours x-opt-delivery-time
 	amqp.CapSharedSubs,      // see topic.go
+	amqp.CapOutboxReports,   // see send.go
 }
 
 // The sole-connection policies that the broker implements (AMQP Enforcing Connection Uniqueness 1.0).

@@ -2,6 +2,7 @@ package frontend
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -96,6 +97,31 @@ func TestClosingATokenNeedsNoReplyAddress(t *testing.T) {
 	wantState[*amqp.Accepted](t, closeToken(token), true)
 	if got := a.outcome(token+"/1", true); got != "expired" {
 		t.Fatalf("after the close: %s", got)
+	}
+}
+
+func TestRelaysReportNeedsNoPermissionAndNoEntry(t *testing.T) {
+	r := newRig(t, settings{Authorize: func(string, command.Permission, string) bool { return false }})
+	p := r.open("relay")
+	to := p.sender(p.begin(), gateway.AddressOutbox)
+	r.log.held = true
+	report := func(text string) *engine.Delivery {
+		d := p.send(to, engine.Transfer{Payload: [][]byte{message.AppendAMQPValue(nil, text)}})
+		r.pump()
+		return d
+	}
+	text := "r\toutbox\n"
+	for _, address := range []string{"topic://paid", "a::q", "?", "$cluster"} {
+		text += address + "\t1\t1\t1\tno\n"
+	}
+	wantState[*amqp.Accepted](t, report(text), true)
+	_ = wantRejected(t, report("hello"), amqp.ErrCondInvalidField)
+	var addresses []string
+	for _, b := range p.blocked {
+		addresses = append(addresses, b.Address)
+	}
+	if !slices.Equal(addresses, []string{"paid", "q", "", ""}) || len(r.log.queue) > 0 {
+		t.Errorf("the addresses are %q, and %d commands are proposed", addresses, len(r.log.queue))
 	}
 }
 

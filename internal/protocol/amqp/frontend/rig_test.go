@@ -16,6 +16,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+	"github.com/oncemq/oncemq/internal/refused"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 
@@ -173,7 +174,8 @@ func newRig(t testing.TB, cfg ...settings) *rig {
 
 // pair is both ends of a connection.
 type pair struct {
-	logged []string // the refusals in the node's log
+	blocked []refused.Blocked // from its last report
+	logged  []string          // the refusals in the node's log
 
 	r      *rig
 	cl     *engine.Conn
@@ -206,6 +208,8 @@ func (r *rig) connect() *pair {
 		p.fe.BrowseDone(s, r.now)
 	}, Refused: func(reason string) {
 		p.logged = append(p.logged, reason)
+	}, NoteBlocked: func(_ string, report refused.RelayReport) {
+		p.blocked = report.Blocked
 	}}, r.now)
 	r.log.conns[r.local] = p.fe
 	r.pairs = append(r.pairs, p)

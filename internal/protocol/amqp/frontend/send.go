@@ -68,9 +68,13 @@ func (p *sender) send(d *engine.Delivery, m gateway.Message, s *message.Sections
 	case err != nil:
 	case to == gateway.AddressTx:
 		err = refuse(amqp.ErrCondNotAllowed, "a message that names a transaction must be sent within that transaction")
-	case gateway.TakesQuestions(to) && p.numbered:
-		err = refuse(amqp.ErrCondNotAllowed, "outcome requests must be sent on a link without "+
+	case gateway.IsReserved(to) && p.numbered:
+		err = refuse(amqp.ErrCondNotAllowed, "outcome requests and reports must be sent on a link without "+
 			string(amqp.CapOncemqNumbered))
+	case to == gateway.AddressOutbox:
+		text, _ := textOf(s) // an empty report is refused too
+		(&query{from: p, delivery: d}).settle(p.c.gw.ReportBlocked(text))
+		return
 	case gateway.TakesQuestions(to):
 		p.onQuery(d, to, s, &props)
 		return
@@ -120,8 +124,8 @@ func (p *sender) sendInTx(t *gateway.Tx, m gateway.Message, s *message.Sections,
 	}
 	switch {
 	case err != nil:
-	case gateway.TakesQuestions(to):
-		err = refuse(amqp.ErrCondNotAllowed, "outcome requests must be sent outside a transaction")
+	case gateway.TakesQuestions(to), to == gateway.AddressOutbox:
+		err = refuse(amqp.ErrCondNotAllowed, "outcome requests and reports must be sent outside a transaction")
 	case to != gateway.AddressTx:
 		t.Send(p.gw, m)
 		return

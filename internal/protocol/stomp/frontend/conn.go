@@ -180,6 +180,7 @@ func (c *conn) connected() {
 	}
 	if c.extended {
 		f.Add(headerClient, "true")
+		f.Add("oncemq-outbox-reports", "true")
 	}
 	c.out.write(&f)
 	c.gw.WakeBy(c.gw.Now())

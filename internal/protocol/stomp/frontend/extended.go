@@ -102,8 +102,10 @@ func extendNack(d command.Disposition, f *stomp.Frame) command.Disposition {
 	switch text := strings.Clone(gateway.CutReason(f.Get("oncemq-error"))); {
 	case f.Is("oncemq-bypass-caller"):
 		return command.Disposition{Outcome: command.Modified, Annotations: stomp.BypassCaller()}
-	case f.Is("oncemq-release"):
+	case f.Is("oncemq-release") && text == "":
 		return gateway.Release
+	case f.Is("oncemq-release"):
+		return command.Disposition{Outcome: command.Modified, Annotations: stomp.LastError(text)}
 	case text == "":
 	case d.Outcome == command.Rejected:
 		d.Reason = text

@@ -48,6 +48,22 @@ func TestExtendedClientGetsOnlyTheMessagesThatItAsksFor(t *testing.T) {
 	u.expect("")
 }
 
+func TestReleaseWithAnErrorCountsNoFailure(t *testing.T) {
+	b := gatewaytest.NewBroker(t, adapter)
+	connect(t, b).fill("in", "first")
+	u := puller(t, b, "1")
+	u.ok("NACK", id(u.pull("first", "1")), "oncemq-release:true", "oncemq-error:read-only")
+	if again := u.pull("first", "1"); !strings.Contains(string(again.Body), "read-only") {
+		t.Errorf("the error is not kept: %q", again.Body)
+	}
+}
+
+func TestRelaysReportIsTakenUnlessItIsMalformed(t *testing.T) {
+	u := connect(t, gatewaytest.NewBroker(t, adapter), extendedClient+"1")
+	u.ok("SEND", "destination:$oncemq.outbox", "=r\toutbox\nq\t1\t1\t1\tno")
+	u.refused("separated by tabs", "SEND", "destination:$oncemq.outbox", "=hello")
+}
+
 func TestExtendedClientReplacesItsPreviousConnection(t *testing.T) {
 	b := gatewaytest.NewBroker(t, adapter)
 	connect(t, b).fill("in", "first", "second")

@@ -83,6 +83,11 @@ func (s *sender) onSend(r *request, f *stomp.Frame) (no *gateway.Refusal) {
 		return c.txs.onQuestion(r, f)
 	case to.address == addressNext && c.extended:
 		return c.subs.onNext(r, f)
+	case to.address == gateway.AddressOutbox && c.extended:
+		if no = c.gw.ReportBlocked(string(f.Body)); no == nil {
+			r.ok()
+		}
+		return no
 	}
 	m := gateway.Message{Receipt: r, Disposal: c.sendArguments(f, to)}
 	address := strings.Clone(to.address)
