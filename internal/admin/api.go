@@ -26,7 +26,7 @@ type api struct {
 	// routes serves all operations. Diagnoses read through it.
 	routes http.Handler
 	// backupMu allows one backup at a time, because each reads the whole state from disk. policyMu serializes
-	// this node's conditional policy changes.
+	// this node's conditional changes of policies and schedules.
 	backupMu, policyMu sync.Mutex
 	// replayRuns counts the requests for replays that are being served.
 	replayRuns atomic.Int32

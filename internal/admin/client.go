@@ -133,12 +133,19 @@ func (c Client) OnlyNew() Client {
 	return c
 }
 
+// IfUnchanged reads the object at path into now. It returns a client whose changes fail with 412 unless the object is
+// still the same.
+func (c Client) IfUnchanged(ctx context.Context, path string, now any) (Client, error) {
+	tag, err := c.call(ctx, http.MethodGet, path, nil, now)
+	c.Header = http.Header{"If-Match": {tag}}
+	return c, err
+}
+
 // Edit does a read-modify-write. It reads the object at path into now, which stays unchanged if there is no
 // such object. It then stores the body that edit returns. It fails with 412 if the object has changed in
 // between.
 func (c Client) Edit(ctx context.Context, path string, now any, edit func() (body any, err error)) error {
-	tag, err := c.call(ctx, http.MethodGet, path, nil, now)
-	c.Header = (http.Header{"If-Match": {tag}})
+	c, err := c.IfUnchanged(ctx, path, now)
 	if StatusOf(err) == http.StatusNotFound {
 		c = c.OnlyNew()
 	} else if err != nil {

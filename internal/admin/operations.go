@@ -78,7 +78,7 @@ func op(id, route, summary string, n need, handle handler, in, out any, query st
 func operations() []operation {
 	return slices.Concat(
 		addressOperations(), statusOperations(), userOperations(), clusterOperations(), diagnosisOperations(),
-		consoleOperations(), bridgeOperations(), routeOperations(), replayOperations())
+		consoleOperations(), bridgeOperations(), routeOperations(), replayOperations(), scheduleOperations())
 }
 
 func addressOperations() []operation {

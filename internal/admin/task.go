@@ -50,7 +50,7 @@ type Definitions struct {
 	Force bool `json:"force,omitempty"`
 	// Plan, if set, is the ID of a Plan. Nothing is applied if the changes are no longer those.
 	Plan string `json:"plan,omitempty"`
-	// ForDevelopment skips users, roles, bridges and the owners of routes. Only a node sets it, for its own start.
+	// ForDevelopment skips users, roles, bridges and all owners. Only a node sets it, for its own start.
 	ForDevelopment bool `json:"-"`
 }
 

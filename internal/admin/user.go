@@ -104,19 +104,20 @@ func (a *api) putUser(w http.ResponseWriter, r *http.Request) error {
 	return a.setPassword(w, r, command.UserNew)
 }
 
-// checkNoInheritance refuses to create a user who would get the messages, routes or transactions of a deleted one.
+// checkNoInheritance refuses to create a user who would get the belongings of a deleted one.
 func checkNoInheritance(v *state.View, name string) error {
 	if _, exists := v.Access(command.Subject{Name: name}); exists {
 		return nil
 	}
 	subscriptions, routes, transactions := v.Belongings(name)
-	if subscriptions+routes+transactions == 0 {
+	schedules := v.SchedulesOwnedBy(name)
+	if subscriptions+routes+schedules+transactions == 0 {
 		return nil
 	}
 	return withStatus(http.StatusConflict, fmt.Errorf("a new user %s would inherit what is left under that name "+
-		"(subscriptions: %d, routes: %d, two-phase transactions: %d): hand that over or remove it "+
-		"(oncemq sub transfer, route set --owner, tx ls), or accept it with oncemq user add --inherit",
-		name, subscriptions, routes, transactions))
+		"(subscriptions: %d, routes: %d, schedules: %d, two-phase transactions: %d): hand that over or remove it "+
+		"(oncemq sub transfer, route set --owner, schedule set --owner, tx ls), or accept it with oncemq user add --inherit",
+		name, subscriptions, routes, schedules, transactions))
 }
 
 func (a *api) changePassword(w http.ResponseWriter, r *http.Request) error {

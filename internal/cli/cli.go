@@ -71,7 +71,8 @@ func rootCommand(stdout io.Writer) *cobra.Command {
 	}
 	group("Run", serveCommand(), demoCommand(), benchCommand(), configCommand(), clusterCommand())
 	group("Messages", queueCommand(), addressCommand(admin.KindTopic, topicColumns), subCommand(), msgCommand(),
-		dlqCommand(), txCommand(), policyCommand(), routeCommand(), bridgeCommand(), defCommand(), migrateCommand())
+		dlqCommand(), txCommand(), policyCommand(), routeCommand(), scheduleCommand(), bridgeCommand(), defCommand(),
+		migrateCommand())
 	group("Access", userCommand(), roleCommand(), grantCommand(), limitCommand(), tokenCommand())
 	group("Watch", statusCommand(), topCommand(), checkCommand(), eventsCommand(), connCommand(), sessionCommand(),
 		linkCommand(), consumerCommand(), leftoverCommand(), traceCommand(), reportCommand())

@@ -30,7 +30,7 @@ func defCommand() *cobra.Command {
 		c.Flags().Bool("prune", false, "remove what is not in the file, except for the last administrator and "+
 			"addresses that the broker or the file's policies create; subscriptions only if the file has that key")
 	}
-	return noun("def", "Manage queues, topics, subscriptions, policies, roles, users, routes and bridges from a file\n"+
+	return noun("def", "Manage addresses, subscriptions, policies, access, routes, schedules and bridges from a file\n"+
 		"The file is YAML or JSON and contains no secrets. Use - for standard input.", diff, apply,
 		withData(withTarget(local("export", "Print the cluster's current definitions", exportDefinitions), anyNode)),
 		local("lint FILE", "Validate a definitions file without a cluster", func(c *call) error {

@@ -125,6 +125,14 @@ oncemq route set audit --selector "total > 500"
 oncemq route ls
 oncemq route info audit
 oncemq route rm audit
+oncemq schedule add nightly --to archive --cron "30 2 * * *" --zone Europe/Berlin
+oncemq schedule set nightly --body '{"report": "sales"}' -p region=EU
+oncemq schedule ls
+oncemq schedule info nightly
+oncemq schedule pause nightly
+oncemq schedule resume nightly
+oncemq schedule run nightly
+oncemq schedule rm nightly
 oncemq bridge add keep --from outbox --to archive --selector "region = 'EU'"
 oncemq bridge add to-eu --from outbox --to amqps://localhost:15671/orders --user link --secret eu-link
 oncemq bridge set to-eu --to amqps://localhost:15671,localhost:25671/orders

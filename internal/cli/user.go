@@ -22,8 +22,8 @@ func userCommand() *cobra.Command {
 		"set no password; the user authenticates with a TLS certificate for NAME, or an API token")
 	add.Flags().StringSliceVar(&roles, "role", nil, "the user's `ROLES`, such as client, monitor or admin")
 	passwd := passwdCommand()
-	add.Flags().Bool("inherit", false, "take over the subscriptions, routes and two-phase transactions of a deleted "+
-		"user with this name")
+	add.Flags().Bool("inherit", false, "take over the subscriptions, routes, schedules and two-phase transactions "+
+		"of a deleted user with this name")
 	for _, x := range []*cobra.Command{add, passwd} {
 		x.Args = oneName
 		x.Flags().String("password-file", "",
@@ -46,7 +46,7 @@ salted hashes, unless you give --openmq-digest.`, add, passwd, testLoginCommand(
 			})
 		})),
 		destructive(onCluster("rm USER", `Delete a user with its grants and tokens, and close its connections
-Its durable subscriptions, prepared transactions, routes and client certificates stay. The command
+Its durable subscriptions, prepared transactions, routes, schedules and client certificates stay. The command
 says so. On a terminal it asks first if the user owns something in the cluster, or is the last
 administrator. While the name owns something, a new user can get it only with "user add --inherit".`, removeUser)))
 }

@@ -46,7 +46,7 @@ func (n *Node) applyDefinitions(ctx context.Context) error {
 	case err != nil:
 		return definitionsFault(&n.opts.Config, err)
 	case len(plan.Changes) == 0:
-		n.opts.Logger.Info("the definitions are applied; users, roles, bridges and the owners of routes are skipped",
+		n.opts.Logger.Info("the definitions are applied; users, roles, bridges and all owners are skipped",
 			"event", "config.definitions", "file", n.opts.Config.Definitions, "warnings", plan.Warnings)
 		n.admit()
 		n.defining.Store(false)

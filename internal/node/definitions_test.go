@@ -72,7 +72,7 @@ func TestDefinitionsAreAppliedWithoutUsersAndBridgesAndPruneNothing(t *testing.T
 		len(have.Users)+len(have.Roles)+len(have.Bridges) != 0 {
 		t.Errorf("the node has %+v", have)
 	}
-	if !log.has("users, roles, bridges and the owners of routes are skipped") {
+	if !log.has("users, roles, bridges and all owners are skipped") {
 		t.Errorf("the log does not say what was skipped:\n%s", &log.text)
 	}
 

@@ -1,6 +1,6 @@
-// Package definitions describes a cluster's queues, topics, subscriptions, policies, roles, users, routes and bridges
-// in one file, and computes the admin API requests that make a cluster match that file. The file contains no secrets:
-// passwords and tokens are neither read nor changed.
+// Package definitions describes a cluster's queues, topics, subscriptions, policies, roles, users, routes, schedules
+// and bridges in one file, and computes the admin API requests that make a cluster match that file. The file contains
+// no secrets: passwords and tokens are neither read nor changed.
 package definitions
 
 import (
@@ -18,14 +18,15 @@ import (
 
 // File is the content of a definitions file. Its maps are keyed by name, or by pattern for policies.
 type File struct {
-	Queues        []string                    `json:"queues,omitempty"`
-	Topics        []string                    `json:"topics,omitempty"`
-	Subscriptions []Subscription              `json:"subscriptions,omitempty"`
-	Policies      map[string]admin.Settings   `json:"policies,omitempty"`
-	Roles         map[string]admin.Access     `json:"roles,omitempty"`
-	Users         map[string]admin.Access     `json:"users,omitempty"`
-	Routes        map[string]admin.RouteSpec  `json:"routes,omitempty"`
-	Bridges       map[string]admin.BridgeSpec `json:"bridges,omitempty"`
+	Queues        []string                      `json:"queues,omitempty"`
+	Topics        []string                      `json:"topics,omitempty"`
+	Subscriptions []Subscription                `json:"subscriptions,omitempty"`
+	Policies      map[string]admin.Settings     `json:"policies,omitempty"`
+	Roles         map[string]admin.Access       `json:"roles,omitempty"`
+	Users         map[string]admin.Access       `json:"users,omitempty"`
+	Routes        map[string]admin.RouteSpec    `json:"routes,omitempty"`
+	Schedules     map[string]admin.ScheduleSpec `json:"schedules,omitempty"`
+	Bridges       map[string]admin.BridgeSpec   `json:"bridges,omitempty"`
 
 	source yamldoc.Node // what Parse has read
 
@@ -41,12 +42,12 @@ type File struct {
 // Empty reports whether the file defines nothing.
 func (f *File) Empty() bool {
 	addresses := len(f.Queues) + len(f.Topics) + len(f.Subscriptions)
-	return addresses+len(f.Policies)+len(f.Roles)+len(f.Users)+len(f.Routes)+len(f.Bridges) == 0
+	return addresses+len(f.Policies)+len(f.Roles)+len(f.Users)+len(f.Routes)+len(f.Schedules)+len(f.Bridges) == 0
 }
 
 // TrimForDevelopment removes what a node for tests must not have. A user without a password would lock the application
-// out, and a bridge would dial a real broker. Routes lose their owners, because a missing owner suspends a route.
-// Subscriptions go to the user that the node's clients have. have is the node's Export, and f the result of Parse.
+// out, and a bridge would dial a real broker. Routes and schedules lose their owners, because a missing owner suspends
+// them. Subscriptions go to the user that the node's clients have. have is the node's Export, and f comes from Parse.
 func (f *File) TrimForDevelopment(have *File) error {
 	clear(f.Users)
 	clear(f.Roles)
@@ -54,6 +55,10 @@ func (f *File) TrimForDevelopment(have *File) error {
 	for name, route := range f.Routes {
 		route.Owner = ""
 		f.Routes[name] = route
+	}
+	for name, schedule := range f.Schedules {
+		schedule.Owner = ""
+		f.Schedules[name] = schedule
 	}
 	return f.adoptSubscriptions(have)
 }
@@ -103,8 +108,8 @@ func Export(ctx context.Context, api admin.Client) (*File, error) {
 		})
 	}
 	f.level, _ = clusterLevel(ctx, api) // Check reports the error if a change needs a level
-	return f, cmp.Or(err, err2, err3,
-		f.exportSubscriptions(ctx, api), f.exportRoutes(ctx, api), f.exportBridges(ctx, api), f.findHistories(ctx, api))
+	return f, cmp.Or(err, err2, err3, f.exportSubscriptions(ctx, api),
+		f.exportRoutes(ctx, api), f.exportSchedules(ctx, api), f.exportBridges(ctx, api), f.findHistories(ctx, api))
 }
 
 // isAutomatic reports whether the broker creates an address by itself.

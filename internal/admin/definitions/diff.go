@@ -23,7 +23,7 @@ const (
 // Change is one difference between a cluster and a file.
 type Change struct {
 	Action string `json:"action"`
-	// Kind is queue, topic, subscription, policy, role, user, route or bridge.
+	// Kind is queue, topic, subscription, policy, role, user, route, schedule or bridge.
 	Kind string `json:"kind"`
 	Name string `json:"name"`
 	Was  any    `json:"was,omitempty"`
@@ -93,8 +93,12 @@ func Diff(have, want *File, prune bool) (changes []Change, kept []Kept, err erro
 	if err != nil {
 		return nil, nil, err
 	}
+	schedules, err := diffSchedules(have, want, prune)
+	if err != nil {
+		return nil, nil, err
+	}
 	early, late := splitSubscriptions(subscriptions, routesFrom, have)
-	changes = append(changes, slices.Concat(roles, users, early, routes, late, bridges)...)
+	changes = append(changes, slices.Concat(roles, users, early, routes, late, schedules, bridges)...)
 	if !prune {
 		return changes, nil, nil
 	}
@@ -198,6 +202,7 @@ func (c *Change) Apply(ctx context.Context, api admin.Client) error {
 	}
 	list, ok := map[string]string{
 		"policy": "policies", "role": "roles", "user": "users", "route": "routes", "bridge": "bridges",
+		kindSchedule: "schedules",
 	}[c.Kind]
 	path := admin.Path(list, c.Name)
 	if !ok {

@@ -66,6 +66,8 @@ func (c *Change) level() (level uint32, err error) {
 		}
 	case admin.RouteSpec:
 		put, err = to.Parse(c.Name)
+	case admin.ScheduleSpec:
+		put, err = to.Parse(c.Name)
 	case admin.BridgeSpec:
 		put, err = to.Parse(c.Name)
 	default:

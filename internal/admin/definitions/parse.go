@@ -36,6 +36,7 @@ func Parse(text []byte) (*File, error) {
 	each(&p, p.file.Roles, p.checkRole)
 	each(&p, p.file.Users, p.checkUser)
 	p.checkRoutes()
+	each(&p, p.file.Schedules, p.checkSchedule)
 	each(&p, p.file.Bridges, p.checkBridge)
 	return p.file, errors.Join(p.faults...)
 }

@@ -16,10 +16,7 @@ func (f *File) exportRoutes(ctx context.Context, api admin.Client) error {
 	f.Routes = map[string]admin.RouteSpec{}
 	for _, r := range routes {
 		f.Routes[r.Name] = r.RouteSpec
-		// A file normally omits dead-letter queues, but another cluster would refuse the route without its target.
-		if strings.HasPrefix(r.To, command.DeadLetterPrefix) && !slices.Contains(f.Queues, r.To) {
-			f.Queues = append(f.Queues, r.To)
-		}
+		f.listDeadLetters(r.To)
 	}
 	return err
 }
@@ -183,8 +180,7 @@ func withRemovals(puts, removals []Change, have, want *File) (all []Change) {
 func checkRouteEnds(have, want *File) error {
 	for _, name := range slices.Sorted(maps.Keys(want.Routes)) {
 		for _, end := range []string{want.Routes[name].From, want.Routes[name].To} {
-			_, exists := have.found[end]
-			if !exists && !slices.Contains(want.Queues, end) && !slices.Contains(want.Topics, end) {
+			if !hasAddress(have, want, end) {
 				err := fmt.Errorf("route %s: there is no %q: list it under queues or topics", name, end)
 				return want.at(err, "routes", name)
 			}

@@ -26,7 +26,7 @@ type Kept struct {
 // creators finds the addresses that would come back by themselves if a prune removed them.
 type creators struct {
 	targets    map[string]string // the reason, by the name of the queue
-	usedBy     map[string]string // the subscription, route or bridge, by the name of an address that it uses
+	usedBy     map[string]string // the subscription, route, schedule or bridge, by the name of an address that it uses
 	autoCreate pattern.Index[autoCreate]
 }
 
@@ -60,6 +60,9 @@ func newCreators(want *File) *creators {
 	for _, name := range slices.Sorted(maps.Keys(want.Routes)) {
 		c.usedBy[want.Routes[name].From] = "route " + name
 		c.usedBy[want.Routes[name].To] = "route " + name
+	}
+	for _, name := range slices.Sorted(maps.Keys(want.Schedules)) {
+		c.usedBy[want.Schedules[name].To] = "schedule " + name
 	}
 	return c
 }

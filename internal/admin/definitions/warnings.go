@@ -9,11 +9,11 @@ import (
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
 )
 
-// Warnings returns sentences about the routes that are suspended once the changes are made to have, about policies
-// that match nothing or override a retry-for, about subscriptions that nobody may read, and about what stays of each
-// user that they remove. An error is that of api.
+// Warnings returns sentences about the routes and schedules that are suspended once the changes are made to have, about
+// policies that match nothing or override a retry-for, about subscriptions that nobody may read, and about what stays
+// of each user that they remove. An error is that of api.
 func Warnings(ctx context.Context, api admin.Client, have *File, changes []Change) ([]string, error) {
-	warnings := slices.Concat(suspensions(have, changes), policyWarnings(have, changes),
+	warnings := slices.Concat(suspensions(have, changes), suspendedSchedules(have, changes), policyWarnings(have, changes),
 		unreadSubscriptions(have, changes))
 	users := removedNames(changes, "user")
 	if len(users) == 0 {

@@ -100,7 +100,7 @@ func compare(
 		return nil, plan, admin.BadRequest(err)
 	}
 	if file.Empty() && (!want.ForDevelopment || want.Prune) {
-		err = errors.New("the text defines no queue, topic, subscription, policy, role, user, route or bridge")
+		err = errors.New("the text defines no queue, topic, subscription, policy, role, user, route, schedule or bridge")
 		return nil, plan, admin.BadRequest(err)
 	}
 	have, err := definitions.Export(ctx, api)

@@ -154,6 +154,11 @@ func samples() []Command {
 		&BackoffEnd{Request: 8, Address: "t", Subscription: 9, DeadLetter: true, Positions: []uint64{3}},
 		&ReplayStep{Request: 8, Source: "q", ID: 9, Positions: []uint64{3, 2}, User: "anna"},
 		&SubscriptionTransfer{Request: 8, Topic: "t", ID: 9, User: "anna"},
+		&SchedulePut{Request: 8, OnlyNew: true, By: "anna", Schedule: Schedule{
+			Name: "s", To: "q", Cron: "0 2 * * *", Zone: "UTC", Owner: "anna", Body: "{}", Properties: [][2]string{{"k", "v"}},
+		}},
+		&ScheduleChange{Request: 8, Name: "s", Action: ScheduleRun, By: "anna", Message: []byte{1}},
+		&ScheduleAdvance{Name: "s", Revision: 9, Progress: ScheduleProgress{1, 2, 3, 4}, Message: []byte{1}, Failure: "f"},
 	}
 }
 

@@ -103,6 +103,8 @@ const (
 	EffectCheckPanicked
 	// EffectSubscriptionExpired is for the log of every node too. Detail is *ExpiredSubscription.
 	EffectSubscriptionExpired
+	// EffectSchedule is for the log of every node too. Detail is *ScheduleNews.
+	EffectSchedule
 )
 
 // Refusal is the reason why an operation was refused. It is shared, and must not be modified.

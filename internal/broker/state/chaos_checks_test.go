@@ -173,6 +173,9 @@ func (c *chaos) finishUp() {
 		c.Fatalf("something is left:\n%s", c.m.dump())
 	}
 	c.up(1)
+	for _, name := range sortedKeys(c.m.crontab.byName) {
+		c.do(1, &command.ScheduleChange{Name: name, Action: command.ScheduleDelete})
+	}
 	for _, r := range c.m.routes.definitions() {
 		c.do(1, &command.RouteDelete{Name: r.Name})
 	}

@@ -48,6 +48,26 @@ var operatorCommands = []generator{
 	weighted(2, func(c *chaos, _ *peer) *command.DuplicatesClear { return &command.DuplicatesClear{Address: c.queue()} }),
 	weighted(25, (*chaos).policyPut),
 	weighted(4, func(c *chaos, _ *peer) *command.PolicyDelete { return &command.PolicyDelete{Pattern: c.pattern()} }),
+	weighted(4, func(c *chaos, _ *peer) *command.SchedulePut {
+		owner := onlyIf(c.chance(30), c.user())
+		return &command.SchedulePut{
+			Schedule: command.Schedule{Name: pick(c, "s0", "s1"), To: c.target(), Cron: pick(c, "a", "b"), Owner: owner},
+			OnlyNew:  c.chance(10), By: onlyIf(c.chance(50), owner),
+		}
+	}),
+	weighted(4, func(c *chaos, _ *peer) *command.ScheduleChange {
+		return &command.ScheduleChange{
+			Name: pick(c, "s0", "s1"), Action: command.ScheduleAction(c.n(4)), By: c.caller(), Message: c.message(),
+		}
+	}),
+	weighted(8, func(c *chaos, _ *peer) *command.ScheduleAdvance {
+		s, _ := c.m.Schedule(pick(c, "s0", "s1"))
+		now := c.m.cluster.wall.now
+		return &command.ScheduleAdvance{
+			Name: s.Name, Revision: s.Revision, Message: c.message(), Failure: onlyIf(c.chance(10), "no zone"),
+			Progress: command.ScheduleProgress{Through: now, Next: now + int64(c.n(3000)), Unsent: s.Unsent + 1, Due: now},
+		}
+	}),
 	weighted(10, (*chaos).routePut),
 	weighted(2, func(c *chaos, _ *peer) *command.RouteDelete {
 		route := pick(c, c.m.routes.definitions()...)

@@ -75,6 +75,11 @@ func (m *Machine) addHandlers() {
 		answered(m.entry, m.operator.checkRoutePut, m.operator.changeRoutePut),
 		answered(m.entry, m.operator.checkRouteDelete, m.operator.changeRouteDelete),
 
+		// Schedules.
+		answered(m.entry, m.operator.checkSchedulePut, m.operator.changeSchedulePut),
+		answered(m.entry, m.operator.checkScheduleChange, m.operator.changeSchedule),
+		on(m.operator.checkScheduleAdvance, m.operator.changeScheduleAdvance),
+
 		// Bridges.
 		answered(m.entry, m.operator.checkBridgePut, m.operator.changeBridgePut),
 		answered(m.entry, m.operator.checkBridgeChange, m.operator.changeBridge),

@@ -76,6 +76,7 @@
 //	branches       prepared transactions
 //	bridges        bridges, and their claims on addresses
 //	replays        replays from histories, and their progress
+//	crontab        schedules, and how far each has come
 //
 //	addresses      queues and topics, by name and by incarnation
 //	temporaries    the owners of temporary addresses

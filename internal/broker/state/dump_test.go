@@ -130,6 +130,10 @@ func (m *Machine) dump() string {
 			p("  %d of %d suspended, reach %q, surely %q", len(s.suspended), m.routes.suspended.Len(), s.reach, s.sure)
 		}
 	}
+	p("%d schedules wake, %d are blocked", m.crontab.wakes.Len(), m.crontab.blocked.Len())
+	for j := range m.crontab.order.From(0) {
+		p("schedule %+v wakes at %d", j.ScheduleInfo, j.wake().at)
+	}
 	for r := range m.replays.order.From(0) {
 		p("replay %+v", r.ReplayInfo)
 	}

@@ -44,6 +44,7 @@ func (m *Machine) flush() {
 	m.bridges.flushBridges()
 	m.replays.flushReplays()
 	m.routes.flushRoutes()
+	m.crontab.flushSchedules()
 	m.history.flushShedding()
 	m.addresses.flushSharedGap()
 	m.flushClock()

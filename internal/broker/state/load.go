@@ -130,6 +130,10 @@ func (m *loader) record(kind byte, k, v *varint.Reader) error {
 		return m.duplicateRecord(kind, k, v)
 	case keys.Replay:
 		m.replay(k, v)
+	case keys.Schedule:
+		m.crontab.define(command.ReadSchedule(v)).definition.stored = true
+	case keys.ScheduleStatus:
+		return m.scheduleStatus(k, v)
 	case keys.Branch:
 		m.branch(k, v)
 	case keys.Results, keys.Result:

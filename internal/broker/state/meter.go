@@ -14,6 +14,7 @@ type memoryMeter struct {
 	clients       *clientTable
 	routes        *routeTable
 	bridges       *bridgeTable
+	crontab       *crontab
 	addresses     *addressTable
 	subscriptions *subscriptionTable
 	links         *linkTable
@@ -29,7 +30,7 @@ type memoryMeter struct {
 // be the same on every node. It must therefore not change with a restart, or depend on which messages a node
 // has paged out to disk. It leaves out histories, which must never be the cause of a refusal.
 func (mm *memoryMeter) memoryUsed() uint64 {
-	n := mm.totals.recordBytes + mm.totals.indexBytes + mm.routes.bytes
+	n := mm.totals.recordBytes + mm.totals.indexBytes + mm.routes.bytes + mm.crontab.bytes
 	n += uint64(mm.store.messages.Len())*messageCost + uint64(mm.store.chunks.Len())*chunkCost +
 		uint64(mm.deliveries.records.Len())*deliveryCost + uint64(mm.store.cells.Len()+mm.store.sharedCells)*cellCost
 	n += uint64(mm.store.residentTimers())*expiryCost + uint64(mm.totals.groupsKnown)*groupCost

@@ -41,8 +41,8 @@ func (m *Machine) addBasics(group uint16) {
 	m.totals = &totals{cluster: m.cluster, leftovers: leftoverTotals{byUser: make(map[string]*leftovers)}}
 }
 
-// addTables creates the components that hold policies, users, connections, routes, prepared transactions, bridges and
-// replays.
+// addTables creates the components that hold policies, users, connections, routes, prepared transactions, bridges,
+// replays and schedules.
 func (m *Machine) addTables() {
 	m.policies = &policyTable{
 		writer: m.writer, cluster: m.cluster,
@@ -69,6 +69,9 @@ func (m *Machine) addTables() {
 		claims: make(map[claimKey]*bridgeClaim), targets: make(map[command.ConnID]*bridgeClaim),
 	}
 	m.replays = &replayTable{writer: m.writer, totals: m.totals, bySource: make(map[string][]*storedReplay)}
+	m.crontab = &crontab{
+		writer: m.writer, entry: m.entry, cluster: m.cluster, access: m.access, byName: make(map[string]*cronJob),
+	}
 }
 
 // addContents creates the components that hold addresses, subscriptions, links, messages and deliveries.
@@ -198,11 +201,12 @@ func (m *Machine) addControl() {
 		routes: m.routes, bridges: m.bridges, replays: m.replays, addresses: m.addresses, subscriptions: m.subscriptions,
 		links: m.links, store: m.store, pager: m.pager, history: m.history, backlog: m.backlog, duplicates: m.duplicates,
 		admission: m.admission, jobs: m.jobs, endpoints: m.endpoints, sessions: m.sessions, members: m.members,
+		crontab: m.crontab,
 	}
 	m.meter = &memoryMeter{
 		cluster: m.cluster, totals: m.totals, policies: m.policies, access: m.access, clients: m.clients,
 		routes: m.routes, bridges: m.bridges, addresses: m.addresses, subscriptions: m.subscriptions, links: m.links,
 		store: m.store, deliveries: m.deliveries, pager: m.pager, duplicates: m.duplicates, senders: m.senders,
-		sessions: m.sessions,
+		sessions: m.sessions, crontab: m.crontab,
 	}
 }

@@ -23,6 +23,7 @@ type operator struct {
 	routes        *routeTable
 	bridges       *bridgeTable
 	replays       *replayTable
+	crontab       *crontab
 	addresses     *addressTable
 	subscriptions *subscriptionTable
 	links         *linkTable
@@ -169,6 +170,7 @@ func (op *operator) changeFinalize(c *command.Finalize, _ *plan) {
 // changeSetTime sets the cluster's wall clock, invalidates all join tokens, and tells all live nodes.
 func (op *operator) changeSetTime(c *command.SetTime, _ *plan) {
 	from := op.cluster.setTime(c, op.entry.index, op.entry.record.Node)
+	op.crontab.followClock()
 	for _, hash := range sortedKeys(op.members.tokens) {
 		op.members.spendToken(op.members.tokens[hash]) // its expiry was computed from the old clock
 	}

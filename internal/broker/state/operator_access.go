@@ -37,6 +37,7 @@ func (op *operator) changeAccessPut(c *command.AccessPut, _ *plan) {
 		}
 	}
 	op.reviewRoutes(c.Subject)
+	op.crontab.review(c.Subject)
 	op.entry.reply(nil, command.EffectUser, c.Request, &e)
 }
 
@@ -91,6 +92,7 @@ func (op *operator) changeUserDelete(c *command.UserDelete, _ *plan) {
 	op.access.deleteUser(u)
 	op.closeConnsOf(u.name, refusal(command.CondUnauthorized, "user %q was deleted", u.name))
 	op.reviewRoutes(command.Subject{Name: c.Name})
+	op.crontab.review(command.Subject{Name: c.Name})
 	op.entry.emitReply(nil, command.EffectUser).Request = c.Request
 }
 

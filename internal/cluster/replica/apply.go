@@ -9,6 +9,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/schedule"
 	"github.com/oncemq/oncemq/internal/storage/kv"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
@@ -39,6 +40,7 @@ type machine interface {
 	Trim() error
 	NeedsTrim() bool
 	Next() state.Due
+	DueSchedules(limit int) []state.ScheduleInfo
 	Digest() uint64
 	Cluster() (id [16]byte, timeline uint16, ok bool)
 	Clocks() command.EntryHeader
@@ -279,6 +281,7 @@ func (a *applier) reportProgress() {
 	ended := p.epochEnded
 	*p = progress{index: a.applied, due: a.machine.Next(), epochEnded: ended}
 	p.header = a.machine.Clocks()
+	p.schedules = a.machine.DueSchedules(schedule.Batch)
 	p.level, _ = a.machine.Level()
 	p.digestIndexes = a.machine.Reported(a.node)
 	_, timeline, bootstrapped := a.machine.Cluster()
@@ -326,6 +329,9 @@ func (a *applier) deliver(effects []command.Effect) {
 		}
 		if e.Kind == command.EffectSubscriptionExpired {
 			a.logExpiry(e.Detail.(*command.ExpiredSubscription))
+		}
+		if e.Kind == command.EffectSchedule {
+			a.logSchedule(e.Detail.(*command.ScheduleNews))
 		}
 		if e.Node != a.node {
 			shared = shared || e.Kind == command.EffectSent || e.Kind == command.EffectDecided

@@ -63,6 +63,8 @@ type progress struct {
 	capacities    []command.NodeRoom // the nodes' capacities, as the state has recorded them
 	epochEnded    bool               // the cluster has ended this node's epoch
 	members       *membership        // nil until the cluster is bootstrapped
+	// schedules has some of those that are due at the time of header.
+	schedules []state.ScheduleInfo
 }
 
 type nodeEpoch struct {

@@ -28,6 +28,7 @@ type leader struct {
 	termStart     uint64        // the index of this leader's first entry in its term, or 0 until it is appended
 	electedAt     time.Duration // when its term began
 	transferUntil time.Duration // when the current leadership transfer times out
+	schedulesAt   uint64        // the expected index of the entry with the last commands for schedules
 	packer        *packer
 	early         earlyCommit
 	reconciler    reconciler
@@ -80,6 +81,7 @@ func (l *leader) appended(e *pb.Entry) {
 func (l *leader) timers() {
 	l.endDeadEpochs()
 	l.pacing.ticks.propose(l)
+	l.advanceSchedules()
 	if l.now >= l.pacing.housekeepAt {
 		l.pacing.housekeepAt = l.now + l.limits.MaintainEvery
 		l.announceSynced()

@@ -192,6 +192,8 @@ func (m *countingMachine) Cluster() ([16]byte, uint16, bool) {
 	return m.cluster, 0, m.cluster != [16]byte{}
 }
 
+func (m *countingMachine) DueSchedules(int) []state.ScheduleInfo { return nil }
+
 func (m *countingMachine) Times() (wall, uptime int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -65,6 +65,8 @@ const (
 	BridgeClaim     = 0x41 // claim(8)
 	Route           = 0x42 // name
 	Backup          = 0x43
+	Schedule        = 0x44 // name
+	ScheduleStatus  = 0x45 // name
 	Replay          = 0x48 // replay(8)
 	Body            = 0x80 // incarnation(8) message(8)
 	BodyEnd         = 0x81 // not a kind: the end of the range of bodies

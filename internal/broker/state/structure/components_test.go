@@ -36,6 +36,7 @@ var uses = map[string]string{
 	"branches":      "access routes",
 	"bridges":       "",
 	"replays":       "",
+	"crontab":       "access",
 	"addresses":     "policies access routes branches",
 	"temporaries":   "access addresses",
 	"subscriptions": "policies access routes addresses",
@@ -60,9 +61,9 @@ var uses = map[string]string{
 	"transactions": "access clients branches addresses links deliveries history duplicates admission dispatcher " +
 		"sessions",
 	"members": "clients sessions",
-	"operator": "policies access clients routes bridges replays addresses subscriptions links store pager " +
+	"operator": "policies access clients routes bridges replays crontab addresses subscriptions links store pager " +
 		"history backlog duplicates admission jobs endpoints sessions members",
-	"meter": "policies access clients routes bridges addresses subscriptions links store deliveries pager " +
+	"meter": "policies access clients routes bridges crontab addresses subscriptions links store deliveries pager " +
 		"duplicates senders sessions",
 }
 

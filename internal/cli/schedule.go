@@ -1,0 +1,134 @@
+package cli
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/config"
+)
+
+const scheduleColumns = "name state cron zone to last_run next_run unsent cause | messages owner body properties"
+
+func scheduleCommand() *cobra.Command {
+	add := onCluster("add NAME", `Create a schedule, and show its next three times
+Its queue or topic must exist. The command needs feature level 11.`, addSchedule)
+	set := onCluster("set NAME", `Change a schedule
+Whatever you do not give stays as it is. New times count from now.`, setSchedule)
+	for _, c := range []*cobra.Command{add, set} {
+		c.Flags().String("to", "", "the queue or topic, as `ADDRESS`")
+		c.Flags().String("cron", "", "the `TIMES`, as \"MINUTE HOUR DAY MONTH WEEKDAY\" in quotes")
+		c.Flags().String("zone", "", "the time `ZONE`, such as Europe/Berlin (default UTC)")
+		c.Flags().String("body", "", "the message's `TEXT` (default {})")
+		c.Flags().StringArrayP("property", "p", nil,
+			"application property as `NAME=VALUE`, or NAME= to remove it; may be repeated")
+		c.Flags().String("owner", "", "suspend the schedule while this `USER` may not send to its address")
+	}
+	pause := func(method, done string) func(*call) error {
+		return func(c *call) error {
+			return c.change(method, admin.Path("schedules", c.args[0], "pause"), "schedule "+c.args[0], done)
+		}
+	}
+	return noun("schedule", `Send a message at recurring times
+Each due time gives one message. After downtime, one message stands for all the missed times.`,
+		add, set, lister("schedules", "List the schedules, with their last and next runs", scheduleColumns),
+		inspector("NAME", "schedule", "schedules", "name", scheduleColumns),
+		onCluster("pause NAME", "Pause a schedule; the times until it resumes are not due", pause(http.MethodPut, "paused")),
+		onCluster("resume NAME", "Resume a paused schedule", pause(http.MethodDelete, "resumed")),
+		onCluster("run NAME", "Send a schedule's message now, with an ID of its own", runSchedule),
+		destructive(onCluster("rm NAME", "Remove a schedule; the messages that it has sent stay", removeSchedule)))
+}
+
+func addSchedule(c *call) error {
+	var want admin.ScheduleSpec
+	if err := editSchedule(c, &want); err != nil {
+		return err
+	}
+	return putSchedule(c, c.api.OnlyNew(), want, "created")
+}
+
+func setSchedule(c *call) error {
+	var want admin.ScheduleSpec
+	api, err := c.api.IfUnchanged(c.Context(), admin.Path("schedules", c.args[0]), &want)
+	if err != nil {
+		return err
+	}
+	if err := editSchedule(c, &want); err != nil {
+		return err
+	}
+	return putSchedule(c, api, want, "changed")
+}
+
+// editSchedule makes the changes that the flags ask for, and checks the result.
+func editSchedule(c *call, want *admin.ScheduleSpec) error {
+	texts := map[string]*string{
+		"to": &want.To, "cron": &want.Cron, "zone": &want.Zone, "body": &want.Body, "owner": &want.Owner,
+	}
+	for flag, field := range texts {
+		if c.Flags().Changed(flag) {
+			*field = c.text(flag)
+		}
+	}
+	if want.Properties == nil {
+		want.Properties = map[string]string{}
+	}
+	properties, _ := c.Flags().GetStringArray("property") // both verbs declare it
+	for _, p := range properties {
+		name, value, ok := strings.Cut(p, "=")
+		if !ok {
+			return config.Fault("property", p, "no value", "NAME=VALUE")
+		}
+		want.Properties[name] = value
+		if value == "" {
+			delete(want.Properties, name)
+		}
+	}
+	if _, err := want.Parse(c.args[0]); err != nil {
+		return fmt.Errorf("%w: %w", config.ErrUsage, err)
+	}
+	return nil
+}
+
+func putSchedule(c *call, api admin.Client, want admin.ScheduleSpec, done string) error {
+	name := c.args[0]
+	var answer admin.StoredSchedule
+	if err := api.Call(c.Context(), http.MethodPut, admin.Path("schedules", name), want, &answer); err != nil {
+		return err
+	}
+	stored, _ := findOne[admin.Schedule](c, "schedule", "schedules", "name="+name) // only for the warnings
+	switch stored.State {
+	case "suspended":
+		c.PrintErrf("warning: schedule %s is suspended, because %s\n", name, stored.Cause)
+	case "paused":
+		c.PrintErrf("warning: schedule %s is paused; see oncemq schedule resume\n", name)
+	}
+	var times strings.Builder
+	for _, at := range answer.Next {
+		times.WriteString(at.Format("\n  Mon 2006-01-02 15:04 -07:00"))
+	}
+	return c.printResult(answer, "schedule %s was %s; its next times are:%s", name, done, times.String())
+}
+
+func runSchedule(c *call) error {
+	var answer admin.ScheduleRun
+	if err := c.do(http.MethodPost, admin.Path("schedules", c.args[0], "run"), nil, &answer); err != nil {
+		return err
+	}
+	return c.printResult(answer, "schedule %s has sent the message %s", answer.Name, answer.ID)
+}
+
+func removeSchedule(c *call) error {
+	name := c.args[0]
+	if c.is("dry-run") { // a real removal must also work for an owner who may no longer see the schedule
+		if err := c.get(admin.Path("schedules", name), &admin.ScheduleSpec{}); err != nil {
+			return err
+		}
+	}
+	if err := c.confirm("Remove schedule %s?", name); err != nil {
+		return err
+	}
+	return c.change(http.MethodDelete, admin.Path("schedules", name), "schedule "+name, "removed")
+}
