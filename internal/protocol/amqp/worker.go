@@ -87,7 +87,7 @@ const (
 // Failure is how the processing of a message failed. The zero value counts a failure and gives no reason.
 type Failure struct {
 	Action FailureAction
-	// Text is the error, for the dead letter. It may be empty.
+	// Text is the error, for operators and the dead letter. It may be empty.
 	Text string
 	// Delay, with FailureRelease, is how long the message waits in the broker. It needs TagRetryTimes.
 	Delay time.Duration
@@ -107,7 +107,7 @@ func (f Failure) Annotations() (notes message.Map) {
 // Outcome returns the outcome that has the failure's effect.
 func (f Failure) Outcome() DeliveryState {
 	switch {
-	case f.Action == FailureRelease && f.Delay == 0:
+	case f == Failure{Action: FailureRelease}:
 		return &Released{}
 	case f.Action == FailureReject:
 		return &Rejected{Error: &Error{Condition: CondRejected, Description: f.Text}}

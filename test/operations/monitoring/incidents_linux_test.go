@@ -27,6 +27,7 @@ var incidents = []incident{
 	{"poison message", "OncemqDeadLetters", poison, "oncemq dlq retry QUEUE"},
 	{"poison message with a policy's target", "OncemqDeadLetters", poisonElsewhere, "oncemq dlq retry QUEUE"},
 	{"looping message", "OncemqMessageLooping", loop, "oncemq KIND update QUEUE max-failures=10"},
+	{"full paused queue", "OncemqQueueFull", fillPaused, "end a pause"},
 	{"one node down", "OncemqNodeDown", stopNodes(1), "start it again"},
 	{"two nodes down", "OncemqClusterDown", stopNodes(2), "Start the stopped nodes"},
 	{"broken link between followers", "OncemqPeerDown", breakLink, "Repair the network"},
@@ -80,6 +81,18 @@ func (d drill) overfill(address string, every time.Duration, size int) (awaitAcc
 		before := accepted.Load()
 		testkit.Await(d, "a send to "+address, func() bool { return accepted.Load() > before })
 		d.keepWorking(address, func() {})
+	}
+}
+
+func fillPaused(d drill) planted {
+	d.run("oncemq queue create halted max-messages=10")
+	d.run("oncemq queue pause halted")
+	return planted{
+		object: "halted", culprit: "queue resume halted", resumed: d.overfill("halted", 50*time.Millisecond, 10),
+		byHand: func() {
+			d.run("oncemq queue resume halted")
+			d.keepWorking("halted", func() {})
+		},
 	}
 }
 

@@ -22,7 +22,8 @@ export function stateBadges(q) {
 
 /** @param {API.Queue} q */
 function nameCell(q) {
-  const reasons = reasonsOf(q.name).filter((reason) => reason !== "full"); // stateBadges has that one
+  // stateBadges has these two.
+  const reasons = reasonsOf(q.name).filter((reason) => reason !== "full" && !(q.paused && reason === "paused"));
   return [name(q.name, href(["queues", q.name])), stateBadges(q), reasons.map(reasonBadge)];
 }
 

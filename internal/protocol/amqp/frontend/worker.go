@@ -42,7 +42,7 @@ func (x *transaction) OnRollback(cause gateway.Cause, stage gateway.RollbackStag
 	case f.Action == amqp.FailureByCause:
 		f.Action, f.Text = amqp.FailureCount, explain(cause)
 		if blameless(cause) {
-			f.Action = amqp.FailureRelease
+			f.Action, f.Text = amqp.FailureRelease, ""
 		}
 	}
 	f.Text = gateway.CutReason(f.Text)
