@@ -20,7 +20,7 @@ import (
 )
 
 var goImports = []string{
-	"context", "database/sql", "errors", "fmt", "log/slog", "os", "strings", "testing", "time",
+	"cmp", "context", "database/sql", "errors", "fmt", "log/slog", "os", "strings", "testing", "time",
 	"github.com/oncemq/oncemq", "github.com/oncemq/oncemq/oncesql", "github.com/oncemq/oncemq/oncetest",
 	"github.com/oncemq/oncemq/oncesql/oncepgx", "github.com/jackc/pgx/v5", "github.com/jackc/pgx/v5/pgxpool",
 	"gorm.io/gorm",
@@ -55,6 +55,7 @@ var (
 	errInvalid       error
 	charge           func(context.Context, *oncemq.Message) error
 	chargeOnce       func(context.Context, string, *oncemq.Message) error
+	pay              func(ctx context.Context, run, employee string) error
 	errBankIsBusy    error
 	placeOrder       func(*testing.T, string)
 )
