@@ -48,10 +48,11 @@ type Explanation struct {
 	Reasons []string `json:"reasons"`
 	// RouteNotes repeats the reasons that only describe a route, and do not explain why a message waits.
 	RouteNotes []string `json:"route_notes,omitempty"`
-	// Failing counts the failing messages, and Retrying those of them that are in back-off. Retries has the first
-	// failing ones, if the caller may browse.
+	// Failing counts the failing messages, Retrying those in back-off, and OnHold those that wait for an operator.
+	// Retries has the first failing ones, or the first on hold if not all fit, if the caller may browse.
 	Failing  uint64         `json:"failing,omitempty"`
 	Retrying uint64         `json:"retrying,omitempty"`
+	OnHold   uint64         `json:"on_hold,omitempty"`
 	Retries  []WaitingRetry `json:"retries,omitempty"`
 	// Settings are those that policies set for the address.
 	Settings []Origin `json:"settings"`

@@ -21,6 +21,8 @@ type Move struct {
 	// Subscription names a subscription of the topic To by its ID, which is exact even if several share a name.
 	Subscription string `json:"subscription,omitempty"`
 	Keep         bool   `json:"keep,omitempty"`
+	// Body replaces the text or bytes of the one message, as it moves to To. It has up to 512 KiB.
+	Body []byte `json:"body,omitzero"`
 }
 
 // Moved is the result of a Move.
@@ -73,6 +75,15 @@ func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) error {
 	if recorded {
 		c.User, c.Consumes = callerOf(r).name, consumes
 	}
+	if body.Body != nil {
+		if len(body.Positions) != 1 || to == "" || body.Keep || erases {
+			return badRequest(errors.New("body needs one position of a queue and a destination, without keep"))
+		}
+		c.User = callerOf(r).name
+		if c.Body, err = a.encodeCorrection(r, state.RetryPlace{Position: body.Positions[0]}, body.Body); err != nil {
+			return err
+		}
+	}
 	batches := [][]uint64{body.Positions}
 	if qualified || body.Subscription != "" {
 		target, err := a.moveTarget(r, to, name, body.Subscription)
@@ -105,6 +116,9 @@ func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) error {
 	}
 	if erases {
 		a.logQueueChange(c.From, fmt.Sprintf("%d records erased", done.Messages))
+	}
+	if body.Body != nil && done.Messages+done.Displaced > 0 {
+		a.logCorrection(r, strconv.FormatUint(body.Positions[0], 10), body.To)
 	}
 	return writeJSON(w, http.StatusOK, done)
 }

@@ -46,6 +46,7 @@ var parameterDocs = map[string]string{
 
 	"since":        "only records of messages that left at or after this time with a zone, or age such as 1h",
 	"until":        "only records of messages that left before this time or age",
+	"on-hold":      "true lists only the messages that wait for an operator",
 	"newest-first": "true lists a history from its end",
 	"subscription": "only a topic's messages that the subscription with this ID has; also needs view",
 

@@ -141,21 +141,27 @@ func showMessage(a *api, w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	name := r.PathValue("name")
-	gone := fmt.Errorf("queue %.300q has no message at position %d: it was consumed, moved or has expired", name, position)
-	found, err := find(a, r, gone,
-		func(v *state.View) (Slice, bool) { return q.messageAt(v, name, position) })
-	if err != nil {
-		return err
-	}
-	m := &found.Messages[0]
-	err = a.withMessage(r.Context(), found.Incarnation, m, func() error {
-		d := a.Codec.Describe(name, m)
-		d.Incarnation, d.BodyBytes = strconv.FormatUint(found.Incarnation, 10), uint64(len(d.Body))
+	return a.withMessageAt(r, q, position, func(incarnation uint64, m *Message) error {
+		d := a.Codec.Describe(r.PathValue("name"), m)
+		d.Incarnation, d.BodyBytes = strconv.FormatUint(incarnation, 10), uint64(len(d.Body))
 		d.BodyOffset = min(offset, d.BodyBytes)
 		d.Body = d.Body[d.BodyOffset:min(d.BodyOffset+length, d.BodyBytes)]
 		return writeJSON(w, http.StatusOK, d)
 	})
+}
+
+// withMessageAt calls fn with the message at a position of the path's address, or fails with status 404.
+func (a *api) withMessageAt(
+	r *http.Request, q sliceQuery, position uint64, fn func(incarnation uint64, m *Message) error,
+) error {
+	name := r.PathValue("name")
+	gone := fmt.Errorf("queue %.300q has no message at position %d: it was consumed, moved or has expired", name, position)
+	found, err := find(a, r, gone, func(v *state.View) (Slice, bool) { return q.messageAt(v, name, position) })
+	if err != nil {
+		return err
+	}
+	m := &found.Messages[0]
+	err = a.withMessage(r.Context(), found.Incarnation, m, func() error { return fn(found.Incarnation, m) })
 	if errors.Is(err, command.ErrNoMessage) {
 		return withStatus(http.StatusNotFound, gone)
 	}

@@ -21,10 +21,12 @@ type Queue struct {
 	Name string `json:"name"`
 	Kind string `json:"kind"`
 	// Depth counts all stored messages. InFlight counts those that a consumer or a prepared transaction holds,
-	// and Delayed those that wait for their delivery time.
+	// and Delayed those that wait for their delivery time or a retry. OnHold counts those of the latter that wait for
+	// an operator.
 	Depth         uint64 `json:"depth"`
 	InFlight      uint64 `json:"in_flight"`
 	Delayed       uint64 `json:"delayed"`
+	OnHold        uint64 `json:"on_hold,omitempty"`
 	Bytes         uint64 `json:"bytes"`
 	Consumers     int    `json:"consumers"`
 	Subscriptions int    `json:"subscriptions"`
@@ -76,6 +78,7 @@ func showQueue(q *state.Watched) Queue {
 		Depth:          q.Depth,
 		InFlight:       q.InFlight,
 		Delayed:        q.Delayed,
+		OnHold:         q.OnHold,
 		Bytes:          q.Bytes,
 		Consumers:      q.Links,
 		Subscriptions:  q.Subscriptions,

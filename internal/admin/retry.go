@@ -12,6 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin/apivalue"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // WaitingRetry is a failing message: one that has failed, or whose consumer has named a time for it.
@@ -29,7 +30,7 @@ type WaitingRetry struct {
 	Attempts  uint32 `json:"attempts"`
 	Failures  uint32 `json:"failures"`
 	LastError string `json:"last_error"`
-	// NextAttempt is the present time unless State is RetryDelayed.
+	// NextAttempt is the present time unless State is RetryDelayed, and means nothing for RetryOnHold.
 	NextAttempt time.Time `json:"next_attempt"`
 	// State is one of the constants below. Nodes up to v0.9.0 leave it out, and list only delayed messages.
 	State string `json:"state,omitempty"`
@@ -40,12 +41,14 @@ const (
 	RetryDelayed  = "delayed"   // in back-off
 	RetryDue      = "due"       // waits for a consumer
 	RetryInFlight = "in-flight" // a consumer holds it
+	RetryOnHold   = "on-hold"   // waits for an operator
 )
 
 // WaitingRetries describes how retries and groups hold up an address.
 type WaitingRetries struct {
-	// Failing counts the failing messages, and Total those of them that are in back-off.
+	// Failing counts the failing messages, Total those in back-off, and OnHold those that wait for an operator.
 	Failing uint64 `json:"failing"`
+	OnHold  uint64 `json:"on_hold,omitempty"`
 	Total   uint64 `json:"total"`
 	// Retries has a page of the failing messages in delivery order. It is empty unless the caller may browse the address.
 	Retries []WaitingRetry `json:"retries"`
@@ -64,6 +67,8 @@ type RetryNow struct {
 	ID string `json:"id,omitempty"`
 	// DeadLetter makes the message a dead letter instead. It needs an ID.
 	DeadLetter bool `json:"dead_letter,omitempty"`
+	// Body replaces the text or bytes of the message, which must be on hold. It needs an ID, and has up to 512 KiB.
+	Body []byte `json:"body,omitzero"`
 	// After is the Next of an earlier result.
 	After string `json:"after,omitempty"`
 }
@@ -111,6 +116,14 @@ func listRetries(a *api, w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	var onlyOnHold bool
+	if err := parameter(r.URL.Query(), "on-hold", input.Bool, &onlyOnHold); err != nil {
+		return badRequest(err)
+	}
+	describe := state.RetryView.Describe
+	if onlyOnHold {
+		describe = state.RetryView.DescribeOnHold
+	}
 	if _, err := a.findAddress(r); err != nil {
 		return err
 	}
@@ -123,9 +136,9 @@ func listRetries(a *api, w http.ResponseWriter, r *http.Request) error {
 		groups, now := v.Retries(name).Groups(), a.now().UnixMilli()
 		show := func(x *state.RetryInfo) WaitingRetry { return showRetry(x, now) }
 		return WaitingRetries{
-			Failing: groups.Failing, Total: groups.Retrying,
+			Failing: groups.Failing, Total: groups.Retrying, OnHold: groups.OnHold,
 			Serial: groups.Serial, Halted: groups.Halted, Sticky: groups.Sticky, AtMemoryLimit: groups.AtMemoryLimit,
-			Retries: showAll(v.Retries(name).Describe(after, limit, now), show),
+			Retries: showAll(describe(v.Retries(name), after, limit, now), show),
 		}
 	})
 	if err != nil {
@@ -145,9 +158,12 @@ func showRetry(x *state.RetryInfo, now int64) WaitingRetry {
 		Age: x.Age, Attempts: x.Attempts, Failures: x.Failures, LastError: x.LastError,
 		NextAttempt: apivalue.Time(cmp.Or(x.Due, now)), State: RetryDue,
 	}
-	if x.InFlight {
+	switch {
+	case x.InFlight:
 		shown.State = RetryInFlight
-	} else if x.Due != 0 {
+	case x.OnHold:
+		shown.State = RetryOnHold
+	case x.Due != 0:
 		shown.State = RetryDelayed
 	}
 	return shown
@@ -157,6 +173,9 @@ func retryNow(a *api, w http.ResponseWriter, r *http.Request) error {
 	var body RetryNow
 	if err := bodyOf(r, &body); err != nil {
 		return badRequest(err)
+	}
+	if body.DeadLetter && body.Body != nil {
+		return badRequest(errors.New("give either dead_letter or body, not both"))
 	}
 	if _, err := a.findAddress(r); err != nil {
 		return err
@@ -185,17 +204,32 @@ func endOneBackoff(a *api, r *http.Request, body RetryNow) (done RetriedNow, err
 	if err != nil {
 		return done, err
 	}
-	e, err := a.change(r, &command.BackoffEnd{
+	c := &command.BackoffEnd{
 		Address: name, Subscription: place.Subscription, DeadLetter: body.DeadLetter, Positions: []uint64{place.Position},
-	})
+	}
+	if body.Body != nil {
+		if err := a.require(r, command.PermSend, name); err != nil {
+			return done, err
+		}
+		c.User = callerOf(r).name
+		if c.Body, err = a.encodeCorrection(r, place, body.Body); err != nil {
+			return done, err
+		}
+	}
+	e, err := a.change(r, c)
 	if err == nil && e.Number == 0 {
 		err = withStatus(http.StatusConflict, a.whyNotWaiting(r, body))
+	} else if err == nil && body.Body != nil {
+		a.logCorrection(r, body.ID, name)
 	}
 	return RetriedNow{Messages: e.Number}, err
 }
 
 // whyNotWaiting returns the error for a message that BackoffEnd has skipped.
 func (a *api) whyNotWaiting(r *http.Request, body RetryNow) error {
+	if body.Body != nil {
+		return fmt.Errorf("message %s of %.300q is not on hold, so it was not corrected", body.ID, r.PathValue("name"))
+	}
 	cause := "it is due, held by a consumer, or gone"
 	if body.DeadLetter {
 		// If this read fails, the general cause still holds.
@@ -209,8 +243,8 @@ func (a *api) whyNotWaiting(r *http.Request, body RetryNow) error {
 
 // endBackoffs makes as many messages due as one command can name.
 func endBackoffs(a *api, r *http.Request, body RetryNow) (done RetriedNow, err error) {
-	if body.DeadLetter {
-		return done, badRequest(errors.New("dead_letter needs the id of one message"))
+	if body.DeadLetter || body.Body != nil {
+		return done, badRequest(errors.New("dead_letter and body need the id of one message"))
 	}
 	after, err := parseRetryID(body.After)
 	if err != nil {

@@ -13,16 +13,19 @@ import (
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
+	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 func dlqCommand() *cobra.Command {
-	retry := destructive(withSelection(onCluster("retry QUEUE",
+	retry := withPositions(destructive(withSelection(onCluster("retry QUEUE",
 		"Move dead letters back to the queue or subscription that they came from"+aboutMoves+`
 The failure count restarts at 0. A topic's dead letter goes back to its own subscription only.
 Dead letters from a deleted queue or subscription are skipped; use "oncemq msg move" for those.
 So are those with the reason duplicate-id, unless --reason names it: they may be repeats, whose
-retry does their work twice. They go on like a new send, through routes and to all subscriptions.`, retry), 0))
+retry does their work twice. They go on like a new send, through routes and to all subscriptions.`, retry), 0)))
+	retry.Flags().Lookup("position").Usage = "only the message at this `POSITION`, from \"dlq browse\""
+	retry.Flags().String("body", "", "with --position, first replace the message's body with this `FILE`"+orStdin)
 	retry.Flags().String("reason", "", "only messages dead-lettered for this `REASON`, as shown by \"dlq explain\"")
 	retry.Flags().String("from", "", "only messages that came from this `ADDRESS`, as shown by \"dlq explain\"")
 	retry.Flags().String("description", "", "only messages whose failure has this `TEXT`, which may be empty; "+
@@ -85,6 +88,9 @@ func retry(c *call) error {
 	if err != nil {
 		return err
 	}
+	if c.byPosition() || c.Flags().Changed("body") {
+		return retryOne(c, origins)
+	}
 	warned := map[string]bool{}
 	reasons := map[string]bool{}
 	sources := map[string]bool{}
@@ -125,6 +131,33 @@ func retry(c *call) error {
 		c.suggestDeadLetterQueue(c.args[0])
 	}
 	return err
+}
+
+// retryOne moves the dead letter at --position back.
+func retryOne(c *call, origins *diagnose.Origins) error {
+	positions, err := c.positions()
+	if err != nil {
+		return err
+	}
+	if len(positions) > 1 || c.Flags().Changed("from") || c.Flags().Changed("description") {
+		return fmt.Errorf("%w: --position names one dead letter, without --from or --description", config.ErrUsage)
+	}
+	var death admin.Death
+	err = c.withMessageAt(c.args[0], positions[0], func(m *admin.Message) error {
+		death = diagnose.LastDeath(diagnose.Deaths(m))
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	origin, reason := origins.Of(death), c.text("reason")
+	switch {
+	case origin.Address == "":
+		return fmt.Errorf("the place where message %d failed is unknown or was deleted; use oncemq msg move", positions[0])
+	case death.Reason != reason && (reason != "" || death.Reason == forward.ReasonDuplicateID):
+		return fmt.Errorf("message %d has the reason %s; to retry it, say so with --reason", positions[0], death.Reason)
+	}
+	return c.movePositions(c.args[0], destination{origin.Address, origin.Subscription})
 }
 
 // warnOfRepeats tells of the dead letters with a used duplicate ID that a retry has met.

@@ -140,17 +140,12 @@ func getMessage(c *call) error {
 		return err
 	}
 	var line json.RawMessage
-	browse := admin.Browse{Queue: c.args[0], After: admin.Before(position)}
-	if _, err = c.api.Browse(c.Context(), browse, func(m *admin.Message) (err error) {
-		if m.Position == position {
-			line, err = export.LineWithArrival(c.args[0], m)
-		}
-		return cmp.Or(err, errEnough)
-	}); err != nil && !errors.Is(err, errEnough) {
+	err = c.withMessageAt(c.args[0], position, func(m *admin.Message) (err error) {
+		line, err = export.LineWithArrival(c.args[0], m)
 		return err
-	}
-	if line == nil {
-		return fmt.Errorf("queue %s has no message at position %d", c.args[0], position)
+	})
+	if err != nil {
+		return err
 	}
 	return show(c.Command, line, func(out io.Writer) error { return writeYAML(out, line) })
 }

@@ -59,7 +59,15 @@ type mover struct {
 	closed map[destination]error
 	// retried has the destinations that "dlq retry" has used.
 	retried map[destination]bool
+	body    []byte // replaces that of the one message, unless it is nil
 	total   admin.Moved
+}
+
+func newMover(c *call, queue string) *mover {
+	return &mover{
+		call: c, queue: queue, batch: map[destination][]uint64{}, closed: map[destination]error{},
+		retried: map[destination]bool{},
+	}
 }
 
 // move moves each selected message of a queue to the destination that to returns, and skips it if that is zero.
@@ -74,10 +82,7 @@ func (c *call) move(queue string, to func(*admin.Message) destination) error {
 		c.warnIfKept(&q)
 	}
 	var seen atomic.Uint64
-	x := mover{
-		call: c, queue: queue, batch: map[destination][]uint64{}, closed: map[destination]error{},
-		retried: map[destination]bool{},
-	}
+	x := newMover(c, queue)
 	end := progress(c.Command, "messages", q.Depth, seen.Load)
 	err = c.scan(admin.Browse{Queue: queue, NoBodies: true}, func(m *admin.Message) (taken bool, _ error) {
 		if seen.Load() == q.Depth {
@@ -157,7 +162,7 @@ func (x *mover) moveBatch(incarnation uint64, d destination) error {
 	}
 	done, err := x.moveOnce(x.queue, admin.Move{
 		Incarnation: incarnation, Positions: x.batch[d], To: d.address, Subscription: d.subscription,
-		Keep: x.Name() == "copy",
+		Keep: x.Name() == "copy", Body: x.body,
 	})
 	x.total.Messages += done.Messages
 	x.total.Displaced += done.Displaced

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -69,6 +70,22 @@ func (c *call) positions() (all []uint64, err error) {
 	return all, nil
 }
 
+// withMessageAt calls fn with the message at a position, and fails if there is none.
+func (c *call) withMessageAt(queue string, position uint64, fn func(*admin.Message) error) error {
+	result := fmt.Errorf("queue %s has no message at position %d", queue, position)
+	_, err := c.api.Browse(c.Context(), admin.Browse{Queue: queue, After: admin.Before(position)},
+		func(m *admin.Message) error {
+			if m.Position == position {
+				result = fn(m)
+			}
+			return errEnough
+		})
+	if err != nil && !errors.Is(err, errEnough) {
+		return err
+	}
+	return result
+}
+
 // movePositions moves or copies the messages of --position to a destination, or removes them if that is zero. The
 // request names messages by position in every release, so no node can mistake it for one about other messages.
 func (c *call) movePositions(queue string, to destination) error {
@@ -93,13 +110,17 @@ func (c *call) movePositions(queue string, to destination) error {
 			return err
 		}
 	}
-	x := mover{call: c, queue: queue, batch: map[destination][]uint64{}}
+	x := newMover(c, queue)
+	if x.body, err = c.correction(); err != nil {
+		return err
+	}
 	for batch := range slices.Chunk(positions, command.MaxMoved) {
 		x.batch[to] = batch
 		if err = x.flush(incarnation); err != nil {
 			break
 		}
 	}
+	err = errors.Join(err, x.closed[to])
 	if missed := named - x.total.Messages - x.total.Displaced; err == nil && missed > 0 {
 		err = fmt.Errorf("queue %s has no waiting message at %d of %s: consumed, moved, expired, or held by a consumer",
 			queue, missed, counted(named, "position"))

@@ -153,6 +153,9 @@ func why(c *call, kind string) error {
 		answer["failing"] = e.Failing
 		answer["retrying"], answer["retries"] = e.Retrying, e.Retries
 	}
+	if e.OnHold > 0 {
+		answer["on_hold"] = e.OnHold
+	}
 	return show(c.Command, answer, func(out io.Writer) error {
 		fmt.Fprintf(out, "%s has %d messages, %d of them in flight, and %d consumers\n",
 			e.Name, e.Depth, e.InFlight, e.Consumers)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -10,22 +11,44 @@ import (
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // retryCommand returns the verb retry of queue or topic, according to kind.
 func retryCommand(kind string) *cobra.Command {
-	c := onCluster("retry "+strings.ToUpper(kind), "Retry the messages that wait for their next attempt now\n"+
-		`"oncemq `+kind+` why" lists them. It needs feature level 9. For dead letters, use "oncemq dlq retry".`,
+	c := onCluster("retry "+strings.ToUpper(kind),
+		"Retry the messages that wait for their next attempt or are on hold now\n"+
+			`"oncemq `+kind+` why" lists them. It needs feature level 9. For dead letters, use "oncemq dlq retry".`,
 		func(c *call) error { return retryNow(c, kind) })
 	c.Flags().String("id", "", `only the message with this `+"`ID`"+`, from "`+kind+` why"`)
 	c.Flags().Bool("dead-letter", false, "with --id, make the message a dead letter instead, so that its group goes on")
+	c.Flags().String("body", "", "with --id, first replace the body of the message on hold with this `FILE`"+orStdin)
 	return c
 }
 
-func retryNow(c *call, kind string) error {
+const orStdin = `; "-" is standard input`
+
+// correction returns the contents of the file in --body, or nil without that flag.
+func (c *call) correction() (body []byte, err error) {
+	if !c.Flags().Changed("body") {
+		return nil, nil
+	}
+	err = fromFile(c.Command, c.text("body"), func(r io.Reader) (err error) {
+		if body, err = input.Bytes(r, admin.MaxCorrection); err == nil && len(body) == 0 {
+			err = errors.New("the new body is empty")
+		}
+		return err
+	})
+	return body, err
+}
+
+func retryNow(c *call, kind string) (err error) {
 	body := admin.RetryNow{ID: c.text("id"), DeadLetter: c.is("dead-letter")}
-	if body.ID == "" && (body.DeadLetter || c.Flags().Changed("id")) {
+	if body.ID == "" && (body.DeadLetter || c.Flags().Changed("id") || c.Flags().Changed("body")) {
 		return fmt.Errorf("%w: name one message with --id; oncemq %s why lists them", config.ErrUsage, kind)
+	}
+	if body.Body, err = c.correction(); err != nil {
+		return err
 	}
 	var total admin.RetriedNow
 	for {
@@ -44,6 +67,9 @@ func retryNow(c *call, kind string) error {
 	if body.DeadLetter {
 		return c.printResult(total, "message %s of %s %s is a dead letter", body.ID, kind, c.args[0])
 	}
+	if body.Body != nil {
+		return c.printResult(total, "corrected message %s of %s %s, and retrying it now", body.ID, kind, c.args[0])
+	}
 	return c.printResult(total, "retrying %s of %s %s now", counted(total.Messages, "message"), kind, c.args[0])
 }
 
@@ -57,7 +83,13 @@ func writeRetries(c *call, out io.Writer, kind string, e *admin.Explanation) err
 		columns = strings.Replace(columns, "group", "subscription group", 1)
 	}
 	fmt.Fprintf(out, "\nwaiting for a retry (%d of %d):\n", len(e.Retries), e.Failing)
-	if err := c.writeTable(out, viaJSON[[]object](e.Retries), columns); err != nil {
+	rows := viaJSON[[]object](e.Retries)
+	for i, r := range e.Retries {
+		if r.State == admin.RetryOnHold {
+			delete(rows[i], "next_attempt") // it has none
+		}
+	}
+	if err := c.writeTable(out, rows, columns); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintln(out)

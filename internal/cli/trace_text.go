@@ -132,12 +132,18 @@ func (s *story) tellDeaths(step *trace.ChainStep, indent string) {
 	deaths := step.Message.Deaths
 	if step.Via == trace.ViaMoved {
 		told := len(deaths) - step.Unseen
-		if last := deaths[told-1]; last.Reason != forward.ReasonMoved && last.Reason != forward.ReasonExpired {
+		if last := deaths[told-1]; last.Reason == forward.ReasonMoved && last.Description != "" {
+			s.line("", indent, last.Description)
+		} else if last.Reason != forward.ReasonMoved && last.Reason != forward.ReasonExpired {
 			s.line("", indent, strings.TrimSpace("cause: ("+last.Reason+") "+last.Description))
 		}
 		deaths = deaths[told:]
 	}
 	for _, d := range deaths {
+		if d.Reason == forward.ReasonMoved && d.Description != "" { // it was put on hold, or corrected
+			s.line(localTime(d.Time), indent, "in "+d.Queue+", "+d.Description)
+			continue
+		}
 		fmt.Fprintf(s, "%-*s  %sleft %s\n", s.timeWidth, localTime(d.Time), indent,
 			quoteIfUnsafe(strings.TrimSpace(d.Queue+" ("+d.Reason+") "+d.Description)))
 	}

@@ -14,8 +14,12 @@ const (
 	exclusive = "exclusive"
 )
 
-// startOrdered starts the clients of one of these two queues, or of the queue with serial groups.
+// startOrdered starts the clients of one of these two queues, or of a queue with serial groups.
 func (w *workload) startOrdered() {
+	if w.cfg.Seed%6 == 1 && w.knobs.firstLevel == 0 {
+		w.startHolding()
+		return
+	}
 	if w.cfg.Seed%3 == 0 && w.knobs.firstLevel == 0 {
 		w.startSerial()
 		return

@@ -37,7 +37,7 @@ func (w *workload) startSerial() {
 func (w *checker) checkSerial(who string, m *message) {
 	mayHaveSucceeded := func(h *consumeAttempt) bool { return h.result != undone }
 	for _, earlier := range w.history.list {
-		if earlier.queue != serial || earlier.group != m.group || earlier.n >= m.n {
+		if earlier.queue != m.queue || earlier.group != m.group || earlier.n >= m.n {
 			continue
 		}
 		stored := earlier.sent == done || earlier.seen > 0

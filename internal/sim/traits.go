@@ -42,7 +42,7 @@ func (w *checker) assignTraits(m *message) {
 	if m.queue == routedSource {
 		w.predictRoutes(m)
 	}
-	if m.queue == grouped || m.queue == serial {
+	if m.queue == grouped || m.queue == serial || m.queue == holding {
 		m.group = colors[w.rng.IntN(len(colors))]
 	}
 	if !w.knobs.traits || !w.hasTraits(m.queue) {

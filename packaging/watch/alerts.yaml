@@ -262,6 +262,14 @@ groups:
             {{ range printf "topk(5, %s > 0 and on (queue) (%s) unless on (queue) %s <= on (queue) max by (queue) (%s offset 30m))"
             $all $dead $all $all | query }}{{ .Labels.queue }} has grown. {{ end }}
           runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqdeadletters
+      - alert: OncemqMessageOnHold
+        expr: max without (instance, pod, reason) (max_over_time(oncemq_attention{reason="on-hold"}[2m]))
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            A failed message in {{ $labels.queue }}{{ with $labels.subscription }}::{{ . }}{{ end }} holds up its group.
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqmessageonhold
       - alert: OncemqDuplicateIDsForgotten
         expr: delta((max without (instance, pod) (oncemq_duplicate_ids_forgotten_total))[30m:1m]) > 0
         for: 1m

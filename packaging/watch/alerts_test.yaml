@@ -31,6 +31,7 @@ tests:
       - {series: 'oncemq_attention{queue="d", reason="quota"}', values: _x60 1x30}
       - {series: 'oncemq_attention{queue="g", reason="dropping"}', values: _x60 1x30}
       - {series: 'oncemq_attention{queue="h", reason="expiring"}', values: _x60 1x30}
+      - {series: 'oncemq_attention{queue="held", reason="on-hold"}', values: _x60 1x30}
       - {series: 'oncemq_attention{queue="i", reason="losing"}', values: _x60 1x30}
       - {series: 'oncemq_stall_age_seconds{queue="j", reason="stopped"}', values: _x60 0+60x30}
       - {series: 'oncemq_stall_age_seconds{queue="e", reason="hung"}', values: 800x59 0+60x30}
@@ -79,6 +80,7 @@ tests:
           - {labels: '{alertname="OncemqMessagesDropped"}', value: 1}
           - {labels: '{alertname="OncemqSubscriptionExpiring"}', value: 1}
           - {labels: '{alertname="OncemqDeadLetters"}', value: 1}
+          - {labels: '{alertname="OncemqMessageOnHold"}', value: 1}
           - {labels: '{alertname="OncemqDuplicateIDsForgotten"}', value: 1}
           - {labels: '{alertname="OncemqTransactionInDoubt"}', value: 1}
           - {labels: '{alertname="OncemqBridgeStopped"}', value: 1}

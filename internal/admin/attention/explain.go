@@ -61,7 +61,7 @@ func (e *explanation) addAddress(q *state.Watched, all []state.Problem) {
 	lacks := func(kind state.ProblemKind) bool {
 		return !slices.ContainsFunc(all, func(p state.Problem) bool { return p.Kind == kind })
 	}
-	delayed := q.Delayed
+	delayed := q.Delayed - q.OnHold
 	for i := range all {
 		if all[i].Kind == state.ProblemBehind {
 			delayed -= min(delayed, all[i].Holders[0].Retrying)

@@ -19,6 +19,9 @@ func describeStall(p *state.Problem, program Program) string {
 	}
 	age := seconds(p.Age)
 	switch {
+	case p.Kind == state.ProblemOnHold:
+		return fmt.Sprintf("%s has %s on hold after a failure; no later message of the same group is delivered",
+			source, counted(h.OnHold, "message"))
 	case p.Kind == state.ProblemExpiring:
 		return fmt.Sprintf("subscription-expiry deletes %s in %v, with its %s",
 			source, seconds(p.ExpiresIn), counted(h.Depth, "message"))
@@ -82,13 +85,17 @@ func causesOf(p *state.Problem) (causes []string) {
 		return causes
 	}
 	add(h.Consumers == 0, "no consumer is attached")
+	if limit := b.Groups.InFlightLimit; limit != 0 {
+		add(true, "max-in-flight is %d, and %d are in flight, so the others wait", limit, h.InFlight)
+		return causes
+	}
 	add(h.Consumers > 0 && b.Idle+b.Selective == 0 && b.LastError == "",
 		"its consumers have no credit: they are busy, stopped, or too few")
 	add(b.Selective > 0 && b.Idle == 0 && !b.Groups.Serial && !b.Groups.Halted,
 		"the consumers with credit have selectors that match no waiting message")
 	add(b.Refused > 0, "%d were settled as undeliverable-here, and only a new consumer gets them", b.Refused)
 	add(b.Exclusive && h.Consumers > 0, "it is exclusive, so only one consumer gets messages")
-	add(b.Groups.Serial, "a serial group's later messages wait while one is out, or waits for its retry")
+	add(b.Groups.Serial, "a serial group's later messages wait while one is out, waits for its retry, or is on hold")
 	add(b.Groups.Halted, "to keep their order, later messages of a group or an exclusive queue wait for a retry")
 	add(b.Groups.AtMemoryLimit, "so many groups wait that no further one is started: give the nodes more memory")
 	add(b.Groups.Sticky, "consumers are idle, because each group stays with its first consumer; to share the groups%s: %s",
@@ -101,6 +108,8 @@ func causesOf(p *state.Problem) (causes []string) {
 func stallCures(p *state.Problem, program Program, stallTime time.Duration) []Cure {
 	h := &p.Holders[0]
 	switch {
+	case p.Kind == state.ProblemOnHold:
+		return []Cure{{"once the cause of the last errors has gone, retry", Command(KindOf(p)+" retry", p.Address)}}
 	case p.Kind == state.ProblemExpiring:
 		longer := update(p, "subscription-expiry="+doubledTime(command.SubscriptionExpiry, seconds(p.Expiry)))
 		return []Cure{consumeCure(p, h), {"or give its subscriber more time", longer}}
@@ -154,6 +163,11 @@ func backlogCures(p *state.Problem) []Cure {
 	switch {
 	case b.Paused, b.Groups.Halted && b.Idle+b.Selective > 0: // the consumers are not what is missing
 	case b.LastError != "" && b.Stopped >= uint64(explainedAfter.Seconds()) && h.Consumers > 0: // nor if all fail
+	case b.Groups.InFlightLimit != 0:
+		cures = append(cures, Cure{
+			"make the handlers faster, or raise the limit if what they call can take more",
+			update(p, fmt.Sprint("max-in-flight=", 2*uint64(b.Groups.InFlightLimit))),
+		})
 	case b.Held > 0 && (b.Exclusive || (h.Waiting > 0 && b.Idle > 0)):
 		cures = append(cures, Cure{Text: "make the busy handlers faster, because more consumers would get nothing"})
 	case b.Held > 0 && h.Waiting == 0:

@@ -29,6 +29,13 @@ func haltedSteps(ctx context.Context, from admin.Source, q *admin.Queue, retries
 	}
 	r := retries[at]
 	giveUp := attention.Command(q.Kind+" retry --dead-letter --id "+r.ID, q.Name)
+	if r.State == admin.RetryOnHold {
+		return []string{
+			fmt.Sprintf("group %.200q waits for message %s; to correct its body and retry it: %s", r.Group, r.ID,
+				attention.Command(q.Kind+" retry --body FILE --id "+r.ID, q.Name)),
+			"or give up on it, so that its group goes on without it: " + giveUp,
+		}
+	}
 	var when string
 	if r.State != admin.RetryDelayed && r.State != "" {
 		when = attention.AfterUpgrade(LevelOf(ctx, from), command.GiveUpAnyWaiting)

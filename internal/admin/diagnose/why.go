@@ -29,7 +29,14 @@ func (Service) Why(ctx context.Context, from admin.Source, kind, name string) (e
 	if err != nil {
 		return e, err
 	}
-	e.Retrying, e.Retries = retries.Total, retries.Retries
+	e.Retrying, e.OnHold, e.Retries = retries.Total, retries.OnHold, retries.Retries
+	if retries.OnHold > 0 && retries.Next != "" { // those that need an operator must not be hidden by the others
+		held, err := get[admin.WaitingRetries](ctx, from, admin.Path("queues", q.Name, "retries")+"?on-hold=true")
+		if err != nil {
+			return e, err
+		}
+		e.Retries = held.Retries
+	}
 	e.Failing = max(retries.Failing, retries.Total) // a node of v0.9.0 has only the latter
 	steps := haltedSteps(ctx, from, &q, e.Retries)
 	e.Reasons = append(problems.Reasons, steps...) // never nil, which JSON would show as null

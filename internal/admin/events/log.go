@@ -46,7 +46,9 @@ const (
 
 // unlimitedCodes are exempt from the rate limit. Only authorized users can cause them, and the audit trail must
 // have them all.
-var unlimitedCodes = []string{"audit.request", "audit.granted", "audit.heuristic", "audit.replay", "audit.transferred"}
+var unlimitedCodes = []string{
+	"audit.request", "audit.granted", "audit.heuristic", "audit.replay", "audit.transferred", "audit.corrected",
+}
 
 // audited reports whether the records of a code belong in the audit log.
 func audited(code string) bool {

@@ -151,6 +151,10 @@ var queueSeries = []struct {
 	},
 	{"messages", "", `,state="inflight"`, func(q *state.Watched) uint64 { return q.InFlight }},
 	{"messages", "", `,state="delayed"`, func(q *state.Watched) uint64 { return q.Delayed }},
+	{
+		"on_hold_messages", "Those of the delayed messages that have failed, and wait for an operator; absent without any.",
+		"", func(q *state.Watched) uint64 { return q.OnHold },
+	},
 	{"bytes", "Total size of the queue's messages.", "", func(q *state.Watched) uint64 { return q.Bytes }},
 	{"consumers", "Consumers attached to the queue.", "", func(q *state.Watched) uint64 { return uint64(q.Links) }},
 	{
@@ -204,7 +208,7 @@ func (x *State) writeQueues(to io.Writer) {
 			if q.History.Records == 0 && strings.HasPrefix(f.name, "history_") {
 				continue
 			}
-			if f.name == "dropped_total" && f.value(q) == 0 {
+			if (f.name == "dropped_total" || f.name == "on_hold_messages") && f.value(q) == 0 {
 				continue
 			}
 			for _, text := range []string{name, `{queue="`, escaper.Replace(q.Name), `"`, f.label, "} "} {

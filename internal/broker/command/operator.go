@@ -167,6 +167,9 @@ type Move struct {
 	// Consumes makes a history record the removed messages as consumed. It needs feature level 6. If the queue has a
 	// history, User is always given.
 	Consumes bool
+	// Body, unless it is empty, has the encoded sections that replace the body of the one moved message. It needs
+	// feature level 11. User is then always given.
+	Body []byte
 }
 
 // KindMove is the kind of Move.
@@ -180,7 +183,10 @@ func (c *Move) Header() Header {
 }
 
 func (c *Move) level() uint32 {
-	if c.Consumes {
+	switch {
+	case len(c.Body) > 0:
+		return Level11
+	case c.Consumes:
 		return Level6
 	}
 	return level3If(c.User != "" || c.Subscription != 0)
@@ -192,8 +198,11 @@ func (c *Move) append(dst []byte) []byte {
 	if c.level() >= Level3 {
 		dst = appendString(appendUint(dst, c.Subscription), c.User)
 	}
-	if c.Consumes {
-		dst = appendBool(dst, true)
+	if c.level() >= Level6 {
+		dst = appendBool(dst, c.Consumes)
+	}
+	if len(c.Body) > 0 {
+		dst = appendBytes(dst, c.Body)
 	}
 	return dst
 }
@@ -205,8 +214,13 @@ func (c *Move) decode(r *reader) {
 	}
 	if r.more() {
 		c.Subscription, c.User = r.Uint(), r.Text()
-		if c.Consumes = r.more(); c.Consumes {
-			r.needed(r.bool())
+		if r.more() {
+			c.Consumes = r.bool()
+			if r.more() {
+				c.Body = r.Bytes()
+				r.needed(len(c.Body) > 0)
+			}
+			r.needed(c.level() >= Level6)
 		}
 		r.needed(c.level() >= Level3)
 	}

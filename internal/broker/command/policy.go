@@ -76,6 +76,11 @@ const (
 	StallTime
 	// LiveOnly is 1 if a topic accepts the messages of an outbox even without a route or a durable subscription.
 	LiveOnly
+	// MaxInFlight is the most messages of a queue or subscription that consumers hold at once (C34). 0 means no limit.
+	MaxInFlight
+	// OnDeadLetter determines what happens to a grouped message that has failed for good. It is one of the DeadLetter
+	// constants.
+	OnDeadLetter
 	settingEnd // one past the last
 )
 
@@ -88,6 +93,14 @@ const (
 	GroupsSticky = 0
 	// GroupsSerial gives out one message of a group at a time, to any consumer (C30).
 	GroupsSerial = 1
+)
+
+// The values of OnDeadLetter.
+const (
+	// DeadLetterMove moves the message to the dead-letter queue, so that its group goes on.
+	DeadLetterMove = 0
+	// DeadLetterHold keeps the message at the head of its group until an operator acts (C34). It makes groups serial.
+	DeadLetterHold = 1
 )
 
 // The values of WhenFull.
@@ -275,6 +288,15 @@ var Settings = []SettingInfo{
 	{
 		Setting: LiveOnly, Name: "live-only", Level: Level11, Kind: SettingFlag, Max: 1,
 		Doc: "the topic is only for live listeners, so an outbox's events do not wait for a durable subscription",
+	},
+	{
+		Setting: MaxInFlight, Name: "max-in-flight", Level: Level11, Max: 1 << 31,
+		Doc: "most messages that the consumers of a queue or subscription have at once; 0 means no limit",
+	},
+	{
+		Setting: OnDeadLetter, Name: "on-dead-letter", Level: Level11, Kind: SettingChoice, Max: 1,
+		Choices: []string{"move", "hold"},
+		Doc:     "move a dead letter away, or hold it at the head of its group, which makes groups serial",
 	},
 }
 

@@ -154,14 +154,15 @@ func (a *address) info() QueueInfo {
 		}
 		for _, s := range a.subs {
 			q.InFlight += s.inFlight
-			q.Delayed += s.delayed.Len()
+			q.Delayed += s.notDue()
+			q.OnHold += s.retries.countOnHold()
 			q.Links += s.attached()
 		}
 		return q
 	}
 	return QueueInfo{
 		Name: a.name, Incarnation: a.inc,
-		Depth: s.waiting() + s.inFlight + s.delayed.Len(), InFlight: s.inFlight, Delayed: s.delayed.Len(), Bytes: a.bytes,
+		Depth: s.depth(), InFlight: s.inFlight, Delayed: s.notDue(), OnHold: s.retries.countOnHold(), Bytes: a.bytes,
 		Links: s.attached(),
 	}
 }

@@ -100,7 +100,7 @@ func (ad *addressTable) usage(a *address) (messages, bytes uint64) {
 	later := a.scheduled()
 	messages, bytes = a.depth+later.Messages, a.bytes+later.Bytes
 	if s := a.queue; !a.topic {
-		messages = s.waiting() + s.inFlight + s.delayed.Len()
+		messages = s.depth()
 	}
 	r := ad.branches.reservedAt(a)
 	return messages + r.messages, bytes + r.bytes

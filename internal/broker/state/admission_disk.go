@@ -29,11 +29,14 @@ func (am *admission) expiryWaits(s *subscription, mi uint32) bool {
 }
 
 // pendingDeath describes a dead letter that stays in its subscription, as a back-off, until the disks can take it. The
-// zero value means that the message is not dead.
-type pendingDeath struct {
-	reason  uint8 // index in pendingReasons
-	retries uint8 // up to maxDeathRetries
-}
+// zero value means that the message is not dead. It is one byte, because the size of a delivery must not grow.
+type pendingDeath uint8
+
+// newPendingDeath takes an index in pendingReasons, and up to maxDeathRetries retries.
+func newPendingDeath(reason, retries uint8) pendingDeath { return pendingDeath(retries<<2 | reason) }
+
+func (p pendingDeath) reason() uint8  { return uint8(p & 3) }
+func (p pendingDeath) retries() uint8 { return uint8(p >> 2) }
 
 // pendingReasons are stored by their indexes.
 var pendingReasons = []string{1: reasonRejected, 2: reasonLimit, 3: reasonUndeliverable}
@@ -49,19 +52,19 @@ const (
 // postponeDeath keeps a dead letter in s, where no consumer gets it again. Its overlay keeps the description.
 func (am *admission) postponeDeath(s *subscription, di uint32, reason, description string) {
 	d := am.deliveries.records.At(di)
-	if d.death.reason != 0 {
-		d.death.retries = min(d.death.retries+1, maxDeathRetries)
+	if d.death != 0 {
+		d.death = newPendingDeath(d.death.reason(), min(d.death.retries()+1, maxDeathRetries))
 	} else {
-		d.death.reason = uint8(slices.Index(pendingReasons, reason))
+		d.death = newPendingDeath(uint8(slices.Index(pendingReasons, reason)), 0)
 		am.deliveries.noteLastError(s, di, description)
 	}
-	am.backlog.startBackoff(s, di, firstDeathRetry<<d.death.retries)
+	am.backlog.startBackoff(s, di, firstDeathRetry<<d.death.retries())
 }
 
 // retryDeath makes the dead letter of a pending death, or postpones it again.
 func (am *admission) retryDeath(s *subscription, di uint32) {
 	d := am.deliveries.records.At(di)
-	am.deadLetter(s, di, pendingReasons[d.death.reason], am.deliveries.lastError(s, d.message))
+	am.deadLetter(s, di, pendingReasons[d.death.reason()], am.deliveries.lastError(s, d.message))
 }
 
 // postponeExpiry takes an expired message, which was waiting in s, out of the way of its consumers. Its own timer

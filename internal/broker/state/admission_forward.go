@@ -41,6 +41,7 @@ func (am *admission) deadLetter(s *subscription, di uint32, reason, description 
 	if am.addresses.isOwnDLQ(s.address) {
 		panic("state: dead-lettering from a queue that is its own dead-letter queue")
 	}
+	am.backlog.endHold(s, di)
 	am.backlog.leaveGroup(s, di) // it may be in back-off
 	mi := am.deliveries.records.At(di).message
 	if am.lacksSpace(s, mi) && am.cluster.has(command.DeathsAwaitSpace) {
@@ -221,6 +222,7 @@ func (am *admission) expire(mi uint32) {
 		di := am.deliveries.of(s, mi)
 		switch {
 		case s.deleting: // its deletion job releases the message
+		case am.deliveries.wasHeld(s, mi):
 		case di != 0 && (am.deliveries.records.At(di).link != 0 || am.deliveries.records.At(di).flags&deliverySkipped != 0):
 		case di != 0 || seq >= s.priority(seq).cursor:
 			if turn == 0 {

@@ -119,6 +119,7 @@ func (bl *backlog) exclude(l *link, di uint32) bool {
 	}
 	e.link[e.n] = l.id
 	e.n++
+	bl.endHold(l.sub, di) // the message leaves its group
 	bl.deliveries.keepExclusions(di, e)
 	return true
 }
@@ -161,7 +162,7 @@ func (bl *backlog) detachWaiting(s *subscription, mi uint32) {
 	if !purged && d.flags&deliveryDelayed == 0 {
 		bl.take(s, seq, mi)
 	}
-	bl.dropDelayed(s, di)
+	bl.dropDelivery(s, di)
 	if purged && len(s.purgedReturns) > 0 && bl.cluster.has(command.EmptiedPurgesEnd) {
 		bl.endEmptiedPurges(s)
 	}

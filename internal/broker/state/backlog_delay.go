@@ -52,16 +52,20 @@ func (bl *backlog) delay(a *address, mi uint32, at int64) {
 // delayFor gives s a delayed delivery of a message of which it has none, so that its cursor passes over the message.
 // Once the message is due, it waits among the returned messages.
 func (bl *backlog) delayFor(s *subscription, mi uint32) {
-	seq := bl.store.messages.At(mi).seq
-	if seq >= s.priority(seq).cursor {
+	d := bl.deliveries.records.At(bl.takeUnread(s, mi))
+	d.flags |= deliveryDelayed
+	d.gen = s.purgeGen
+	s.delayed.Add(bl.store.messages.At(mi).seq)
+}
+
+// takeUnread gives s a delivery of a message of which it has none, and returns it. The caller decides where it waits.
+func (bl *backlog) takeUnread(s *subscription, mi uint32) uint32 {
+	if seq := bl.store.messages.At(mi).seq; seq >= s.priority(seq).cursor {
 		bl.take(s, seq, mi)
 	}
 	di := bl.deliveries.create(s, mi)
-	d := bl.deliveries.records.At(di)
-	d.flags |= deliveryDelayed
-	d.gen = s.purgeGen
-	s.delayed.Add(seq)
 	bl.deliveries.mark(di)
 	bl.subscriptions.markPosition(s)
 	bl.entry.steps++
+	return di
 }

@@ -17,13 +17,14 @@ import (
 // is the unit in which the work of a log entry is limited, roughly the cost of touching one message.
 
 // overLimit reports whether s must evict a message. Messages that links hold are never evicted, and from
-// feature level 3 on they are not counted. The limit on bytes never evicts the last message.
+// feature level 3 on they are not counted. The same goes for the number of those that are on hold, or wait after it.
+// The limit on bytes never evicts the last message.
 func (bl *backlog) overLimit(s *subscription) bool {
 	a := s.address
 	if (s.isQueue() && a.topic) || !bl.policies.evicts(a) {
 		return false
 	}
-	n, bytes := s.waiting()+s.delayed.Len(), s.bytes()-s.heldBytes
+	n, bytes := s.waiting()+s.delayed.Len()-s.retries.countReleased(), s.bytes()-s.heldBytes
 	switch {
 	case !bl.cluster.has(command.EvictsDelayedNotHeld):
 		n, bytes = s.sizeLevel2()
@@ -76,7 +77,12 @@ func (bl *backlog) unreadVictim(s *subscription, budget int) (seq uint64, steps 
 func (s *subscription) idleVictim() (seq uint64, ok bool) {
 	for _, next := range slices.Backward(s.address.nextSeq) {
 		seq = next
-		if first, ok := s.returned.FirstLike(next); ok {
+		first, ok := s.returned.FirstLike(next)
+		for ok && s.retries.isReleased(first) {
+			first = s.returned.After(first)
+			ok = first != 0 && seqnum.ComparePriority(first, next) == 0
+		}
+		if ok {
 			seq = first
 		}
 		if first, ok := s.delayed.FirstLike(next); ok {

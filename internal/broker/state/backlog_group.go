@@ -79,7 +79,6 @@ type groups struct {
 	byAge                 timers.Heap[*group] // groups that a link owns, oldest assignment first
 	locked                int                 // number of groups with the owner lockedGroup
 	backingOff            int                 // number of groups whose backoffs are not 0
-	byLoad                *loadIndex          // nil until the subscription dispatches serial groups
 	// blocked counts the indexed messages that a new link could not take. Only monitoring reads it.
 	blocked uint64
 	// passed holds, by group, the messages that a link's selector matched while another link had the group, or while
@@ -199,7 +198,7 @@ func (bl *backlog) groupAllows(s *subscription, l *link, mi uint32) bool {
 	if s.groups == nil {
 		return true
 	}
-	code := bl.store.groupCode(mi)
+	code := s.waitsAs(bl.store.messages.At(mi).seq, bl.store.groupCode(mi))
 	return code == 0 || bl.mayReceive(l, s.groups.byID[code>>1])
 }
 
@@ -264,9 +263,10 @@ func (bl *backlog) assignGroup(s *subscription, g *group, l *link) {
 
 // leaveGroup records that a link no longer holds a delivery, or that its back-off is over. If that was its group's
 // last one, and the group is closed or serial or its owner has ended, other links may now take the group.
+// A delivery that was put on hold stays in its group until endHold.
 func (bl *backlog) leaveGroup(s *subscription, di uint32) {
 	d := bl.deliveries.records.At(di)
-	if d.flags&deliveryGrouped == 0 {
+	if d.flags&deliveryGrouped == 0 || d.hold != neverHeld {
 		return
 	}
 	d.flags &^= deliveryGrouped

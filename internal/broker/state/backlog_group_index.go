@@ -64,6 +64,7 @@ func (bl *backlog) indexReturned(s *subscription, seq uint64) {
 // indexMessage puts a message in its group's heap if it is a due retry, or if the group has a live owner or deliveries
 // in flight. Any other goes in one of the sets.
 func (bl *backlog) indexMessage(s *subscription, seq uint64, code uint32) {
+	code = s.waitsAs(seq, code)
 	switch g, isRetry := s.groups.byID[code>>1], s.retries.isDue(seq); {
 	case isRetry && code == 0:
 		s.groups.looseRetries.Add(seq)
@@ -146,7 +147,7 @@ func (bl *backlog) firstUnowned(s *subscription, l *link) uint64 {
 			return 0
 		}
 		if bl.waits(s, seq) {
-			g := gs.byID[bl.store.groupOf(s.address, seq)>>1]
+			g := gs.byID[s.waitsAs(seq, bl.store.groupOf(s.address, seq))>>1]
 			if bl.mayReceive(l, g) && !bl.mayFollowRetry(s, g, seq) {
 				return seq
 			}

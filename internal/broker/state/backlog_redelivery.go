@@ -65,7 +65,7 @@ func (bl *backlog) startBackoff(s *subscription, di uint32, ms int64) {
 	d.gen = s.purgeGen
 	seq := bl.store.messages.At(d.message).seq
 	s.delayed.Add(seq)
-	if d.death.reason == 0 {
+	if d.death == 0 {
 		s.addRetrying(seq, d)
 		bl.noteHoldUp(s, d, ms)
 	} else {
@@ -97,10 +97,11 @@ func (bl *backlog) noteHoldUp(s *subscription, d *delivery, ms int64) {
 	}
 }
 
-// mayBeHeldUp reports whether a retry may have kept a message waiting until now. It does not tell one group from
-// another, which would need a record for each.
+// mayBeHeldUp reports whether a retry or a hold may have kept a message waiting until now. It does not tell one group
+// from another, which would need a record for each.
 func (bl *backlog) mayBeHeldUp(s *subscription, mi uint32) bool {
-	return bl.cluster.uptime/1000 < int64(s.heldUpUntil) && bl.isOrdered(s, mi) && !mutant.On(mutant.FollowerExpires)
+	isHeldUp := bl.cluster.uptime/1000 < int64(s.heldUpUntil) || s.retries.countOnHold() > 0
+	return isHeldUp && bl.isOrdered(s, mi) && !mutant.On(mutant.FollowerExpires)
 }
 
 func (bl *backlog) isOrdered(s *subscription, mi uint32) bool {
@@ -127,8 +128,9 @@ func (bl *backlog) shortenBackoff(s *subscription, di uint32, since int64) {
 	}
 }
 
-// dropDelayed deletes a delivery that may be in back-off, and unlocks its group.
-func (bl *backlog) dropDelayed(s *subscription, di uint32) {
+// dropDelivery deletes a delivery that no link holds, and unlocks its group.
+func (bl *backlog) dropDelivery(s *subscription, di uint32) {
+	bl.endHold(s, di)
 	bl.leaveGroup(s, di)
 	bl.deliveries.drop(s, di)
 }

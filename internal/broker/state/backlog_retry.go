@@ -23,7 +23,9 @@ type retries struct {
 	// failing holds the messages that have failed or asked for a later attempt, wherever they are. It leaves out pending
 	// deaths, and a message that was held during a purge until it returns. Only monitoring reads it.
 	failing seqnum.Set
-	share   retryShare
+	// onHold has the messages that wait for an operator, and released those of subscription.returned that did.
+	onHold, released seqnum.Set
+	share            retryShare
 }
 
 // dueRetry is an element of retries.line.
@@ -64,10 +66,13 @@ func (s *subscription) removeRetrying(seq uint64) bool {
 
 // addReturned adds a message to s.returned.
 func (bl *backlog) addReturned(s *subscription, seq uint64, d *delivery) {
+	if d.hold == released {
+		s.ensureRetries().released.Add(seq)
+	}
 	switch {
 	case d.retry:
 		s.ensureRetries().due.Add(seq)
-		s.retries.line.Add(dueRetry{seq, d.dueSince, bl.store.groupOf(s.address, seq)})
+		s.retries.line.Add(dueRetry{seq, d.dueSince, s.waitsAs(seq, bl.store.groupOf(s.address, seq))})
 		bl.totals.dueRetries++
 	case d.attempt >= d.count+2:
 		s.ensureRetries().bounced.Add(seq)
@@ -86,6 +91,8 @@ func (bl *backlog) takeReturned(s *subscription, seq uint64, mi uint32) {
 	if s.retries == nil {
 		return
 	}
+	code := s.waitsAs(seq, bl.store.groupCode(mi))
+	s.retries.released.Remove(seq)
 	s.retries.others.Remove(seq)
 	if bl.policies.holdsForBounced(s) {
 		bl.subscriptions.requestDispatch(s)
@@ -97,7 +104,7 @@ func (bl *backlog) takeReturned(s *subscription, seq uint64, mi uint32) {
 	s.retries.line.Remove(dueRetry{seq: seq, since: bl.deliveries.records.At(bl.deliveries.of(s, mi)).dueSince})
 	bl.totals.dueRetries--
 	if s.groups != nil {
-		bl.unindexRetry(s, seq, bl.store.groupCode(mi))
+		bl.unindexRetry(s, seq, code)
 	}
 }
 

@@ -83,7 +83,7 @@ func (bl *backlog) deferRetry(l *link, mi uint32) bool {
 		return false
 	}
 	if !s.retries.isDue(seq) {
-		if !s.followsRetry(seq, bl.store.groupCode(mi)) {
+		if !s.followsRetry(seq, s.waitsAs(seq, bl.store.groupCode(mi))) {
 			return false
 		}
 		bl.notePassed(s, mi)

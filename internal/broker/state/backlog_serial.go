@@ -94,7 +94,7 @@ func (bl *backlog) reviewLock(s *subscription, di uint32) {
 	switch {
 	case bl.policies.serial(s.address) && !mutant.On(mutant.RetryIsOvertaken),
 		!bl.policies.serial(s.address) && bl.policies.rulesOf(s.address).keepsOrder && !mutant.On(mutant.StickyGroupGoesOn):
-		if d.death.reason == 0 && !bl.store.expired(d.message) {
+		if d.death == 0 && !bl.store.expired(d.message) {
 			bl.lockGroup(s, di)
 		}
 	case d.flags&deliveryGrouped != 0:
@@ -139,8 +139,9 @@ func (bl *backlog) takeFromOwner(s *subscription, g *group) {
 
 // locksFillMemory reports whether the halted groups of s take half of the memory budget. They cannot be paged out, so s
 // then delivers nothing until one is unlocked (C19). A retry that comes due unlocks its group, and so is not held up.
+// Neither is a message whose hold has ended.
 func (bl *backlog) locksFillMemory(s *subscription) bool {
-	return bl.groupsFillMemory(uint64(s.haltedGroups()))
+	return bl.groupsFillMemory(uint64(s.haltedGroups()) - s.retries.countReleased())
 }
 
 // groupsFillMemory reports whether so many groups take half of the memory budget.

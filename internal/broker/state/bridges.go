@@ -352,7 +352,7 @@ func (v *View) Bridge(name string, now int64) (BridgeInfo, bool) {
 	if s := v.operator.sourceOf(b); s != nil {
 		var ages Ages
 		v.raiseAges(&ages, s, v.delaysOf(s.address), now)
-		x.Waiting, x.Oldest = s.waiting()+s.inFlight+s.delayed.Len(), ages.Waiting
+		x.Waiting, x.Oldest = s.depth(), ages.Waiting
 		if l := v.endpoints.claimedLink(v.bridges.claimOf(b, true)); l != nil && l.first != 0 {
 			arrival := v.store.messages.At(v.deliveries.records.At(l.first).message).arrival
 			x.Oldest = max(x.Oldest, v.cluster.age(arrival.second(), now))

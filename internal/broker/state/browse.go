@@ -270,7 +270,7 @@ func (v *View) collect(scan *browseScan, seq uint64, mi uint32) {
 	if x.Delayed && !scan.delayed {
 		return
 	}
-	if !x.Held && !scan.expired && v.store.expired(mi) {
+	if !x.Held && !scan.expired && v.deliveries.expired(scan.s, mi) {
 		return // its timer will remove it
 	}
 	if scan.a.history != nil {
@@ -345,6 +345,9 @@ func (v *View) browsed(s *subscription, seq uint64, mi uint32) command.Browsed {
 		b.Count = d.count
 		b.Held = d.link != 0
 		b.Delayed = d.flags&deliveryDelayed != 0
+		if d.hold != neverHeld {
+			b.Expires = 0
+		}
 	}
 	if s.haltedGroups() > 0 {
 		b.GroupLocked = s.groups.byID[v.store.groupCode(mi)>>1].isHalted()

@@ -140,6 +140,6 @@ func (cg *catalog) describeSubscription(name command.SubscriptionName, c *conn) 
 	return &command.SubscriptionInfo{
 		Exists: true, ID: s.id, Topic: s.address.name, Shared: s.options.Shared, Temporary: s.pinUntilClose,
 		NoLocal: s.options.NoLocal, Filter: s.filter.bytes(), FilterText: s.filter.sourceText(), Consumers: s.attached(),
-		Messages: s.waiting() + s.inFlight + s.delayed.Len(),
+		Messages: s.depth(),
 	}
 }

@@ -118,7 +118,15 @@ func (c *chaos) someMove(*peer) *command.Move {
 	if c.trait("moves to subscriptions", 20) {
 		move.To, move.Subscription = c.subscriptionID()
 	}
+	if move.Body = c.correction(); move.Body != nil {
+		move.Positions = move.Positions[:min(1, len(move.Positions))]
+	}
 	return move
+}
+
+func (c *chaos) correction() []byte {
+	isKnown := command.LevelOf(&command.Move{Body: []byte{0}}) <= c.m.cluster.level.number
+	return onlyIf(isKnown && c.chance(30), []byte("corrected message"))
 }
 
 func (c *chaos) backoffEnd(*peer) *command.BackoffEnd {
@@ -129,6 +137,9 @@ func (c *chaos) backoffEnd(*peer) *command.BackoffEnd {
 			end.Subscription = place.Subscription
 			end.Positions[0] = place.Position
 		}
+	}
+	if end.Body = c.correction(); end.Body != nil {
+		end.User = c.user()
 	}
 	return end
 }

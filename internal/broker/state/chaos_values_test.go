@@ -342,7 +342,7 @@ func (c *chaos) policyValue(info command.SettingInfo) command.PolicyValue {
 	switch s := info.Setting; s {
 	case command.MaxMessages, command.DuplicateIDs:
 		return number(s, uint64(c.amount(12)))
-	case command.MaxFailures:
+	case command.MaxFailures, command.MaxInFlight:
 		return number(s, uint64(c.n(4)))
 	case command.MaxBytes, command.HistoryBytes:
 		return number(s, uint64(c.amount(8)*100))

@@ -78,6 +78,7 @@ type delivery struct {
 	// calls counts the returns that were an act of its handler. Only monitoring reads it, and it is not stored.
 	calls uint16
 	death pendingDeath // zero unless it is a dead letter that waits for disk space
+	hold  holdState
 }
 
 const (
@@ -93,7 +94,7 @@ const (
 
 // isFailing reports whether d belongs in retries.failing, unless it is purged.
 func (d *delivery) isFailing() bool {
-	return (d.failures > 0 || d.timed || d.retry) && d.death.reason == 0
+	return (d.failures > 0 || d.timed || d.retry || d.hold != neverHeld) && d.death == 0
 }
 
 // purged reports whether a message has been purged from s, and is only waiting for the job to drop it.
@@ -105,6 +106,26 @@ func (dl *deliveryTable) purged(s *subscription, seq uint64, mi uint32) bool {
 	}
 	d := dl.records.At(di)
 	return d.link == 0 && d.gen != s.purgeGen
+}
+
+// holdState says whether a delivery has been put on hold (backlog_hold.go).
+type holdState uint8
+
+const (
+	neverHeld holdState = iota
+	onHold              // it waits for an operator
+	released            // an operator has ended its hold, and it is like any other except that it keeps its lock
+)
+
+// wasHeld reports whether a message is on hold in s, or has been.
+func (dl *deliveryTable) wasHeld(s *subscription, mi uint32) bool {
+	di := dl.of(s, mi)
+	return di != 0 && dl.records.At(di).hold != neverHeld
+}
+
+// expired reports whether a message has expired for s. Like a dead letter, one that was put on hold never does.
+func (dl *deliveryTable) expired(s *subscription, mi uint32) bool {
+	return dl.store.expired(mi) && !dl.wasHeld(s, mi)
 }
 
 // scheduled reports whether a message is delayed in s because its sender asked for that. It is false during a

@@ -31,14 +31,18 @@ func (dl *deliveryTable) annotate(s *subscription, di uint32, annotations []byte
 	} else if !complete {
 		return // a dead letter would lose its history, and get its old expiry back
 	}
-	overlay = bytes.Clone(overlay)
+	dl.replaceOverlay(s, di, bytes.Clone(overlay))
+}
+
+// replaceOverlay sets the result of overlayOf for a delivery of s, and owns overlay afterwards. nil changes nothing.
+func (dl *deliveryTable) replaceOverlay(s *subscription, di uint32, overlay []byte) {
 	switch {
 	case overlay == nil:
 	case s.ofTopic():
 		dl.setOverlay(di, overlay)
 		dl.mark(di)
 	default:
-		dl.store.replaceOverlay(s.address, mi, overlay)
+		dl.store.replaceOverlay(s.address, dl.records.At(di).message, overlay)
 	}
 }
 

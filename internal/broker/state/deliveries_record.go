@@ -56,12 +56,13 @@ const (
 	storedTimed      = 1 << 6
 )
 
-// The number of excluded links shares its field with three flags, for delivery.retry, began and dueSince.
+// The number of excluded links shares its field with flags for delivery.retry, began and dueSince, and with its hold.
 const (
 	storedExcludedMask = 15
 	storedRetry        = 1 << 4
 	storedBegan        = 1 << 5
 	storedDueSince     = 1 << 6
+	storedHoldShift    = 7
 )
 
 func (dl *deliveryTable) encode(dst []byte, di uint32) []byte {
@@ -77,7 +78,7 @@ func (dl *deliveryTable) encode(dst []byte, di uint32) []byte {
 	dst = putUint(dst, uint64(d.count))
 	dst = putUint(dst, uint64(d.failures))
 	dst = putUint(dst, uint64(d.gen))
-	flags := d.flags&storedFlags | d.death.reason<<storedDeathShift
+	flags := d.flags&storedFlags | d.death.reason()<<storedDeathShift
 	if d.timed {
 		flags |= storedTimed
 	}
@@ -86,11 +87,11 @@ func (dl *deliveryTable) encode(dst []byte, di uint32) []byte {
 	} else {
 		dst = append(dst, flags)
 	}
-	if d.death.reason != 0 {
-		dst = append(dst, d.death.retries)
+	if d.death != 0 {
+		dst = append(dst, d.death.retries())
 	}
 	e := dl.excluded[di]
-	field := uint64(e.n)
+	field := uint64(e.n) | uint64(d.hold)<<storedHoldShift
 	if d.retry {
 		field |= storedRetry
 	}
@@ -134,10 +135,11 @@ func readDeliveryRecord(s *subscription, v *varint.Reader) deliveryRecord {
 		r.backoff = v.Int()
 	}
 	if flags&storedDeathMask != 0 {
-		r.death = pendingDeath{reason: flags & storedDeathMask >> storedDeathShift, retries: v.Byte()}
+		r.death = newPendingDeath(flags&storedDeathMask>>storedDeathShift, v.Byte())
 	}
 	field := v.Uint()
 	r.retry = field&storedRetry != 0
+	r.hold = holdState(field >> storedHoldShift)
 	if field&storedBegan != 0 {
 		r.began = uint32(v.Uint())
 	}

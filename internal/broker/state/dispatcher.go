@@ -115,8 +115,8 @@ func (dp *dispatcher) unassign(l *link, di uint32) {
 	l.sub.inFlight--
 	l.sub.heldBytes -= uint64(dp.store.messages.At(dp.deliveries.records.At(di).message).size & sizeMask)
 	dp.backlog.leaveGroup(l.sub, di)
-	if dp.policies.exclusive(l.sub) {
-		// the next link of an exclusive subscription gets nothing while another link holds a delivery
+	if dp.policies.exclusive(l.sub) || dp.policies.limitsInFlight(l.sub.address) {
+		// other links may have waited for this delivery to end
 		dp.subscriptions.requestDispatch(l.sub)
 	}
 }
@@ -127,7 +127,7 @@ func (dp *dispatcher) consume(l *link, di uint32) {
 	dp.addresses.countConsumed(l.sub, dp.isAbandonedRequest(mi))
 	dp.history.record(l.sub, mi, forward.Consumed, "")
 	dp.unassign(l, di)
-	dp.deliveries.drop(l.sub, di)
+	dp.backlog.dropDelivery(l.sub, di)
 	dp.backlog.unref(l.sub, mi)
 	dp.links.dropIfDrained(l)
 }
@@ -180,14 +180,14 @@ func (dp *dispatcher) returnDelivery(l *link, di uint32, mode returnMode) {
 		dp.addresses.countDisplaced(s.address)
 		mi := d.message
 		dp.history.record(s, mi, forward.Replaced, "")
-		dp.deliveries.drop(s, di)
+		dp.backlog.dropDelivery(s, di)
 		dp.backlog.unref(s, mi)
 	case mayCopy && limit != 0 && uint64(d.failures) >= limit && !dp.addresses.isOwnDLQ(s.address):
-		dp.admission.deadLetter(s, di, reasonLimit, dp.lastError(s, d.message, mode))
-	case mayCopy && dp.store.expired(d.message) && !dp.admission.expiryWaits(s, d.message):
+		dp.giveUp(s, di, reasonLimit, dp.lastError(s, d.message, mode))
+	case mayCopy && dp.deliveries.expired(s, d.message) && !dp.admission.expiryWaits(s, d.message):
 		dp.admission.expireFor(s, d.message)
 		mi := d.message
-		dp.deliveries.drop(s, di)
+		dp.backlog.dropDelivery(s, di)
 		dp.backlog.unref(s, mi)
 	case d.timed:
 		dp.backlog.startBackoff(s, di, mode.delay)

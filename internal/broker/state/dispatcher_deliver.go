@@ -35,7 +35,8 @@ func (dp *dispatcher) canDispatch(s *subscription) bool {
 		return true
 	}
 	// While an ended link's deliveries are being returned, newer messages must not overtake them.
-	if s.returning > 0 || s.paused() || dp.policies.awaitsRetry(s) || dp.stopsForLocks(s) {
+	if s.returning > 0 || s.paused() || dp.policies.awaitsRetry(s) || dp.stopsForLocks(s) ||
+		dp.policies.atInFlightLimit(s) {
 		return false
 	}
 	ready := s.ready
@@ -125,13 +126,12 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 	if exclusive {
 		used = dp.backlog.releaseStandbyGroups(s, budget)
 	}
-	balances := serial && dp.cluster.has(command.LightestLinkFirst) && !mutant.On(mutant.LinksTakeTurns)
 	turn := s.lastLink + 1
 	at := s.readyFrom(turn)
 	var last load
 	for tried, carry := 0, 0; used < budget && len(s.ready) > 0 && tried < len(s.ready); {
 		switch {
-		case dp.stopsForLocks(s):
+		case dp.stopsForLocks(s), dp.policies.atInFlightLimit(s):
 			return used
 		case exclusive:
 			active := s.activeLink()
@@ -139,11 +139,11 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 				return used
 			}
 			at = s.readyFrom(active.id)
-		case balances && s.groups != nil && tried == 0:
+		case tried == 0 && dp.balances(s):
 			turn = s.lastLink + 1
 			last, _ = s.byLoad().first(0, turn)
 			at = s.readyFrom(last.id)
-		case balances && s.groups != nil:
+		case dp.balances(s):
 			next, ok := s.byLoad().after(last, turn)
 			if !ok {
 				return used
@@ -204,11 +204,17 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 	return used
 }
 
+// balances reports whether the link that holds the fewest deliveries goes first; see links_load.go.
+func (dp *dispatcher) balances(s *subscription) bool {
+	hasSerialGroups := s.groups != nil && dp.policies.serial(s.address) && dp.cluster.has(command.LightestLinkFirst)
+	return (hasSerialGroups || dp.policies.limitsInFlight(s.address)) && !mutant.On(mutant.LinksTakeTurns)
+}
+
 // setAside takes a chosen message out of the way if it has expired or is not due yet, and reports whether it did.
 // steps is the further cost of a large one.
 func (dp *dispatcher) setAside(s *subscription, seq uint64) (steps int, done bool) {
 	mi := dp.pager.find(s.address, seq)
-	if mi == 0 || (!dp.store.expired(mi) && !dp.deliveries.unreadDelayed(s, mi)) {
+	if mi == 0 || (!dp.deliveries.expired(s, mi) && !dp.deliveries.unreadDelayed(s, mi)) {
 		return 0, false
 	}
 	steps = dp.store.weightSteps(mi)
@@ -306,7 +312,7 @@ func (dp *dispatcher) dispatchTo(s *subscription, l *link, seq uint64) {
 	if mi == 0 {
 		panic("state: the message chosen for dispatch does not exist")
 	}
-	code := dp.store.groupCode(mi)
+	code := s.waitsAs(seq, dp.store.groupCode(mi))
 	ignoresGroups := !s.grouping() && !l.shares
 	if code != 0 && (ignoresGroups || dp.deliveries.excluded[dp.deliveries.of(s, mi)].n > 0) {
 		code = 0 // s has no use for groups, or the message has left its group by being undeliverable-here
@@ -342,7 +348,9 @@ func (dp *dispatcher) announce(l *link, di uint32) {
 	dp.addresses.countDelivered(l.sub.address, e.FirstAcquirer)
 	e.Incarnation = l.sub.address.inc
 	e.Size = msg.size & sizeMask
-	e.TTL = dp.store.remainingTTL(d.message)
+	if d.hold == neverHeld {
+		e.TTL = dp.store.remainingTTL(d.message)
+	}
 	if msg.size&flagOverlay != 0 || len(dp.deliveries.overlays) > 0 {
 		e.Overlay = dp.deliveries.overlayOf(l.sub, d.message)
 	}

@@ -81,7 +81,7 @@ func (dp *dispatcher) sourceStatus(l *link) command.SourceStatus {
 		return command.SourcePaused
 	case s.waiting() > 0 && dp.policies.exclusive(s) && s.activeLink() != l:
 		return command.SourceExclusive
-	case s.delayed.Len()+s.address.scheduled().Messages > 0, l.filter == nil && s.waiting()+s.inFlight > uint64(l.held):
+	case s.notDue()+s.address.scheduled().Messages > 0, l.filter == nil && s.waiting()+s.inFlight > uint64(l.held):
 		return command.SourceLater
 	}
 	return command.SourceEmpty
@@ -131,7 +131,7 @@ func (dp *dispatcher) reject(l *link, di uint32, description string) {
 	}
 	dp.unassign(l, di)
 	dp.countAttempt(dp.deliveries.records.At(di), returnFailed)
-	dp.admission.deadLetter(s, di, reasonRejected, description)
+	dp.giveUp(s, di, reasonRejected, description)
 	dp.links.dropIfDrained(l) // last, because the subscription may be deleted with the link
 }
 
@@ -152,11 +152,12 @@ func (dp *dispatcher) modify(l *link, di uint32, d *command.Disposition) {
 	} else if len(annotations) > 0 && len(annotations) <= msgcodec.MaxOverlay {
 		dp.deliveries.annotate(l.sub, di, annotations)
 	}
-	refusedByTooMany := d.UndeliverableHere && !dp.backlog.exclude(l, di)
-	if refusedByTooMany && !dp.mustKeep(l.sub, di) {
+	// An exclusion would take the message out of its group, so one that must keep its place is held at once.
+	isFinal := d.UndeliverableHere && (dp.mayHold(l.sub, di) || !dp.backlog.exclude(l, di))
+	if isFinal && !dp.mustKeep(l.sub, di) {
 		dp.unassign(l, di)
 		dp.countAttempt(dp.deliveries.records.At(di), mode)
-		dp.admission.deadLetter(l.sub, di, reasonUndeliverable, "")
+		dp.giveUp(l.sub, di, reasonUndeliverable, "")
 		dp.links.dropIfDrained(l) // last, because the subscription may be deleted with the link
 		return
 	}

@@ -35,7 +35,7 @@ func (dp *dispatcher) endDelay(mi uint32) {
 	for left, at := *msg.refCount(), 0; left > 0 && at < len(subs); at++ {
 		s := subs[at]
 		di := dp.deliveries.of(s, mi)
-		delayed := di != 0 && dp.deliveries.records.At(di).flags&deliveryDelayed != 0
+		delayed := di != 0 && dp.deliveries.records.At(di).flags&deliveryDelayed != 0 && !dp.deliveries.wasHeld(s, mi)
 		if !delayed || s.deleting || dp.deliveries.backoffs[di] != 0 {
 			continue
 		}
@@ -79,11 +79,11 @@ func (dp *dispatcher) makeAvailable(s *subscription, mi uint32) bool {
 	dp.backlog.leaveGroup(s, di)
 	if d.gen != s.purgeGen || !dp.store.selects(s, mi) {
 		dp.history.recordIfSelected(s, mi, forward.Purged)
-		dp.deliveries.drop(s, di)
+		dp.backlog.dropDelivery(s, di)
 		dp.backlog.unref(s, mi)
 		return false
 	}
-	if d.death.reason != 0 {
+	if d.death != 0 {
 		dp.admission.retryDeath(s, di)
 		return d.flags&deliveryGone == 0
 	}

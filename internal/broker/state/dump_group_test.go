@@ -21,6 +21,9 @@ func (m *Machine) dumpGroups(p func(string, ...any), s *subscription) {
 	if r := s.retries; r != nil && r.afterFailure.Len() > 0 {
 		p("    after a failure %x", slices.Collect(r.afterFailure.All()))
 	}
+	if r := s.retries; r.countOnHold()+r.countReleased() > 0 {
+		p("    on hold %x released %x", slices.Collect(r.onHold.All()), slices.Collect(r.released.All()))
+	}
 	if s.retries.hasBounced() {
 		p("    bounced %x", slices.Collect(s.retries.bounced.All()))
 	}
@@ -58,12 +61,12 @@ func (m *Machine) verifyGroups(s *subscription) error {
 	if r := s.retries; r != nil && r.due.Len() != uint64(r.line.Len()) {
 		return fmt.Errorf("%d due retries, but %d in line", r.due.Len(), r.line.Len())
 	}
+	if err := verifyLoads(s); err != nil {
+		return err
+	}
 	gs := s.groups
 	if gs == nil {
 		return nil
-	}
-	if err := verifyLoads(s); err != nil {
-		return err
 	}
 	held := make(map[uint32][]*link)
 	count, backoffs := make(map[uint32]uint32), make(map[uint32]uint32)
@@ -94,8 +97,10 @@ func (m *Machine) verifyGroups(s *subscription) error {
 		}
 		di, id := m.deliveries.of(s, mi), m.store.groupCode(mi)>>1
 		switch d := m.deliveries.records.At(di); {
+		case d.hold != neverHeld && (d.flags&deliveryGrouped == 0 || gs.byID[id].owner != lockedGroup):
+			return fmt.Errorf("message %x was put on hold, and does not lock group %x", seq, id)
 		case d.link != 0 || d.flags&deliveryGrouped == 0:
-		case d.flags&deliveryDelayed == 0:
+		case d.flags&deliveryDelayed == 0 && d.hold == neverHeld:
 			return fmt.Errorf("message %x counts in group %x, and is neither held nor in back-off", seq, id)
 		case gs.byID[id].owner == lockedGroup:
 			count[id]++
@@ -144,7 +149,7 @@ func (m *Machine) verifyGroups(s *subscription) error {
 
 // verifyLoads checks that the index of loads has exactly the ready links.
 func verifyLoads(s *subscription) error {
-	if s.groups.byLoad == nil || s.unreachable() {
+	if s.loads == nil || s.unreachable() {
 		return nil
 	}
 	var want []load
@@ -152,7 +157,7 @@ func verifyLoads(s *subscription) error {
 		want = append(want, load{l.held, l.id})
 	}
 	slices.SortFunc(want, load.Compare)
-	if got := slices.Collect(s.groups.byLoad.loads.From(0)); !slices.Equal(got, want) {
+	if got := slices.Collect(s.loads.loads.From(0)); !slices.Equal(got, want) {
 		return fmt.Errorf("the loads are %v, but the index has %v", want, got)
 	}
 	return nil

@@ -54,7 +54,9 @@ func (m *Machine) verifyStates(s *subscription) error {
 		case d.flags&deliveryDelayed == 0:
 		case d.gen != s.purgeGen:
 			return fmt.Errorf("message %x was purged and is still delayed", seq)
-		case m.deliveries.backoffs[di] == 0 && m.store.due(mi) == 0:
+		case d.hold == onHold != s.retries.isOnHold(seq):
+			return fmt.Errorf("message %x has the hold %d, and its subscription disagrees", seq, d.hold)
+		case d.hold != onHold && m.deliveries.backoffs[di] == 0 && m.store.due(mi) == 0:
 			return fmt.Errorf("message %x is delayed for ever", seq)
 		}
 	}
@@ -71,7 +73,7 @@ func (m *Machine) verifyStates(s *subscription) error {
 func (m *Machine) verifyStored(a *address) error {
 	for seq := range numbers(a) {
 		mi := m.pager.find(a, seq)
-		if mi == 0 {
+		if mi == 0 || !a.topic && m.deliveries.wasHeld(a.queue, mi) {
 			continue
 		}
 		if m.store.expiresAt(mi) == 0 && m.policies.ttlApplies(a, m.store.overlays[mi]) {

@@ -364,10 +364,13 @@ func (m *Machine) dumpDelivery(p func(string, ...any), di uint32) {
 	if d.retry || d.began != 0 {
 		p("    retry %v since %d, due since %d", d.retry, d.began, d.dueSince)
 	}
+	if d.hold != neverHeld {
+		p("    hold %d", d.hold)
+	}
 	if d.timed {
 		p("    timed")
 	}
-	if d.death.reason != 0 {
+	if d.death != 0 {
 		p("    pending death %+v", d.death)
 	}
 	if t := m.deliveries.backoffs[di]; t != 0 {
@@ -676,7 +679,7 @@ func (m *Machine) verifyQueue(q *address) (total int, err error) {
 		}
 		held += uint64(n)
 	}
-	if delayed != s.delayed.Len() {
+	if delayed != s.notDue() {
 		return 0, fmt.Errorf("%d are delayed, but the counter is %d", delayed, s.delayed.Len())
 	}
 	if inFlight != s.inFlight || held != inFlight {

@@ -219,7 +219,7 @@ func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32)
 			}
 		}
 	}
-	if !s.deleting && delayed != s.delayed.Len() {
+	if !s.deleting && delayed != s.notDue() {
 		return fmt.Errorf("%d are delayed, but the counter is %d", delayed, s.delayed.Len())
 	}
 	if deliveries != s.deliveries || s.deleting && left != s.remaining {
@@ -264,7 +264,8 @@ func (m *Machine) verifyExpiries() error {
 			}
 			held := false
 			for _, s := range append([]*subscription{a.queue}, a.subs...) {
-				if di := m.deliveries.of(s, mi); di != 0 && (m.deliveries.records.At(di).link != 0 || s.deleting) || s.deleting {
+				if di := m.deliveries.of(s, mi); di != 0 && m.deliveries.records.At(di).link != 0 || s.deleting ||
+					m.deliveries.wasHeld(s, mi) {
 					held = true
 				} else if m.deliveries.backoffs[di] != 0 && m.store.expired(mi) {
 					return fmt.Errorf("message %x of %q has expired in a back-off, and has no timer", seq, a.name)

@@ -94,7 +94,7 @@ func (jb *jobs) clean(s *subscription, limit int) bool {
 			jb.entry.steps += jb.cluster.readSteps() + jb.store.weightSteps(mi)
 		}
 		jb.history.record(s, mi, forward.Purged, "")
-		jb.deliveries.drop(s, di)
+		jb.backlog.dropDelivery(s, di)
 		jb.backlog.unref(s, mi)
 	}
 	if s.ofTopic() && !s.deleting {
@@ -220,7 +220,7 @@ func (jb *jobs) cleanMessage(s *subscription, r *droppedRun, mi uint32) {
 			return
 		}
 		jb.history.record(s, mi, reason, "")
-		jb.backlog.dropDelayed(s, di)
+		jb.backlog.dropDelivery(s, di)
 	} else {
 		jb.history.record(s, mi, reason, "")
 	}

@@ -134,9 +134,9 @@ func (jb *jobs) changeQueuePurge(c *command.QueuePurge, p *plan) {
 // purge makes the waiting and delayed messages of s unreachable, and returns their number.
 func (jb *jobs) purge(s *subscription) uint64 {
 	a := s.address
-	removed := s.waiting() + s.delayed.Len()
+	removed := s.waiting() + s.notDue()
 	jb.addresses.noteRelief(a)
-	if s.delayed.Len() > 0 {
+	if s.notDue() > 0 {
 		jb.startSweep(a) // the sweep job drops the delayed messages; below feature level 3 they stay until they are due
 	}
 	s.delayed = seqnum.Set{}

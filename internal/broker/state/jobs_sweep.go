@@ -136,6 +136,10 @@ const subscriptionsPerStep = 8
 func (jb *jobs) review(a *address, mi uint32, since int64) {
 	seq := jb.store.messages.At(mi).seq
 	jb.entry.steps += jb.store.weightSteps(mi)
+	if !a.topic && jb.deliveries.wasHeld(a.queue, mi) { // neither a TTL nor a last value applies to it
+		jb.reviewDelivery(a.queue, mi, since)
+		return
+	}
 	jb.store.reviewLifetime(a, mi, since, a.topic || jb.deliveries.scheduled(a.queue, mi))
 	if !a.topic {
 		if jb.reviewDelivery(a.queue, mi, since) && !jb.deliveries.purged(a.queue, seq, mi) {
@@ -163,11 +167,11 @@ func (jb *jobs) reviewDelivery(s *subscription, mi uint32, since int64) bool {
 	jb.entry.steps++
 	if jb.deliveries.records.At(di).gen != s.purgeGen || !jb.store.selects(s, mi) {
 		jb.history.recordIfSelected(s, mi, forward.Purged)
-		jb.backlog.dropDelayed(s, di)
+		jb.backlog.dropDelivery(s, di)
 		jb.backlog.unref(s, mi)
 		return false
 	}
-	if !jb.deliveries.scheduled(s, mi) {
+	if !jb.deliveries.scheduled(s, mi) && jb.deliveries.records.At(di).hold != onHold {
 		jb.backlog.shortenBackoff(s, di, since)
 		jb.backlog.reviewLock(s, di)
 	}

@@ -90,7 +90,7 @@ type link struct {
 	settleBy    int64  // cluster uptime in ms by which first must be settled, or 0
 	timer       int    // index + 1 in linkTable.unsettled
 
-	listedLoad uint32 // 1 + its load in groups.byLoad, or 0 if it is not there
+	listedLoad uint32 // 1 + its load in subscription.loads, or 0 if it is not there
 	// rewoundAt is the value of dispatched when it last returned a message that it could not handle. Only monitoring
 	// reads it, and it is not stored.
 	rewoundAt uint64

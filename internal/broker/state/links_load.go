@@ -8,7 +8,7 @@ import (
 
 // A serial subscription offers each message to the ready link that holds the fewest deliveries (rule C30 in
 // docs/internals/rules.md). With round robin, a link that is stuck would get its turn at each group's next message,
-// until it held them all.
+// until it held them all. So does one with max-in-flight, whose few places must not go to a busy link's prefetch.
 
 // load is a ready link, with the number of deliveries that it holds.
 type load struct {
@@ -28,20 +28,20 @@ func (a load) Compare(b load) int {
 // ID turn, so that links with equal loads take turns. It is not stored.
 type loadIndex struct{ loads compact.Sorted[load] }
 
-// byLoad returns the index of s, which must have groups. The first call builds it.
+// byLoad returns the index of s. The first call builds it.
 func (s *subscription) byLoad() *loadIndex {
-	if s.groups.byLoad == nil {
-		s.groups.byLoad = new(loadIndex)
+	if s.loads == nil {
+		s.loads = new(loadIndex)
 		for _, l := range s.ready {
 			l.updateLoad()
 		}
 	}
-	return s.groups.byLoad
+	return s.loads
 }
 
 // updateLoad must be called after l has gained or lost a delivery, or has entered or left subscription.ready.
 func (l *link) updateLoad() {
-	if l.sub.groups == nil || l.sub.groups.byLoad == nil {
+	if l.sub.loads == nil {
 		return
 	}
 	var listed uint32
@@ -51,7 +51,7 @@ func (l *link) updateLoad() {
 	if listed == l.listedLoad {
 		return
 	}
-	loads := &l.sub.groups.byLoad.loads
+	loads := &l.sub.loads.loads
 	if l.listedLoad != 0 {
 		loads.Remove(load{l.listedLoad - 1, l.id})
 	}

@@ -114,9 +114,12 @@ func (m *loader) delivery(k, v *varint.Reader) error {
 	case s.unreachable():
 	case r.flags&deliveryDelayed == 0:
 		m.restoreReturned(s, seq, &r)
-	case r.gen == s.purgeGen:
+	case r.gen != s.purgeGen:
+	case r.hold == onHold:
+		s.ensureRetries().onHold.Add(seq)
+	default:
 		s.delayed.Add(seq)
-		if r.attempt > 0 && r.death.reason == 0 {
+		if r.attempt > 0 && r.death == 0 {
 			s.addRetrying(seq, &r.delivery)
 		}
 		if r.attempt >= loopingAttempts {

@@ -46,7 +46,7 @@ type operator struct {
 func (op *operator) changeSubscription(s *subscription, action command.SubscriptionAction) (removed uint64) {
 	switch action {
 	case command.SubscriptionDelete:
-		removed = s.waiting() + s.delayed.Len()
+		removed = s.waiting() + s.notDue()
 		op.subscriptions.end(s)
 	case command.SubscriptionPurge:
 		removed = op.jobs.purge(s)

@@ -15,6 +15,9 @@ import (
 // add messages.
 func (op *operator) checkMove(c *command.Move, p *plan) *command.Refusal {
 	p.address, p.subscription = op.addresses.readable(c.From), op.subscriptions.byID[c.Subscription]
+	if refused := checkCorrection(c.Body, c.Positions); refused != nil {
+		return refused
+	}
 	switch to := op.addresses.byName[c.To]; {
 	case p.address == nil || p.address.inc != c.Incarnation || p.address.topic:
 		return refusal(command.CondNotFound, "there is no queue %+.300q, or it has been recreated", c.From)
@@ -108,7 +111,7 @@ func (op *operator) changeMove(c *command.Move, p *plan) {
 // admitMoved adds a message to the destination of a move. It reports false if that is full.
 func (op *operator) admitMoved(c *command.Move, p *plan, mi uint32, done *move) bool {
 	from, to := p.address, done.to
-	in := op.admission.departure(from.queue, mi, reasonMoved, "")
+	in := op.admission.moved(from.queue, mi, c.Body, c.User)
 	in.only = p.subscription
 	if c.Keep {
 		in.payer = op.access.accounts.find(c.User).payer()

@@ -214,7 +214,7 @@ func (op *operator) checkCopyFits(to *address, in *incoming, user *account) *com
 		s = in.only
 	}
 	// Held messages count, because they would evict others if they came back.
-	messages, bytes := s.waiting()+s.inFlight+s.delayed.Len(), s.bytes()+uint64(in.size)
+	messages, bytes := s.depth(), s.bytes()+uint64(in.size)
 	r := op.policies.rulesOf(to)
 	tooMany := r.maxMessages != 0 && messages >= r.maxMessages
 	tooLarge := r.maxBytes != 0 && bytes > r.maxBytes

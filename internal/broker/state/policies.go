@@ -64,6 +64,7 @@ type rules struct {
 	onDuplicate                uint8  // a command.Duplicate constant
 	exclusive                  bool
 	serial                     bool
+	holdsFailed                bool // on-dead-letter=hold
 	keepsOrder                 bool // sticky groups and exclusive subscriptions wait for a retry
 	autoCreate                 bool
 	autoDelete                 bool
@@ -71,8 +72,9 @@ type rules struct {
 	stampSender                bool
 	trustsSenders              bool // stamp-sender is explicitly false
 	liveOnly                   bool
-	explicitDuplicates         bool   // a policy has set duplicates
-	unwatched                  bool   // stall-time is 0
+	explicitDuplicates         bool // a policy has set duplicates
+	unwatched                  bool // stall-time is 0
+	maxInFlight                uint32
 	stallSeconds               uint32 // 0 leaves stall-time to the nodes and the alert rules
 	queueOf                    string // the address whose consumers read this queue, or empty
 	duplicates                 uint64 // see duplicateTable.limitOf; 0 remembers no duplicate IDs
@@ -151,6 +153,10 @@ func (r *rules) set(v *command.PolicyValue) {
 		r.sendOnly = n != 0
 	case command.LiveOnly:
 		r.liveOnly = n != 0
+	case command.MaxInFlight:
+		r.maxInFlight = uint32(n)
+	case command.OnDeadLetter:
+		r.holdsFailed = n == command.DeadLetterHold
 	case command.QueueOf:
 		r.queueOf = v.Text
 	default:
@@ -361,7 +367,18 @@ func (pt *policyTable) exclusive(s *subscription) bool {
 	return len(pt.list) > 0 && pt.rulesOf(s.address).exclusive && !mutant.On(mutant.ExclusiveIgnored)
 }
 
-// serial reports whether a has the setting groups=serial.
+// limitsInFlight reports whether a has the setting max-in-flight.
+func (pt *policyTable) limitsInFlight(a *address) bool {
+	return len(pt.list) > 0 && pt.rulesOf(a).maxInFlight != 0
+}
+
+// atInFlightLimit reports whether max-in-flight keeps s from delivering another message (C34).
+func (pt *policyTable) atInFlightLimit(s *subscription) bool {
+	return pt.limitsInFlight(s.address) && s.inFlight >= uint64(pt.rulesOf(s.address).maxInFlight) &&
+		!mutant.On(mutant.InFlightUnlimited)
+}
+
+// serial reports whether a has the setting groups=serial, or one that implies it.
 func (pt *policyTable) serial(a *address) bool { return len(pt.list) > 0 && pt.rulesOf(a).serial }
 
 // lastValueOf returns the hash of a message's last value: the property by which a newer message replaces it. ok

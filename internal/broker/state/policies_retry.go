@@ -33,6 +33,9 @@ func (pt *policyTable) completeRetries(r *rules, applying []*policy) {
 		r.setDefaultSchedule(values)
 	}
 	r.keepsOrder = (r.retryFor != 0 || r.hasDefaultSchedule()) && pt.cluster.has(command.RetriesKeepOrder)
+	if r.holdsFailed { // otherwise a prefetched message would pass the failed one
+		r.serial, r.keepsOrder = true, true
+	}
 }
 
 // namesRetries reports whether values has a setting that replaces the default schedule.

@@ -46,8 +46,8 @@ type QueueInfo struct {
 	Incarnation command.Incarnation
 	// Depth counts all messages in the queue, and InFlight those that a link holds.
 	Depth, InFlight uint64
-	// Delayed counts the messages that are not due yet.
-	Delayed uint64
+	// Delayed counts the messages that are not due yet, and OnHold those of them that wait for an operator.
+	Delayed, OnHold uint64
 	// Bytes is the size of all messages in the queue, as stored.
 	Bytes uint64
 	// Links counts the consumers that are attached.

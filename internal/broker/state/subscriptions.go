@@ -82,16 +82,17 @@ type subscription struct {
 	// purgedReturns holds the returned messages that a purge job has yet to drop: one set for each purge,
 	// oldest first.
 	purgedReturns []purgedSet
-	purgeGen      uint32  // incremented by each purge; a delivery returned in an earlier generation is purged
-	drops         dropRun // only monitoring reads it
-	outflow       outflow // likewise
-	links         []*link // links that have not ended, whether attached or waiting to resume; sorted by ID
-	ready         []*link // those of links that have credit and are not parked
-	filtered      []*link // those of links that have a selector and are not parked
-	groups        *groups // nil until the first grouped message
-	lastLink      uint64  // ID of the link that got the last message, for round-robin
-	inFlight      uint64  // number of messages that links hold
-	heldBytes     uint64  // total size of those messages
+	purgeGen      uint32     // incremented by each purge; a delivery returned in an earlier generation is purged
+	drops         dropRun    // only monitoring reads it
+	outflow       outflow    // likewise
+	links         []*link    // links that have not ended, whether attached or waiting to resume; sorted by ID
+	ready         []*link    // those of links that have credit and are not parked
+	filtered      []*link    // those of links that have a selector and are not parked
+	groups        *groups    // nil until the first grouped message
+	loads         *loadIndex // nil until dispatcher.balances has been true
+	lastLink      uint64     // ID of the link that got the last message, for round-robin
+	inFlight      uint64     // number of messages that links hold
+	heldBytes     uint64     // total size of those messages
 	// number of ended links whose deliveries a job is returning; dispatch waits for them to keep the order
 	// (C11)
 	returning int
@@ -127,6 +128,12 @@ func (s *subscription) waiting() uint64 {
 	}
 	return n + s.returned.Len() + uint64(len(s.restricted))
 }
+
+// notDue counts the messages that s has set aside: those that are delayed, in back-off or on hold.
+func (s *subscription) notDue() uint64 { return s.delayed.Len() + s.retries.countOnHold() }
+
+// depth counts all messages of s, except purged ones.
+func (s *subscription) depth() uint64 { return s.waiting() + s.inFlight + s.notDue() }
 
 // forgetWaiting empties the lists of a deleted subscription, whose job finds the messages by their numbers.
 func (sb *subscriptionTable) forgetWaiting(s *subscription) {

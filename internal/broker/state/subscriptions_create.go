@@ -106,7 +106,7 @@ func (s *subscription) checkReplaceable(topic *address) *command.Refusal {
 		return refusal(command.CondNotAllowed, "the subscription name %q is in use for topic %q: use another name for "+
 			"each topic, or delete that subscription first (oncemq sub rm)", s.options.Name, s.address.name)
 	}
-	if s.waiting()+s.inFlight+s.delayed.Len() > 0 {
+	if s.depth() > 0 {
 		return refusal(command.CondNotAllowed, "subscription %q has another selector or no-local setting, and a change "+
 			"would drop its messages: consume them or delete the subscription first (oncemq sub rm)", s.fullName())
 	}

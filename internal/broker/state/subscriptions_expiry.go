@@ -54,7 +54,7 @@ func (sb *subscriptionTable) expire(s *subscription) {
 		Kind: command.EffectSubscriptionExpired,
 		Detail: &command.ExpiredSubscription{
 			Topic: s.address.name, Name: s.options.Name, User: s.key.principal, ClientID: s.key.container,
-			Messages: s.waiting() + s.delayed.Len(), UnusedMillis: s.expiry.UnusedMillis,
+			Messages: s.waiting() + s.notDue(), UnusedMillis: s.expiry.UnusedMillis,
 		},
 	})
 	sb.end(s)

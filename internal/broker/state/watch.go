@@ -209,7 +209,7 @@ func (v *View) SubscriptionsOf(topic string, now int64) (all []SubscriptionInfo)
 func (v *View) describeSubscription(s *subscription, delays delayIndex, now int64) SubscriptionInfo {
 	x := SubscriptionInfo{
 		Subscription: s.options, ID: s.id, Topic: s.address.name, Principal: s.key.principal, ContainerID: s.key.container,
-		Depth: s.waiting() + s.inFlight + s.delayed.Len(), InFlight: s.inFlight, Links: s.attached(), Paused: s.paused(),
+		Depth: s.depth(), InFlight: s.inFlight, Links: s.attached(), Paused: s.paused(),
 		Ended: s.ending, Selector: s.filter.info(), Declarable: s.isDeclarable(), Implicit: s.takesFilter(),
 		Declared: s.declared,
 	}

@@ -167,7 +167,7 @@ func (v problemFinder) workable(s *subscription) uint64 {
 		idle = idle || (l.ready() && l.filter == nil)
 	}
 	switch {
-	case s.waiting() == 0 || s.paused() || (v.policies.exclusive(s) && len(s.links) > 0):
+	case s.waiting() == 0 || s.paused() || v.policies.atInFlightLimit(s) || (v.policies.exclusive(s) && len(s.links) > 0):
 		return held
 	case idle: // it would have taken any other message
 		return held + uint64(len(s.restricted))

@@ -46,9 +46,12 @@ const ProblemExpiring ProblemKind = "expiring"
 // ProblemLosing means that a quarter of the messages that have recently left a queue or subscription were lost.
 const ProblemLosing ProblemKind = "losing"
 
+// ProblemOnHold means that failed messages of a queue or subscription wait for an operator, and their groups with them.
+const ProblemOnHold ProblemKind = "on-hold"
+
 // IsOfReader reports whether a problem of this kind is about the messages of one queue or subscription.
 func (k ProblemKind) IsOfReader() bool {
-	return k.IsStall() || k == ProblemExpiring || k == ProblemLosing
+	return k.IsStall() || k == ProblemExpiring || k == ProblemLosing || k == ProblemOnHold
 }
 
 // IsStall reports whether a problem of this kind has an age.
@@ -108,6 +111,7 @@ type Holder struct {
 	Depth, Waiting uint64
 	// Retrying counts the messages that wait for their next attempt, and InFlight those that are held.
 	Retrying, InFlight uint64
+	OnHold             uint64 // those that wait for an operator
 	Consumers          int
 	// Paused is true if the subscription itself is paused.
 	Durable, Paused bool
@@ -211,8 +215,8 @@ func (v problemFinder) appendSenderProblems(all []Problem, a *address) []Problem
 
 func holderOf(s *subscription) Holder {
 	h := Holder{Waiting: s.waiting(), Retrying: s.retrying.Len(), Consumers: s.attached(), Paused: s.pause != nil}
-	h.InFlight = s.inFlight
-	h.Depth = h.Waiting + s.inFlight + s.delayed.Len()
+	h.InFlight, h.OnHold = s.inFlight, s.retries.countOnHold()
+	h.Depth = s.depth()
 	if s.ofTopic() {
 		h.ID = s.id
 		h.Name = s.options.Name

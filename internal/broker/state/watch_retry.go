@@ -17,10 +17,29 @@ type RetryView struct {
 // Retries returns the RetryView of the address with that name, which is empty if there is none.
 func (v *View) Retries(name string) RetryView { return RetryView{v, v.addresses.byName[name]} }
 
-// Places returns up to limit messages that are in back-off and follow after. They are sorted by subscription, and then
-// in delivery order. It reads nothing from disk.
+// Places returns up to limit messages that are in back-off or on hold, and follow after. They are sorted by
+// subscription, and then in delivery order. It reads nothing from disk.
 func (r RetryView) Places(after RetryPlace, limit int) []RetryPlace {
-	return r.placesIn(func(s *subscription) seqnum.Set { return s.retrying }, after, limit)
+	return r.placesIn((*subscription).nextSetAside, after, limit)
+}
+
+// nextSetAside returns the first message after seq that is in back-off or on hold, or 0.
+func (s *subscription) nextSetAside(seq uint64) uint64 {
+	return earliest(s.retrying.After(seq), s.nextOnHold(seq))
+}
+
+// nextOnHold returns the first message after seq that is on hold, or 0.
+func (s *subscription) nextOnHold(seq uint64) uint64 {
+	if s.retries == nil {
+		return 0
+	}
+	return s.retries.onHold.After(seq)
+}
+
+// nextFailing returns the first failing message after seq, or 0.
+func (s *subscription) nextFailing(seq uint64) uint64 {
+	failing := s.failing()
+	return failing.After(seq)
 }
 
 // failing returns the value of retries.failing, which the caller must not change.
@@ -31,20 +50,20 @@ func (s *subscription) failing() seqnum.Set {
 	return s.retries.failing
 }
 
-// placesIn is like Places, for any set of each subscription.
-func (r RetryView) placesIn(setOf func(*subscription) seqnum.Set, after RetryPlace, limit int) (places []RetryPlace) {
+// placesIn is like Places, for the messages of each subscription that next leads through.
+func (r RetryView) placesIn(next func(*subscription, uint64) uint64, after RetryPlace, limit int) []RetryPlace {
+	var places []RetryPlace
 	a := r.address
 	if a == nil {
 		return nil
 	}
 	add := func(s *subscription, id uint64) {
-		set := setOf(s)
 		var seq uint64
 		if id == after.Subscription {
 			seq = after.Position
 		}
 		for id >= after.Subscription && len(places) < limit {
-			if seq = set.After(seq); seq == 0 {
+			if seq = next(s, seq); seq == 0 {
 				return
 			}
 			places = append(places, RetryPlace{id, seq})
@@ -74,19 +93,28 @@ type RetryInfo struct {
 	LastError          string
 	// Due is the wall-clock time at which its back-off ends, in ms, or 0 if it is in none.
 	Due int64
-	// InFlight is true while a consumer holds it.
-	InFlight bool
+	// InFlight is true while a consumer holds it, and OnHold while it waits for an operator.
+	InFlight, OnHold bool
 }
 
 // Describe is like Places, but has all failing messages, with their details. now is as for Watch. If a message cannot
 // be read from disk, the list ends before it, and the next call of Trim reports the error.
-func (r RetryView) Describe(after RetryPlace, limit int, now int64) (all []RetryInfo) {
+func (r RetryView) Describe(after RetryPlace, limit int, now int64) []RetryInfo {
+	return r.describe(r.placesIn((*subscription).nextFailing, after, limit), now)
+}
+
+// DescribeOnHold is like Describe, but has only the messages that are on hold.
+func (r RetryView) DescribeOnHold(after RetryPlace, limit int, now int64) []RetryInfo {
+	return r.describe(r.placesIn((*subscription).nextOnHold, after, limit), now)
+}
+
+func (r RetryView) describe(places []RetryPlace, now int64) (all []RetryInfo) {
 	v := r.view
 	if v.store.disk.failed != nil {
 		return nil
 	}
 	defer catchPageFault(&v.store.disk.failed)
-	for _, place := range r.placesIn((*subscription).failing, after, limit) {
+	for _, place := range places {
 		s := r.address.queue
 		if place.Subscription != 0 {
 			s = v.subscriptions.byID[place.Subscription]
@@ -95,14 +123,15 @@ func (r RetryView) Describe(after RetryPlace, limit int, now int64) (all []Retry
 		di := v.deliveries.of(s, mi)
 		d := v.deliveries.records.At(di)
 		head := msgcodec.SplitHead(v.store.head(nil, mi))
-		holdsGroup := v.policies.groupsWait(s.address) && len(head.GroupID()) > 0 && v.deliveries.excluded[di].n == 0
+		keepsOrder := v.policies.groupsWait(s.address) || d.hold != neverHeld
+		holdsGroup := keepsOrder && len(head.GroupID()) > 0 && v.deliveries.excluded[di].n == 0
 		info := RetryInfo{
 			RetryPlace: place, SubscriptionName: s.options.Name,
 			Group: string(head.GroupID()), HoldsGroup: holdsGroup,
 			HoldsAll: v.policies.awaitsRetry(s) && s.retries.afterFailure.Has(v.store.messages.At(mi).seq),
 			Age:      v.cluster.age(v.store.messages.At(mi).arrival.second(), now),
 			Attempts: uint32(d.calls), Failures: d.failures, LastError: v.deliveries.lastError(s, mi),
-			InFlight: d.link != 0,
+			InFlight: d.link != 0, OnHold: d.hold == onHold,
 		}
 		if s.retrying.Has(place.Position) {
 			info.Due = v.cluster.wall.toWall(v.deliveries.backoffEnd(di))
@@ -112,10 +141,26 @@ func (r RetryView) Describe(after RetryPlace, limit int, now int64) (all []Retry
 	return all
 }
 
+// appendHolds ignores pauses and stall-time, as the alert for dead letters does.
+func (v problemFinder) appendHolds(all []Problem, a *address) []Problem {
+	add := func(s *subscription) {
+		if s.retries.countOnHold() > 0 {
+			all = append(all, Problem{Kind: ProblemOnHold, Address: a.name, Topic: a.topic, Holders: []Holder{holderOf(s)}})
+		}
+	}
+	add(a.queue)
+	for _, s := range a.subs {
+		add(s)
+	}
+	return all
+}
+
 // GroupsInfo sums up the retries and the message groups of an address.
 type GroupsInfo struct {
-	// Failing counts the messages that Describe lists, and Retrying those of them that are in back-off.
-	Failing, Retrying uint64
+	// Failing counts the messages that Describe lists, Retrying those in back-off, and OnHold those on hold.
+	Failing, Retrying, OnHold uint64
+	// InFlightLimit is the value of max-in-flight if that keeps messages of a subscription waiting, and otherwise 0.
+	InFlightLimit uint32
 	// Serial is true if messages wait in a subscription in which serial groups are locked.
 	Serial bool
 	// Halted is true if messages wait in a subscription in which a sticky group waits for a retry, or that is exclusive
@@ -144,8 +189,12 @@ func (v problemFinder) addGroups(info *GroupsInfo, s *subscription) {
 	failing := s.failing()
 	info.Failing += failing.Len()
 	info.Retrying += s.retrying.Len()
+	info.OnHold += s.retries.countOnHold()
 	if s.paused() || s.waiting() == 0 {
 		return
+	}
+	if v.policies.atInFlightLimit(s) {
+		info.InFlightLimit = v.policies.rulesOf(s.address).maxInFlight
 	}
 	isSerial := v.policies.serial(s.address)
 	info.Halted = info.Halted || v.policies.awaitsRetry(s) || (!isSerial && s.haltedGroups() > 0)

@@ -38,6 +38,7 @@ type Backlog struct {
 
 // appendStalls lists temporary addresses only to explain them, because late replies are often left unread there.
 func (v problemFinder) appendStalls(all []Problem, a *address) []Problem {
+	all = v.appendHolds(all, a)
 	if !v.explains && (a.owned() || v.policies.rulesOf(a).unwatched) {
 		return all
 	}

@@ -16,6 +16,14 @@ const (
 	ReasonExpired = "expired"
 )
 
+// A death with ReasonMoved whose description starts with one of these says more than that the message has moved.
+const (
+	// HeldAfter is followed by the error after which the message was put on hold, without leaving its queue.
+	HeldAfter = "put on hold after a failure: "
+	// CorrectedBy is followed by the user who has replaced the message's body.
+	CorrectedBy = "body corrected by "
+)
+
 // StepOf returns the step that records a death with the given reason.
 func StepOf(reason string) Step {
 	switch reason {

@@ -249,6 +249,7 @@ var mustHappen = []string{
 	"used ID: dead letter", "outbox: send refused",
 	"duplicate accepted", "duplicate id rolled back", "group moved", "exclusive consumer followed",
 	"serial group goes on beside a waiting one", "retry after a default back-off",
+	"all places taken beside a held message", "held message retried", "held message corrected",
 	"prepared across a failover", "prepared: recovered", "prepared: decided again", "prepared: heuristic outcome",
 	"operator closes a connection", "operator moves messages",
 	"queue at its limit: refuse", "queue at its limit: hold", "queue at its limit: dead-letter", "message evicted",

@@ -8,9 +8,10 @@ import { messagesLink, originOf } from "../lib/history.js";
 import { region } from "../lib/live.js";
 import { href, param } from "../lib/route.js";
 import { bodyCard } from "../ui/body.js";
-import { card, columns, empty, facts, heading, mono, name, padded } from "../ui/parts.js";
+import { button, card, columns, empty, facts, heading, mono, name, padded } from "../ui/parts.js";
 import { table } from "../ui/table.js";
 import { terminal } from "../ui/terminal.js";
+import { askCorrectDeadLetter } from "./correct.js";
 import { lacksForActions, messageActions } from "./message-actions.js";
 import { messageBadges } from "./messages.js";
 
@@ -45,12 +46,14 @@ async function load(queue, position) {
   const origin = originOf(queue);
   const id = m.id || detail.headers["duplicate-id"] || detail.headers["correlation-id"];
   const list = subscription ? href(["queues", queue, "subscriptions", subscription]) : messagesLink(queue);
+  const isDeadLetter = !origin && !subscription && m.from && m.reason !== "moved" && m.from !== queue;
   const extras = [...Object.entries(m.properties), ...Object.entries(inLocalZone(detail.annotations))];
   return [
     heading(`Message ${position}`, {
       up: [["Queues and topics", href(["queues"])], [origin ? `History of ${origin}` : queue, list]],
       badges: messageBadges(m),
       actions: [id && h("a", { class: "button", href: href(["trace"], { id }) }, "Trace"),
+        isDeadLetter && button("Correct and retry", () => askCorrectDeadLetter(queue, detail), { lacks: missing }),
         !subscription && messageActions({ queue, incarnation: detail.incarnation, messages: [m] }, { lacks: missing })],
     }),
     columns(

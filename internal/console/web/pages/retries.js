@@ -8,6 +8,7 @@ import { lacks, permissionsOn } from "../lib/session.js";
 import { ask } from "../ui/dialog.js";
 import { button, card, muted, name } from "../ui/parts.js";
 import { figure, table } from "../ui/table.js";
+import { askCorrectOnHold } from "./correct.js";
 
 /**
  * @param {API.Queue} q
@@ -17,7 +18,8 @@ import { figure, table } from "../ui/table.js";
 function askRetry(q, messages, id) {
   ask({
     title: `Retry ${count(messages, "message")} now`, label: "Retry",
-    about: "A message that fails again has used one more of its attempts, and waits as before.",
+    about: "A message that fails again has used one more of its attempts, and waits as before. " +
+      "One that is on hold starts again with all its attempts.",
     command: () => command(`${q.kind} retry`, [q.name], { id }),
     run: async () => {
       let total = 0;
@@ -53,6 +55,7 @@ function askDeadLetter(q, { id, group, holds_group: holdsGroup }) {
 /** @param {API.WaitingRetry} retry */
 function nextAttempt({ state, next_attempt: due }) {
   if (state === "delayed") return moment(due);
+  if (state === "on-hold") return "on hold";
   return state === "due" ? "due" : "in flight";
 }
 
@@ -61,7 +64,7 @@ function nextAttempt({ state, next_attempt: due }) {
  * @param {API.Queue} q
  * @param {API.Explanation} why
  */
-export async function retriesCard(q, { retries = [], retrying = 0, failing = 0 }) {
+export async function retriesCard(q, { retries = [], retrying = 0, on_hold: onHold = 0, failing = 0 }) {
   if (retries.length === 0) return undefined;
   const granted = await permissionsOn(q.name);
   const missing = lacks("manage", granted);
@@ -76,7 +79,10 @@ export async function retriesCard(q, { retries = [], retrying = 0, failing = 0 }
     {
       title: "",
       cell: (r) => [
-        r.state === "delayed" && button("Retry now", () => askRetry(q, 1, r.id), { small: true, lacks: missing }),
+        ["delayed", "on-hold"].includes(r.state) &&
+          button("Retry now", () => askRetry(q, 1, r.id), { small: true, lacks: missing }),
+        r.state === "on-hold" &&
+          button("Correct", () => askCorrectOnHold(q, r.id), { small: true, lacks: missing || lacks("send", granted) }),
         button("Dead-letter", () => askDeadLetter(q, r),
           { small: true, kind: "danger", lacks: missing || lacks("consume", granted) }),
       ],
@@ -87,6 +93,7 @@ export async function retriesCard(q, { retries = [], retrying = 0, failing = 0 }
   return card("Waiting for a retry", [
     table("Waiting for a retry", columns, retries),
     h("footer", {}, muted(first + count(failing, "message")),
-      retrying > 0 && button("Retry all now", () => askRetry(q, retrying), { small: true, lacks: missing })),
+      retrying + onHold > 0 &&
+        button("Retry all now", () => askRetry(q, retrying + onHold), { small: true, lacks: missing })),
   ]);
 }

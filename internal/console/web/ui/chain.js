@@ -60,7 +60,10 @@ function pastOf({ via, unseen, message }) {
   const cause = (d) => (d.description ? `${d.reason} (${d.description.replace(/^oncemq:\w+: /, "")})` : d.reason);
   const told = via === "moved" ? deaths.length - (unseen ?? 0) : 0;
   const last = deaths[told - 1];
-  const untold = deaths.slice(told).map((d) => `Left ${d.from} at ${moment(d.time)}: ${cause(d)}`);
+  // A move has a description only if the message was put on hold, or corrected.
+  const untold = deaths.slice(told).map((d) => (d.reason === "moved" && d.description
+    ? `In ${d.from} at ${moment(d.time)}: ${d.description}` : `Left ${d.from} at ${moment(d.time)}: ${cause(d)}`));
+  if (last?.reason === "moved" && last.description) return [sentence(last.description), ...untold];
   return last && !["moved", "expired"].includes(last.reason) ? [`Cause: ${cause(last)}`, ...untold] : untold;
 }
 
