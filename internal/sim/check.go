@@ -123,6 +123,7 @@ func (w *cluster) applied(n *node) {
 	w.noteCommitted(n, st.Applied)
 	w.noteRemoved(n)
 	w.checker.checkInvariants(n)
+	w.checker.cron.afterApply(n)
 	digest := n.step.Machine().Digest()
 	if old, ok := w.digests[st.Applied]; ok && old != digest {
 		w.fail("K8", "n%d has digest %x after entry %d, another node %x", n.id, digest, st.Applied, old)

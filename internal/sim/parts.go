@@ -43,6 +43,7 @@ type checker struct {
 	logTime       time.Duration // see watchTime
 	logOrigin     int64         // the steady time from which logTime counts, in ms
 	subscriptions []*subscription
+	cron          *cronRun // nil without schedules
 }
 
 // cluster holds the nodes, the network and the operator who changes the members. It checks the nodes' logs, disks and

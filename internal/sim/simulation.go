@@ -28,6 +28,8 @@ type Config struct {
 	Vendors bool
 	// History makes all addresses keep a history.
 	History bool
+	// Schedules adds schedules, and makes the faults last for minutes.
+	Schedules bool
 	// Stress adds steady traffic and a situation that random faults seldom produce. Nodes must be 0.
 	Stress Stress
 	// Skip leaves out the faults with these numbers, counted in the order of planning. The shrinker sets it.
@@ -37,7 +39,7 @@ type Config struct {
 	// Retain, unless it is 0, is how many bytes of log are kept for a lagging node. A small value forces
 	// checkpoints.
 	Retain int64
-	// MaxSteps limits the number of events. The default is 300,000.
+	// MaxSteps limits the number of events. The default is 300,000, or five times that with Schedules.
 	MaxSteps int
 	// Judge checks an object's history for linearizability (K7), and returns the problem or "". If Judge is
 	// nil, that check is skipped.
@@ -76,6 +78,9 @@ type simulation struct {
 func Run(cfg Config) (r *Result) {
 	if cfg.MaxSteps == 0 {
 		cfg.MaxSteps = 300_000
+		if cfg.Schedules {
+			cfg.MaxSteps *= 5
+		}
 	}
 	w := newSimulation(cfg)
 	defer func() {
@@ -96,6 +101,7 @@ func Run(cfg Config) (r *Result) {
 	w.logf("seed %d, liveness %v, knobs %+v", cfg.Seed, cfg.Liveness, w.knobs)
 	w.bootstrap()
 	w.startHistory()
+	w.startSchedules()
 	w.startJobs()
 	w.injector.planFaults()
 	w.injector.planDrill()
@@ -112,10 +118,12 @@ func Run(cfg Config) (r *Result) {
 
 // finalChecks drains the queues and runs the checkers.
 func (w *simulation) finalChecks() *Result {
+	w.checker.cron.finish()
 	w.drain()
 	w.check()
 	w.checkRecords()
 	w.loseSite()
+	w.checker.cron.check()
 	w.close()
 	w.checker.judge()
 	w.logf("end: %d operations, %d faults, %d violations", w.ops, w.injector.faults, len(w.violations))

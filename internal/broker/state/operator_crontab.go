@@ -126,8 +126,8 @@ func (op *operator) checkScheduleAdvance(c *command.ScheduleAdvance, p *plan) ch
 	switch {
 	case j == nil, j.Revision != c.Revision && !mutant.On(mutant.StaleRunSent):
 		return ignore
-	case c.Progress.Through > max(j.Through, op.cluster.wall.now): // the time has been set back
-		return ignore
+	case c.Progress.Through > max(j.Through, op.cluster.wall.now) && !mutant.On(mutant.RunsByLeadersClock):
+		return ignore // the time has been set back
 	case op.entry.position > 1 && (op.entry.steps > op.entry.maxSteps || op.entry.memory.hasUsedShare()):
 		return ignore
 	case c.Failure != "":

@@ -3,6 +3,7 @@ package replica
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/schedule"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 // advanceSchedules proposes the commands for the schedules that are due, one batch at a time. It takes the time from
@@ -14,7 +15,11 @@ func (l *leader) advanceSchedules() {
 		return
 	}
 	l.schedulesAt = l.packer.nextIndex(applied)
-	for _, c := range schedule.Advance(l.progress.schedules, l.progress.header.Wall) {
+	now := l.progress.header.Wall
+	if mutant.On(mutant.RunsByLeadersClock) {
+		now = l.wall
+	}
+	for _, c := range schedule.Advance(l.progress.schedules, now) {
 		l.packer.system = append(l.packer.system, c)
 	}
 }

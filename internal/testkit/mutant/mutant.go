@@ -26,6 +26,7 @@ const (
 	byWorkers                        // the seeded workers of package state
 	bySends                          // the tests in package state of what becomes of a send
 	byOwners                         // the tests of a subscription's owner in package state
+	bySchedules                      // the simulator's runs with schedules
 )
 
 // Mutants of a cluster that forms itself.

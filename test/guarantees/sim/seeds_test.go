@@ -36,6 +36,8 @@ var (
 
 	history = flag.Bool("history", false, "whether every world keeps the messages that have left")
 
+	schedules = flag.Bool("schedules", false, "whether every world has schedules")
+
 	stress = flag.Int("stress", 0, "the number of the sim.Stress that every world has; 0: the seed decides")
 )
 
@@ -52,6 +54,7 @@ func configOf(seed uint64) sim.Config {
 	cfg.Standby = *standby || !cfg.Five && seed >= firstFiveSeed && seed%11 == 5
 	cfg.Vendors = *vendors || seed >= firstFiveSeed && seed%3 == 1
 	cfg.History = *history || seed%17 == 9
+	cfg.Schedules = *schedules || seed >= firstFiveSeed && seed%59 == 21 // few, because they last for minutes
 	cfg.Stress = sim.Stress(*stress)
 	if cfg.Stress == 0 && seed%13 == 6 {
 		cfg.Stress = sim.Stress(1 + seed/13%sim.Stresses)

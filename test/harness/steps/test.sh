@@ -121,7 +121,7 @@ mutants-short) # one of each kind of rule: durability, commit, redelivery, fenci
 mutants-scripted)
 	export ONCEMQ_LONG=1
 	go_test -tags mutants ./internal/sim/... -timeout 1h \
-		-run 'TestScenariosFind|TestFormingFindsMutants|TestStandbyFindsMutants|TestBridgeSimulationFinds'
+		-run 'TestScenariosFind|TestFormingFindsMutants|TestStandbyFindsMutants|TestBridgeSimulationFinds|TestSchedulesFind'
 	go_test -tags mutants ./internal/cluster/replica -timeout 1h \
 		-run 'TestMembersFindMutants|TestSmallDiskTestFindsMissingHeadroom'
 	go_test -tags mutants ./internal/broker/state -run 'TestSeededWorkersFindMutants|TestSendTestsFindMutants' \

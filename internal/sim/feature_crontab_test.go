@@ -1,0 +1,43 @@
+package sim
+
+import (
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
+)
+
+// runWithSchedules gives every second seed a minority of wrong clocks, and some a standby site or five voters.
+func runWithSchedules(i uint64) *Result {
+	cfg := Config{Seed: i, Schedules: true, Jobs: 2, Standby: i%5 == 3, Five: i%5 == 4}
+	if i%2 == 0 {
+		cfg.Seed = 2 + 13*i
+	}
+	return Run(cfg)
+}
+
+func TestSchedulesAccountForEachDueTime(t *testing.T) {
+	t.Parallel()
+	runSeeds(t, firstSeeds(testkit.ByForm(10, 100)), runWithSchedules,
+		"schedule: leader crashes at a due time", "schedule: one message for several times",
+		"schedule blocked: "+cronFull, "schedule blocked: "+cronUnread, "schedule blocked: "+cronOwned)
+}
+
+func TestSchedulesFindMutants(t *testing.T) {
+	if !mutant.Enabled {
+		t.Skip("only with -tags mutants")
+	}
+	defer mutant.Set("")
+	for _, m := range mutant.Schedules() {
+		t.Run(string(m), func(t *testing.T) {
+			mutant.Set(m)
+			for seed := range uint64(100) {
+				if found := runWithSchedules(seed).Violations; len(found) > 0 {
+					t.Logf("seed %d: %.150s", seed, found[0])
+					return
+				}
+			}
+			t.Error("it survived")
+		})
+	}
+}
