@@ -14,6 +14,7 @@ import { policiesPage } from "./policies.js";
 import { queuePage } from "./queue.js";
 import { queuesPage } from "./queues.js";
 import { routesPage } from "./routes.js";
+import { schedulesPage } from "./schedules.js";
 import { sendPage } from "./send.js";
 import { tracePage } from "./trace.js";
 import { transactionsPage } from "./transactions.js";
@@ -43,6 +44,7 @@ export const sections = [
   { path: "dead-letters", title: "Dead letters", icon: "dead", page: deadLettersPage },
   { path: "transactions", title: "Transactions", icon: "transactions", page: transactionsPage, cluster: true },
   { path: "routes", title: "Routes", icon: "routes", page: routesPage },
+  { path: "schedules", title: "Schedules", icon: "schedules", page: schedulesPage },
   { path: "bridges", title: "Bridges", icon: "bridges", page: bridgesPage, cluster: true },
   { path: "connections", title: "Connections", icon: "connections", page: connectionsPage, cluster: true },
   { path: "policies", title: "Policies", icon: "policies", page: policiesPage, group: "Administration" },

@@ -12,6 +12,7 @@ const paths = {
   dead: "M3 4.5h14v11H3zM8 8l4 4M12 8l-4 4",
   transactions: "M3 6.5h13M13 3.5l3 3l-3 3M17 13.5H4M7 10.5l-3 3l3 3",
   routes: "M2.5 10H7l3-4.5h7M7 10l3 4.5h7M14.5 3 17 5.5 14.5 8M14.5 12l2.5 2.5-2.5 2.5",
+  schedules: "M3 4.5h14v12H3zM3 8.5h14M7 2.5v4M13 2.5v4",
   bridges: "M2 7h16M2.5 7v8.5h3a4.5 4.5 0 0 1 9 0h3V7",
   connections: "M7 2.5v4M13 2.5v4M4.5 6.5h11v2a5.5 5.5 0 0 1-11 0zM10 14v3.5",
   users: "M10 3a3.2 3.2 0 1 0 0 6.4a3.2 3.2 0 0 0 0-6.4M3.5 17c.5-6 12.5-6 13 0",

@@ -12,6 +12,7 @@ import { browser, drawNothing, incidents, long, newPage } from "./harness.js";
 import { lookupTests } from "./lookups.js";
 import { loginTests } from "./login.js";
 import { pageTests } from "./pages.js";
+import { scheduleTests } from "./schedules.js";
 import { drainTwinTests, twinTests } from "./twins.js";
 
 const page = await newPage();
@@ -21,8 +22,8 @@ describe("console", () => {
   afterEach(() => assert.deepEqual(incidents.splice(0), []));
   after(() => browser.close());
   const all = [
-    loginTests, pageTests, lookupTests, attentionTests, deskTests, forwardingTests, twinTests, actionTests,
-    drainTwinTests, failureTests, demoTests,
+    loginTests, pageTests, lookupTests, attentionTests, deskTests, forwardingTests, scheduleTests, twinTests,
+    actionTests, drainTwinTests, failureTests, demoTests,
   ];
   for (const tests of all) tests(page);
 });

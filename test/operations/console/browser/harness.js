@@ -332,6 +332,7 @@ export const views = [
   ["dead-letters", "dead-letters", "DLQ.payments"],
   ["causes", "dead-letters/DLQ.payments", "unknown currency"],
   ["routes", "routes", "No routes"],
+  ["schedules", "schedules", "No schedules"],
   ["bridges", "bridges", "No bridges"],
   ["transactions", "transactions", "batch-import"],
   ["prepared", "transactions/prepared?id=sale-20417", "It waits for its owner"],

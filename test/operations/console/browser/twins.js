@@ -33,7 +33,7 @@ const queues = ["twin.q", "twin.to", "DLQ.twin.q"];
 
 async function clear() {
   await client("leave");
-  await Promise.all(["routes/twin", "bridges/twin?force=true"].map((path) => call("DELETE", path)));
+  await Promise.all(["routes/twin", "schedules/twin", "bridges/twin?force=true"].map((path) => call("DELETE", path)));
   await Promise.all([...[...queues, "twin.t"].map((q) => `queues/${q}`), "users/twin", "policies/twin.q"]
     .map((path) => call("DELETE", path)));
   await call("DELETE", "roles/twin");
@@ -195,6 +195,30 @@ function forwardingTwins() {
 }
 
 /** @returns {Twin[]} */
+function scheduleTwins() {
+  const spec = { to: "twin.q", cron: "0 2 29 2 *", zone: "Europe/Berlin", body: '{"it\'s": 1}' };
+  /** @type {(more?: object) => () => Promise<unknown>} */
+  const withSchedule = (more) => () =>
+    withQueues()().then(() => call("PUT", "schedules/twin", { ...spec, properties: { a: "1", b: "2" }, ...more }));
+  const schedule = {
+    view: "schedules", arrange: withSchedule(),
+    observe: async () => (await api(`schedules?fields=state,messages,owner,properties,${Object.keys(spec)}`)).schedules,
+  };
+  return [
+    { ...schedule, name: "add a schedule", button: ["Add a schedule"], arrange: withQueues(), result: /Berlin/,
+      values: { name: "twin", ...spec, properties: "a=1\nb=x=y" } },
+    { ...schedule, name: "edit a schedule", button: ["Edit"], values: { zone: "", properties: "b=3" }, result: /UTC/ },
+    { ...schedule, name: "run a schedule", button: ["Run now"], result: /"messages":1/ },
+    { ...schedule, name: "pause a schedule", button: ["Pause"], result: /paused/ },
+    { ...schedule, name: "resume a schedule", button: ["Resume"], result: /active/,
+      arrange: () => schedule.arrange().then(() => call("PUT", "schedules/twin/pause")) },
+    { ...schedule, name: "take over a schedule", button: ["Take over"], result: /active/,
+      arrange: withSchedule({ owner: "desk" }) },
+    { ...schedule, name: "remove a schedule", button: ["Remove"] },
+  ];
+}
+
+/** @returns {Twin[]} */
 function accessTwins() {
   const arrange = async () => {
     await clear();
@@ -320,7 +344,7 @@ async function bothWays(page, twin) {
 export function twinTests(page) {
   it("does the same with a button and with its command", async (t) => {
     await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
-    const twins = [messageTwins, addressTwins, topicTwins, forwardingTwins, accessTwins, clusterTwins]
+    const twins = [messageTwins, addressTwins, topicTwins, forwardingTwins, scheduleTwins, accessTwins, clusterTwins]
       .flatMap((list) => list());
     for (const twin of twins.filter(({ short }) => short || long)) await t.test(twin.name, () => bothWays(page, twin));
     await clear();
