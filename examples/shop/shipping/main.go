@@ -25,6 +25,15 @@ func ship(ctx context.Context, tx pgx.Tx, o order) error {
 	return err
 }
 
+// handOver handles the message of the schedule "pickup".
+func handOver(ctx context.Context, tx pgx.Tx, _ struct{}) error {
+	handed, err := tx.Exec(ctx, "UPDATE shipments SET collected = now() WHERE collected IS NULL")
+	if err == nil {
+		log.Printf("the carrier collects %d shipments", handed.RowsAffected())
+	}
+	return err
+}
+
 func run(ctx context.Context, broker, database string) error {
 	if err := migrate(ctx, database); err != nil {
 		return err
@@ -34,6 +43,7 @@ func run(ctx context.Context, broker, database string) error {
 		return err
 	}
 	oncesql.Handle(service, "topic://paid", nil, ship)
+	oncesql.Handle(service, "pickups", nil, handOver)
 	return service.Run(ctx)
 }
 
@@ -43,7 +53,8 @@ func migrate(ctx context.Context, database string) error {
 	if err != nil {
 		return err
 	}
-	_, err = db.Exec(ctx, "CREATE TABLE IF NOT EXISTS shipments (seq serial, id text, customer text, note text)")
+	_, err = db.Exec(ctx,
+		"CREATE TABLE IF NOT EXISTS shipments (seq serial, id text, customer text, note text, collected timestamptz)")
 	return errors.Join(err, db.Close(ctx))
 }
 
