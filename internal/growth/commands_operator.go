@@ -116,6 +116,12 @@ func settingCommands() []operation {
 			b.must(put)
 			return &command.RouteDelete{Name: put.Route.Name}
 		}),
+		entry("SchedulePut", 0, func(b *broker) command.Command {
+			b.must(&command.QueueCreate{Name: scheduleQueue})
+			return b.schedulePut()
+		}),
+		entry("ScheduleChange", 0, func(b *broker) command.Command { return &command.ScheduleChange{Name: b.newSchedule()} }),
+		entry("ScheduleAdvance", 0, func(b *broker) command.Command { return b.advance(b.newSchedule(), plain()) }),
 		entry("BridgePut", 0, func(b *broker) command.Command { return b.bridgePut() }),
 		entry("BridgePut with local ends", 0, func(b *broker) command.Command { return b.localBridgePut() }),
 		entry("BridgeChange", 0, func(b *broker) command.Command {

@@ -13,8 +13,9 @@ type dimension uint32
 const (
 	users dimension = 1 << iota // local and external ones, and roles
 	policies
-	routes  // each with two queues
-	bridges // each between two queues
+	routes    // each with two queues
+	bridges   // each between two queues
+	schedules // none is due
 	queues
 	fullQueues
 	temporaryQueues
@@ -49,6 +50,8 @@ const (
 	serialQueue  = "serial"
 	keptQueue    = "kept.deep"
 	deepQueue    = "backlog"
+
+	scheduleQueue = "scheduled"
 )
 
 // add adds one object to a dimension.
@@ -63,6 +66,8 @@ func (b *broker) add(d dimension) {
 		b.must(limit(b.name("policy") + ".#"))
 	case routes:
 		b.must(b.routePut())
+	case schedules:
+		b.must(b.advance(b.newSchedule(), nil))
 	case bridges:
 		b.must(b.localBridgePut())
 	case queues:
@@ -179,6 +184,24 @@ func (b *broker) retryInAnHour(link uint32, ref command.DeliveryRef) {
 		Conn: b.conn, Link: link, Refs: []command.DeliveryRef{ref},
 		Disposition: command.Disposition{Outcome: command.Modified, Annotations: delay.Bytes()},
 	})
+}
+
+func (b *broker) schedulePut() *command.SchedulePut {
+	return &command.SchedulePut{Schedule: command.Schedule{Name: b.name("schedule"), To: scheduleQueue, Cron: "0 2 1 1 *"}}
+}
+
+func (b *broker) newSchedule() string {
+	put := b.schedulePut()
+	b.must(&command.QueueCreate{Name: scheduleQueue})
+	b.must(put)
+	return put.Schedule.Name
+}
+
+// advance returns the leader's command that sends a message, if there is one, and lets a schedule wait for years.
+func (b *broker) advance(name string, message []byte) command.Command {
+	s, _ := b.Machine.Schedule(name)
+	s.Next += 1 << 38
+	return &command.ScheduleAdvance{Name: name, Revision: s.Revision, Progress: s.ScheduleProgress, Message: message}
 }
 
 func (b *broker) routePut() *command.RoutePut {

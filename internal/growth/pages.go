@@ -38,6 +38,7 @@ func pages() []operation {
 		page("listUserPermissions", 0, "users/"+user+"/permissions?address="+queue),
 		page("getRole", 0, "roles/"+command.RoleClient),
 		page("getRoute", 0, "routes/{route}"),
+		page("getSchedule", 0, "schedules/{schedule}"),
 		page("getBridge", 0, "bridges/{bridge}"),
 		page("getOutcome", 0, "outcomes/{session}%2F1"),
 		page("getIdentity", 0, "session"),
@@ -52,6 +53,7 @@ func pages() []operation {
 		page("listUsers", 0, "users?limit=5"),
 		page("listRoles", 0, "roles?limit=5"),
 		page("listRoutes", 0, "routes?limit=5"),
+		page("listSchedules", 0, "schedules?limit=5"),
 		page("listBridges", 0, "bridges?limit=5"),
 		page("explainQueue", 0, "queues/{stocked}/why"),
 		page("listRetries", 0, "queues/{stocked}/retries"),
@@ -92,6 +94,8 @@ func (b *broker) fill(path string) string {
 		put := b.routePut()
 		b.must(put)
 		return before + put.Route.Name + after
+	case "schedule":
+		return before + b.newSchedule() + after
 	case "bridge":
 		return before + b.newBridge() + after
 	case "session":

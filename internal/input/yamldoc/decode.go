@@ -45,7 +45,9 @@ func (d *decoder) decode(n Node, key string, v reflect.Value) {
 	case kind == reflect.Slice:
 		d.list(n, key, v)
 	default:
-		if text, ok := n.Text(); !ok {
+		if text, ok := n.Text(); !ok && kind == reflect.String {
+			d.fault(n.Line(), "%s takes a single value, not %s; put text such as JSON in quotes", name(key), n.describe())
+		} else if !ok {
 			d.fault(n.Line(), "%s takes a single value, not %s", name(key), n.describe())
 		} else if err := setScalar(text, key, v); err != nil {
 			d.fault(n.Line(), "%s %.60q: %w", name(key), text, err)

@@ -51,7 +51,8 @@ func CheckSchedule(stored []byte, exempt ...string) error {
 		annotation = cmp.Or(annotation, firstSet(annotations, "x-opt-delivery-period"))
 		property = cmp.Or(property, firstSet(properties, "AMQ_SCHEDULED_PERIOD"))
 	}
-	const once = "the %s %s is not supported: a message can be delayed, but there is no scheduler to repeat or manage it"
+	const once = "the %s %s is not supported: a message can be delayed, but not repeated or managed; " +
+		"for recurring messages, see oncemq schedule"
 	switch delay := firstSet(properties, "AMQ_SCHEDULED_DELAY"); {
 	case annotation != "":
 		return fmt.Errorf(once, "annotation", annotation)

@@ -24,6 +24,8 @@ func TestScheduleThatWouldBeIgnoredIsRefusedByName(t *testing.T) {
 		for _, v := range []Value{Int(3), Long(-1), Long(1 << 40), String([]byte("0 * * * *"))} {
 			if err := check(v); err == nil || !strings.Contains(err.Error(), name) {
 				t.Errorf("%s with %v: %v", name, v, err)
+			} else if name != "AMQ_SCHEDULED_DELAY" && !strings.Contains(err.Error(), "oncemq schedule") {
+				t.Errorf("%s: the error names no alternative: %v", name, err)
 			}
 		}
 		for _, v := range []Value{{}, Int(0), Long(0), String([]byte("0")), String(nil)} {

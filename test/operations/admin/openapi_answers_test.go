@@ -191,7 +191,7 @@ func (x *examiner) readEverything() {
 	wantText(x.t, x.call("GET queues/failing/retries"), `"last_error"`)
 	x.call("POST queues/failing/retries {}")
 	x.try("GET queues/missing")
-	names := strings.NewReplacer("{name}", "q", "{route}", "q")
+	names := strings.NewReplacer("{name}", "q", "{route}", "q", "{schedule}", "q")
 	for path, item := range x.spec.Paths.Map() {
 		if item.Get == nil || x.called[item.Get] || slices.Contains(needMoreNodes, item.Get.OperationID) {
 			continue
@@ -238,6 +238,8 @@ func (x *examiner) changeDefinitions() {
 		`POST session/sign-on {"redirect":"http://`+x.node+`/console/"}`,
 		`POST definitions/diff {"text":"queues: [d]","prune":true}`, `POST definitions/apply {"text":"queues: [d]"}`,
 		`PUT routes/r {"from":"d","to":"in"}`, "DELETE routes/r",
+		`PUT schedules/s {"to":"d","cron":"@yearly"}`, "POST schedules/s/run", "PUT schedules/s/pause",
+		"DELETE schedules/s/pause", "DELETE schedules/s",
 		`PUT bridges/b {"from":"d","to":"in"}`, "PUT bridges/b/pause", "DELETE bridges/b/pause",
 		"DELETE bridges/q?force=true", "DELETE bridge-ends/"+url.PathEscape(end),
 	)

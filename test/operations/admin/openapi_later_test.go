@@ -38,7 +38,7 @@ func TestStrictGeneratedClientTakesTheAnswersOfALaterRelease(t *testing.T) {
 	fillLists(t, c)
 	x := newExaminer(t, c)
 	var operations []string
-	names := strings.NewReplacer("{name}", "q", "{route}", "q")
+	names := strings.NewReplacer("{name}", "q", "{route}", "q", "{schedule}", "q")
 	for path, item := range x.spec.Paths.Map() {
 		if item.Get == nil || item.Get.Responses.Status(http.StatusOK).Value.Content["application/json"] == nil {
 			continue

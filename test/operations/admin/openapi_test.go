@@ -40,7 +40,7 @@ func fillLists(t *testing.T, c *cluster.Cluster) (transaction string) {
 		"queue create from", "msg send q held --duplicate-id d --id m",
 		"msg send q later --delay 1h", "msg send from moved", "msg move from q",
 		"queue create out", "queue create in", "bridge add q --from out --to " + c.URLs() + "/in",
-		"route add q --from from --to t --copy",
+		"route add q --from from --to t --copy", "schedule add q --to again --cron @yearly -p a=1",
 		"policy set full max-messages=1", "queue create full", "msg send full m",
 		"policy set other dead-letter-address=full",
 		"queue create failing", "msg send failing m",

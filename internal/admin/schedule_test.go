@@ -1,0 +1,58 @@
+package admin
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+func TestSchedulesStayWithinTheirUsersPermissions(t *testing.T) {
+	b := newBroker(t, command.Level,
+		command.Grant{Pattern: "own", Perms: command.AllPerms},
+		command.Grant{Pattern: "sent", Perms: command.PermSend | command.PermView},
+		command.Grant{Pattern: "managed", Perms: command.PermManage | command.PermView})
+	b.must(&command.UserPut{Rule: command.UserNew, Name: "other"},
+		&command.AccessPut{Subject: command.Subject{Name: "other"}, Access: command.Access{Roles: []string{command.RoleAdmin}}})
+	for _, queue := range []string{"own", "sent", "managed", "secret"} {
+		b.must(&command.QueueCreate{Name: queue},
+			&command.SchedulePut{Schedule: command.Schedule{Name: queue, To: queue, Cron: "@daily", Owner: "other"}})
+	}
+	b.must(&command.SchedulePut{Schedule: command.Schedule{Name: "clusters", To: "own", Cron: "@daily"}})
+	to := func(queue string) ScheduleSpec { return ScheduleSpec{To: queue, Cron: "@daily", Owner: "other"} }
+	for _, c := range []struct {
+		request string
+		body    any
+		status  int
+	}{
+		{"PUT new", to("sent"), http.StatusForbidden},
+		{"PUT new", to("managed"), http.StatusForbidden},
+		{"PUT new", to("own"), http.StatusCreated},
+		{"PUT new", to("secret"), http.StatusForbidden},
+		{"POST new run", nil, http.StatusOK},
+		{"GET secret", nil, http.StatusNotFound},
+		{"PUT secret", to("own"), http.StatusForbidden},
+		{"POST secret run", nil, http.StatusNotFound},
+		{"DELETE secret", nil, http.StatusForbidden},
+		{"PUT sent pause", nil, http.StatusForbidden},
+		{"POST sent run", nil, http.StatusForbidden},
+		{"POST managed run", nil, http.StatusForbidden},
+		{"PUT managed pause", nil, http.StatusOK},
+		{"PUT clusters", to("own"), http.StatusForbidden},
+		{"PUT clusters pause", nil, http.StatusForbidden},
+		{"DELETE own", nil, http.StatusOK},
+	} {
+		words := strings.Fields(c.request)
+		status, answer := b.request(words[0], Path(append([]string{"schedules"}, words[1:]...)...), c.body)
+		if status != c.status {
+			t.Errorf("%s %+v: %d %s, want %d", c.request, c.body, status, answer, c.status)
+		}
+	}
+	if s, _ := b.Machine.Schedule("new"); s.Owner != "team" || s.Messages != 1 {
+		t.Errorf("the user's schedule is %+v", s)
+	}
+	if _, list := b.request(http.MethodGet, Path("schedules"), nil); strings.Contains(list, "secret") {
+		t.Errorf("the list is %s", list)
+	}
+}
