@@ -18,6 +18,7 @@ import (
 	"github.com/oncemq/oncemq/internal/budget"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/refused"
 	"github.com/oncemq/oncemq/internal/server"
 )
 
@@ -31,6 +32,7 @@ func scrape(t *testing.T, s *metrics.State) string {
 			Closed: map[string]uint64{"ended": 1}, Logins: map[server.Login]uint64{{}: 1},
 			Protocols: map[string]uint64{"amqp": 1}, Faults: map[string]uint64{"amqp": 1},
 			Memory: budget.Default().Usage(), Refusals: map[string]uint64{"login": 1},
+			Blocked: []refused.Blocked{{Address: "out"}},
 		},
 		LoginSources: map[string]error{"ldap": nil},
 		Ready:        map[string]error{"disk": nil},

@@ -42,6 +42,7 @@ func (am *admission) correctHeld(s *subscription, di uint32, body []byte, user s
 	mi := am.appendMessage(a, &in)
 	seq := am.store.messages.At(mi).seq
 	if a.topic {
+		am.store.startLifetime(a, mi, &in)
 		in.only = s
 		am.subscriptions.wake(s, seq)
 		am.backlog.publish(a, mi, &in)

@@ -119,7 +119,6 @@ func (bl *backlog) exclude(l *link, di uint32) bool {
 	}
 	e.link[e.n] = l.id
 	e.n++
-	bl.endHold(l.sub, di) // the message leaves its group
 	bl.deliveries.keepExclusions(di, e)
 	return true
 }

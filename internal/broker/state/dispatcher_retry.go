@@ -11,10 +11,13 @@ import (
 // This file decides the fate of a message that has failed for good. It also executes the command BackoffEnd, with which
 // an operator acts on messages that wait for a retry or are on hold. di is the slab index of a delivery.
 
-// mayHold reports whether a delivery of s that fails for good is put on hold.
+// mayHold reports whether a delivery of s that fails for good is put on hold. One that was so before is always put on
+// hold again, because it still locks its group.
 func (dp *dispatcher) mayHold(s *subscription, di uint32) bool {
-	return dp.policies.rulesOf(s.address).holdsFailed && !s.unreachable() && !dp.addresses.isOwnDLQ(s.address) &&
-		dp.store.groupCode(dp.deliveries.records.At(di).message) != 0 && dp.deliveries.excluded[di].n == 0
+	d := dp.deliveries.records.At(di)
+	policyHolds := dp.policies.rulesOf(s.address).holdsFailed && !dp.addresses.isOwnDLQ(s.address) &&
+		dp.store.groupCode(d.message) != 0 && dp.deliveries.excluded[di].n == 0
+	return (policyHolds || d.hold != neverHeld) && !s.unreachable()
 }
 
 // giveUp makes a dead letter of a delivery that no link holds, or puts it on hold.

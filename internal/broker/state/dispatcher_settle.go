@@ -124,7 +124,7 @@ func (dp *dispatcher) settle(l *link, di uint32, d *command.Disposition) {
 // docs/internals/rules.md).
 func (dp *dispatcher) reject(l *link, di uint32, description string) {
 	s := l.sub
-	if dp.addresses.isOwnDLQ(s.address) {
+	if dp.addresses.isOwnDLQ(s.address) && !dp.mayHold(s, di) {
 		dp.backlog.exclude(l, di)
 		dp.returnDelivery(l, di, returnFailed)
 		return

@@ -42,6 +42,9 @@ func (v problemFinder) secondFailing(s *subscription) uint64 {
 	var first, second uint64
 	for _, next := range s.address.nextSeq {
 		visitSet(s.failing(), next, func(seq uint64) bool {
+			if s.retries.isOnHold(seq) { // like a dead letter, it has an alert of its own
+				return true
+			}
 			x := ageSearch{view: v.View, s: s, now: v.now}
 			x.visit(seq)
 			first, second = max(first, x.oldest), max(second, min(first, x.oldest))
