@@ -37,6 +37,11 @@ func init() {
 	}
 	received.SectionsOf = func(delivery any) []byte { return delivery.(*Delivery).inner.Payload }
 	received.InHandler = func(delivery any) bool { return delivery.(*Delivery).job != nil }
+	received.ClusterOf = func(client any) (number int64) {
+		d := client.(*Client).d
+		d.do(func() { number = d.machine.Cluster() })
+		return number
+	}
 	received.ForService = func(options any) { options.(*ConsumeOptions).forService = true }
 	received.AskNext = func(delivery any) { delivery.(*Delivery).job.askNext() }
 	received.WaitsInBroker = func(subject any, err error) bool {

@@ -9,6 +9,7 @@ import (
 	"hash/fnv"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/oncemq/oncemq"
@@ -49,9 +50,10 @@ type Outbox struct {
 	// Tracing, if not nil, makes a span of each Add, and stores its context in the message. A relay leaves that as it is.
 	Tracing oncemq.Tracer
 
-	lazy  lazyTable
-	locks lockCheck
-	owner *service // if it is not nil, its hook takes the place of Logger
+	lazy    lazyTable
+	locks   lockCheck
+	refusal atomic.Pointer[error] // set while the table is known to serve another cluster
+	owner   *service              // if it is not nil, its hook takes the place of Logger
 }
 
 func (o *Outbox) table(ctx context.Context, q querier) (*table, error) {
@@ -124,6 +126,9 @@ func (o *Outbox) AddAll(ctx context.Context, tx *sql.Tx, all []*oncemq.Message) 
 func (o *Outbox) addAll(ctx context.Context, tx querier, all []*oncemq.Message) (err error) {
 	if slices.Contains(all, nil) {
 		return errors.New("oncesql: a message for the outbox is nil")
+	}
+	if refusal := o.refusal.Load(); refusal != nil {
+		return *refusal
 	}
 	defer takeTurn(tx)()
 	rows := make([]newRow, len(all))

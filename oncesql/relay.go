@@ -38,6 +38,9 @@ type relay struct {
 	courier courier
 	waited  time.Duration // for the database's first answers, since the last prompt one
 
+	hasClaimed bool
+	releaseSQL string // it ends the claim, if that is to end with the relay
+
 	passAt   time.Time // when a pass is due even if the poll finds nothing
 	isBehind bool      // new rows are known to be left
 	floor    floor     // for the new rows on PostgreSQL
@@ -56,6 +59,9 @@ type relay struct {
 //
 // If a relay sends a message but cannot delete its row, it sends the message again, and the broker discards the repeat
 // by its DuplicateID. The address must therefore remember IDs (by default for up to 24 h) until a relay runs again.
+//
+// A table serves the cluster of its first relay. A relay of another sends nothing, logs the cure, and makes Add fail.
+// That check needs the inbox's table beside this one, such as oncemq_inbox for oncemq_outbox.
 //
 // If the database has a synchronous standby or a semi-synchronous replica, a relay sends a row only once that has it.
 //
@@ -84,6 +90,7 @@ func (o *Outbox) Relay(ctx context.Context, c *oncemq.Client) error {
 		wake, gather = o.owner.news.wake, gatherFor
 	}
 	defer r.courier.close(ctx)
+	defer r.release(ctx)
 	listening.Go(func() { r.listen(ctx, wake) })
 	for isWoken := false; ctx.Err() == nil; {
 		rest := r.poll()
@@ -139,6 +146,11 @@ func (r *relay) pass(ctx context.Context, expectsRows bool) (moved int, err erro
 		}
 	}
 	t, floor := r.checked, r.floor.seq // a late try may outlast this call
+	if !r.hasClaimed {
+		if err := r.claim(ctx, t); err != nil {
+			return 0, err
+		}
+	}
 	r.courier.renew(ctx)
 	if !expectsRows && time.Now().Before(r.passAt) {
 		poll := func(ctx context.Context) (bool, error) { return t.mayHaveRows(ctx, r.pool(), floor) }

@@ -60,8 +60,3 @@ func (x *row) message() (*oncemq.Message, error) {
 	}
 	return oncemq.ParseMessage(s.Join())
 }
-
-// isReserved reports whether the row's writer has named the broker that it is for.
-func (x *row) isReserved() bool {
-	return message.SectionValue(message.SplitHead(x.encoded).MessageAnnotations).Lookup(forward.Reserved) != nil
-}

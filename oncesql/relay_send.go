@@ -112,7 +112,7 @@ func (c *courier) judge(x *row, err error) {
 		x.fate = done
 		return
 	}
-	if errors.Is(err, oncemq.ErrTemporaryGone) && !x.isReserved() { // another broker may have that address
+	if errors.Is(err, oncemq.ErrTemporaryGone) {
 		c.warn("a message is dropped from the outbox", fmt.Errorf("row %d: %w", x.seq, err))
 		x.fate = done
 		return

@@ -25,7 +25,7 @@ func (s *Service[Tx]) Health(ctx context.Context) (h Health) {
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
 	if t, err := s.core.prepare(ctx); err == nil {
-		h.Database = t.outboxTable.takesRows(ctx, s.core.pool.DB())
+		h.Database = t.outbox.refusal.Load() == nil && t.outboxTable.takesRows(ctx, s.core.pool.DB())
 		h.Outbox, _ = t.outbox.Status(ctx) // a user who only sends need not read the table
 	}
 	l := &s.core.life

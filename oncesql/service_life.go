@@ -64,15 +64,18 @@ func (l *life) find(address string) *handler {
 	return nil
 }
 
-// Start prepares the tables, and starts the handlers and the relay. It does not wait for the broker. From then on, the
-// service reports each error to ServiceOptions.OnError and tries again, until Stop. ctx limits only the call itself.
+// Start prepares the tables, and starts the handlers and the relay. It waits at most 2 s for the broker. From then on,
+// the service reports each error to ServiceOptions.OnError and tries again, until Stop. ctx limits only the call.
 //
-// Start fails if the database cannot be used within ServiceOptions.Timeout, or if the pool is too small for the
-// handlers. It may then be called again.
+// Start fails if the database cannot be used within ServiceOptions.Timeout, if the pool is too small for the handlers,
+// or if the outbox serves another cluster. It may then be called again.
 func (s *Service[Tx]) Start(ctx context.Context) error { return s.core.start(ctx) }
 
 func (s *service) start(ctx context.Context) error {
 	t, err := s.prepare(ctx)
+	if err == nil {
+		err = s.checkCluster(ctx, t)
+	}
 	if err != nil {
 		return err
 	}

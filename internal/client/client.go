@@ -48,6 +48,7 @@ type Client struct {
 	engineTick          time.Time
 
 	txLimits        TxLimits
+	cluster         int64
 	sessions        []*Session
 	outcomeQueries  queryQueue
 	preparedQueries queryQueue

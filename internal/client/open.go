@@ -54,6 +54,8 @@ func (c *Client) onOpen(o *amqp.Open, now time.Time) {
 	c.learnAddresses(o)
 	c.txLimits.Idle, _ = durationProperty(o.Properties, amqp.PropTxIdleTimeout)
 	c.txLimits.Total, _ = durationProperty(o.Properties, amqp.PropTxTimeout)
+	cluster, _ := o.Properties.Lookup(string(amqp.PropCluster))
+	c.cluster, _ = cluster.(int64)
 	if c.closing {
 		c.sendClose(now)
 		return

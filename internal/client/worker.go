@@ -90,6 +90,9 @@ type TxLimits struct{ Idle, Total time.Duration }
 // TxLimits returns the limits of the node that the client is, or was last, connected to.
 func (c *Client) TxLimits() TxLimits { return c.txLimits }
 
+// Cluster returns the amqp.PropCluster of the latest node, or 0 if that has none.
+func (c *Client) Cluster() int64 { return c.cluster }
+
 // durationProperty reads a property that is a number of milliseconds.
 func durationProperty(properties message.Map, key message.Symbol) (d time.Duration, ok bool) {
 	v, _ := properties.Lookup(string(key))

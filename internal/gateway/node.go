@@ -27,7 +27,7 @@ type Config struct {
 	Slow func() bool
 	// ClusterTime converts a time of this node's clock to the cluster's. It may be nil, and must be quick.
 	ClusterTime func(time.Time) time.Time
-	// ClusterID returns the cluster's ID, which outlasts a promotion. It may be nil, and must be quick.
+	// ClusterID returns an ID that outlasts restores and promotions. It may be nil, and must be quick.
 	ClusterID func() [16]byte
 	// OpenTimeout limits the wait for a connection to be opened in the log (default 5 s).
 	OpenTimeout time.Duration

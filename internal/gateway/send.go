@@ -85,7 +85,7 @@ func (p *Producer) checkMessage(m *Message) *Refusal {
 		}
 		r = p.c.answerManagement(m)
 	default:
-		r = cmp.Or(p.checkSchedule(m), p.c.node.checkReservation(m.Payload))
+		r = p.checkSchedule(m)
 	}
 	return r
 }

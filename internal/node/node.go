@@ -224,7 +224,7 @@ func (n *Node) listen(clients int) error {
 			Slow:    func() bool { return n.replica.Slow() },
 
 			ClusterTime: func(t time.Time) time.Time { return n.replica.ClusterTime(t) },
-			ClusterID:   func() [16]byte { return n.replica.Status().Cluster },
+			ClusterID:   func() [16]byte { return n.replica.Status().OriginalID },
 			Denied: func(user string, right command.Permission, address string) {
 				n.opts.Logger.Warn("permission denied", "event", "audit.denied", "user", user,
 					"permission", right.String(), "address", address)

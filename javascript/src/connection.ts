@@ -30,6 +30,8 @@ export class Connection {
   readonly stomp: Client;
   /** The transaction token, from which it makes the IDs of its transactions. */
   token = "";
+  /** The number of the node's cluster, or 0 if the node is too old to tell. */
+  cluster = 0;
   /** How many outcomes of the token the program may still ask for. */
   doubts = 0;
   /** The ID of the transaction whose rollback has ended the connection. */
@@ -63,6 +65,7 @@ export class Connection {
     this.ready = this.ended.race(new Promise((resolve) => {
       this.stomp.onConnect = ({ headers }) => {
         this.token = headers["oncemq-token"] ?? "";
+        this.cluster = Number(headers["oncemq-cluster"]) || 0;
         if (headers["oncemq-client"]) resolve();
         else this.abandon(new Misconfigured(`${node.url} runs ${headers.server}: this package needs OncemQ v0.6.0`));
       };

@@ -5,6 +5,7 @@ import type { Database, DatabasePool } from "./database.js";
 import { checkOptions } from "./errors.js";
 import { checkedId, Parts } from "./identity.js";
 import { asMessage, type Message, type MessageFields, ORIGIN } from "./message.js";
+import { Claim } from "./outbox-claim.js";
 import type { WorkIds } from "./outbox-ids.js";
 import { orderKey } from "./outbox-locks.js";
 import { type NewRow, type Owner, Writer } from "./outbox-writer.js";
@@ -62,6 +63,8 @@ export interface Adding {
 
 /** Stores messages in the SQL transaction of the change that they describe, until a relay sends them. */
 export class Outbox {
+  /** @internal */
+  readonly claim: Claim;
   readonly #table: string;
   readonly #isNamed: boolean;
   readonly #spans: Tracing;
@@ -77,6 +80,7 @@ export class Outbox {
     this.#spans = new Tracing(options.tracing);
     this.#table = checkTable(options.table ?? "oncemq_outbox");
     this.#isNamed = Boolean(options.table);
+    this.claim = new Claim(this.#table);
   }
 
   /** Returns the statements that create the table, for a migration tool. They end without a semicolon. */
@@ -146,6 +150,7 @@ export class Outbox {
 
   /** @internal */
   async addFor(db: Database | QueryFunction, sends: Iterable<SendArguments>, how: Adding): Promise<string[]> {
+    this.claim.check();
     const rows: (NewRow & { id: string })[] = [];
     let settle!: (outcome: Promise<void>) => void;
     const stored = new Promise<void>((resolve) => settle = resolve); // it ends the spans
@@ -190,7 +195,7 @@ export class Outbox {
     if (typeof poll !== "number" || !(poll > 0)) throw new RangeError("poll must be a number of ms, above 0");
     const source = { pool, table: this.#table };
     await client.serve((broker, stopping) => {
-      this.#relay = new Relay(broker, { ...source, stopping }, poll);
+      this.#relay = new Relay(broker, { ...source, stopping }, this.claim, poll);
       return this.#relay.run();
     }, signal);
   }

@@ -56,6 +56,12 @@ export class Pool {
     await this.deadline({ signal }).during((deadline) => this.borrow(deadline, (session) => session.connect(deadline)));
   }
 
+  /** Connects one session, and returns the number of its cluster. It throws as connect does. */
+  cluster(until: Deadline): Promise<number> {
+    return this.deadline({}, until).during((deadline) =>
+      this.borrow(deadline, async (session) => (await session.connect(deadline)).cluster));
+  }
+
   isConnected(): boolean {
     return [...this.#all].some((session) => session.isConnected);
   }

@@ -1,6 +1,7 @@
 // Moving messages from an outbox to the broker. The relays of our other languages have the same rules.
 import { backOff, Deadline } from "./deadline.js";
 import { describe, OncemQError } from "./errors.js";
+import type { Claim } from "./outbox-claim.js";
 import type { Pool } from "./pool.js";
 import { Floor } from "./relay-floor.js";
 import { BATCH_ROWS, fingerprint, nextBlocked, readBatch, type Row, settle, writeAndUndo } from "./relay-rows.js";
@@ -40,7 +41,7 @@ export class Relay {
   /** By address, the seq after which rows are tried if the first ones are still refused. */
   readonly #resume = new Map<string, bigint>();
 
-  constructor(readonly broker: Pool, readonly source: Source, readonly poll: number) {
+  constructor(readonly broker: Pool, readonly source: Source, readonly claim: Claim, readonly poll: number) {
     this.#courier = new Courier(broker);
   }
 
@@ -56,7 +57,8 @@ export class Relay {
   }
 
   async run(): Promise<void> {
-    const { stopping, table } = this.source;
+    const { pool, stopping, table } = this.source;
+    let claimant: number | undefined;
     let failures = 0;
     this.wake([]);
     while (!stopping.passed) {
@@ -64,6 +66,7 @@ export class Relay {
       const skipsPoll = this.#woken.passed || failures > 0;
       this.#woken = new Deadline();
       try {
+        claimant ??= await this.claim.take(pool, this.broker, stopping);
         await this.#pass(skipsPoll ? undefined : await this.#poll());
         failures = 0;
       } catch (cause) {
@@ -72,6 +75,8 @@ export class Relay {
         await stopping.sleep(backOff(++failures, LONGEST_PAUSE_MS));
       }
     }
+    // The next run or test may well have a new development cluster.
+    if (claimant && claimant < 0) await this.claim.release(pool);
   }
 
   #poll(): Promise<string[]> {

@@ -110,6 +110,7 @@ export class Tables {
 
   /** Throws unless a transaction that sends would commit. It writes nothing. */
   async checkWritable(db: Database): Promise<void> {
+    this.outbox.claim.check();
     const { rowCount } = await db.query(`SELECT WHERE current_setting('transaction_read_only') = 'off'
       AND has_column_privilege(to_regclass($1), 'message', 'INSERT')`, [this.#names[1]]);
     if (!rowCount) throw new Error("the database takes no messages");

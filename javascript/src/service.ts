@@ -217,13 +217,16 @@ export class Service<Db extends string | object = string> {
   }
 
   /**
-   * Prepares the tables, and starts the handlers and the relay without waiting for the broker. Later errors go to
-   * onError. It throws if the database is not usable within 30 s, or if the program's pool is too small.
+   * Prepares the tables, and starts the handlers and the relay even without a broker. Later errors go to onError.
+   * It throws if the database is not usable within 30 s, if the program's pool is too small, or if the outbox serves
+   * another cluster.
    */
   async start(): Promise<void> {
     const { relay, cleanAfter } = this.#options;
     const { signal } = this.#stopping;
     await this.#tables.prepare();
+    const probe = new Pool({ ...this.#settings, onError: () => {} });
+    await this.#tables.outbox.claim.checkAtStart(this.#library.pool, probe).finally(() => probe.close());
     if (this.#broker || this.#stopped) throw new TypeError("a service can start only once");
     const usual = this.#defaultConcurrency();
     this.#library.check?.((advice) => this.#settings.onError(new OncemQError(advice)));

@@ -49,7 +49,7 @@ test("it starts and takes transactions while the broker is down, and cleans its 
   assert.deepEqual([database, broker, outbox?.rows], [true, false, 1]);
   isUp = true;
   await until(booked);
-  await until(async () => await count("oncemq.inbox") === 0);
+  await until(async () => await count("oncemq.inbox WHERE consumer <> '#outbox'") === 0);
 });
 
 test("without its database it does not start, and says so in its health", async (t) => {

@@ -104,7 +104,7 @@ test("a handler's mistakes and a bank's errors count, and commit nothing", async
     assert.match((await next(`DLQ.${name}`)).deadLetter?.description ?? "", new RegExp(mistake));
   }
   assert.equal(await booked(), "");
-  assert.equal(await count("oncemq.inbox"), 0);
+  assert.equal(await count("oncemq.inbox WHERE consumer <> '#outbox'"), 0);
   await until(async () => await count("oncemq.outbox") === 0);
   assert.deepEqual(await drain(client, `${name}.never`), []);
 });

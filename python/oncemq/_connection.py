@@ -166,6 +166,10 @@ class Connection(Channel):
         await self._await_attach(deadline, link)
         self.detach(link)
 
+    async def cluster(self) -> int:
+        """Return the number of the node's cluster, or 0 if the node is too old to tell."""
+        return int(self._engine.properties.get("oncemq:cluster", 0))
+
     def detach(self, link: Link) -> None:
         """Close a link."""
         self._engine.detach(link)

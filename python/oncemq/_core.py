@@ -7,9 +7,9 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from typing import TypeVar
 
-from ._connection import Source
+from ._connection import Connection, Source
 from ._errors import Error
-from ._pool import BorrowedSession, Job, Pool, nothing
+from ._pool import BorrowedSession, Job, Pool
 from ._prefetch import PrefetchingWorker
 from ._running import Running
 from ._session import Outcome
@@ -33,10 +33,10 @@ class ClientCore:
         self.pool = Pool(settings, self, waiter)
         self.topics = Topics(self.pool, self.timeout)
 
-    async def connect(self, cancelled: Callable[[], bool] = bool) -> None:
-        """Open the first connection."""
+    async def connect(self, cancelled: Callable[[], bool] = bool) -> int:
+        """Open the first connection, and return the number of its cluster."""
         timeout = self.timeout
-        await self._run(lambda job: job.session.run(nothing, job.deadline(timeout, cancelled)))
+        return await self._run(lambda job: job.session.run(Connection.cluster, job.deadline(timeout, cancelled)))
 
     async def is_connected(self, timeout: float) -> bool:
         """Return whether a node answers in time. Free sessions notice a lost connection only when they use it."""

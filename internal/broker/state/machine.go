@@ -117,6 +117,9 @@ func (v *View) Cluster() (id [16]byte, timeline uint16, ok bool) {
 	return v.cluster.id, v.cluster.timeline, v.cluster.bootstrapped
 }
 
+// OriginalID returns an ID of the cluster that restores and forced recoveries do not change.
+func (v *View) OriginalID() [16]byte { return v.cluster.originalID() }
+
 // Times returns the two clocks as of the last entry, in ms: wall-clock time since 1970, and cluster uptime. The
 // next leader must not put lower times in its entries.
 func (v *View) Times() (wall, uptime int64) { return v.cluster.wall.now, v.cluster.uptime }

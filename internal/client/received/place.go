@@ -44,6 +44,8 @@ var (
 	SectionsOf func(delivery any) []byte
 	// InHandler reports whether a *oncemq.Delivery is that of a handler of Consume.
 	InHandler func(delivery any) bool
+	// ClusterOf returns the number of the cluster of a *oncemq.Client, or 0 if its node is too old to tell.
+	ClusterOf func(client any) int64
 	// ForService marks a *oncemq.ConsumeOptions as a service's, whose handlers commit their work in an inbox.
 	ForService func(options any)
 	// AskNext says that a service is about to commit the work for a *oncemq.Delivery, so its worker can ask for another.

@@ -43,6 +43,7 @@ type machine interface {
 	DueSchedules(limit int) []state.ScheduleInfo
 	Digest() uint64
 	Cluster() (id [16]byte, timeline uint16, ok bool)
+	OriginalID() [16]byte
 	Clocks() command.EntryHeader
 	Level() (level uint32, version string)
 	Reported(node command.NodeID) (indexes [4]uint64)
@@ -286,6 +287,7 @@ func (a *applier) reportProgress() {
 	p.digestIndexes = a.machine.Reported(a.node)
 	_, timeline, bootstrapped := a.machine.Cluster()
 	p.bootstrapped = bootstrapped && timeline >= a.timeline
+	p.originalID = a.machine.OriginalID()
 	a.reportNodes()
 	p.epochs, p.capacities = a.epochs, a.capacities
 	if r := a.machine.MembersRevision(); r != a.revision {

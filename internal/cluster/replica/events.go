@@ -62,6 +62,7 @@ type progress struct {
 	epochs        []nodeEpoch
 	capacities    []command.NodeRoom // the nodes' capacities, as the state has recorded them
 	epochEnded    bool               // the cluster has ended this node's epoch
+	originalID    [16]byte           // the cluster's ID before any restore
 	members       *membership        // nil until the cluster is bootstrapped
 	// schedules has some of those that are due at the time of header.
 	schedules []state.ScheduleInfo

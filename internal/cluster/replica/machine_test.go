@@ -184,8 +184,10 @@ func (m *countingMachine) body(id command.NodeID, n *countedNode, body []byte, e
 	return append(effects, command.Effect{Kind: command.EffectSent, Node: id, Epoch: n.epoch, Local: 7, Payload: m.last})
 }
 
-func (m *countingMachine) Next() state.Due { m.mu.Lock(); defer m.mu.Unlock(); return m.due }
-func (m *countingMachine) Digest() uint64  { m.mu.Lock(); defer m.mu.Unlock(); return m.sum }
+func (m *countingMachine) Next() state.Due      { m.mu.Lock(); defer m.mu.Unlock(); return m.due }
+func (m *countingMachine) Digest() uint64       { m.mu.Lock(); defer m.mu.Unlock(); return m.sum }
+func (m *countingMachine) OriginalID() [16]byte { return [16]byte{} }
+
 func (m *countingMachine) Cluster() ([16]byte, uint16, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -33,6 +33,8 @@ type Status struct {
 	Term, Commit, Applied uint64
 	// Cluster is the cluster's ID, or zero until the cluster is bootstrapped.
 	Cluster [16]byte
+	// OriginalID is the ID that the cluster had before any restore.
+	OriginalID [16]byte
 	// Timeline rises with each restore, forced recovery and promotion.
 	Timeline uint16
 	// Epoch identifies the current period in which the node may serve clients. It is 0 if the node may not.
@@ -104,7 +106,7 @@ func (s *steps) publish() {
 	s.statusAt = c.now
 	status := &Status{
 		Node: s.opts.Node, Leader: command.NodeID(c.lead), Role: roleName(c.role), Term: c.term, Commit: c.commit,
-		Cluster: c.identity.Cluster, Timeline: c.identity.Timeline,
+		Cluster: c.identity.Cluster, Timeline: c.identity.Timeline, OriginalID: c.progress.originalID,
 		Epoch: epoch, SafetyOff: s.opts.SafetyOff, Alone: c.soleVoter(),
 		Standby: c.standsBy(c.self), Standbys: c.standbys.lags(c.now), Configuration: s.lastingConfiguration(),
 	}

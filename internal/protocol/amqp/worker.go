@@ -17,10 +17,10 @@ const (
 	PropName message.Symbol = "oncemq:name"
 	// PropTagFlags, in a client's Open.Properties, asks for TagFlags at the end of each delivery-tag.
 	PropTagFlags message.Symbol = "oncemq:tag-flags"
-	// PropLogin, in a client's Open.Properties, asks for the same key in the node's, whose value is USER@CLUSTER.
-	PropLogin message.Symbol = "oncemq:login"
 	// CapOutboxReports, in a node's Open.OfferedCapabilities, says that it takes the reports of relays.
 	CapOutboxReports message.Symbol = "oncemq:outbox-reports"
+	// PropCluster, in a node's Open.Properties, is the long by which a relay claims an outbox for that cluster.
+	PropCluster message.Symbol = "oncemq:cluster"
 	// InfoFull, in Error.Info, is the address of a send that was refused because that address is full.
 	InfoFull message.Symbol = "oncemq:full"
 	// PropSettleTimeout, in Attach.Properties, is the queue's settle-timeout in ms, or 0 if it has none.

@@ -35,6 +35,8 @@ class Engine:
         self.ended: Condition | None = None
         """Why the node has ended either."""
         self.idle_timeout = 0.0
+        self.properties: Mapping[str, Any] = {}
+        """Those of the node's open frame."""
         """The seconds within which the node wants a frame, or 0."""
         self._login = login
         self._opening = opening
@@ -198,6 +200,7 @@ class Engine:
         _, _, max_frame, _, idle_millis = values[:5]
         self._max_frame = min(expect(max_frame, int, frames.MAX_FRAME), frames.MAX_FRAME)
         self.idle_timeout = expect(idle_millis, int, 0) / 1000
+        self.properties = expect(values[9], dict, {})
         if self._max_frame < _SMALLEST_FRAME or self.idle_timeout < 0:
             raise ProtocolError("the node's frame size or idle time-out is too small")
 

@@ -115,6 +115,14 @@ def is_forbidden(error: BaseException) -> bool:
     return has_sqlstate(error, "42501") or any(mysql_number(cause) in (1142, 1143) for cause in _causes(error))
 
 
+def rules_out_claim(error: BaseException) -> bool:
+    """Return whether the inbox's table is missing, is forbidden, or has other columns."""
+    return has_sqlstate(error, "22", "23", "42") or any(
+        mysql_number(cause) in (1054, 1142, 1143, 1146) or getattr(cause, "sqlite_errorcode", 0) == 1
+        for cause in _causes(error)
+    )
+
+
 def is_mysql_rollback(error: BaseException) -> bool:
     """Return whether the error is one with which MySQL or MariaDB rolls back a transaction, such as a deadlock."""
     return any(mysql_number(cause) in (1020, 1205, 1206, 1213, 3101) for cause in _causes(error))

@@ -18,6 +18,7 @@ from .._waiting import block
 from ._connections import Connections
 from ._database import Database, Dialect, adapt
 from ._locks import check_locks, lock_groups, order_key
+from ._outbox_claim import Claim
 from ._outbox_id import default_id, with_lineage
 from ._outbox_insert import NewRow, insert, split
 from ._outbox_parts import replace_rivals
@@ -54,6 +55,7 @@ class OutboxCore:
         it is.
         """
         self._table = OutboxTable(table, "oncemq_outbox", accept_crash_loss)
+        self._claim = Claim(self._table)
         self._notify = notify
         self._single_writer = single_writer
         self._tracing = read_tracing(tracing)
@@ -84,6 +86,7 @@ class OutboxCore:
             await database.suit_pooler()
             await database.require_transaction()
         await self._table.check(database)
+        self._claim.check()
         rows: list[NewRow] = []
         with contextlib.ExitStack() as undo:
             for address, message in messages:
@@ -154,7 +157,7 @@ class Outbox(OutboxCore):
         """
         if not isinstance(client, Client):
             raise TypeError("this relay needs a client from oncemq.connect; with asyncio, use oncemq.sql.aio")
-        relay = Relay(self._table, client._core, Connections(connect), poll)
+        relay = Relay(self._table, self._claim, client._core, Connections(connect), poll)
         sigterm = StopOnSigterm(client.stop)
         try:
             sigterm.install()
@@ -190,7 +193,7 @@ class AsyncOutbox(OutboxCore):
         """Send the table's messages until client.stop, SIGTERM or a cancellation. It treats SIGTERM as consume does."""
         if not isinstance(client, aio.Client):
             raise TypeError("this relay needs a client from oncemq.aio.connect")
-        relay = Relay(self._table, client._core, Connections(connect, awaited=True), poll)
+        relay = Relay(self._table, self._claim, client._core, Connections(connect, awaited=True), poll)
         with stop_on_sigterm(client.stop):
             await relay.run()
 

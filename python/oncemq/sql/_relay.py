@@ -14,6 +14,7 @@ from .._pool import log
 from ._classify import has_sqlstate
 from ._connections import Connections, transaction
 from ._database import Dialect, Statement
+from ._outbox_claim import Claim
 from ._outbox_schema import OutboxTable
 from ._relay_floor import Floor
 from ._relay_rows import (
@@ -48,11 +49,15 @@ class Relay:
     always marked too. A row that is sent but not deleted is sent again, and the broker skips it by its duplicate ID.
     """
 
-    def __init__(self, table: OutboxTable, client: ClientCore, connections: Connections, interval: float) -> None:
+    def __init__(
+        self, table: OutboxTable, claim: Claim, client: ClientCore, connections: Connections, interval: float
+    ) -> None:
         if not interval > 0:
             raise ValueError(f"poll is {interval} s: it must be positive")
         self.on_error: Callable[[Exception], object] = bool  # it gets the errors that are logged
         self._table = table
+        self._claim = claim
+        self._claimant: int | None = None  # the table's, once the relay may use that
         self._client = client
         self._connections = connections
         self._poll = interval
@@ -75,6 +80,14 @@ class Relay:
 
     async def run(self) -> None:
         """Work until the client stops. Raises Fatal for a mistake in the program."""
+        try:
+            await self._work()
+        finally:
+            if (self._claimant or 0) < 0:  # the next run or test may well have a new development cluster
+                with contextlib.suppress(Exception):  # the next relay's error says what to do
+                    await self._claim.release(lambda: self._connections.use(1))
+
+    async def _work(self) -> None:
         stopped = Deadline(None, lambda: self._client.stopping)
         failures = 0
         while not stopped.passed():
@@ -118,6 +131,11 @@ class Relay:
                 f"the table {self._table.name} is missing, lacks columns, or may not be updated: "
                 "call create_table as its owner, and grant UPDATE to the relay's user"
             )
+        if self._claimant is None:
+            cluster = await self._client.connect(lambda: self._client.stopping)
+            claimant = await self._claim.claimant(lambda: self._connections.use(SILENCE), cluster)
+            self._claim.compare(claimant, cluster)
+            self._claimant = claimant
         locks = self._expects_rows or time.monotonic() >= self._floor.due_at
         rows = await self._move_new_rows() if locks else []
         async with self._connections.use(SILENCE) as database:

@@ -22,24 +22,13 @@ def marked(sections: bytes) -> bytes:
     return sections[: len(sections) - len(rest)] + _MARK + rest
 
 
-def is_reserved(sections: bytes) -> bool:
-    """Return whether the writer of a message that has an address has named the broker that it is for."""
-    return "x-opt-oncemq-reserved" in (_read_head(Reader(sections)).get(_ANNOTATIONS) or {})
-
-
-def _read_head(reader: Reader) -> dict[int, Any]:
-    """Return the sections up to the properties."""
+def aged(sections: bytes, millis: int) -> bytes:
+    """Return a message that has an address as it is after that time. All that follows its properties stays as it is."""
+    reader = Reader(sections)
     head: dict[int, Any] = {}
     while _PROPERTIES not in head:
         descriptor = reader.section()
         head[_BY_NAME.get(descriptor, descriptor)] = reader.value()
-    return head
-
-
-def aged(sections: bytes, millis: int) -> bytes:
-    """Return a message that has an address as it is after that time. All that follows its properties stays as it is."""
-    reader = Reader(sections)
-    head = _read_head(reader)
     header = head.get(_HEADER) or []
     ttl = header[_TTL] if len(header) > _TTL else None
     delay = (head.get(_ANNOTATIONS) or {}).get(_DELAY)

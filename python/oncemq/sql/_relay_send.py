@@ -7,7 +7,7 @@ from .._core import ClientCore
 from .._errors import ENVIRONMENTAL, FORCED, HELD_BACK, RolledBack, is_temporary_gone
 from .._pool import log
 from .._sections import target_of
-from ._relay_message import aged, is_reserved, marked
+from ._relay_message import aged, marked
 from ._relay_rows import BATCH_ROWS, Fate, Row, label
 from ._relay_turn import Turn, transfer_time
 
@@ -87,7 +87,7 @@ class Courier:
         if refusal.condition == _DUPLICATE:
             row.fate = Fate.DONE
             return
-        if is_temporary_gone(refusal) and not is_reserved(row.sections):  # another broker may have that address
+        if is_temporary_gone(refusal):
             log.warning("row %d is dropped from the outbox: %s", row.seq, refusal)
             row.fate = Fate.DONE
             return

@@ -37,6 +37,7 @@ from ._service_work import Attempt, Handler, count_needed, current, divide, kind
 from ._silence import SILENCE
 
 _F = TypeVar("_F", bound=Callable[..., Any])
+_CLAIM_WAIT = 2  # seconds for which the start waits for the broker, to compare that with the outbox's claim
 _RESTART_PAUSE = 5  # seconds after which a part that has failed starts again
 
 
@@ -304,12 +305,13 @@ class _Core:
                 await self._pool.close()
 
     async def _start(self) -> Self:
-        """Prepare the tables within 30 s, or raise. Then start the handlers and the relay, and wait for no broker."""
+        """Prepare the tables within 30 s, or raise. Then start the handlers and the relay, even without a broker."""
         counts = divide(self._handlers, self._pool.size(), self._reserved)
         await self._prepare()
         if self._is_running():
             raise Error("the service has started already")
         client = self._client = ClientCore(self._client.pool.settings, 30, self._client.pool.waiter)
+        await self._check_cluster()
         self._started_in = os.getpid()
         self._end = math.inf
 
@@ -321,6 +323,18 @@ class _Core:
         if age := self._clean_after:
             self._parts.append(repeat(min(max(age / 10, 1), 3600), partial(self._clean, age)))
         return self
+
+    async def _check_cluster(self) -> None:
+        """Raise if the outbox serves another cluster. Unless the broker answers at once, the relay checks later."""
+        deadline, claim = Deadline(_CLAIM_WAIT), self._tables.outbox._claim
+
+        async def ask() -> tuple[int, int]:
+            claimant = await claim.claimant(partial(self._pool.lend, _CLAIM_WAIT))
+            return claimant, claimant and await self._client.connect(deadline.passed)
+
+        for each in await self._pool.wait([self._pool.spawn(ask)], _CLAIM_WAIT):
+            if not each.exception():
+                claim.compare(*each.result())
 
     async def _repeat(self, client: ClientCore, pause: float, routine: Callable[[], Awaitable[None]]) -> None:
         stopped = Deadline(None, lambda: client.stopping or self._is_stopping())
@@ -370,7 +384,8 @@ class _Core:
             each.result()
 
     async def _relay(self) -> None:
-        relay = Relay(self._tables.outbox._table, self._client, Connections(self._pool.connect, self._awaited), 0.1)
+        outbox = self._tables.outbox
+        relay = Relay(outbox._table, outbox._claim, self._client, Connections(self._pool.connect, self._awaited), 0.1)
         relay.on_error = partial(self._report, is_logged=True)
         self._wake_relay = relay.wake
         await relay.run()

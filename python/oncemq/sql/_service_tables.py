@@ -82,6 +82,7 @@ class Tables:
 
     async def check_writable(self, database: Database) -> None:
         """Raise unless the database would take a send. It writes nothing."""
+        self.outbox._claim.check()
         if database.dialect is Dialect.MYSQL:
             await self.outbox._table.run(database, _LOCK_NOTHING)
         if database.dialect is not Dialect.SQLITE:

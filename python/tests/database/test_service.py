@@ -332,7 +332,7 @@ async def test_it_takes_transactions_while_the_broker_is_down(shop):
             health = await done(service.health())
             assert (health.database, health.broker, health.outbox.rows) == (True, False, 1)
             cluster.nodes[0].start()
-            await shop.until(lambda: shop.count("done") and not shop.count("oncemq.inbox"))
+            await shop.until(lambda: shop.count("done") and not shop.count("oncemq.inbox WHERE consumer <> '#outbox'"))
 
 
 @on("url async-url django")

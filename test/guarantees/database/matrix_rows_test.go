@@ -366,7 +366,7 @@ func startsAgainBesideOtherTables(c *matrixCell) {
 	p := c.startProbe(config)
 	c.send(script{Steps: steps(addsRow)})
 	c.awaitEnd(1, 0)
-	c.await("the inbox is cleaned", func() bool { return c.db.count("oncemq.inbox") == 0 })
+	c.await("the inbox is cleaned", func() bool { return c.db.count(handledRows) == 0 })
 	p.do("stop")
 	check((&oncesql.Inbox{DB: c.db.DB}).CreateTable(c.Context()))
 	check((&oncesql.Outbox{DB: c.db.DB}).CreateTable(c.Context()))

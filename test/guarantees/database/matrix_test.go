@@ -215,6 +215,8 @@ func (c *matrixCell) awaitEnd(rows, deadLetters int) {
 // probe is the test's end of a probe. It is safe for concurrent use.
 type probe struct {
 	cell *matrixCell
+	// kill ends its process, and waits for that.
+	kill func()
 
 	mu       sync.Mutex
 	commands *json.Encoder
@@ -232,10 +234,11 @@ func (c *matrixCell) newProbe(config probeConfig) *probe {
 	p := &probe{cell: c, commands: json.NewEncoder(must(cmd.StdinPipe()))}
 	lines := bufio.NewScanner(must(cmd.StdoutPipe()))
 	check(cmd.Start())
-	c.Cleanup(func() {
+	p.kill = func() {
 		_ = cmd.Process.Kill() // it may have ended
 		_ = cmd.Wait()
-	})
+	}
+	c.Cleanup(p.kill)
 	go func() {
 		for lines.Scan() {
 			var line probeLine

@@ -29,7 +29,6 @@ var relayScenarios = []struct {
 	{"an unreadable row holds up nothing", passesUnreadableRow},
 	{"a message for a caller who has left is dropped", dropsLateReply},
 	{"an event waits for its topic's first subscription", awaitsSubscription},
-	{"a row for another broker stays", leavesReservedRow},
 	{"TTL and delay count from the add", countsTimeInTable},
 }
 
@@ -232,24 +231,6 @@ func awaitsSubscription(s outboxSite, p outboxProgram) {
 	wantBlockage(s, status, "topic://paid", "sub create, or set the policy live-only=true", 1)
 	wantBlockage(s, status, "topic://paid", "earlier message", 2)
 	s.wantInOrder("topic://paid::shipping", 3)
-}
-
-func leavesReservedRow(s outboxSite, p outboxProgram) {
-	reserved := map[string]any{"x-opt-oncemq-reserved": []any{"shop@0abc", "shop@mq1:5671"}} // as Spring writes it
-	replies := must(s.b.session.NewReceiver(s.b.ctx, "", &oncemq.ReceiverOptions{Temporary: true}))
-	check(replies.Close(s.b.ctx)) // so this broker lacks the address, as it lacks those of another
-	tx := must(s.db.Begin())
-	for _, to := range []string{"shared", replies.Address()} {
-		check(s.goProgram(0).Add(s.b.ctx, tx, &oncemq.Message{To: to, Annotations: reserved}))
-	}
-	must(tx.Exec("UPDATE " + s.table + " SET added_at = added_at - 60000")) // Java's relay spares a fresh row
-	check(tx.Commit())
-	p.add("shared", "g", 0, 2)
-	s.wantInOrder("shared", 2)
-	s.awaitRows(2)
-	wantBlockage(s, p.status(), "shared", "for another broker", 1)
-	wantBlockage(s, p.status(), replies.Address(), "", 1)
-	must(s.db.Exec("DELETE FROM " + s.table))
 }
 
 func countsTimeInTable(s outboxSite, _ outboxProgram) {

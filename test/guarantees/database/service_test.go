@@ -182,7 +182,7 @@ func TestGoServiceTakesTransactionsWhileTheBrokerIsDown(t *testing.T) {
 	want(t, "the health", fmt.Sprint(health.Database, health.Broker, health.Outbox.Rows), "true false 1")
 	check(b.Nodes[0].Start())
 	until("the sale is booked", func() bool { return db.count("done") == 1 })
-	until("the inbox is cleaned", func() bool { return db.count("oncemq.inbox") == 0 })
+	until("the inbox is cleaned", func() bool { return db.count(handledRows) == 0 })
 }
 
 func TestGoServiceChecksATransactionBeforeItsCommit(t *testing.T) {

@@ -80,8 +80,8 @@ func (c *conn) Opened() {
 	if c.resumable {
 		o.Properties = append(o.Properties, c.txLimits()...)
 	}
-	if asks, _ := c.eng.Remote().Properties.Lookup(string(amqp.PropLogin)); asks == true {
-		o.Properties = append(o.Properties, message.Pair{Key: amqp.PropLogin, Value: c.gw.Login()})
+	if cluster := c.gw.ClusterNumber(); cluster != 0 {
+		o.Properties = append(o.Properties, message.Pair{Key: amqp.PropCluster, Value: cluster})
 	}
 	if list := c.servers(); len(list) > 0 {
 		o.Properties = append(o.Properties, message.Pair{Key: amqp.PropFailoverServerList, Value: list})

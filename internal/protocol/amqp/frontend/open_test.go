@@ -47,13 +47,10 @@ func TestOpenOffers(t *testing.T) {
 	}
 }
 
-const rigCluster = "0abc0000000000000000000000000000"
-
-func TestOpenNamesTheLogin(t *testing.T) {
-	r := newRig(t)
-	p := r.open("a", func(o *amqp.Open) { o.Properties = message.Map{{Key: amqp.PropLogin, Value: true}} })
-	if got, _ := p.cl.Remote().Properties.Lookup(string(amqp.PropLogin)); got != gateway.Anonymous+"@"+rigCluster {
-		t.Fatalf("the login is %v", got)
+func TestOpenNamesADevelopmentClusterByANegativeNumber(t *testing.T) {
+	p := newRig(t).open("a")
+	if got, _ := p.cl.Remote().Properties.Lookup(string(amqp.PropCluster)); got != int64(-0xabc<<36) {
+		t.Fatalf("the cluster is %v", got)
 	}
 }
 

@@ -181,6 +181,7 @@ func (c *conn) connected() {
 	if c.extended {
 		f.Add(headerClient, "true")
 		f.Add("oncemq-outbox-reports", "true")
+		f.Add(headerCluster, fmt.Sprint(c.gw.ClusterNumber()))
 	}
 	c.out.write(&f)
 	c.gw.WakeBy(c.gw.Now())

@@ -19,6 +19,8 @@ import (
 const (
 	// headerClient, in CONNECT, selects the extended mode.
 	headerClient = "oncemq-client"
+	// headerCluster, in CONNECTED, has the number by which a relay claims an outbox.
+	headerCluster = "oncemq-cluster"
 	// addressNext is the destination of a SEND that asks for a subscription's next message.
 	addressNext = "$oncemq.next"
 	// condHeldBack is the condition for a SEND that has waited for as long as its header oncemq-wait allows.

@@ -51,7 +51,6 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
 
     private static final long serialVersionUID = 1;
 
-    final transient Reservations reservations = new Reservations(this);
     private final List<ConnectionListener> listeners = new CopyOnWriteArrayList<>();
     private final Map<List<Object>, Queue<Token>> spareTokens = new ConcurrentHashMap<>(); // by URI and user
     private final Set<LayerProvider> providers = Collections.newSetFromMap(new WeakHashMap<>()); // guarded by itself

@@ -21,7 +21,6 @@ final class OpenProperties {
         // A JMS transaction begins with its receive, so it looks idle for as long as its handler works.
         ours.put("oncemq:long-transactions", true);
         ours.put("oncemq:tag-flags", true);
-        ours.put(Reservations.LOGIN, true);
         if (alwaysFailsOver(uri)) {
             ours.put("oncemq:reconnects", true); // a slow node may send it away
         }

@@ -1,11 +1,11 @@
 package io.github.oncemq.jms;
 
+import jakarta.jms.JMSException;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
-import java.util.function.Predicate;
 import javax.sql.DataSource;
 
 /**
@@ -41,7 +41,7 @@ public final class Outbox {
     private final String tableName;
     private final boolean isNamed;
     private final Durability durability = new Durability();
-    private volatile Predicate<String> adopts = name -> false;
+    private final OutboxClaim claim;
 
     /** Creates an outbox on oncemq_outbox, which PostgreSQL stores as for an {@link Inbox#Inbox(String) inbox}. */
     public Outbox() {
@@ -55,20 +55,12 @@ public final class Outbox {
     public Outbox(String table) {
         isNamed = table != null;
         tableName = isNamed ? Table.checkName(table) : "oncemq_outbox";
+        claim = new OutboxClaim(tableName);
     }
 
     /** Like {@link Inbox#acceptCrashLoss}. A crash can then undo a transaction whose messages were sent. */
     public Outbox acceptCrashLoss() {
         durability.acceptLoss();
-        return this;
-    }
-
-    /**
-     * Lets the relays that start later also send some rows that are {@linkplain OutboxMessage#reserveFor reserved} for
-     * another broker or login. The test gets the first address of their factory, as USER@HOST:PORT or HOST:PORT.
-     */
-    public Outbox adopt(Predicate<String> test) {
-        adopts = Objects.requireNonNull(test, "test");
         return this;
     }
 
@@ -97,6 +89,27 @@ public final class Outbox {
             durability.check(table);
             return null;
         });
+    }
+
+    /**
+     * Makes a relay's first check alone. A table serves the cluster of its first relay. A relay of another sends
+     * nothing, logs the cure, and makes {@link #add} throw. That needs the inbox's table beside this one.
+     *
+     * @throws SQLException with the SQLSTATE 55000 if the table serves another cluster
+     */
+    public void checkCluster(DataSource database, OncemqConnectionFactory broker)
+            throws SQLException, JMSException, InterruptedException {
+        long claimant = claim.claimant(database);
+        if (claimant == 0) {
+            return;
+        }
+        RelayConnection connection = new RelayConnection(broker);
+        try {
+            connection.connect();
+            claim.compare(claimant, connection.cluster());
+        } finally {
+            connection.close();
+        }
     }
 
     /** Returns the statements that create the table on "postgresql", "mysql" or "mariadb", without semicolons. */
@@ -129,6 +142,7 @@ public final class Outbox {
     public List<String> addAll(Connection connection, List<OutboxMessage> messages) throws SQLException {
         Table table = new Table(connection, tableName);
         durability.check(table);
+        claim.check();
         NewRows rows = new NewRows(messages);
         rows.store(table);
         return rows.ids();
@@ -143,7 +157,7 @@ public final class Outbox {
      */
     public OutboxRelay startRelay(DataSource database, OncemqConnectionFactory broker) {
         OutboxRelay relay = new OutboxRelay(Objects.requireNonNull(database, "database"), tableName,
-                Objects.requireNonNull(broker, "broker"), adopts);
+                Objects.requireNonNull(broker, "broker"), claim);
         relay.start();
         return relay;
     }

@@ -5,9 +5,7 @@ import java.io.ByteArrayOutputStream;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
 import java.util.Date;
-import java.util.List;
 import java.util.Map;
-import java.util.stream.Collectors;
 import org.apache.qpid.jms.provider.amqp.message.AmqpCodec;
 import org.apache.qpid.proton.amqp.Symbol;
 import org.apache.qpid.proton.amqp.UnsignedInteger;
@@ -58,7 +56,7 @@ final class OutboxCodec {
                 expired = changed && ((Header) section).getTtl() == null;
             } else if (section instanceof MessageAnnotations) {
                 Map<Symbol, Object> annotations = ((MessageAnnotations) section).getValue();
-                changed = annotations != null && (age(annotations, row.ageMillis) | takeReservation(annotations, row));
+                changed = annotations != null && age(annotations, row.ageMillis);
             } else if (section instanceof Properties && expired) { // a time to live cannot say that none is left
                 ((Properties) section).setAbsoluteExpiryTime(new Date(1));
                 changed = true;
@@ -81,14 +79,6 @@ final class OutboxCodec {
         } finally {
             decoder.setBuffer(null); // the decoder lives as long as the thread
         }
-    }
-
-    private static boolean takeReservation(Map<Symbol, Object> annotations, OutboxRow row) {
-        List<?> reservation = (List<?>) annotations.remove(Reservations.ANNOTATION);
-        if (reservation != null && reservation.size() > 1) {
-            row.reservation = reservation.stream().map(String.class::cast).collect(Collectors.toList());
-        }
-        return reservation != null;
     }
 
     private static boolean age(Header header, long millis) {

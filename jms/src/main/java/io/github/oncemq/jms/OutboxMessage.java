@@ -152,15 +152,6 @@ public final class OutboxMessage {
         return this;
     }
 
-    /**
-     * Makes Java's relays leave the message in the outbox, unless they have that factory's broker and login. It is for
-     * programs that share a table. See also {@link Outbox#adopt}.
-     */
-    public OutboxMessage reserveFor(OncemqConnectionFactory broker) {
-        annotations.put(Reservations.ANNOTATION, broker.reservations.create());
-        return this;
-    }
-
     /** Sets JMSType, which other languages call the subject. */
     public OutboxMessage type(String type) {
         fields.setSubject(type);

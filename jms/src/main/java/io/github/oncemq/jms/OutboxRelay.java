@@ -13,8 +13,6 @@ import java.util.Set;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Predicate;
-import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import javax.sql.DataSource;
 import org.slf4j.Logger;
@@ -42,7 +40,7 @@ public final class OutboxRelay implements AutoCloseable {
 
     private final DataSource database;
     private final String tableName;
-    private final UnaryOperator<List<OutboxRow>> sorter;
+    private final OutboxClaim claim;
     private final RelayConnection broker;
     private final Courier courier;
     private final Thread thread = new Thread(this::run, "oncemq-outbox-relay");
@@ -51,6 +49,7 @@ public final class OutboxRelay implements AutoCloseable {
     private final Semaphore probes = new Semaphore(POOL_PROBES);
     private final Wakeups wakeups = new Wakeups();
     private volatile boolean closed;
+    private Long claimant; // the table's cluster, once the relay may use that
     private RelayFloor floor = new RelayFloor();
     private long failedNanos; // how long the failed transactions have taken since the last prompt one
 
@@ -61,10 +60,10 @@ public final class OutboxRelay implements AutoCloseable {
     private final Deque<String> flowing = new ArrayDeque<>(); // the addresses that take their blocked rows again
     private final Map<String, Long> resume = new HashMap<>(); // by address, the seq after which to try later rows
 
-    OutboxRelay(DataSource database, String tableName, OncemqConnectionFactory factory, Predicate<String> adopts) {
+    OutboxRelay(DataSource database, String tableName, OncemqConnectionFactory factory, OutboxClaim claim) {
         this.database = database;
         this.tableName = tableName;
-        sorter = batch -> factory.reservations.sort(batch, adopts);
+        this.claim = claim;
         broker = new RelayConnection(factory);
         courier = new Courier(broker);
         timer.setRemoveOnCancelPolicy(true);
@@ -125,12 +124,28 @@ public final class OutboxRelay implements AutoCloseable {
         } finally {
             timer.shutdownNow();
             broker.close();
+            releaseClaim();
+        }
+    }
+
+    /** Gives up the claim of a development cluster, because the next run or test may well have a new one. */
+    private void releaseClaim() {
+        Thread.interrupted(); // or a pool would lend no connection
+        try {
+            if (claimant != null && claimant < 0) {
+                claim.release(database);
+            }
+        } catch (SQLException e) {
+            LOG.debug("The claim on {} stays", tableName, e); // the next relay's error says what to do
         }
     }
 
     private void passAndPause() throws InterruptedException {
         try {
             broker.connect(); // first, so that a relay without a broker does not hold the lock that the others need
+            if (claimant == null) {
+                claimant = claim.take(database, broker.cluster());
+            }
             long commits = wakeups.requested();
             if (!pass()) {
                 wakeups.rest(commits, Math.min(POLL_NANOS, retryAt - System.nanoTime()));
@@ -251,7 +266,7 @@ public final class OutboxRelay implements AutoCloseable {
             long lockedAt = System.nanoTime();
             OutboxLocks.lockRelay(table);
             long start = address.isEmpty() ? floor.seq(table) : after;
-            List<OutboxRow> batch = sorter.apply(OutboxBatches.read(table, address, start));
+            List<OutboxRow> batch = OutboxBatches.read(table, address, start);
             Set<Long> seqs = batch.stream().map(row -> row.seq).collect(Collectors.toSet());
             if (!confirmed.isEmpty()) {
                 batch = batch.stream().filter(row -> confirmed.contains(row.seq)).collect(Collectors.toList());

@@ -3,7 +3,6 @@ package io.github.oncemq.jms;
 import java.nio.charset.StandardCharsets;
 import java.sql.ResultSet;
 import java.sql.SQLException;
-import java.util.List;
 
 /** A row of an outbox, and what a relay has done with it. */
 final class OutboxRow {
@@ -22,9 +21,8 @@ final class OutboxRow {
     final long size;
     final long ageMillis;
     final boolean behind; // an earlier row of its group is blocked, and is not in the batch
-    long order;
+    final long order;
     String address = "?";
-    List<String> reservation; // null if any relay may send it
     byte[] payload;
     Fate fate = Fate.PENDING;
     String reason; // why it stays

@@ -2,7 +2,9 @@ package io.github.oncemq.jms;
 
 import jakarta.jms.JMSException;
 import java.util.List;
+import java.util.Map;
 import org.apache.qpid.jms.provider.ProviderException;
+import org.apache.qpid.proton.amqp.Symbol;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -39,11 +41,16 @@ final class RelayConnection {
         }
         if (current != wire) {
             wire = current;
-            factory.reservations.noteLogin(wire.provider.getProtonConnection().getRemoteProperties());
             single = new RelaySession(provider, wire, false);
             several = new RelaySession(provider, wire, true);
         }
         endWornSessions();
+    }
+
+    /** Returns the number of the connected node's cluster, or 0 if the node is too old to tell. */
+    long cluster() {
+        Map<Symbol, Object> properties = wire.provider.getProtonConnection().getRemoteProperties();
+        return properties == null ? 0 : (Long) properties.getOrDefault(Symbol.valueOf("oncemq:cluster"), 0L);
     }
 
     boolean isLost() {

@@ -71,7 +71,7 @@ public class OutboxTemplate {
         String address = OutboxMessages.addressOf(destination);
         OutboxMessage message = OutboxMessages.copy(original, address);
         options.accept(message);
-        transactions.relay.prepare(destination, message);
+        transactions.relay.prepare(destination);
         pending.ids.accept(message); // before a tracer adds properties that differ in each attempt
         // A tracer writes its context into the properties, where a listener's observation finds it.
         SenderContext<OutboxMessage> context = new SenderContext<>(OutboxMessage::property, Kind.PRODUCER);

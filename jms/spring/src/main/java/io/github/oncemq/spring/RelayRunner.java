@@ -2,7 +2,6 @@ package io.github.oncemq.spring;
 
 import io.github.oncemq.jms.OncemqConnectionFactory;
 import io.github.oncemq.jms.Outbox;
-import io.github.oncemq.jms.OutboxMessage;
 import io.github.oncemq.jms.OutboxRelay;
 import io.github.oncemq.jms.OutboxStatus;
 import jakarta.jms.Destination;
@@ -13,7 +12,10 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import javax.sql.DataSource;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -73,12 +75,9 @@ final class RelayRunner extends PeriodicTask implements AutoCloseable {
         return hasBacklog;
     }
 
-    /** Prepares a message for the outbox. An application without a relay leaves its rows to any other. */
-    void prepare(Destination destination, OutboxMessage message) throws JMSException {
-        OncemqConnectionFactory ours = factory.obtain();
-        if (sends) {
-            message.reserveFor(ours);
-        }
+    /** Notes that the outbox gets a message for a destination. */
+    void prepare(Destination destination) throws JMSException {
+        factory.obtain();
         order.noteRow(destination);
     }
 
@@ -91,10 +90,33 @@ final class RelayRunner extends PeriodicTask implements AutoCloseable {
 
     @Override
     public synchronized void start() {
-        factory.obtain();
+        checkCluster(factory.obtain());
         super.start();
         if (hasCommitted) {
             noteCommit();
+        }
+    }
+
+    /** Throws if the table serves another cluster. Unless the broker answers at once, the relay checks later. */
+    private void checkCluster(OncemqConnectionFactory ours) {
+        FutureTask<Void> check = new FutureTask<>(() -> {
+            outbox.checkCluster(database, ours);
+            return null;
+        });
+        Thread thread = new Thread(check, "oncemq-outbox-check");
+        thread.setDaemon(true);
+        thread.start();
+        try {
+            check.get(FIRST_LOOK_SECONDS, TimeUnit.SECONDS);
+        } catch (ExecutionException | TimeoutException e) {
+            if (e.getCause() instanceof SQLException refusal && "55000".equals(refusal.getSQLState())) {
+                throw new IllegalStateException(refusal.getMessage(), refusal);
+            }
+            LOG.debug("The outbox's cluster is not checked at the start", e);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        } finally {
+            check.cancel(true);
         }
     }
 

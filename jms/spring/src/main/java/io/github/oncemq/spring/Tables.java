@@ -48,8 +48,7 @@ final class Tables {
         Set<String> accepted = Binder.get(environment).bind("oncemq.accept", Bindable.setOf(String.class))
                 .orElse(Set.of());
         acceptsCrashLoss = accepted.stream().anyMatch(name -> name.split(":")[0].equals(CRASH_LOSS));
-        outbox = outboxIn(properties.outbox().table())
-                .adopt(name -> accepted.contains("other-broker") || accepted.contains("other-broker:" + name));
+        outbox = outboxIn(properties.outbox().table());
     }
 
     Inbox inbox(String name) {

@@ -2,12 +2,13 @@ package io.github.oncemq.spring;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowable;
 import static org.junit.jupiter.api.Assertions.assertTimeout;
 
+import io.github.oncemq.jms.Inbox;
 import io.github.oncemq.jms.OncemqConnectionFactory;
 import io.github.oncemq.jms.Outbox;
 import io.github.oncemq.jms.OutboxMessage;
-import io.github.oncemq.jms.OutboxStatus;
 import io.github.oncemq.jms.RetryAfter;
 import io.github.oncemq.junit.OncemqCluster;
 import jakarta.jms.Message;
@@ -54,6 +55,7 @@ class SharedOutboxTest {
     @BeforeEach
     void emptyTable() throws SQLException {
         outbox.createTable(database);
+        new Inbox("", "shared_inbox").createTable(database);
         jdbc.update("DELETE FROM " + TABLE);
     }
 
@@ -78,61 +80,49 @@ class SharedOutboxTest {
         }
     }
 
-    /** Leaves a row as an application with that factory would, a minute ago. */
-    private void leave(OncemqConnectionFactory factory, String text) throws SQLException {
+    /** Leaves a row as another process would have, a minute ago. */
+    private void leave(String text) throws SQLException {
         try (Connection connection = database.getConnection()) {
             connection.setAutoCommit(false);
-            outbox.add(connection, OutboxMessage.to(queue).text(text).reserveFor(factory));
+            outbox.add(connection, OutboxMessage.to(queue).text(text));
             connection.commit();
         }
         jdbc.update("UPDATE " + TABLE + " SET added_at = added_at - 60000");
     }
 
-    /** Returns a factory whose relay has logged in. */
-    private OncemqConnectionFactory loggedIn(OncemqConnectionFactory factory) throws SQLException {
-        leave(factory, "first");
-        try (var relay = outbox.startRelay(database, factory)) {
+    @Test
+    void applicationOfAnotherClusterIsRefused() {
+        var other = application.withPropertyValues("oncemq.url=" + OTHER.uri());
+        application.run(first -> {
+            commit(first, 1);
+            assertReceives(first, 1);
+            for (String relays : List.of("true", "false")) {
+                other.withPropertyValues("oncemq.outbox.relay-enabled=" + relays).run(second ->
+                        assertThat(second).getFailure().hasStackTraceContaining("with oncemq.outbox.table"));
+            }
+        });
+        other.run(second -> { // the claim of a development cluster has ended with its relay
+            commit(second, 2);
+            assertReceives(second, 2);
+        });
+    }
+
+    @Test
+    void relayOfAnotherClusterStopsItsOutboxUntilTheClaimIsDeleted() throws SQLException {
+        jdbc.update("INSERT INTO shared_inbox VALUES ('#outbox', ?, 7)", TABLE);
+        leave("old");
+        try (var relay = outbox.startRelay(database, new OncemqConnectionFactory(CLUSTER.uri()))) {
+            Nodes.await(() -> catchThrowable(() -> {
+                try (Connection connection = database.getConnection()) {
+                    connection.setAutoCommit(false);
+                    outbox.addAll(connection, List.of());
+                }
+            }) != null);
+            String cure = catchThrowable(() -> leave("new")).getMessage().split("run: ")[1];
+            assertThat(outbox.status(database).getRows()).isOne();
+            jdbc.update(cure);
             Nodes.await(() -> outbox.status(database).getRows() == 0);
         }
-        return factory;
-    }
-
-    @Test
-    void eachApplicationsMessagesReachOnlyItsOwnBroker() {
-        application.run(first -> application.withPropertyValues("oncemq.url=" + OTHER.uri()).run(second -> {
-            for (int i = 0; i < 20; i++) {
-                commit(first, i);
-                commit(second, -i);
-            }
-            assertReceives(first, IntStream.range(0, 20).boxed().toArray());
-            assertReceives(second, IntStream.range(0, 20).map(i -> -i).boxed().toArray());
-        }));
-    }
-
-    @Test
-    void rowFollowsItsClusterAndLoginButNotItsAddress() throws SQLException {
-        Nodes.admin(CLUSTER, "PUT", "/users/shop", "{\"password\": \"long-enough-secret\"}");
-        Nodes.admin(CLUSTER, "PUT", "/users/shop/access", "{\"roles\": [\"client\"]}");
-        String address = CLUSTER.nodes().get(0).address();
-        String alias = address.replace("127.0.0.1", "localhost");
-        var sameLogin = loggedIn(new OncemqConnectionFactory("amqp://" + alias));
-        var otherLogin = loggedIn(new OncemqConnectionFactory("shop", "long-enough-secret", "amqp://" + address));
-        leave(otherLogin, "other login");
-        leave(new OncemqConnectionFactory("amqp://127.0.0.1:1"), "mistyped");
-        leave(sameLogin, "other address");
-        leave(new OncemqConnectionFactory("failover:(amqp://127.0.0.1:1,amqp://" + address + ")"), "not connected");
-        application.run(context -> {
-            Nodes.await(() -> outbox.status(database).getRows() == 2);
-            assertReceives(context, "first", "first", "other address", "not connected");
-        });
-        List<String> reasons = outbox.status(database).getBlocked().stream()
-                .map(OutboxStatus.Blockage::getReason).toList();
-        assertThat(reasons).satisfiesExactly(
-                reason -> assertThat(reason).contains("other-broker:shop@" + address + " to oncemq.accept"),
-                reason -> assertThat(reason).contains("gone for good", "other-broker:127.0.0.1:1 to oncemq.accept"));
-        application.withPropertyValues("oncemq.accept=other-broker:127.0.0.1:1")
-                .run(context -> assertReceives(context, "mistyped"));
-        assertThat(outbox.status(database).getRows()).isOne();
     }
 
     /** It sends in the broker's transaction. */
@@ -175,6 +165,21 @@ class SharedOutboxTest {
         });
     }
 
+    /** Nobody wakes the relay, and the second process has never sent through the outbox. */
+    @Test
+    void directSendWaitsForAFreshRowOfAnotherProcess() {
+        var withoutRelay = application.withPropertyValues("oncemq.outbox.relay-enabled=false");
+        withoutRelay.run(first -> withoutRelay.run(second -> {
+            try (var relay = outbox.startRelay(database, new OncemqConnectionFactory(CLUSTER.uri()))) {
+                for (int i = 0; i < 3; i++) {
+                    commit(first, "row");
+                    send(second, "direct");
+                    assertReceives(first, "row", "direct");
+                }
+            }
+        }));
+    }
+
     @Test
     void directSendDoesNotPassAnOldRowWhileTheDatabaseIsDown() throws SQLException {
         AtomicBoolean isDown = new AtomicBoolean();
@@ -187,7 +192,7 @@ class SharedOutboxTest {
                 return database.getConnection();
             }
         };
-        leave(new OncemqConnectionFactory(CLUSTER.uri()), "old");
+        leave("old");
         application.withPropertyValues("oncemq.outbox.relay-enabled=false").withBean(DataSource.class, () -> failing)
                 .run(context -> {
                     RelayRunner runner = context.getBean(RelayRunner.class);
