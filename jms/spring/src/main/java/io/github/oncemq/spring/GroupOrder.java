@@ -15,8 +15,8 @@ import javax.sql.DataSource;
 import org.apache.qpid.jms.exceptions.JmsExceptionSupport;
 
 /**
- * Keeps a direct send from passing the rows of its group in the outbox. It looks only where such rows are likely, so
- * that other sends neither wait for the database nor fail with it. Safe for use by several threads.
+ * Keeps a direct send from passing the rows of its group in the outbox. While the table cannot be read, it fails only
+ * where such rows are likely, so that other sends do not depend on the database. Safe for use by several threads.
  */
 final class GroupOrder implements OncemqConnectionFactory.GroupGate, AutoCloseable {
     private static final int MAX_ADDRESSES = 10_000;
@@ -54,10 +54,11 @@ final class GroupOrder implements OncemqConnectionFactory.GroupGate, AutoCloseab
     @Override
     public void await(Destination destination, String group) throws JMSException {
         String address = OutboxMessages.addressOf(destination);
+        boolean mustLook = addresses.contains(address) || relay.hasBacklog();
+        if (!mustLook && relay.status().isEmpty()) {
+            return;
+        }
         try {
-            if (!addresses.contains(address) && !relay.hasBacklog()) {
-                return;
-            }
             DataSource source = spares.of(database);
             if (outbox.awaitGroup(source, address, group, PROMPT)) {
                 return;
@@ -71,8 +72,10 @@ final class GroupOrder implements OncemqConnectionFactory.GroupGate, AutoCloseab
                 throw JmsExceptionSupport.create(reason, new RetryAfter(BACK_OFF, reason, null));
             }
         } catch (SQLException e) {
-            throw JmsExceptionSupport.create("this message is not sent, because the outbox may have an earlier one of "
-                    + "its group, and the database failed: " + e, e);
+            if (mustLook) {
+                throw JmsExceptionSupport.create("this message is not sent, because the outbox may have an earlier one "
+                        + "of its group, and the database failed: " + e, e);
+            }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             throw JmsExceptionSupport.create(e);
