@@ -20,6 +20,7 @@ from ._connections import close_connection, transaction
 from ._database import Database, Dialect, SQLAlchemy, Statement, resolved
 from ._hooks.methods import Hooks
 from ._libpq import can_commit
+from ._service_django import write_off
 from ._service_pool import READ_COMMITTED, Pool, check_level, set_level
 from ._service_statements import is_held, listening
 from ._silence import SILENCE, Limit, watchdog
@@ -52,6 +53,7 @@ class Guard(Limit):
         self._waiting_since = time.monotonic()  # for one statement, or for a commit
         self._connection: Any = None
         self._is_detached = False
+        self._django_pool = getattr(database.db, "pool", None) if pool.alias else None
         self._mysql_session: tuple[int, int] | None = None
         self._loop = asyncio.get_running_loop() if pool.awaited else None
         self._timer = asyncio.timeout(None) if pool.awaited else None
@@ -108,6 +110,8 @@ class Guard(Limit):
         if self.is_running and self._connection and is_held(self._connection) and self._pool.has_places():
             self._connection.detach()
             self._is_detached = True
+        elif self.is_running and self._django_pool is not None:
+            write_off(self._django_pool, self._driver)
 
     def is_open(self) -> bool:
         """Return whether the next statement certainly does not commit by itself."""

@@ -1,6 +1,7 @@
 package database
 
 import (
+	"strings"
 	"time"
 
 	"github.com/oncemq/oncemq/test/harness/cluster"
@@ -42,6 +43,22 @@ func freesThePoolAtItsLimit(c *matrixCell) {
 	}
 	p.do("transaction", addsRow)
 	want(c, "rows", c.db.count("done"), 2)
+	if strings.HasPrefix(c.way.name, "djangopool") {
+		c.wantFullAt(p, size)
+	}
+}
+
+// wantFullAt checks that the pool has not grown by the connections that it has replaced.
+func (c *matrixCell) wantFullAt(p *probe, size int) {
+	var running []func() probeResult
+	for range 2 * size {
+		running = append(running, p.begin("transaction", "sql SELECT pg_sleep(0.3)",
+			"sql INSERT INTO done VALUES (pg_backend_pid())"))
+	}
+	for _, succeeds := range running {
+		succeeds()
+	}
+	want(c, "the pool keeps its size", c.db.count("(SELECT DISTINCT n FROM done WHERE n > 1) AS used") <= size, true)
 }
 
 func waitsForAConnectionWithinItsLimit(c *matrixCell) {

@@ -23,8 +23,7 @@ func init() {
 				isURL: strings.Contains(name, "url-"), isFast: name == "url-psycopg",
 			}
 			if strings.HasPrefix(name, "djangopool") {
-				const reason = "Only the thread that uses a connection of Django can wait for it, or give it back."
-				w.lacks = map[string]string{"limit-frees-pool": reason, "limit-pool-wait": reason}
+				w.lacks = map[string]string{"limit-pool-wait": "Django waits for its pool's own timeout."}
 			} else if strings.HasPrefix(name, "django") {
 				const reason = "Without a pool, each thread has its own connection."
 				w.lacks = map[string]string{"limit-pool-wait": reason, "limit-frees-pool": lackIf(database != "sqlite", reason)}
