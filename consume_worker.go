@@ -77,7 +77,12 @@ func (w *worker) attach(ctx context.Context) (err error) {
 		usable = w.session != nil && w.session.inner.Err() == nil
 	})
 	if !usable {
-		if w.session, err = w.c.OpenSession(ctx, nil); err != nil {
+		var session SessionOptions
+		if w.opts.forService && w.opts.Workers == 1 {
+			// After a crash, the next run would pass the message that the broker reserves for a resume.
+			session.OnFailover = Rollback
+		}
+		if w.session, err = w.c.OpenSession(ctx, &session); err != nil {
 			return err
 		}
 		w.session.worker = true

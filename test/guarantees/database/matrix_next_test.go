@@ -11,6 +11,7 @@ func init() {
 		matrixRow{name: "slow-commit", play: givesBackDuringASlowCommit, lack: needsDeferredTriggers},
 		matrixRow{name: "order-single", play: keepsOrderAlone, lack: needsDeferredTriggers, isFast: true},
 		matrixRow{name: "order-exclusive", play: keepsOrderOfAnExclusiveQueue, lack: needsDeferredTriggers},
+		matrixRow{name: "order-crash", play: keepsOrderThroughACrash, lack: needsSerialColumn},
 		matrixRow{name: "limit-group", play: endsAWaitForAGroup, lack: needsServer},
 		matrixRow{name: "stop-backlog", play: stopsInABacklog},
 	)
@@ -18,6 +19,10 @@ func init() {
 
 func needsDeferredTriggers(w matrixWay) string {
 	return lackIf(w.database != "postgres", "Only PostgreSQL runs a trigger in the commit.")
+}
+
+func needsSerialColumn(w matrixWay) string {
+	return lackIf(w.database != "postgres", "The order is the worker's, whatever the database.")
 }
 
 // atCommit makes the commit of each new row of done run a statement.
@@ -66,7 +71,33 @@ func (c *matrixCell) playFailingCommits(concurrency int) {
 		c.send(script{Steps: steps(fmt.Sprintf("sql INSERT INTO done VALUES (%d)", n))})
 	}
 	c.startProbe(probeConfig{Concurrency: concurrency})
-	c.awaitEnd(messages, 0)
+	c.awaitInOrder(sent)
+}
+
+// The second process is ready beforehand, so that its start follows the crash at once.
+func keepsOrderThroughACrash(c *matrixCell) {
+	must(c.db.Exec("ALTER TABLE done ADD place SERIAL"))
+	var sent []string
+	for n := range 6 {
+		sent = append(sent, fmt.Sprint(n))
+		s := script{Steps: steps(fmt.Sprintf("sql INSERT INTO done VALUES (%d)", n))}
+		if n == 2 {
+			s = script{Steps: steps("say working", "hang"), Later: s.Steps}
+		}
+		c.send(s)
+	}
+	config := probeConfig{Concurrency: 1, Timeout: 600}
+	first, second := c.startProbe(config), c.newProbe(config)
+	first.events("working", 1)
+	second.do("health")
+	first.kill()
+	second.do("start")
+	c.awaitInOrder(sent)
+}
+
+// awaitInOrder waits for the rows with these numbers, and checks their column place.
+func (c *matrixCell) awaitInOrder(sent []string) {
+	c.awaitEnd(len(sent), 0)
 	var committed string
 	check(c.db.QueryRow("SELECT string_agg(n::text, ' ' ORDER BY place) FROM done").Scan(&committed))
 	want(c, "the order of the commits", committed, strings.Join(sent, " "))
