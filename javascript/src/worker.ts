@@ -60,6 +60,8 @@ export class Worker {
   #waitingGroups = 0;
   /** The broker's commit that the latest handler has not waited for. The session serves nothing else until its end. */
   #earlier?: Promise<void>;
+  /** Whether a handler has asked ahead, as only a service's do. The first is judged by the whole process so far. */
+  #asksAhead = false;
   #hasSubscribed = false;
   #lastBypassed = "";
   /** Whether it asks for a topic. It gives that up if the name is that of a queue. */
@@ -212,8 +214,9 @@ export class Worker {
     const { receiver } = subject;
     let timer: NodeJS.Timeout | undefined;
     let retracted: Promise<void> | undefined;
-    const began = performance.eventLoopUtilization();
+    const began = this.#asksAhead ? performance.eventLoopUtilization() : undefined;
     const askAhead = () => {
+      this.#asksAhead = true;
       if (stopping.passed || receiver.connection.ended.passed) return;
       if (performance.eventLoopUtilization(began).utilization > BUSY) return;
       receiver.ask();
