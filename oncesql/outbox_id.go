@@ -41,26 +41,34 @@ func recordedWorkOf(m *oncemq.Message) *received.Work {
 	return recorded
 }
 
-// identify gives m its lineage, and a duplicate ID if it has none. work is the result of recordedWorkOf.
+// identify gives m its lineage, its cause, and a duplicate ID if it has none. work is the result of recordedWorkOf.
 func identify(ctx context.Context, tx querier, m *oncemq.Message, work *received.Work) (err error) {
 	hasID := m.DuplicateID != ""
 	lender := lenderOf(tx)
 	inInbox := lender != nil && lender.ids != nil
+	var record *recordedWork
 	if inInbox {
 		work = lender.ids.job
+	} else {
+		record, _ = memoOf(tx.Owner()).Load().(*recordedWork)
 	}
 	switch {
 	case hasID:
 	case inInbox:
 		m.DuplicateID, err = lender.ids.derive(*m)
 	default:
-		m.DuplicateID, work, err = idAfterRecord(ctx, tx, m, work)
+		m.DuplicateID, work, err = idAfterRecord(ctx, tx, record, m, work)
 	}
 	if err != nil {
 		return err
 	}
 	if !hasID {
 		annotate(m, received.InventedAnnotation, m.DuplicateID)
+	}
+	if inInbox {
+		annotate(m, received.CauseAnnotation, lender.ids.job.Cause)
+	} else if record != nil {
+		annotate(m, received.CauseAnnotation, record.entry.job.Cause)
 	}
 	setNotes(m, work.Sends(m.DuplicateID, hasID, received.NotesOf(m.Annotations)))
 	return nil

@@ -12,26 +12,25 @@ import (
 // recordedWork is the work that follows Record or RecordDelivery in a transaction of the program.
 type recordedWork struct {
 	entry *entry
-	ids   *workIDs
+	ids   *workIDs // nil unless it is the first record
 }
 
 // noteRecord lets outboxes derive IDs from a delivery that tx has recorded. That holds only for a delivery's first
 // record: a later one may be a retry or be for another database, whose equal messages must not pass for repeats.
 func noteRecord(tx querier, e *entry, place received.Place) {
-	var latest *recordedWork
+	latest := &recordedWork{entry: e}
 	if e.job.IsFirstRecord {
-		latest = &recordedWork{e, newWorkIDs(e, place, 0)}
+		latest.ids = newWorkIDs(e, place, 0)
 	}
 	memoOf(tx.Owner()).Store(latest)
 }
 
 // idAfterRecord returns a duplicate ID for a message that is added outside an inbox's function, and the work to name in
-// its lineage. copied is the result of recordedWorkOf.
+// its lineage. latest may be nil. copied is the result of recordedWorkOf.
 func idAfterRecord(
-	ctx context.Context, tx querier, m *oncemq.Message, copied *received.Work,
+	ctx context.Context, tx querier, latest *recordedWork, m *oncemq.Message, copied *received.Work,
 ) (string, *received.Work, error) {
-	latest, _ := memoOf(tx.Owner()).Load().(*recordedWork)
-	if latest == nil || (copied != nil && copied != latest.ids.job) {
+	if latest == nil || latest.ids == nil || (copied != nil && copied != latest.ids.job) {
 		return rand.Text(), copied, nil
 	}
 	id, err := latest.ids.derive(*m)

@@ -2,7 +2,10 @@ package oncesql_test
 
 import (
 	"context"
+	"crypto/sha256"
+	"database/sql"
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -85,6 +88,33 @@ func TestOnlyAnInventedIDIsMarkedAndItsPartsStaySo(t *testing.T) {
 			if marked := m.Annotations["x-opt-oncemq-invented-id"] == m.DuplicateID; marked != (id == "") {
 				t.Errorf("with the ID %q, a part has %q and %v", id, m.DuplicateID, m.Annotations)
 			}
+		}
+	}
+}
+
+func TestWhatAnInboxsWorkAddsNamesItsCause(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
+	defer cancel()
+	inbox := &oncesql.Inbox{DB: db, Consumer: "causes", Table: "causes"}
+	outbox := &oncesql.Outbox{DB: db, Table: "effects"}
+	check(errors.Join(inbox.CreateTable(ctx), outbox.CreateTable(ctx)))
+	orders := must(session.NewReceiver(ctx, "causes", nil))
+	order := func(id string) *oncemq.Delivery {
+		check(client.Send(ctx, "causes", &oncemq.Message{ID: id}))
+		return must(orders.Receive(ctx))
+	}
+	add := func(ctx context.Context, tx *sql.Tx) error { return outbox.Add(ctx, tx, &oncemq.Message{To: "effects"}) }
+	check(inbox.Handle(ctx, order("handled"), add))
+	recorded := order("recorded")
+	tx := must(db.Begin())
+	must(inbox.RecordDelivery(ctx, tx, recorded))
+	check(errors.Join(add(ctx, tx), tx.Commit()))
+	for seq, id := range []string{"handled", "recorded"} {
+		var encoded []byte
+		check(db.QueryRow("SELECT message FROM effects WHERE seq = $1", seq+1).Scan(&encoded))
+		cause := must(oncemq.ParseMessage(encoded)).Annotations["x-opt-oncemq-cause"]
+		if want := fmt.Sprintf("%.8x causes", sha256.Sum256([]byte(id))); cause != want {
+			t.Errorf("the cause of %s is %v, want %s", id, cause, want)
 		}
 	}
 }

@@ -105,13 +105,17 @@ func (s *story) tell(tree []trace.ChainStep, indent string) {
 	if step.Replay != "" {
 		s.line("", indent, "as a copy from the replay "+step.Replay)
 	}
-	if step.Commit != "" {
+	children := subtrees(tree[1:])
+	hasOutbox := slices.ContainsFunc(children, func(c []trace.ChainStep) bool { return c[0].Via == trace.ViaOutbox })
+	if step.Commit != "" && (step.Sent > 0 || !hasOutbox) {
 		s.line("", indent, transactionText(step))
 	}
 	for _, note := range step.Notes {
 		s.line("", indent, "("+note+")")
 	}
-	children := subtrees(tree[1:])
+	if hasOutbox {
+		s.line("", indent, "its handler sent through an outbox:")
+	}
 	isMove := func(child []trace.ChainStep) bool { return child[0].Via == trace.ViaMoved }
 	sent := slices.DeleteFunc(slices.Clone(children), isMove)
 	for i, child := range sent {

@@ -41,6 +41,8 @@ function rowNote(...row: string[]): string {
 export class Entry {
   readonly origin: Origin;
   readonly lineage: Lineage;
+  /** Names the message in those that its work adds to an outbox. */
+  readonly cause: string;
   /** Whether a restore may have undone an earlier attempt. */
   readonly #mayRepeat: boolean;
   readonly #id: string;
@@ -74,6 +76,7 @@ export class Entry {
     // Without an address, the row stands only for the message at its position, and so needs no hash of the body.
     const body = sentTo && `-${bodyHash(this.origin.sections)}`;
     this.#placeRow = [places, [digest(this.#id), ...this.#place].join(".") + body];
+    this.cause = `${digest(this.#id, 16)} ${here}`;
     this.origin.inboxCalls++;
     this.lineage = new Lineage(consumer, this.#id, this.origin);
     this.#mayRepeat = Boolean(this.#replay || message.redelivered || this.origin.expired || this.lineage.time);

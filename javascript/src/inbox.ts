@@ -1,4 +1,5 @@
 // An inbox in PostgreSQL, for a pool of the package pg.
+import { currentCall } from "./caller.js";
 import { type Database, type DatabasePool, guarded, type InboxConnection } from "./database.js";
 import { BadHandler, checkOptions, checkResult, describe, Reject, RetryLater, WENT_ON } from "./errors.js";
 import { consumerKeys, Entry } from "./inbox-rows.js";
@@ -82,6 +83,7 @@ export class Inbox {
   /** @internal Calls work in the open transaction of query, unless the message was handled before. */
   async once(query: Query, entry: Entry, work: () => Promise<void>): Promise<void> {
     if (!await entry.claim(query).catch(retryLater)) return;
+    noteCause(entry);
     entry.origin.working = entry.note();
     entry.origin.lineage = entry.lineage;
     try {
@@ -103,6 +105,7 @@ export class Inbox {
     const entry = this.entryOf(message, mark);
     if (!await entry.claim(query)) return false;
     await entry.closeWork();
+    noteCause(entry);
     entry.origin.recorded.push(entry.note());
     return true;
   }
@@ -128,6 +131,11 @@ export class Inbox {
       total += rowCount;
     }
   }
+}
+
+function noteCause({ cause }: Entry): void {
+  const call = currentCall();
+  if (call) call.cause = cause;
 }
 
 /** Throws the error as one that counts no failure, unless it is a Reject. */

@@ -12,6 +12,8 @@ export interface Trail {
   inboxId?: string;
   /** A duplicate ID that an outbox has given it. Our JMS factory keeps that out of copied headers. */
   inventedId?: string;
+  /** Names the message whose handler adds this one to an outbox, for traces. */
+  cause?: string;
   /** What inboxes need to know if it comes back. */
   notes: string[];
 }

@@ -1,5 +1,6 @@
 // An outbox in PostgreSQL. docs/format/sql.md describes its table, which all languages share.
 import { randomUUID } from "node:crypto";
+import { currentCall } from "./caller.js";
 import { Client } from "./client.js";
 import type { Database, DatabasePool } from "./database.js";
 import { checkOptions } from "./errors.js";
@@ -225,8 +226,9 @@ function rowOf(address: string, given: Message, passedId: string | undefined, ho
   const parts = new Parts(({ message, trail }) => {
     const notes = ids?.notesFor(id, Boolean(chosenId), trail?.notes) ?? trail?.notes ?? [];
     const inventedId = chosenId ? undefined : id;
+    const cause = ids?.entry.cause ?? currentCall()?.cause;
     // A relay sends a row to its field to. With a list of earlier addresses, the broker would store its repeats.
-    return encode({ message, to: address, trail: { ...trail, notes, via: undefined, inventedId } });
+    return encode({ message, to: address, trail: { ...trail, notes, via: undefined, inventedId, cause } });
   });
   const sections = parts.add(address, { ...given, duplicateId: id }, id);
   rows?.set(sections, address);

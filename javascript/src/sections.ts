@@ -78,6 +78,7 @@ function header({ priority = 4, ttl }: Message): Buffer[] {
 function annotations({ message, trail }: Outgoing, writer: Writer): Buffer[] {
   const received = message[ORIGIN]?.annotations;
   const kept = received && keptAnnotations(message);
+  if (trail?.cause) kept?.delete("x-opt-oncemq-cause");
   const items = kept ? [...kept.values()].flat() : [];
   const add = (name: string, value: unknown) => {
     if (value && !kept?.has(name)) items.push(symbol(name), writer.value(value));
@@ -86,6 +87,7 @@ function annotations({ message, trail }: Outgoing, writer: Writer): Buffer[] {
   add("x-opt-oncemq-inbox-id", trail?.inboxId?.startsWith(`${idOf(message)} `) && trail.inboxId);
   add("x-opt-oncemq-inbox-notes", trail?.notes.join(" "));
   add("x-opt-oncemq-invented-id", trail?.inventedId);
+  add("x-opt-oncemq-cause", trail?.cause);
   add(DELAY, whole("delay", message.delay ?? 0, 0, MAX_DELAY));
   // With these two, Python reads a datetime and a Decimal.
   add("x-opt-oncemq-datetimes", writer.hasDates || received?.["x-opt-oncemq-datetimes"]);

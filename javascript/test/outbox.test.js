@@ -1,5 +1,6 @@
 // test/guarantees/database plays the scenarios that the relays of all languages share.
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { classify, Inbox, Outbox, Reject, RetryLater } from "oncemq";
 import pg from "pg";
@@ -197,4 +198,21 @@ test("a row marks only an ID that the outbox has invented", async (t) => {
   await transact((db) => outbox.add(db, name, "x", { duplicateId: "own" }));
   const { rows } = await pool.query(`SELECT message FROM ${name} ORDER BY seq`);
   assert.deepEqual(rows.map((row) => row.message.includes("x-opt-oncemq-invented-id")), [true, false]);
+});
+
+test("what a worker adds for a message in its inbox names that as the cause", async (t) => {
+  const { client, name, inbox, outbox, pool, transact } = await setUp(t);
+  const handle = inbox.handler(pool, (db) => outbox.add(db, name, "handled"));
+  const stop = new AbortController();
+  for (const duplicateId of ["handled", "recorded"]) await client.send(name, duplicateId, { duplicateId });
+  await client.consume(name, async (tx, message) => {
+    if (message.body === "handled") return handle(tx, message);
+    await transact(async (db) => await inbox.record(db, message) && outbox.add(db, name, "recorded"));
+    stop.abort();
+  }, { signal: stop.signal });
+  await transact((db) => outbox.add(db, name, "without a cause"));
+  const { rows } = await pool.query(`SELECT message FROM ${name} ORDER BY seq`);
+  const causes = rows.map(({ message }) => new RegExp(`([0-9a-f]{16}) ${name}`).exec(message.toString())?.[1]);
+  const hash = (/** @type {string} */ id) => createHash("sha256").update(id).digest("hex").slice(0, 16);
+  assert.deepEqual(causes, [hash("handled"), hash("recorded"), undefined]);
 });

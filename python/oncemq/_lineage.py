@@ -42,6 +42,8 @@ class Work:
         self._inbox = "" if inbox is None else hash_name(inbox)
         self._queue = hash_name(here)
         self._watched = watched
+        self.cause = f"{digest(self._id, _DIGITS)} {here}"
+        """Names the message in those that the work adds to an outbox."""
         self.name = digest(f"{_NEW_WORK.sub('', self._id)} {address} {first} {call}", _DIGITS) + mark
         """Is equal in all attempts, also for a replayed copy."""
         self.is_first_record = not watched and not delivery.random_key

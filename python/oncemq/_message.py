@@ -115,6 +115,8 @@ class Message(Holder, Generic[_Body]):
     """What inboxes need to know if it comes back, as words that _identity makes."""
     _invented_id: str | None = field(default=None, repr=False, compare=False)
     """A duplicate ID that an outbox has given it. Our JMS factory keeps that out of copied headers."""
+    _cause: str = field(default="", repr=False, compare=False)
+    """Names the message whose handler adds this one to an outbox, for traces."""
     _uses: tuple[Any, ...] | None = field(default=None, repr=False, compare=False)
     """The fields of its _delivery.Arrival."""
     _unshown: tuple[Any, ...] | None = field(default=None, repr=False, compare=False)

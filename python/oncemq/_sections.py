@@ -19,6 +19,7 @@ from .types import symbol
 _VIA = symbol("x-opt-oncemq-via")
 _INBOX_ID = symbol("x-opt-oncemq-inbox-id")
 _INBOX_NOTES = symbol("x-opt-oncemq-inbox-notes")
+_CAUSE = symbol("x-opt-oncemq-cause")
 _INVENTED_ID = symbol("x-opt-oncemq-invented-id")
 _DELAY = symbol("x-opt-delivery-delay")
 _DECIMALS = symbol("x-opt-oncemq-decimals")
@@ -127,6 +128,8 @@ def _annotations(message: Message, unshown: Unshown, writer: Writer) -> bytes:
         annotations[_INBOX_ID] = message._inbox_id
     if message._inbox_notes:
         annotations[_INBOX_NOTES] = message._inbox_notes
+    if message._cause:
+        annotations[_CAUSE] = message._cause
     if message._invented_id:
         annotations[_INVENTED_ID] = message._invented_id
     if message.delay is not None and not 0 <= _seconds(message.delay) < math.inf:

@@ -8,7 +8,8 @@ import (
 
 // The names of this file's types are part of the OpenAPI document.
 
-// Chain tells what happened to the messages that have one ID, and to those that transactions link to them.
+// Chain tells what happened to the messages that have one ID, and to those that transactions and outboxes link to
+// them.
 type Chain struct {
 	// Steps is a forest in reading order. The parent of a step is the last one before it with a lower Depth. For a
 	// text, it lists the messages that contain it, the newest first.
@@ -53,8 +54,9 @@ type HistoryReach struct {
 
 // These are the values of ChainStep.Via.
 const (
-	ViaSent  = "sent"
-	ViaMoved = "moved"
+	ViaSent   = "sent"
+	ViaMoved  = "moved"
+	ViaOutbox = "outbox"
 )
 
 // These are the values of ChainStep.Relation.
@@ -66,9 +68,9 @@ const (
 // ChainStep is the stay of one message in one queue or topic.
 type ChainStep struct {
 	Depth int `json:"depth"`
-	// Via is ViaSent if the parent's transaction sent the message, and ViaMoved if the parent is the same message in
-	// an earlier queue. It is absent at depth 0. Unseen counts the stays between the two that were not found. They ended
-	// with the message's last deaths.
+	// Via is ViaSent if the parent's transaction sent the message, ViaOutbox if its handler did through an outbox, and
+	// ViaMoved if the parent is the same message in an earlier queue. It is absent at depth 0. Unseen counts the stays
+	// between the two that were not found. They ended with the message's last deaths.
 	Via    string `json:"via,omitempty"`
 	Unseen int    `json:"unseen,omitempty"`
 	// Relation compares a step at depth 0 with the earlier ones that have its message ID. It is RelationSame if one is

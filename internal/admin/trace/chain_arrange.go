@@ -39,6 +39,7 @@ func arrangeChain(nodes []*chainNode, coverage *Chain) []ChainStep {
 			sender.adopt(n, ViaSent)
 		}
 	}
+	linkCauses(nodes)
 	for _, n := range nodes {
 		n.explainTransactions(carriers, coverage)
 		n.explainMove(coverage)
@@ -46,8 +47,9 @@ func arrangeChain(nodes []*chainNode, coverage *Chain) []ChainStep {
 	var steps, aside []*chainNode
 	for _, n := range nodes {
 		onlyInBatch := n.Match == "" && len(n.children) == 0 && n.Sent > 0 && carriers[n.Commit] != n
+		passedOver := n.Match == "" && len(n.children) == 0 && slices.ContainsFunc(nodes, n.isPassedOverFor)
 		switch sibling := slices.IndexFunc(nodes, n.sentWith); {
-		case n.parent != nil || onlyInBatch:
+		case n.parent != nil || onlyInBatch || passedOver:
 		case !n.found.Earlier && sibling >= 0:
 			n.Origin = "sent by the same transaction as " + nodes[sibling].Message.Label()
 			aside = n.appendTree(aside, 0)
@@ -81,6 +83,11 @@ func (n *chainNode) relationTo(earlier []*chainNode) string {
 		return RelationCopy
 	}
 	return ""
+}
+
+// isPassedOverFor reports whether n has the ID and the address of the cause of another, which has a better parent.
+func (n *chainNode) isPassedOverFor(other *chainNode) bool {
+	return other.Via == ViaOutbox && other.found.cause == n.found.asCause
 }
 
 // sentWith reports whether one transaction sent n and another message that led to a match.
@@ -167,6 +174,8 @@ func (n *chainNode) explainTransactions(carriers map[string]*chainNode, coverage
 	}
 	if n.parent == nil && n.SentBy != "" && n.found.Earlier {
 		n.Origin = "a transaction sent it, but what that consumed was not found: " + why
+	} else if n.parent == nil && n.found.cause != "" && n.found.Earlier {
+		n.Origin = "a handler of " + n.found.cause.address() + " sent it, but the message that caused it was not found: " + why
 	}
 	switch carrier := carriers[n.Commit]; {
 	case carrier == nil:

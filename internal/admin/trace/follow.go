@@ -25,13 +25,14 @@ type transaction struct {
 	consumed, sent int
 }
 
-// examine adds a message to the result if it has the ID, or belongs to a transaction that is followed.
+// examine adds a message to the result if it has the ID, or if a transaction or a cause that is followed leads to it.
 func (s *search) examine(x *state.Searchable, position uint64, head, note []byte) {
 	sentBy, commit := forward.Commits(note)
 	sender, consumer := s.transactions[sentBy], s.transactions[commit]
 	match := s.ID.match(head)
 	at := location{x.Incarnation, position}
-	unrelated := match == "" && sender == nil && consumer == nil
+	linked := s.causes.counterOf(head, x.Name)
+	unrelated := match == "" && sender == nil && consumer == nil && linked == nil
 	if unrelated || s.taken[at] {
 		return
 	}
@@ -40,7 +41,7 @@ func (s *search) examine(x *state.Searchable, position uint64, head, note []byte
 		return
 	}
 	full := len(s.taken) == s.MaxSteps || s.headBytes >= maxHeadBytes
-	if full || (match == "" && !s.takeShare(sender, consumer)) {
+	if full || (match == "" && !s.takeShare(sender, consumer, linked)) {
 		s.result.Truncated = true
 		s.result.MoreMatches = s.result.MoreMatches || match != ""
 		return
@@ -48,18 +49,21 @@ func (s *search) examine(x *state.Searchable, position uint64, head, note []byte
 	s.taken[at] = true
 	s.headBytes += len(head)
 	step := &Step{Address: x.Name, Incarnation: x.Incarnation, Head: bytes.Clone(head), Record: record, Match: match}
-	step.position = position
+	step.position, step.asCause = position, causeFor(head, x.Name)
+	step.cause, _ = causeIn(head)
 	s.result.Steps = append(s.result.Steps, step)
 }
 
-// takeShare counts a message against one of its transactions, so that one large batch cannot fill the result. It
-// returns false if neither has room. Either may be nil.
-func (s *search) takeShare(sender, consumer *transaction) bool {
+// takeShare counts a message against one of its transactions or its link through an outbox, so that one large batch
+// cannot fill the result. It returns false if none has room. Each may be nil.
+func (s *search) takeShare(sender, consumer *transaction, linked *int) bool {
 	switch share := max(1, s.MaxSteps/10); {
 	case sender != nil && sender.sent < share:
 		sender.sent++
 	case consumer != nil && consumer.consumed < share:
 		consumer.consumed++
+	case linked != nil && *linked < share:
+		*linked++
 	default:
 		return false
 	}
@@ -70,18 +74,22 @@ func (s *search) takeShare(sender, consumer *transaction) bool {
 // turns round, because batches would then connect every message with every other.
 func (s *search) follow() {
 	s.fresh = s.fresh[:0]
+	clear(s.causes.freshSums)
+	clear(s.causes.freshAddresses)
 	for changed := true; changed; {
 		changed = false
 		for _, x := range s.result.Steps {
 			sender, consumer := s.transactions[x.Record.SentBy], s.transactions[x.Record.Commit]
-			ledToMatch := consumer != nil && consumer.earlier
+			ledToMatch := (consumer != nil && consumer.earlier) || s.causes.named[x.asCause] != nil
 			if !x.Earlier && (x.Match != "" || ledToMatch) {
 				x.Earlier, changed = true, true
 				s.transaction(x.Record.SentBy).earlier = true
+				s.causes.followBackwards(x.cause)
 			}
-			cameOfMatch := sender != nil && sender.later
+			cameOfMatch := (sender != nil && sender.later) || s.causes.sent[x.cause] != nil
 			if !x.Later && (x.Match != "" || cameOfMatch) {
 				x.Later, changed = true, true
+				s.causes.followForwards(x.asCause)
 				if x.Record.Sent > 0 { // otherwise the rest of its batch is no part of the story
 					s.transaction(x.Record.Commit).later = true
 				}

@@ -25,11 +25,12 @@ type scan struct {
 	blocks []block
 }
 
-// block summarizes consecutive messages by the commits that sent and consumed them.
+// block summarizes consecutive messages by the commits that sent and consumed them, and the causes that they name.
 type block struct {
 	state.Span
 	messages       int
 	sent, consumed commitRange
+	causes         []uint32 // their sums
 }
 
 // commitRange includes both of its ends. The zero value is empty.
@@ -48,7 +49,7 @@ func (r commitRange) includesAny(sorted []uint64) bool {
 }
 
 // add summarizes the next message.
-func (sc *scan) add(position uint64, note []byte) {
+func (sc *scan) add(position uint64, head, note []byte) {
 	if n := len(sc.blocks); n == 0 || sc.blocks[n-1].messages == blockMessages {
 		sc.blocks = append(sc.blocks, block{Span: state.Span{From: position}})
 	}
@@ -58,6 +59,9 @@ func (sc *scan) add(position uint64, note []byte) {
 	sentBy, commit := forward.Commits(note)
 	b.sent.add(sentBy)
 	b.consumed.add(commit)
+	if c, _ := causeIn(head); c != "" {
+		b.causes = append(b.causes, c.sum())
+	}
 }
 
 // scanPrepared looks for the ID among the sends of prepared transactions.
@@ -118,7 +122,7 @@ func (s *search) scanAll(ctx context.Context, histories bool) error {
 	return nil
 }
 
-// scanSpan reads the blocks that may have a fresh commit, and then the messages that it has not read before.
+// scanSpan reads the blocks that may have a fresh commit or cause, and then the messages that it has not read before.
 func (s *search) scanSpan(ctx context.Context, x *state.Searchable, span state.Span) error {
 	key := scanKey{x.Incarnation, span.Priority()}
 	sc := s.scans[key]
@@ -134,7 +138,7 @@ func (s *search) scanSpan(ctx context.Context, x *state.Searchable, span state.S
 		return nil
 	}
 	for _, b := range sc.blocks {
-		if b.sent.includesAny(s.fresh) || b.consumed.includesAny(s.fresh) {
+		if b.sent.includesAny(s.fresh) || b.consumed.includesAny(s.fresh) || s.causes.mayBeIn(&b, x.Name) {
 			if err := s.read(ctx, x.Incarnation, b.Span, examine); err != nil {
 				return err
 			}
@@ -146,7 +150,7 @@ func (s *search) scanSpan(ctx context.Context, x *state.Searchable, span state.S
 	err := s.read(ctx, x.Incarnation, span, func(position uint64, head, note []byte) error {
 		unread--
 		s.result.Searched++
-		sc.add(position, note)
+		sc.add(position, head, note)
 		if x.IsHistory && !s.hidden[x.Name] && !x.Records.Allows(new(forward.DecodeRecord(note))) {
 			s.hidden[x.Name] = true
 		}

@@ -1,9 +1,9 @@
-// Package trace finds the messages that have an ID, and those that transactions link to them, or the messages that
-// contain a text. It searches one node's replica: queues, topics and their histories.
+// Package trace finds the messages that have an ID, and those that transactions and outboxes link to them, or the
+// messages that contain a text. It searches one node's replica: queues, topics and their histories.
 //
 // There is no index, because every send would pay for it. A search reads the head of each stored message once, and
 // notes the range of commits in each block of messages. To follow a transaction, it reads only the blocks whose range
-// includes that commit.
+// includes that commit. A block also notes the causes that its messages name.
 //
 // The broker goes on meanwhile. A message only ever moves to a new position at the end of an address, so the search
 // reads those ends again, in rounds, until a round finds nothing new and no message can have escaped it.
@@ -71,6 +71,8 @@ type Step struct {
 
 	position uint64
 	arrived  int64 // set in a search for text
+	// cause is the one that it names, or empty. Others name it by asCause.
+	cause, asCause cause
 }
 
 // Result is what a search has found.
@@ -121,6 +123,7 @@ type search struct {
 	headBytes    int                     // the size of the heads of those that were taken
 	transactions map[uint64]*transaction // those that are followed, by commit
 	fresh        []uint64                // the sorted commits that this round follows for the first time
+	causes       *causes
 }
 
 // Search runs a query. Its errors are those of the replica, Query.Pace and Query.Wait.
@@ -128,7 +131,7 @@ func Search(ctx context.Context, replica Replica, q Query) (Result, error) {
 	s := &search{
 		Query: q, replica: replica, heads: replica.Heads(), scans: map[scanKey]*scan{},
 		histories: map[string]state.HistoryInfo{}, denied: map[string]bool{}, hidden: map[string]bool{},
-		taken: map[location]bool{}, transactions: map[uint64]*transaction{},
+		taken: map[location]bool{}, transactions: map[uint64]*transaction{}, causes: newCauses(),
 	}
 	s.result.IsList = q.Text != nil
 	// These come first, so that one which is committed meanwhile is found in its queue.
@@ -163,7 +166,7 @@ func Search(ctx context.Context, replica Replica, q Query) (Result, error) {
 // round reads the histories last. A message that leaves its queue before it is read or located there is then
 // found in that queue's history. escaped is true if one may have gone on to another address unseen.
 func (s *search) round(ctx context.Context) (escaped bool, err error) {
-	s.mayMiss = len(s.fresh) > 0
+	s.mayMiss = len(s.fresh)+len(s.causes.freshSums)+len(s.causes.freshAddresses) > 0
 	var before uint64
 	if err := s.replica.ReadStale(ctx, func(v *state.View) { before = v.Forwards() }); err != nil {
 		return false, err

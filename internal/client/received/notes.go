@@ -8,6 +8,12 @@ import (
 // NotesAnnotation has what inboxes need to know if a message that a program has sent on comes back.
 const NotesAnnotation = "x-opt-oncemq-inbox-notes"
 
+// CauseAnnotation names the message for which an inbox's work has added this one to an outbox. Only traces read it.
+const CauseAnnotation = "x-opt-oncemq-cause"
+
+// Cause returns the value of CauseAnnotation for a message with that InboxID, which was received from that queue.
+func Cause(id, queue string) string { return Hash(id, 16) + " " + queue }
+
 // InventedAnnotation repeats a duplicate ID that no program has chosen. Our JMS factory keeps such an ID out of the
 // headers that frameworks copy to each part of a message.
 const InventedAnnotation = "x-opt-oncemq-invented-id"

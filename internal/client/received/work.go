@@ -39,6 +39,8 @@ type Lineage struct {
 type Work struct {
 	// Name is equal in all attempts, also for a replayed copy.
 	Name string
+	// Cause is the CauseAnnotation of what the work sends through an outbox.
+	Cause string
 	// Lineage is that of the message. It is zero unless the message comes from this inbox or queue.
 	Lineage Lineage
 	// MayRepeat is set if a restore may have undone an earlier attempt.
@@ -62,6 +64,7 @@ func (u *Uses) NewWork(inbox, id string, call int) *Work {
 	mark := newWorkMark.FindString(id)
 	name := fmt.Sprintf("%s %s %s %d", newWorkMark.ReplaceAllString(id, ""), p.Address, p.First, call)
 	w := &Work{Name: Hash(name, nameDigits) + mark, id: id, inbox: HashName(inbox), queue: HashName(p.Here)}
+	w.Cause = Cause(id, p.Here)
 	w.Lineage = w.readLineage(p.Notes)
 	w.MayRepeat = p.Replay != "" || p.Redelivered || p.Expired || len(w.Lineage.Steps) > 0
 	return w

@@ -22,7 +22,7 @@ from ._outbox_claim import Claim
 from ._outbox_id import default_id, with_lineage
 from ._outbox_insert import NewRow, insert, split
 from ._outbox_parts import replace_rivals
-from ._outbox_recorded import identify_after_record
+from ._outbox_recorded import cause_in, identify_after_record
 from ._outbox_schema import OutboxTable
 from ._outbox_status import OutboxStatus, read_status
 from ._relay import Relay
@@ -221,6 +221,8 @@ async def _make_row(
     if not own_id:
         message = await identify_after_record(database.db, database, address, given) or message
         message = replace(message, _invented_id=message.duplicate_id)
+    if cause := cause_in(database.db):
+        message = replace(message, _cause=cause)
     sections = encode(address, message)
     if part:
         await replace_rivals(database, part)

@@ -65,6 +65,12 @@ def default_id(address: str, message: Message) -> str:
     return derive_id(work, added, address, message)
 
 
+def running_work() -> Work | None:
+    """Return the work of the inbox's function that is running, if any."""
+    running = _running.get()
+    return running[2] if running else None
+
+
 def is_in_function() -> bool:
     """Return whether default_id derives its IDs."""
     return _running.get() is not None

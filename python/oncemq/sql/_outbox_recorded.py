@@ -10,7 +10,7 @@ from .._lineage import sent_by
 from .._message import Message
 from ._database import Database, Dialect
 from ._ledger import Entry
-from ._outbox_id import derive_id, is_in_function
+from ._outbox_id import derive_id, is_in_function, running_work
 
 
 class _Record(NamedTuple):
@@ -29,16 +29,28 @@ def note_record(db: object, entry: Entry, is_new: bool) -> None:
     That holds only for a message's first record. A later one may be a retry or be for another database, whose equal
     messages must not pass for repeats.
     """
-    if is_new and entry.work and entry.work.is_first_record and entry.delivery:
+    if is_new and entry.work and entry.delivery:
         _latest.set(_Record(id(db), entry, entry.delivery, Counter()))
     else:
         _latest.set(None)
 
 
+def _record_in(db: object) -> _Record | None:
+    record = _latest.get()
+    return record if record and record.db_id == id(db) and not record.delivery.tx_sends.ended else None
+
+
+def cause_in(db: object) -> str:
+    """Return the cause of a message that is added to db now, which is empty outside an inbox's work."""
+    record = _record_in(db)
+    work = running_work() or (record.entry.work if record else None)
+    return work.cause if work else ""
+
+
 async def identify_after_record(db: object, database: Database, address: str, message: Message) -> Message | None:
     """Return the message with a derived ID and its lineage, or None unless it belongs to recorded work."""
-    record = _latest.get()
-    if not record or record.db_id != id(db) or record.delivery.tx_sends.ended or is_in_function():
+    record = _record_in(db)
+    if not (record and record.entry.work and record.entry.work.is_first_record) or is_in_function():
         return None
     delivery = delivery_of(message)
     copied = delivery.recorded_work if delivery else None

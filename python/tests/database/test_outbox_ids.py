@@ -1,5 +1,6 @@
 """The duplicate IDs that an outbox derives from a received message. Equal IDs make the broker skip a message."""
 
+import hashlib
 import pickle
 from dataclasses import replace
 
@@ -121,3 +122,15 @@ def test_only_an_invented_id_is_marked_and_its_parts_stay_so(site, client):
         for _ in "ab":
             part = tx.receive(site.queue + ".parts", timeout=600)
             assert part.duplicate_id == part._invented_id
+
+
+@pytest.mark.parametrize("records", [False, True])
+def test_what_the_work_adds_names_its_cause(site, client, records):
+    client.send(site.queue, "1", duplicate_id="order-1")
+    with client.transaction() as tx:
+        work_in_an_empty_inbox(site, tx.receive(site.queue, timeout=600), records)
+    with site.transaction() as db:
+        site.outbox.add(db, "out", "without a cause")
+    cause = f"{hashlib.sha256(b'order-1').hexdigest()[:16]} {site.queue}".encode()
+    rows = site.ask("SELECT message FROM oncemq_outbox ORDER BY seq")
+    assert [cause in bytes(each) for each in rows] == [True, True, False]

@@ -109,6 +109,9 @@ function transaction(step) {
       h("strong", {}, `sent ${count(step.sent, "message")}`)), transactionID(step)));
 }
 
+const outbox = () => h("div", { class: "joint" }, h("span", { class: "sign" }, icon("transactions")),
+  h("p", {}, "Its handler ", h("strong", {}, "sent through an outbox")));
+
 /**
  * Splits steps before each one that is as deep as the first.
  * @param {API.ChainStep[]} steps
@@ -129,6 +132,7 @@ function tree([step, ...rest], links) {
   const gaps = (step.notes ?? []).map((note) => h("li", {}, h("p", { class: "gap" }, sentence(note))));
   const below = [...children, ...gaps];
   const own = h("li", {}, box(step, links), step.sent > 0 && transaction(step),
+    subtrees(rest).some(([child]) => child.via === "outbox") && outbox(),
     below.length > 0 && h("ul", { class: below.length > 1 ? "fork" : "straight" }, below));
   if (!step.origin) return own;
   return h("li", {}, h("p", { class: "gap" }, sentence(step.origin)), h("ul", { class: "straight" }, own));

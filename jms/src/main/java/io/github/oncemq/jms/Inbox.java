@@ -122,7 +122,8 @@ public final class Inbox {
     /**
      * Returns a function that derives the IDs of the messages that the work for a received message sends. If the
      * database is restored and the work is done again, equal messages then count as repeats. A message keeps a
-     * duplicate ID of its own. It gets a random one unless the received message came through our factory.
+     * duplicate ID of its own. It gets a random one unless the received message came through our factory. The
+     * function also names the received message as the cause, which {@code oncemq trace} follows.
      *
      * <p>Get a new function for each transaction in which {@link #record} has returned true. Pass it each complete
      * message that you then add to an outbox in that transaction. It is not safe for use by several threads.

@@ -44,6 +44,7 @@ public final class OutboxMessage {
     String group = "";
     String duplicateId;
     String derivedId; // it replaces a random one
+    String cause; // it names the message whose handler sends this one, for traces
     private final Header header = new Header();
     private final Map<Symbol, Object> annotations = new LinkedHashMap<>();
     private final Properties fields = new Properties();
@@ -228,6 +229,9 @@ public final class OutboxMessage {
         Map<String, Object> allProperties = new LinkedHashMap<>(properties);
         allProperties.put(Identity.DUPLICATE_ID, id);
         Map<Symbol, Object> allAnnotations = new LinkedHashMap<>(annotations);
+        if (cause != null) {
+            allAnnotations.put(Symbol.valueOf("x-opt-oncemq-cause"), cause);
+        }
         if (!id.equals(duplicateId)) {
             allAnnotations.put(Symbol.valueOf(InventedId.MARK), id);
         }

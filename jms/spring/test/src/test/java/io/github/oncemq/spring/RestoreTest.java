@@ -4,12 +4,17 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.github.oncemq.junit.OncemqCluster;
 import jakarta.jms.Message;
+import java.nio.charset.StandardCharsets;
+import java.security.MessageDigest;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Enumeration;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.apache.qpid.jms.message.JmsMessage;
+import org.apache.qpid.jms.provider.amqp.message.AmqpJmsMessageFacade;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.springframework.beans.factory.annotation.Autowired;
@@ -66,6 +71,7 @@ class RestoreTest {
         jdbc = context.getBean(JdbcTemplate.class);
         jms = context.getBean(JmsTemplate.class);
         order("order-1");
+        Nodes.await(() -> CLUSTER.depth("orders") == 0); // so that its lines come first
         order("order-2");
         assertThat(depthsAfter(2)).as("equal lines and equal orders").containsExactly(6L, 2L, 2L);
 
@@ -80,6 +86,10 @@ class RestoreTest {
         assertThat(depthsAfter(8)).as("new work").containsExactly(12L, 6L, 8L);
 
         Message line = jms.receive("lines");
+        var facade = (AmqpJmsMessageFacade) ((JmsMessage) line).getFacade();
+        byte[] hash = MessageDigest.getInstance("SHA-256").digest("order-1".getBytes(StandardCharsets.UTF_8));
+        assertThat(facade.getTracingAnnotation("x-opt-oncemq-cause"))
+                .isEqualTo(HexFormat.of().formatHex(hash, 0, 8) + " orders");
         assertThat(line.getStringProperty(OutboxMessages.DUPLICATE_ID)).isNotEmpty();
         List<Object> listed = new ArrayList<>(Collections.list((Enumeration<?>) line.getPropertyNames()));
         assertThat(listed).as("what the next splitter copies").doesNotContain(OutboxMessages.DUPLICATE_ID);
