@@ -158,13 +158,13 @@ test("a commit wakes the relay, whose polls are one statement each", ofPg, async
 test("a send that waits fails the statement or the commit that carries it, with a known outcome", ofPg, async (t) => {
   const { service, name, admin, run, book, nest, booked, count, place } = await setUp(t);
   await place(name);
-  await refuse(admin, "bad");
+  await refuse(admin, "wrong");
   /** @type {((tx: any) => unknown)[]} */
   const followers = [() => {}, (tx) => book(tx, "b"), (tx) => run(tx, "SELECT 1"), (tx) => nest(tx, async () => {})];
   for (const follow of followers) {
     await assert.rejects(service.transaction(async (tx) => {
       await book(tx, "a");
-      await service.send(tx, name, "bad");
+      await service.send(tx, name, "wrong");
       await follow(tx);
     }), isRefusal);
   }
@@ -176,11 +176,11 @@ test("a send that waits fails the statement or the commit that carries it, with 
 test("a savepoint recovers from a refused send, and keeps an earlier one", async (t) => {
   const { service, name, admin, run, count, place } = await setUp(t);
   await place(name);
-  await refuse(admin, "bad");
+  await refuse(admin, "wrong");
   await service.transaction(async (tx) => {
     await service.send(tx, name, "good");
     await run(tx, "SAVEPOINT s");
-    await assert.rejects(service.send(tx, name, "bad"), isRefusal);
+    await assert.rejects(service.send(tx, name, "wrong"), isRefusal);
     await run(tx, "ROLLBACK TO s");
   });
   assert.equal(await count("oncemq.outbox"), 2);
