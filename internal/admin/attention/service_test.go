@@ -13,7 +13,7 @@ import (
 
 // This file adds a service to a workload: its sends go through an outbox, and its instances run relays.
 
-const misspelt = "wrok"
+const misspelt = "works"
 
 // service has the outbox's rows by address, in their order.
 type service struct {
@@ -84,7 +84,8 @@ func (w *workload) runRelays() {
 		return
 	}
 	sends := map[string]func() bool{w.name: w.sendOne, misspelt: func() bool {
-		return w.do(&command.Send{Conn: w.conn, Link: 9999, Request: 1, Address: misspelt, Message: body(1)})[0].Refusal == nil
+		send := &command.Send{Conn: w.conn, Link: 9999, Request: 1, Address: misspelt, Message: body(1)}
+		return w.do(send)[0].Refusal == nil
 	}}
 	var lines []string
 	for _, address := range []string{w.name, misspelt} {

@@ -233,7 +233,8 @@ func (w *workload) startWorker(l *ledger) {
 		func(*entry) bool { return false }, func(*entry) bool { return false }, func(*entry) bool { return false },
 		func(e *entry) bool { return e.group == "0" }, func(*entry) bool { return true })
 	failed := command.Disposition{Outcome: command.Modified, Failed: true}
-	x.failure = pick(w, failed, failed, command.Disposition{Outcome: command.Released}, retryLater(0), retryLater(5*second))
+	released := command.Disposition{Outcome: command.Released}
+	x.failure = pick(w, failed, failed, released, retryLater(0), retryLater(5*second))
 	open := command.LinkOpen{Address: w.name, Filter: w.filter(l.selectsEU || (!w.topic && w.oneIn(6)))}
 	if w.topic {
 		open.Routing = command.Multicast

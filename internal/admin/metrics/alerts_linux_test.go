@@ -56,6 +56,7 @@ func TestEveryKindOfEntryRaisesAnAlertInTime(t *testing.T) {
 	kinds := problemKinds(t)
 	headStart := map[state.ProblemKind]uint64{state.ProblemPaused: 41} // in minutes
 	values := map[string][]string{}
+	sample := regexp.MustCompile(`(?m)^(oncemq_(?:attention|stall|outbox).*) (.+)$`)
 	for minute := range uint64(minutes) {
 		problems := []state.Problem{problem(state.ProblemBehind, "stopped", 60*minute, 60*minute)}
 		problems = append(problems, problem(state.ProblemPaused, "short pause", 60*(minute+38), 0))
@@ -63,7 +64,7 @@ func TestEveryKindOfEntryRaisesAnAlertInTime(t *testing.T) {
 			problems = append(problems, problem(kind, string(kind), 60*(minute+headStart[kind]), 0))
 		}
 		text := scrapeProblems(t, problems...)
-		for _, m := range regexp.MustCompile(`(?m)^(oncemq_(?:attention|stall|outbox).*) (.+)$`).FindAllStringSubmatch(text, -1) {
+		for _, m := range sample.FindAllStringSubmatch(text, -1) {
 			if values[m[1]] == nil {
 				values[m[1]] = strings.Fields(strings.Repeat("_ ", minutes))
 			}
