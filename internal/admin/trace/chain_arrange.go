@@ -175,7 +175,7 @@ func (n *chainNode) explainTransactions(carriers map[string]*chainNode, coverage
 	if n.parent == nil && n.SentBy != "" && n.found.Earlier {
 		n.Origin = "a transaction sent it, but what that consumed was not found: " + why
 	} else if n.parent == nil && n.found.cause != "" && n.found.Earlier {
-		n.Origin = "a handler of " + n.found.cause.address() + " sent it, but the message that caused it was not found: " + why
+		n.Origin = "a handler of " + n.found.cause.address() + " sent it, but its cause was not found: " + why
 	}
 	switch carrier := carriers[n.Commit]; {
 	case carrier == nil:
