@@ -103,7 +103,9 @@ func TestWhatAnInboxsWorkAddsNamesItsCause(t *testing.T) {
 		check(client.Send(ctx, "causes", &oncemq.Message{ID: id}))
 		return must(orders.Receive(ctx))
 	}
-	add := func(ctx context.Context, tx *sql.Tx) error { return outbox.Add(ctx, tx, &oncemq.Message{To: "effects"}) }
+	add := func(ctx context.Context, tx *sql.Tx) error {
+		return outbox.Add(ctx, tx, &oncemq.Message{To: "effects"})
+	}
 	check(inbox.Handle(ctx, order("handled"), add))
 	recorded := order("recorded")
 	tx := must(db.Begin())
