@@ -157,8 +157,8 @@ func TestEveryPromiseNamesTestsThatExist(t *testing.T) {
 		promises[row[1]] = true
 		wantTestsIn(t, row[0])
 	}
-	if len(promises) != 9+26+1 {
-		t.Errorf("%d promises, want S1 to S9, C1 to C17, C19, C21 to C24, C30 to C33 and the limits", len(promises))
+	if len(promises) != 9+27+1 {
+		t.Errorf("%d promises, want S1 to S9, C1 to C17, C19, C21 to C24, C30 to C34 and the limits", len(promises))
 	}
 }
 
