@@ -28,7 +28,9 @@ function fieldsOf(s) {
       name: "cron", label: "Times", required: true, half: true, value: s?.cron, placeholder: "30 2 * * MON-FRI",
       hint: "Minute, hour, day, month and weekday.",
     },
-    { name: "zone", label: "Time zone", half: true, value: s?.zone, placeholder: "UTC", hint: "Such as Europe/Berlin." },
+    {
+      name: "zone", label: "Time zone", half: true, value: s?.zone, placeholder: "UTC", hint: "Such as Europe/Berlin.",
+    },
     { name: "body", label: "Body", rows: 3, value: s?.body, placeholder: "{}" },
     { name: "properties", label: "Properties", rows: 2, value: propertiesOf(s), hint: "One name=value on each line." },
   ];
@@ -130,6 +132,18 @@ function askRemove(s) {
 }
 
 /** @param {API.Schedule} s */
+function targetOf(s) {
+  return h("div", { class: "stack" }, name(s.to, href(["queues", s.to])),
+    s.owner && h("small", {}, name(`as ${s.owner}`)));
+}
+
+/** @param {API.Schedule} s */
+function runsOf(s) {
+  return h("div", { class: "stack" }, h("span", {}, moment(s.next_run) || muted("none")),
+    h("small", {}, s.last_run ? `last ${moment(s.last_run)}` : "no run so far"));
+}
+
+/** @param {API.Schedule} s */
 function stateOf(s) {
   return h("div", { class: "stack" }, badge(s.state, (s.cause && "warning") || (s.state === "active" ? "ok" : "info")),
     s.cause && h("small", {}, sentence(s.cause)), s.unsent > 0 && h("small", {}, count(s.unsent, "unsent time")));
@@ -148,15 +162,11 @@ function buttons(s) {
 
 /** @type {import("../ui/table.js").Column<API.Schedule>[]} */
 const columns = [
-  {
-    title: "Name", sort: "name",
-    cell: (s) => h("div", { class: "stack" }, name(s.name), s.owner && h("small", {}, name(`owner: ${s.owner}`))),
-  },
+  { title: "Name", sort: "name", cell: (s) => name(s.name) },
+  { title: "To", sort: "to", cell: targetOf },
   { title: "State", sort: "state", wraps: true, cell: stateOf },
   { title: "Times", cell: (s) => h("div", { class: "stack" }, mono(s.cron), h("small", {}, s.zone)) },
-  { title: "To", sort: "to", cell: (s) => name(s.to, href(["queues", s.to])) },
-  { title: "Last run", sort: "last_run", minor: true, cell: (s) => moment(s.last_run) || muted("never") },
-  { title: "Next run", sort: "next_run", cell: (s) => moment(s.next_run) || muted("none") },
+  { title: "Next run", sort: "next_run", cell: runsOf },
   { title: "", cell: buttons },
 ];
 
