@@ -26,8 +26,10 @@ type crontab struct {
 	byName         map[string]*cronJob
 	order, blocked compact.Sorted[*cronJob]
 	byOwner        compact.Groups[string, *cronJob]
-	wakes          compact.Sorted[cronWake] // of those that are not paused
-	bytes          uint64                   // memory cost
+	// A schedule that is not paused waits in one of these: for its next due time on the wall clock, or for a retry in
+	// steady time. That goes on while a wrong clock makes the other stand still.
+	wakes, retries compact.Sorted[cronWake]
+	bytes          uint64 // memory cost
 
 	dirty []*cronJob
 }
@@ -42,7 +44,7 @@ const (
 type cronJob struct {
 	ScheduleInfo
 	definition, status persistence
-	retryAt            int64 // when a failed send is tried again, or 0
+	retryAt            int64 // the steady time at which a failed send is tried again, or 0
 	cost               uint64
 }
 
@@ -117,28 +119,45 @@ func (v *View) BlockedSchedulesPage(p Page, _ int64) ([]ScheduleInfo, int) {
 // SchedulesOwnedBy counts the schedules of a user, who need not exist.
 func (v *View) SchedulesOwnedBy(user string) int { return v.crontab.byOwner.Of(user).Len() }
 
-// DueSchedules returns up to limit schedules that wait for a command.ScheduleAdvance as of the last entry, those that
-// have waited longest first.
+// DueSchedules returns up to limit schedules that wait for a command.ScheduleAdvance as of the last entry. Retries come
+// last, so that they delay no other schedule.
 func (v *View) DueSchedules(limit int) (due []ScheduleInfo) {
-	for w := range v.crontab.wakes.From(0) {
-		if w.at > v.cluster.wall.now || len(due) == limit {
-			break
+	add := func(list *compact.Sorted[cronWake], now int64) {
+		for w := range list.From(0) {
+			if w.at > now || len(due) == limit {
+				return
+			}
+			due = append(due, w.job.ScheduleInfo)
 		}
-		due = append(due, w.job.ScheduleInfo)
 	}
+	add(&v.crontab.wakes, v.cluster.wall.now)
+	add(&v.crontab.retries, v.cluster.wall.steady())
 	return due
 }
 
 // nextWake returns the wall-clock time at which an entry must make a schedule due. It is Never while one is due,
-// because a tick would not help that.
+// because the leader's command for that is such an entry.
 func (ct *crontab) nextWake() int64 {
-	for w := range ct.wakes.From(0) {
-		if w.at <= ct.cluster.wall.now {
-			break
-		}
+	next := min(firstWake(&ct.wakes), ct.cluster.wall.fromSteady(firstWake(&ct.retries)))
+	if next <= ct.cluster.wall.now {
+		return Never
+	}
+	return next
+}
+
+func firstWake(list *compact.Sorted[cronWake]) int64 {
+	for w := range list.From(0) {
 		return w.at
 	}
 	return Never
+}
+
+// listOf returns the list in which a schedule waits.
+func (ct *crontab) listOf(j *cronJob) *compact.Sorted[cronWake] {
+	if j.retryAt != 0 {
+		return &ct.retries
+	}
+	return &ct.wakes
 }
 
 // define adds a schedule, or replaces the definition of the one with that name. The caller must list it afterwards.
@@ -169,7 +188,7 @@ func (ct *crontab) unlink(j *cronJob) {
 // list adds a schedule to the lists that depend on its status, and unlist takes it out of them.
 func (ct *crontab) list(j *cronJob) {
 	if !j.Paused || mutant.On(mutant.PausedScheduleRuns) {
-		ct.wakes.Add(j.wake())
+		ct.listOf(j).Add(j.wake())
 	}
 	if j.Cause() != "" {
 		ct.blocked.Add(j)
@@ -177,7 +196,7 @@ func (ct *crontab) list(j *cronJob) {
 }
 
 func (ct *crontab) unlist(j *cronJob) {
-	ct.wakes.Remove(j.wake())
+	ct.listOf(j).Remove(j.wake())
 	ct.blocked.Remove(j)
 }
 
@@ -213,7 +232,7 @@ func (ct *crontab) put(want command.Schedule) {
 		ct.define(want)
 		j.definition.marked = true
 		j.retryAt = 0
-		j.hurry(ct.cluster.wall.now)
+		ct.hurry(j)
 	})
 }
 
@@ -228,9 +247,9 @@ func (j *cronJob) restartAt(now int64) {
 }
 
 // hurry has the leader try at once what has failed, or is unsent.
-func (j *cronJob) hurry(now int64) {
+func (ct *crontab) hurry(j *cronJob) {
 	if j.Unsent > 0 || j.Failure != "" {
-		j.retryAt = now
+		j.retryAt = ct.cluster.wall.steady()
 	}
 }
 
@@ -241,7 +260,7 @@ func (ct *crontab) setPaused(j *cronJob, paused bool) {
 	}
 	ct.update(j, func() {
 		j.restartAt(ct.cluster.wall.now)
-		j.hurry(ct.cluster.wall.now)
+		ct.hurry(j)
 		j.Paused = paused
 	})
 }
@@ -268,7 +287,7 @@ func (ct *crontab) review(changed command.Subject) {
 			if j.Suspended == permit.Allows(command.PermSend, j.To) {
 				ct.update(j, func() {
 					j.Suspended = !j.Suspended
-					j.hurry(ct.cluster.wall.now)
+					ct.hurry(j)
 				})
 			}
 		}
@@ -283,7 +302,7 @@ const maxClockSetback = 3 * 60 * 60 * 1000
 func (ct *crontab) followClock() {
 	now := ct.cluster.wall.now
 	for j := range ct.order.From(0) {
-		if j.Through <= now && j.retryAt == 0 {
+		if j.Through <= now && j.FailingSince <= now {
 			continue
 		}
 		ct.update(j, func() {
@@ -293,7 +312,6 @@ func (ct *crontab) followClock() {
 			}
 			j.Next = j.Through
 			j.FailingSince = min(j.FailingSince, now)
-			j.hurry(now)
 		})
 	}
 }

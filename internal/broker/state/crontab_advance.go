@@ -26,7 +26,7 @@ func (ct *crontab) advance(j *cronJob, to command.ScheduleProgress, sent bool, f
 				j.FailingSince = now
 			}
 			j.Failure = failure
-			j.retryAt = now + min(max(now-j.FailingSince, minScheduleRetry), maxScheduleRetry)
+			j.retryAt = ct.cluster.wall.steady() + min(max(now-j.FailingSince, minScheduleRetry), maxScheduleRetry)
 		case j.Unsent == 0:
 			j.Failure, j.FailingSince = "", 0
 		}
@@ -41,6 +41,6 @@ func (ct *crontab) noteRun(j *cronJob) {
 	ct.update(j, func() {
 		j.LastRun = ct.cluster.wall.now
 		j.Messages++
-		j.hurry(ct.cluster.wall.now)
+		ct.hurry(j)
 	})
 }

@@ -173,7 +173,9 @@ var foundAsConfigured = []uint64{
 func TestSeedsThatOnceFailedPass(t *testing.T) {
 	stuckTerm := configOf(850007231) // its leader can commit nothing, and gets barriers for minutes
 	stuckTerm.Jobs = 1
-	configs := []sim.Config{stuckTerm}
+	stillTime := configOf(1154) // its wall-clock time stands still while a schedule is blocked
+	stillTime.Schedules = true
+	configs := []sim.Config{stuckTerm, stillTime}
 	for _, seed := range foundAsConfigured {
 		configs = append(configs, configOf(seed))
 	}
