@@ -36,7 +36,7 @@ func Parse(expression, zone string) (Calendar, error) {
 		return Calendar{}, fmt.Errorf("cron %.100q: %.200s; %s", expression, err.Error(), form)
 	}
 	clock, ok := parsed.(*cron.SpecSchedule)
-	if !ok {
+	if !ok || clock.Minute == 0 || clock.Hour == 0 { // a field of only commas would be searched for a long time
 		return Calendar{}, fmt.Errorf("cron %.100q: %s", expression, form)
 	}
 	clock.Location = time.UTC

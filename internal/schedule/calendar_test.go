@@ -72,12 +72,12 @@ func watchClock(from, to time.Time) [][]time.Time {
 // 2040 is a leap year, for which zone files have only a rule. In 2011, Samoa skipped a day.
 func TestYearOfDueTimesAgreesWithAWatchedClock(t *testing.T) {
 	for name, years := range map[string][]int{
-		"Europe/Berlin": {2027, 2040}, "America/New_York": {2027, 2040}, "Australia/Lord_Howe": {2027, 2040},
+		"Europe/Berlin": {2040, 2027}, "America/New_York": {2027, 2040}, "Australia/Lord_Howe": {2027, 2040},
 		"America/Santiago": {2027, 2040}, "Pacific/Apia": {2011}, "UTC": {2028},
 	} {
 		zone, err := time.LoadLocation(name)
 		testkit.Must(t, err)
-		for _, year := range years {
+		for _, year := range years[:testkit.ByForm(1, len(years))] {
 			from, to := time.Date(year, 1, 1, 0, 0, 0, 0, zone), time.Date(year+1, 1, 3, 0, 0, 0, 0, zone)
 			for i, want := range watchClock(from, to) {
 				calendar, err := Parse(rules[i].cron, name)
@@ -128,7 +128,7 @@ func TestFaultsNameTheirCause(t *testing.T) {
 		{"0 24 * * *", "", "above maximum"},
 		{"*/90 * * * *", "", "step"},
 		{"0 0 30 2 *", "", "never occurs"},
-		{", * * * *", "", "cron"},
+		{", * * * *", "", "MINUTE HOUR"},
 		{"@every 5m", "", "MINUTE HOUR"},
 		{"@reboot", "", "MINUTE HOUR"},
 		{"CRON_TZ=Asia/Tokyo 0 2 * * *", "", "as zone"},
