@@ -13,8 +13,9 @@ func TestSchedulesStayWithinTheirUsersPermissions(t *testing.T) {
 		command.Grant{Pattern: "own", Perms: command.AllPerms},
 		command.Grant{Pattern: "sent", Perms: command.PermSend | command.PermView},
 		command.Grant{Pattern: "managed", Perms: command.PermManage | command.PermView})
-	b.must(&command.UserPut{Rule: command.UserNew, Name: "other"},
-		&command.AccessPut{Subject: command.Subject{Name: "other"}, Access: command.Access{Roles: []string{command.RoleAdmin}}})
+	b.must(&command.UserPut{Rule: command.UserNew, Name: "other"}, &command.AccessPut{
+		Subject: command.Subject{Name: "other"}, Access: command.Access{Roles: []string{command.RoleAdmin}},
+	})
 	for _, queue := range []string{"own", "sent", "managed", "secret"} {
 		b.must(&command.QueueCreate{Name: queue},
 			&command.SchedulePut{Schedule: command.Schedule{Name: queue, To: queue, Cron: "@daily", Owner: "other"}})

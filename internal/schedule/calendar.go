@@ -22,7 +22,7 @@ type Calendar struct {
 }
 
 // parser reads expressions as Vixie cron does: if both fields for the day are restricted, either may match.
-var parser = cron.NewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor |
+var parser = cron.MustNewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor |
 	cron.DowOrDom | cron.StepWildcard | cron.StrictDays | cron.Extended).WithMaxSearchYears(50)
 
 // Parse reads a cron expression of five fields and the name of a time zone, which is UTC if it is empty.

@@ -35,7 +35,9 @@ var rules = []rule{
 	{"45 1 * * *", false, func(r reading) bool { return r.hour == 1 && r.minute == 45 }},
 	{"@daily", false, func(r reading) bool { return r.hour == 0 && r.minute == 0 }},
 	{"30 23 * * SAT", false, func(r reading) bool { return r.hour == 23 && r.minute == 30 && r.weekday == 6 }},
-	{"15 0 13 * 7", false, func(r reading) bool { return r.hour == 0 && r.minute == 15 && (r.day == 13 || r.weekday == 0) }},
+	{"15 0 13 * 7", false, func(r reading) bool {
+		return r.hour == 0 && r.minute == 15 && (r.day == 13 || r.weekday == 0)
+	}},
 	{"0 18 L * *", false, func(r reading) bool { return r.hour == 18 && r.minute == 0 && r.lastOfMonth }},
 	{"0 3 1 1,7 *", false, func(r reading) bool { return r.hour == 3 && r.minute == 0 && r.day == 1 && r.month%6 == 1 }},
 	{"0 */2 * * *", false, func(r reading) bool { return r.hour%2 == 0 && r.minute == 0 }},

@@ -30,7 +30,9 @@ func TestSchedulesFindMutants(t *testing.T) {
 	defer mutant.Set("")
 	for _, m := range mutant.Schedules() {
 		t.Run(string(m), func(t *testing.T) {
-			mutant.Set(m)
+			if !mutant.Set(m) {
+				t.Fatal("it is not defined")
+			}
 			for seed := range uint64(100) {
 				if found := runWithSchedules(seed).Violations; len(found) > 0 {
 					t.Logf("seed %d: %.150s", seed, found[0])

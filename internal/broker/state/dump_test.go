@@ -130,7 +130,8 @@ func (m *Machine) dump() string {
 			p("  %d of %d suspended, reach %q, surely %q", len(s.suspended), m.routes.suspended.Len(), s.reach, s.sure)
 		}
 	}
-	p("%d schedules wake, %d retry, %d are blocked", m.crontab.wakes.Len(), m.crontab.retries.Len(), m.crontab.blocked.Len())
+	p("%d schedules wake, %d retry, %d are blocked",
+		m.crontab.wakes.Len(), m.crontab.retries.Len(), m.crontab.blocked.Len())
 	for j := range m.crontab.order.From(0) {
 		p("schedule %+v wakes at %d", j.ScheduleInfo, j.wake().at)
 	}

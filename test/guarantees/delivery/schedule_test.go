@@ -24,7 +24,8 @@ func TestScheduleAccountsForEachMinuteThroughKills(t *testing.T) {
 	cli("policy", "set", "ticks", "duplicate-ids=0")
 	cli("queue", "create", "ticks")
 	var stored admin.StoredSchedule
-	c.Check(json.Unmarshal([]byte(cli("schedule", "add", "tick", "--to", "ticks", "--cron", "* * * * *", "-o", "json")), &stored))
+	answer := cli("schedule", "add", "tick", "--to", "ticks", "--cron", "* * * * *", "-o", "json")
+	c.Check(json.Unmarshal([]byte(answer), &stored))
 
 	rng := rand.New(rand.NewPCG(1, 2))
 	for round := range 15 {
