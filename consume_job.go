@@ -157,7 +157,10 @@ func (j *job) outcome(err error) amqp.DeliveryState {
 
 // retriesLater reports whether the message comes back after err without a failure, so that the worker must back off.
 func (j *job) retriesLater(err error) (later bool) {
-	j.tx.s.d.do(func() { _, later = j.outcome(err).(*amqp.Released) })
+	j.tx.s.d.do(func() {
+		_, later = j.outcome(err).(*amqp.Released)
+		later = later || IsRetryLater(j.cause)
+	})
 	return later || IsRetryLater(err)
 }
 

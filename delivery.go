@@ -68,6 +68,7 @@ func newDelivery(r *Receiver, x *client.Delivery) (d *Delivery, expired bool, er
 		d.lastError = text
 		m.dropAnnotation(string(amqp.AnnotationLastError))
 	}
+	m.dropAnnotation(string(amqp.AnnotationRetryReason))
 	d.identify()
 	return d, e.expiresIn.Set && time.Since(x.Arrived) >= e.expiresIn.V, nil
 }

@@ -186,10 +186,8 @@ func brokerDelay(err error, maxBackoff time.Duration, deliveries ...*client.Deli
 func failureOf(err error, maxBackoff time.Duration, deliveries ...*client.Delivery) amqp.Failure {
 	switch {
 	case IsRetryLater(err):
-		if delay := brokerDelay(err, maxBackoff, deliveries...); delay > 0 {
-			return amqp.Failure{Action: amqp.FailureRelease, Text: summary(err), Delay: delay}
-		}
-		return amqp.Failure{Action: amqp.FailureRelease}
+		delay := brokerDelay(err, maxBackoff, deliveries...)
+		return amqp.Failure{Action: amqp.FailureRelease, Text: summary(err), Delay: delay}
 	case errors.Is(err, ErrRejected):
 		return amqp.Failure{Action: amqp.FailureReject, Text: summary(err)}
 	}

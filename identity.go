@@ -47,6 +47,10 @@ func init() {
 	received.WaitsInBroker = func(subject any, err error) bool {
 		return subject.(interface{ waitsInBroker(error) bool }).waitsInBroker(err)
 	}
+	received.ReportBlocked = func(client any, text string) {
+		d := client.(*Client).d
+		d.do(func() { d.machine.ReportBlocked(text) })
+	}
 	received.IDOf = func(m any) string { return m.(*Message).idText() }
 	received.ContentOf = func(m any) ([]byte, error) { return m.(*Message).content() }
 }

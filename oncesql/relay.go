@@ -3,6 +3,7 @@ package oncesql
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -35,8 +36,9 @@ const (
 // Invariant: the earlier rows of a marked row's group are marked too.
 type relay struct {
 	*Outbox
-	courier courier
-	waited  time.Duration // for the database's first answers, since the last prompt one
+	courier  courier
+	reporter reporter
+	waited   time.Duration // for the database's first answers, since the last prompt one
 
 	hasClaimed bool
 	releaseSQL string // it ends the claim, if that is to end with the relay
@@ -82,7 +84,7 @@ func (o *Outbox) Relay(ctx context.Context, c *oncemq.Client) error {
 	defer listening.Wait()
 	defer cancel()
 	r := &relay{
-		Outbox: o, resume: make(map[string]int64),
+		Outbox: o, resume: make(map[string]int64), reporter: reporter{id: rand.Text()},
 		courier: courier{client: c, warn: o.warn, closed: make(map[string]closure)},
 	}
 	wake, gather := make(chan struct{}, 1), gatherAloneFor
@@ -152,6 +154,9 @@ func (r *relay) pass(ctx context.Context, expectsRows bool) (moved int, err erro
 		}
 	}
 	r.courier.renew(ctx)
+	if err := r.tellBroker(ctx, t); err != nil {
+		return 0, err
+	}
 	if !expectsRows && time.Now().Before(r.passAt) {
 		poll := func(ctx context.Context) (bool, error) { return t.mayHaveRows(ctx, r.pool(), floor) }
 		if found, err := askForRelay(ctx, r, poll, nil); !found {
@@ -230,6 +235,7 @@ func (r *relay) retry(ctx context.Context, t *table, address string) error {
 	}
 	if _, known := r.resume[address]; !known {
 		r.resume[address] = 0
+		r.reporter.hasNews = true
 		r.report(batch)
 	}
 	if why, closed := r.courier.closed[address]; !anyDone(batch) && (!closed || why.size > 0) {

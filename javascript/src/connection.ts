@@ -41,6 +41,7 @@ export class Connection {
   #addresses: string[] = [];
   #transactions = 0;
   #receipts = 0;
+  #takesReports = false;
 
   /** The node may take loginMs to answer the login. */
   constructor(readonly node: Node, settings: Settings, connectHeaders: StompHeaders, loginMs: number) {
@@ -66,6 +67,7 @@ export class Connection {
       this.stomp.onConnect = ({ headers }) => {
         this.token = headers["oncemq-token"] ?? "";
         this.cluster = Number(headers["oncemq-cluster"]) || 0;
+        this.#takesReports = "oncemq-outbox-reports" in headers;
         if (headers["oncemq-client"]) resolve();
         else this.abandon(new Misconfigured(`${node.url} runs ${headers.server}: this package needs OncemQ v0.6.0`));
       };
@@ -123,6 +125,11 @@ export class Connection {
   /** Asks for a subscription's next message. With drain, it takes that request back unless a message is available. */
   ask(subscription: string, drain: boolean): void {
     this.#socket.send(`SEND\ndestination:$oncemq.next\nsubscription:${subscription}\noncemq-drain:${drain}\n\n\0`);
+  }
+
+  /** Sends a relay's report, if the node takes those. */
+  reportBlocked(text: string): void {
+    if (this.#takesReports) this.#socket.send(`SEND\ndestination:$oncemq.outbox\n\n${text}\0`);
   }
 
   /** Subscribes, and returns the headers of the RECEIPT. */

@@ -1,7 +1,7 @@
 // A subscription that gets one message at a time, when it asks for one.
 import type { Connection } from "./connection.js";
 import { Deadline } from "./deadline.js";
-import { describe, isBlameless, Reject } from "./errors.js";
+import { describe, isBlameless, Reject, RetryLater } from "./errors.js";
 import { nameOf } from "./decide.js";
 import type { Message } from "./message.js";
 import type { Pool } from "./pool.js";
@@ -148,7 +148,10 @@ export class Receiver {
     const { ack } = headers;
     const delay = brokerDelay(headers, error);
     if (delay > 0) return this.postpone(headers, delay, describe(error));
-    if (!error || isBlameless(error)) return this.connection.stomp.nack(ack, this.#id, { "oncemq-release": "true" });
+    if (!error || isBlameless(error)) {
+      const reason = error instanceof RetryLater ? asHeader(describe(error)) : "";
+      return this.connection.stomp.nack(ack, this.#id, { "oncemq-release": "true", "oncemq-error": reason });
+    }
     const text = error instanceof Reject ? describe(error) : `${error.name}: ${describe(error)}`;
     this.connection.stomp.nack(ack, this.#id, {
       requeue: String(!(error instanceof Reject)),

@@ -4,6 +4,7 @@ import { describe, OncemQError } from "./errors.js";
 import type { Claim } from "./outbox-claim.js";
 import type { Pool } from "./pool.js";
 import { Floor } from "./relay-floor.js";
+import { Reporter } from "./relay-report.js";
 import { BATCH_ROWS, fingerprint, nextBlocked, readBatch, type Row, settle, writeAndUndo } from "./relay-rows.js";
 import { Courier, MAX_REMEMBERED } from "./relay-send.js";
 import { type Server, type Source, takeTurn } from "./relay-turn.js";
@@ -26,6 +27,7 @@ const MAX_CONFIRMED = 10_000;
  */
 export class Relay {
   readonly #courier: Courier;
+  readonly #reporter: Reporter;
   /** The fingerprints of rows that the standby has. Forgetting one only costs a turn. */
   readonly #confirmed = new Set<string>();
   /** It passes at a commit of this process since the latest pass began. */
@@ -43,6 +45,7 @@ export class Relay {
 
   constructor(readonly broker: Pool, readonly source: Source, readonly claim: Claim, readonly poll: number) {
     this.#courier = new Courier(broker);
+    this.#reporter = new Reporter(broker, source);
   }
 
   /** Whether its latest turn has found a synchronous standby. */
@@ -67,6 +70,7 @@ export class Relay {
       this.#woken = new Deadline();
       try {
         claimant ??= await this.claim.take(pool, this.broker, stopping);
+        await this.#reporter.update(this.#resume.size > 0);
         await this.#pass(skipsPoll ? undefined : await this.#poll());
         failures = 0;
       } catch (cause) {
@@ -126,6 +130,7 @@ export class Relay {
     if (rows.length === 0) return;
     if (!this.#resume.has(address)) {
       this.#resume.set(address, 0n);
+      this.#reporter.hasNews = true;
       this.#report(rows);
     }
     if (!rows.some(isDone) && closed.get(address)?.size !== 0) {

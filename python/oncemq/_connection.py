@@ -358,6 +358,14 @@ class Connection(Channel):
         request = self._engine.request(self._questions, question("", {"close-token": token}))
         return not isinstance(await self._outcome(request, deadline), Condition)
 
+    async def report_blocked(self, text: str, deadline: Deadline) -> None:
+        """Send a relay's report, if the node takes those. Raises Refused."""
+        if self._engine.takes_reports:
+            link = self._sender("$oncemq.outbox")
+            await self._await_attach(deadline, link)
+            await self._outcome(self._engine.request(link, command(string(text))), deadline)
+            self.detach(link)
+
     async def stage(self, name: str, sends: list[Send], messages: Collection[Received], deadline: Deadline) -> bytes:
         """Transfer the name and work of the declared transaction. Return its encoded handle. Raises Refused."""
         links = await self._attach_senders(sends, bool(messages), deadline)

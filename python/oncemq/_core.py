@@ -52,6 +52,15 @@ class ClientCore:
             return False
         return True
 
+    async def report_blocked(self, text: str, timeout: float) -> None:
+        """Send a relay's report."""
+
+        async def report(job: Job) -> None:
+            deadline = job.deadline(timeout)
+            await job.session.run(lambda connection: connection.report_blocked(text, deadline), deadline)
+
+        await self._run(report)
+
     def begin(self) -> TransactionCore:
         """Return a new transaction."""
         state = TransactionState(self.timeout)

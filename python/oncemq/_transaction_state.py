@@ -288,7 +288,7 @@ class TransactionState:
                 if delay := broker_delay(each.tag, failure.delay):
                     each.waits_in_broker = connection.holds([each])
                     connection.give_back([each], failure._replace(delay=delay))
-            failure = None
+            failure = failure._replace(delay=0)
         if failure and failure.refused:
             requests = [each for each in self._received if each.reply_to == failure.refused]
             connection.give_back(requests, failure)

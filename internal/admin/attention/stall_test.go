@@ -147,7 +147,7 @@ func TestWhyNamesTheErrorOfAMessageThatReturnsWithoutAFailure(t *testing.T) {
 	b.consume(command.LinkOpen{Address: "q"}, 1)
 	b.send("q", 5, body(1))
 	var why message.MapBuilder
-	why.Text("x-opt-oncemq-last-error", "the database is read-only")
+	why.Text("x-opt-oncemq-retry-reason", "the database is read-only")
 	for range 30 {
 		b.pass(time.Second)
 		b.settleAs(command.Disposition{Outcome: command.Modified, Annotations: why.Bytes()})

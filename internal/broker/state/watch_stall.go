@@ -163,21 +163,31 @@ func (v problemFinder) backlogOf(s *subscription) *Backlog {
 	return b
 }
 
+// annotationRetryReason is the annotation in which a consumer says why it returns a message without a failure or delay.
+const annotationRetryReason = "x-opt-oncemq-retry-reason"
+
 // nextError returns the value of Backlog.LastError.
 func (v problemFinder) nextError(s *subscription) (text string) {
+	visit := func(mi uint32) {
+		key := annotationRetryReason
+		if di := v.deliveries.of(s, mi); di != 0 && v.deliveries.records.At(di).isFailing() {
+			key = annotationLastError
+		}
+		text = cmp.Or(text, string(msgcodec.Encoded(v.deliveries.overlayOf(s, mi)).Lookup(key).Name()))
+	}
 	for _, l := range s.links {
 		if l.first != 0 && v.deliveries.records.At(l.first).calls > 0 {
-			text = cmp.Or(text, v.deliveries.lastError(s, v.deliveries.records.At(l.first).message))
+			visit(v.deliveries.records.At(l.first).message)
 		}
 	}
 	for _, set := range []seqnum.Set{s.returned, s.retrying} {
 		if seq, ok := set.First(); ok {
 			if mi := v.store.residentIn(v.store.chunks.At(v.store.chunk(s.address, seq>>chunkBits)), seq); mi != 0 {
-				text = cmp.Or(text, v.deliveries.lastError(s, mi))
+				visit(mi)
 			}
 		}
 	}
-	return text
+	return truncate(text, maxDescription)
 }
 
 // slowSeconds is how long a consumer's oldest delivery must be unsettled before it is said to hold up the others.

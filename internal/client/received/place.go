@@ -53,6 +53,8 @@ var (
 	// WaitsInBroker reports whether the broker does the pausing after err, for a *oncemq.Delivery that is about to fail
 	// or a *oncemq.Tx that has failed.
 	WaitsInBroker func(subject any, err error) bool
+	// ReportBlocked makes a *oncemq.Client send a relay's report, without waiting.
+	ReportBlocked func(client any, text string)
 	// IDOf returns the duplicate ID of a *oncemq.Message, or else its message ID as text, or else "".
 	IDOf func(message any) string
 	// ContentOf returns what a *oncemq.Message has in common with its repeats.

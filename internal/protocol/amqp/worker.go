@@ -40,6 +40,8 @@ const (
 	AnnotationOnRollback message.Symbol = "x-opt-oncemq-on-rollback"
 	// AnnotationLastError is the error of a failed attempt: on a discharge, in a modified outcome and on a message.
 	AnnotationLastError message.Symbol = "x-opt-oncemq-last-error"
+	// AnnotationRetryReason replaces it for a message that goes back at once and without a failure.
+	AnnotationRetryReason message.Symbol = "x-opt-oncemq-retry-reason"
 	// AnnotationDelay, on a discharge or in a modified outcome, is the time in ms until the next attempt.
 	AnnotationDelay message.Symbol = "x-opt-delivery-delay"
 	// AnnotationBypassCaller, in a modified outcome, asks for no messages with that reply address for a few seconds.
@@ -109,6 +111,8 @@ func (f Failure) Outcome() DeliveryState {
 	switch {
 	case f == Failure{Action: FailureRelease}:
 		return &Released{}
+	case f.Action == FailureRelease && f.Delay == 0:
+		return &Modified{MessageAnnotations: message.Map{{Key: AnnotationRetryReason, Value: f.Text}}}
 	case f.Action == FailureReject:
 		return &Rejected{Error: &Error{Condition: CondRejected, Description: f.Text}}
 	}

@@ -57,6 +57,11 @@ func LastError(text string) []byte {
 	return message.AppendValue(nil, message.Map{{Key: annotationLastError, Value: text}})
 }
 
+// RetryReason returns the encoded annotations that say why a message goes back at once, and without a failure.
+func RetryReason(text string) []byte {
+	return message.AppendValue(nil, message.Map{{Key: message.Symbol("x-opt-oncemq-retry-reason"), Value: text}})
+}
+
 // RetryAfter returns the encoded annotations that make a returned message wait. lastError may be empty.
 func RetryAfter(millis int64, lastError string) []byte {
 	notes := message.Map{{Key: message.Symbol(forward.DeliveryDelay), Value: millis}}

@@ -7,7 +7,7 @@ from typing import Any
 
 from .._errors import FORCED, FULL, ConnectionLost, Refused
 from .._values import MALFORMED, NULL, Writer, string
-from ..types import symbol
+from ..types import Array, symbol
 from . import frames
 from .frames import FALSE, TRUE, Condition, FrameReader, ProtocolError, condition, distance, expect, frame, uint, unpack
 from .links import Delivery, Link, Receiver, Request, Sender
@@ -35,9 +35,11 @@ class Engine:
         self.ended: Condition | None = None
         """Why the node has ended either."""
         self.idle_timeout = 0.0
+        """The seconds within which the node wants a frame, or 0."""
         self.properties: Mapping[str, Any] = {}
         """Those of the node's open frame."""
-        """The seconds within which the node wants a frame, or 0."""
+        self.takes_reports = False
+        """Whether the node takes the reports of relays."""
         self._login = login
         self._opening = opening
         self._reader = FrameReader()
@@ -197,9 +199,10 @@ class Engine:
             self._queue(frames.AMQP_HEADER + self._opening + begin)
 
     def _on_open(self, values: list[Any]) -> None:
-        _, _, max_frame, _, idle_millis = values[:5]
+        _, _, max_frame, _, idle_millis, _, _, offered = values[:8]
         self._max_frame = min(expect(max_frame, int, frames.MAX_FRAME), frames.MAX_FRAME)
         self.idle_timeout = expect(idle_millis, int, 0) / 1000
+        self.takes_reports = isinstance(offered, Array) and "oncemq:outbox-reports" in offered
         self.properties = expect(values[9], dict, {})
         if self._max_frame < _SMALLEST_FRAME or self.idle_timeout < 0:
             raise ProtocolError("the node's frame size or idle time-out is too small")

@@ -17,6 +17,7 @@ from ._database import Dialect, Statement
 from ._outbox_claim import Claim
 from ._outbox_schema import OutboxTable
 from ._relay_floor import Floor
+from ._relay_report import Reporter
 from ._relay_rows import (
     BATCH_ROWS,
     Fate,
@@ -34,6 +35,7 @@ from ._silence import SILENCE
 
 _REST = 4  # how many times as long as an unsuccessful retry took the relay then keeps to other rows
 _GATHER = 0.05  # the most seconds for which a relay under load waits for a larger batch
+_REPORT_WAIT = 5.0  # seconds
 _READ_COMMITTED = Statement("SET TRANSACTION ISOLATION LEVEL READ COMMITTED", [])
 # PostgreSQL refuses another isolation level after a query. That happens once on a new connection, and always if the
 # program's pool begins each transaction with one. After this many refusals in a row, the relay keeps the pool's level.
@@ -64,6 +66,7 @@ class Relay:
         self._wakes = client.pool.waiter.mailbox()
         self._expects_rows = True  # whether the next pass takes the lock
         self._courier = Courier(client)
+        self._reporter = Reporter(table)
         self._holds_pool = False  # whether it has logged that it keeps a pool's connection
         self._floor = Floor()  # for the new rows on PostgreSQL
         self._level_tries = _LEVEL_TRIES
@@ -136,6 +139,10 @@ class Relay:
             claimant = await self._claim.claimant(lambda: self._connections.use(SILENCE), cluster)
             self._claim.compare(claimant, cluster)
             self._claimant = claimant
+        if self._reporter.takes_turn(bool(self._resume)):
+            async with self._transaction() as turn:
+                report = await self._reporter.read(turn.database)
+            await self._client.report_blocked(report, _REPORT_WAIT)
         locks = self._expects_rows or time.monotonic() >= self._floor.due_at
         rows = await self._move_new_rows() if locks else []
         async with self._connections.use(SILENCE) as database:
@@ -181,6 +188,7 @@ class Relay:
             return
         if address not in self._resume:
             self._resume[address] = 0
+            self._reporter.has_news = True
             self._report(rows)
         if not _any_done(rows) and (address not in closed or closed[address].size):
             after = max(self._resume[address], _tried_up_to(rows))

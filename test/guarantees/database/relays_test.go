@@ -2,7 +2,9 @@ package database
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -85,12 +87,22 @@ func playRelayScenarios(s outboxSite, p outboxProgram) {
 		scenario.play(s, p)
 		s.awaitRows(0)
 	}
+	s.awaitReport("no blocked row", func(list string) bool { return !strings.Contains(list, "blocked row") })
 	status := p.status()
 	want(s, "the status of an empty table", status.Rows+status.BlockedRows+int64(status.OldestAge), 0)
 }
 
 func (s outboxSite) awaitRows(n int) {
 	until("the table has "+strconv.Itoa(n)+" rows", func() bool { return s.db.count(s.table) == n })
+}
+
+// awaitReport waits until the texts of the list of what needs attention are as the relay should report them.
+func (s outboxSite) awaitReport(what string, holds func(list string) bool) {
+	until("the broker knows of "+what, func() bool {
+		var answer struct{ Attention []struct{ Text string } }
+		check(admin.Call(s.b.ctx, s.b.Nodes[0].Admin, http.MethodGet, "/api/v1/attention", nil, &answer))
+		return holds(fmt.Sprint(answer.Attention))
+	})
 }
 
 // fill makes a queue full.
@@ -146,6 +158,8 @@ func passesBlockedAddresses(s outboxSite, p outboxProgram) {
 	wantBlockage(s, status, "holding", "full", 1)
 	wantBlockage(s, status, "holding", "earlier message", manyRows-1)
 	wantBlockage(s, status, "missing.%C3%BC", "auto-create", 2)
+	report := regexp.MustCompile(`"oncemq_outbox" of [^}]* has 2 blocked rows for "missing.ü", [^}]*auto-create`)
+	s.awaitReport("the missing address", report.MatchString)
 
 	s.dropPolicy("holding")
 	p.add("holding", "g", 1+manyRows, 1) // must not overtake

@@ -274,8 +274,8 @@ func (d drill) context() context.Context {
 	return ctx
 }
 
-// session opens a session on a connection of its own, which ends with the test.
-func (d drill) session(cfg *oncemq.Config) *oncemq.Session {
+// dial opens a connection that ends with the test.
+func (d drill) dial(cfg *oncemq.Config) *oncemq.Client {
 	client, err := oncemq.Dial(d.context(), d.c.URLs(), cfg)
 	testkit.Must(d, err)
 	d.Cleanup(func() {
@@ -283,7 +283,12 @@ func (d drill) session(cfg *oncemq.Config) *oncemq.Session {
 		defer cancel()
 		_ = client.Close(ctx) // an incident may have left it with unsettled work
 	})
-	s, err := client.OpenSession(d.context(), nil)
+	return client
+}
+
+// session opens a session on a connection of its own.
+func (d drill) session(cfg *oncemq.Config) *oncemq.Session {
+	s, err := d.dial(cfg).OpenSession(d.context(), nil)
 	testkit.Must(d, err)
 	return s
 }

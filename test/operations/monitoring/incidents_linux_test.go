@@ -28,6 +28,7 @@ var incidents = []incident{
 	{"poison message with a policy's target", "OncemqDeadLetters", poisonElsewhere, "oncemq dlq retry QUEUE"},
 	{"looping message", "OncemqMessageLooping", loop, "oncemq KIND update QUEUE max-failures=10"},
 	{"full paused queue", "OncemqQueueFull", fillPaused, "end a pause"},
+	{"blocked outbox", "OncemqOutboxBlocked", blockOutbox, "oncemq queue create QUEUE"},
 	{"one node down", "OncemqNodeDown", stopNodes(1), "start it again"},
 	{"two nodes down", "OncemqClusterDown", stopNodes(2), "Start the stopped nodes"},
 	{"broken link between followers", "OncemqPeerDown", breakLink, "Repair the network"},

@@ -107,7 +107,7 @@ func extendNack(d command.Disposition, f *stomp.Frame) command.Disposition {
 	case f.Is("oncemq-release") && text == "":
 		return gateway.Release
 	case f.Is("oncemq-release"):
-		return command.Disposition{Outcome: command.Modified, Annotations: stomp.LastError(text)}
+		return command.Disposition{Outcome: command.Modified, Annotations: stomp.RetryReason(text)}
 	case text == "":
 	case d.Outcome == command.Rejected:
 		d.Reason = text

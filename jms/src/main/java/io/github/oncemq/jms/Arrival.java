@@ -57,6 +57,7 @@ final class Arrival {
         tag = tagOf(envelope);
         // The error is not true of a copy that the application sends on.
         hasFailedBefore = original.removeTracingAnnotation(Failure.LAST_ERROR) != null;
+        original.removeTracingAnnotation(Failure.RETRY_REASON);
     }
 
     /** Puts the arrival into the message's tracing context, which Qpid passes on to copies and never sends. */

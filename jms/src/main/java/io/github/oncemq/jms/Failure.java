@@ -8,7 +8,6 @@ import org.apache.qpid.jms.message.facade.JmsMessageFacade;
 import org.apache.qpid.proton.amqp.Symbol;
 import org.apache.qpid.proton.amqp.messaging.Modified;
 import org.apache.qpid.proton.amqp.messaging.Rejected;
-import org.apache.qpid.proton.amqp.messaging.Released;
 import org.apache.qpid.proton.amqp.transport.DeliveryState;
 import org.apache.qpid.proton.amqp.transport.ErrorCondition;
 import org.apache.qpid.proton.engine.Delivery;
@@ -16,6 +15,8 @@ import org.apache.qpid.proton.engine.Delivery;
 /** How a message goes back after {@link Failures#report}. */
 final class Failure {
     static final String LAST_ERROR = "x-opt-oncemq-last-error";
+    /** It replaces the last error for a message that goes back at once, and without a failure. */
+    static final String RETRY_REASON = "x-opt-oncemq-retry-reason";
     private static final int MAX_TEXT = 256; // characters; a dead letter keeps no more
 
     final Arrival arrival;
@@ -75,12 +76,10 @@ final class Failure {
             rejected.setError(new ErrorCondition(Symbol.valueOf("oncemq:rejected"), text));
             return rejected;
         }
-        if (isBlameless && delayMillis == 0) {
-            return Released.getInstance();
-        }
         Modified modified = new Modified();
         modified.setDeliveryFailed(!isBlameless);
-        modified.setMessageAnnotations(annotations());
+        boolean isReleased = isBlameless && delayMillis == 0;
+        modified.setMessageAnnotations(isReleased ? Map.of(Symbol.valueOf(RETRY_REASON), text) : annotations());
         return modified;
     }
 

@@ -15,6 +15,7 @@ import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import javax.sql.DataSource;
+import org.apache.qpid.jms.provider.ProviderException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -43,6 +44,7 @@ public final class OutboxRelay implements AutoCloseable {
     private final OutboxClaim claim;
     private final RelayConnection broker;
     private final Courier courier;
+    private final RelayReporter reporter;
     private final Thread thread = new Thread(this::run, "oncemq-outbox-relay");
     private final ScheduledThreadPoolExecutor timer =
             new ScheduledThreadPoolExecutor(1 + POOL_PROBES, OutboxRelay::newDaemon);
@@ -66,6 +68,7 @@ public final class OutboxRelay implements AutoCloseable {
         this.claim = claim;
         broker = new RelayConnection(factory);
         courier = new Courier(broker);
+        reporter = new RelayReporter(tableName);
         timer.setRemoveOnCancelPolicy(true);
         timer.setKeepAliveTime(1, TimeUnit.MINUTES);
         timer.allowCoreThreadTimeOut(true);
@@ -146,11 +149,14 @@ public final class OutboxRelay implements AutoCloseable {
             if (claimant == null) {
                 claimant = claim.take(database, broker.cluster());
             }
+            if (reporter.takesTurn(!resume.isEmpty())) {
+                broker.reportBlocked(inTransaction(reporter::read));
+            }
             long commits = wakeups.requested();
             if (!pass()) {
                 wakeups.rest(commits, Math.min(POLL_NANOS, retryAt - System.nanoTime()));
             }
-        } catch (SQLException | JMSException | RuntimeException | OutOfMemoryError e) {
+        } catch (SQLException | JMSException | ProviderException | RuntimeException | OutOfMemoryError e) {
             // Another thread may have used up the heap, and the program would go on without its relay.
             if (closed) {
                 return;
@@ -219,6 +225,7 @@ public final class OutboxRelay implements AutoCloseable {
         }
         if (!resume.containsKey(address)) {
             resume.put(address, 0L);
+            reporter.hasNews = true;
             report(batch);
         }
         Courier.Closure closure = courier.closures.get(address);

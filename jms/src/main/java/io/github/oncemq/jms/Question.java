@@ -74,12 +74,17 @@ final class Question {
 
     /** Gives a token back. That has no reply, and an older broker rejects it for lack of a reply-to. */
     void closeToken(Token token) throws ProviderException, JMSException {
-        DirectSender sender = new DirectSender(wire, session.getId(), ADDRESS, false);
+        JmsMessage request = wire.provider.getMessageFactory().createMessage();
+        request.getFacade().setProperty("close-token", token.text); // JMS allows no hyphen in a name
+        tell(ADDRESS, request);
+    }
+
+    /** Sends a message that has no reply to one of the broker's own addresses. */
+    void tell(String address, JmsMessage request) throws ProviderException, JMSException {
+        DirectSender sender = new DirectSender(wire, session.getId(), address, false);
         try {
             call(result -> wire.provider.create(session, result));
             call(sender::open);
-            JmsMessage request = wire.provider.getMessageFactory().createMessage();
-            request.getFacade().setProperty("close-token", token.text); // JMS allows no hyphen in a name
             call(sender.send(request));
         } finally {
             sender.close();

@@ -5,6 +5,7 @@ import java.util.List;
 import java.util.Map;
 import org.apache.qpid.jms.provider.ProviderException;
 import org.apache.qpid.proton.amqp.Symbol;
+import org.apache.qpid.proton.amqp.Symbol;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -69,6 +70,15 @@ final class RelayConnection {
         } catch (ProviderException e) {
             several.end(); // so that no later commit can include one of these rows
             throw e;
+        }
+    }
+
+    /** Sends a report of blocked rows, if the node takes those. */
+    void reportBlocked(String text) throws JMSException, ProviderException {
+        Symbol[] offered = wire.provider.getProtonConnection().getRemoteOfferedCapabilities();
+        if (offered != null && List.of(offered).contains(Symbol.valueOf("oncemq:outbox-reports"))) {
+            new Question(wire, provider.info.getId(), FAILOVER_MILLIS)
+                    .tell("$oncemq.outbox", wire.provider.getMessageFactory().createTextMessage(text));
         }
     }
 
