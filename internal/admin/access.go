@@ -15,6 +15,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin/apivalue"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
@@ -139,6 +140,9 @@ func (a *api) editAccess(r *http.Request, edit func(*command.AccessPut) (notFoun
 		if err := checkPreconditions(r, ShowAccess(&old.value.Access), old.exists); err != nil {
 			return false, err
 		}
+		if s.Role && !old.exists && r.Method == http.MethodPut && strings.Contains(s.Name, ",") {
+			return false, badRequest(fmt.Errorf("role %.300q: a name cannot have a comma, which separates roles", s.Name))
+		}
 		put := &command.AccessPut{Subject: s, Revision: old.value.Revision, Access: old.value.Access}
 		if notFound := edit(put); notFound != nil {
 			return false, withStatus(http.StatusNotFound, notFound)
@@ -236,9 +240,12 @@ func withoutToken(tokens []command.APIToken, name string) []command.APIToken {
 func (a *api) createAPIToken(w http.ResponseWriter, r *http.Request) error {
 	var want lifetimeBody
 	err := bodyOf(r, &want)
-	lifetime, err2 := time.ParseDuration(cmp.Or(want.Lifetime, "0"))
-	if err != nil || err2 != nil || lifetime < 0 {
+	if err != nil {
 		return badRequest(errors.New(`want {"lifetime": "720h"}, or no body for a token that is valid until revoked`))
+	}
+	lifetime, err := input.Duration(cmp.Or(want.Lifetime, "0"))
+	if err != nil || lifetime < 0 {
+		return badRequest(fmt.Errorf("lifetime %.60q: %w", want.Lifetime, cmp.Or(err, errors.New("it is negative"))))
 	}
 	s, _ := subjectOf(r)
 	text := NewToken(s.Name)

@@ -63,11 +63,13 @@ const EventsList = "events"
 // NodeEvent is an event, and the node that logged it.
 type NodeEvent struct {
 	Node uint64 `json:"node"`
+	// NodeName is set in the list of the whole cluster.
+	NodeName string `json:"node_name,omitempty"`
 	events.Event
 }
 
 func showEvents(node uint64, all []events.Event) activity {
-	return activity{Events: showAll(all, func(e *events.Event) NodeEvent { return NodeEvent{node, *e} })}
+	return activity{Events: showAll(all, func(e *events.Event) NodeEvent { return NodeEvent{Node: node, Event: *e} })}
 }
 
 // EncodeEvents returns a node's response to another node's [Config.PeerActivity] for [EventsList].
@@ -198,9 +200,12 @@ func (a *api) askMembers(
 	for i, x := range parts {
 		if errs[i] != nil {
 			missing = append(missing, Unreachable{uint64(members[i].ID), members[i].Name, errs[i].Error()})
-		} else {
-			answers = append(answers, x)
+			continue
 		}
+		for j := range x.Events {
+			x.Events[j].NodeName = members[i].Name
+		}
+		answers = append(answers, x)
 	}
 	return answers, missing, nil
 }

@@ -16,17 +16,19 @@ const AttentionList = "attention"
 // listAttention responds with the problems and refusals that the caller may view, and then this node's alarms.
 func listAttention(a *api, w http.ResponseWriter, r *http.Request) error {
 	type findings struct {
-		problems []state.Problem
-		loss     state.IDLoss
+		problems  []state.Problem
+		loss      state.IDLoss
+		schedules []attention.Concern
 	}
 	found, err := read(a, r, func(v *state.View) findings {
-		return findings{v.Problems(a.now().UnixMilli()), v.LastIDLoss()}
+		return findings{v.Problems(a.now().UnixMilli()), v.LastIDLoss(), callerOf(r).blockedSchedules(v)}
 	})
 	if err != nil {
 		return err
 	}
 	who := callerOf(r)
 	all := a.describeProblems(r, who.visibleProblems(found.problems, a.Monitor.StallTime()))
+	all = append(all, found.schedules...)
 	all = append(all, a.refusedClients(r, "")...)
 	if loss, recent := attention.DescribeIDLoss(found.loss, a.now()); recent && who.canView(loss.Address) {
 		all = append(all, loss)

@@ -14,9 +14,10 @@ import (
 
 // Connection describes a client connection on any node.
 type Connection struct {
-	ID   string `json:"id"`
-	Node uint64 `json:"node"`
-	User string `json:"user"`
+	ID       string `json:"id"`
+	Node     uint64 `json:"node"`
+	NodeName string `json:"node_name"`
+	User     string `json:"user"`
 	// Client is the connection's container ID, or the client ID that it has set.
 	Client    string `json:"client"`
 	Consumers int    `json:"consumers"`
@@ -69,7 +70,11 @@ type Consumer struct {
 
 func (a *api) listConnections(w http.ResponseWriter, r *http.Request) error {
 	current := map[string]auth.PasswordID{} // by user
+	names := map[command.NodeID]string{}
 	found, err := read(a, r, func(v *state.View) []state.ConnInfo {
+		for _, m := range v.Members() {
+			names[m.ID] = m.Name
+		}
 		all := v.Connections()
 		for i := range all {
 			if name := all[i].Principal; current[name] == 0 {
@@ -92,7 +97,7 @@ func (a *api) listConnections(w http.ResponseWriter, r *http.Request) error {
 		used := sockets[id].Password
 		return Connection{
 			ID: id, Node: uint64(c.Node), User: c.Principal, Client: c.ContainerID, Consumers: c.Links,
-			Protocol: c.Protocol.String(), Socket: sockets[id].Socket,
+			NodeName: names[c.Node], Protocol: c.Protocol.String(), Socket: sockets[id].Socket,
 			OldPassword: used != 0 && used != current[c.Principal] && c.Principal != command.Anonymous,
 		}
 	}))

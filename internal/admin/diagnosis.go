@@ -56,6 +56,8 @@ type Explanation struct {
 	Retries  []WaitingRetry `json:"retries,omitempty"`
 	// Settings are those that policies set for the address.
 	Settings []Origin `json:"settings"`
+	// Room is how many messages can arrive before a ring or a last-value key may drop some. It is absent without those.
+	Room *uint64 `json:"room,omitempty"`
 }
 
 // UserRemoval holds the facts that an operator should know before deleting a user.
@@ -67,6 +69,8 @@ type UserRemoval struct {
 	Transactions  []Transaction  `json:"transactions"`
 	// Routes names the user's routes that the caller may view. They stay too, and are suspended.
 	Routes []string `json:"routes,omitempty"`
+	// Schedules does the same for its schedules.
+	Schedules []string `json:"schedules,omitempty"`
 	// LastAdministrator reports that the user may manage the cluster, and that no other user with a password or
 	// API token may.
 	LastAdministrator bool `json:"last_administrator"`
@@ -74,9 +78,9 @@ type UserRemoval struct {
 	Warnings []string `json:"warnings"`
 }
 
-// OwnsAnything reports whether the user has a subscription, a transaction or a route that would stay.
+// OwnsAnything reports whether the user has a subscription, a transaction, a route or a schedule that would stay.
 func (r *UserRemoval) OwnsAnything() bool {
-	return len(r.Subscriptions)+len(r.Transactions)+len(r.Routes) > 0
+	return len(r.Subscriptions)+len(r.Transactions)+len(r.Routes)+len(r.Schedules) > 0
 }
 
 // These types are also parts of a [trace.Chain].
@@ -98,6 +102,8 @@ type DeadLetterGroup struct {
 // DeadLetters lists the groups of a dead-letter queue, the largest first.
 type DeadLetters struct {
 	Groups []DeadLetterGroup `json:"groups"`
+	// End marks the end that the queue had before they were counted, for a Retry.
+	End string `json:"end,omitempty"`
 	// Advice has a sentence for each source whose policy uses up all attempts within seconds.
 	Advice []string `json:"advice,omitempty"`
 	// Next is set if the scan ran out of time. It continues the scan as Scan.After.

@@ -36,6 +36,8 @@ type Slice struct {
 	Hidden bool `json:"hidden,omitempty"`
 	// Narrowed confirms the parameters since, until, newest-first and subscription.
 	Narrowed bool `json:"narrowed,omitempty"`
+	// End marks the present end of the queue, for a Retry.
+	End string `json:"end,omitempty"`
 
 	Messages []Message `json:"-"`
 }
@@ -76,18 +78,26 @@ type Send struct {
 	Text *TextMessage `json:"text,omitempty"`
 }
 
-// maxSend is the size limit of a Send, in bytes.
-const maxSend = 512 << 10
+const (
+	// maxSend is the size limit of an encoded message in a Send, and of a text's body, in bytes.
+	maxSend = 512 << 10
+	// maxTextHeaders is how much the rest of a text message may add.
+	maxTextHeaders = 16 << 10
+)
 
 func (a *api) send(w http.ResponseWriter, r *http.Request) error {
 	var body Send
-	name, limit := r.PathValue("name"), min(maxSend, int(cmp.Or(callerOf(r).permit.Limits.MessageBytes, maxSend)))
+	name, limit := r.PathValue("name"), maxSend
 	err := cmp.Or(CheckName(name), bodyOf(r, &body))
 	if err == nil && body.Text != nil && len(body.Encoded) > 0 {
 		err = errors.New("give either encoded or text, not both")
 	} else if err == nil && body.Text != nil {
 		body.Encoded, err = a.Codec.Compose(body.Text)
+		if len(body.Text.Body) <= maxSend {
+			limit += maxTextHeaders
+		}
 	}
+	limit = min(limit, cmp.Or(int(callerOf(r).permit.Limits.MessageBytes), limit))
 	if n := len(body.Encoded); err == nil && (n == 0 || n > limit) {
 		err = fmt.Errorf("the message is %d bytes; this operation accepts 1 to %d", n, limit)
 	}
@@ -114,7 +124,9 @@ func (a *api) send(w http.ResponseWriter, r *http.Request) error {
 	if err := failureOf(e, err, adviseCheck); err != nil {
 		return err
 	}
-	return writeJSON(w, putStatus(e.Existed), Done{Name: name, Existed: e.Existed, DeadLetter: e.Reason})
+	removed := uint64(command.DetailOf[command.Removed](e))
+	done := Done{Name: name, Existed: e.Existed, DeadLetter: e.Reason, Removed: removed}
+	return writeJSON(w, putStatus(e.Existed), done)
 }
 
 // mayOpen protects the messages of a temporary address, which over AMQP only its own connection can read. Here
@@ -190,6 +202,7 @@ func (q sliceQuery) read(v *state.View, queue string) (Slice, bool) {
 		Incarnation: uint64(found.Incarnation), Next: found.Next, More: found.More, Hidden: found.Hidden,
 		Narrowed: q.subscription != 0 || q.period != state.Period{},
 		Messages: messagesOf(v, queue, found.Messages),
+		End:      EndMark{uint64(found.Incarnation), v.NextPositions(queue)}.String(),
 	}, ok
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/attention"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
@@ -31,7 +32,7 @@ type Overview struct {
 	Totals  Totals       `json:"totals"`
 	// SuspendedRoutes names the suspended routes that the caller may see.
 	SuspendedRoutes []string `json:"suspended_routes,omitempty"`
-	// Attention counts the problems of queues and topics in the caller's list of what needs attention.
+	// Attention counts the problems of queues, topics and their schedules in the caller's list of what needs attention.
 	Attention int `json:"attention"`
 	// Refused counts that list's entries about blocked outbox rows, and about clients that stay refused.
 	Refused int `json:"refused"`
@@ -129,7 +130,11 @@ func showOverview(a *api, w http.ResponseWriter, r *http.Request) error {
 			return v.Problems(a.now().UnixMilli())
 		})
 	}
-	o.Attention = len(callerOf(r).visibleProblems(problems, a.Monitor.StallTime()))
+	var schedules []attention.Concern
+	if err == nil {
+		schedules, err = Ask(ctx, a.Node.ReadStale, callerOf(r).blockedSchedules)
+	}
+	o.Attention = len(callerOf(r).visibleProblems(problems, a.Monitor.StallTime())) + len(schedules)
 	o.Refused = len(a.refusedClients(r, ""))
 	connected := a.Monitor.Connected()
 	for _, m := range cluster.Members {

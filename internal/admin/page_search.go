@@ -4,12 +4,15 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
+
+	"github.com/oncemq/oncemq/internal/broker/pattern"
 )
 
 // search returns a predicate that reports whether the item at an index contains text, ignoring case. It looks
-// in fields that are strings, lists of strings or maps.
+// in fields that are strings, lists of strings or maps. A text with wildcards also finds the names that it matches.
 func search(items reflect.Value, text string) func(int) bool {
 	text = strings.ToLower(strings.TrimSpace(text))
+	isPattern := pattern.HasWildcard(text)
 	var paths [][]int
 	for name, f := range fieldsOf(items.Type().Elem()) {
 		kind := f.Type.Kind()
@@ -25,7 +28,8 @@ func search(items reflect.Value, text string) func(int) bool {
 			if v.Kind() != reflect.String {
 				value = strings.TrimPrefix(fmt.Sprint(v), "map")
 			}
-			if strings.Contains(strings.ToLower(value), text) {
+			value = strings.ToLower(value)
+			if strings.Contains(value, text) || (isPattern && pattern.Match(text, value)) {
 				return true
 			}
 		}

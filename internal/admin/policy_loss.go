@@ -52,15 +52,18 @@ func MayDrop(before, after []Policy) bool {
 	})
 }
 
-// MayDisplace reports whether an address with those settings and that depth may drop messages when more arrive.
-func MayDisplace(origins []Origin, depth uint64, arriving int) bool {
+// RoomBeforeLoss returns how many messages can arrive at an address with those settings and that depth before it may
+// drop some. displaces is false if it never does.
+func RoomBeforeLoss(origins []Origin, depth uint64) (room uint64, displaces bool) {
 	s := Settings{}
 	for _, o := range origins {
 		s[o.Setting] = o.Value
 	}
-	limit := s.number("max-messages")
-	overflows := s.number("max-bytes") != 0 || (limit != 0 && depth+uint64(arriving) > limit)
-	return s.text("last-value-key") != "" || (s.text("when-full") == "ring" && overflows)
+	isRing, limit := s.text("when-full") == "ring", s.number("max-messages")
+	if s.text("last-value-key") != "" || (isRing && s.number("max-bytes") != 0) {
+		return 0, true
+	}
+	return limit - min(limit, depth), isRing && limit != 0
 }
 
 // settingsFor merges the policies that match an address. The more specific pattern wins.

@@ -1,12 +1,14 @@
 package admin
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"math/big"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/input"
@@ -42,7 +44,7 @@ func ReadSetting(name, text string) (v any, err error) {
 	}
 	switch info.Kind {
 	case command.SettingText:
-		v, err = text, input.CheckUTF8(text)
+		v, err = text, cmp.Or(input.CheckUTF8(text), checkOneSetting(text))
 	case command.SettingChoice:
 		v = strings.ToLower(input.Clean(text))
 	case command.SettingFlag:
@@ -57,6 +59,17 @@ func ReadSetting(name, text string) (v any, err error) {
 	}
 	_, err = parseSetting(info, v)
 	return v, err
+}
+
+// checkOneSetting refuses a text value into which the next setting has slipped.
+func checkOneSetting(text string) error {
+	separates := func(c rune) bool { return unicode.IsSpace(c) || c == ',' || c == ';' }
+	for _, word := range strings.FieldsFunc(text, separates) {
+		if name, _, assigns := strings.Cut(word, "="); assigns && IsSetting(name) {
+			return fmt.Errorf("it contains the setting %s; give each setting a line or an argument of its own", name)
+		}
+	}
+	return nil
 }
 
 // WithUnit returns a setting's number as a person writes it, such as 7d or 10MiB. Any other value is returned as it is.

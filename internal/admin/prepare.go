@@ -20,7 +20,8 @@ type Outcome struct {
 	State     string    `json:"state"`
 	Reason    string    `json:"reason,omitempty"`
 	DecidedAt time.Time `json:"decided-at,omitzero"`
-	// Why and Retention are sentences for people. Why explains the lack of a record, if State is open or
+	// Why and Retention are sentences for people. Why says that an operator came too late to decide,
+	// or explains the lack of a record, if State is open or
 	// expired. Retention explains how long records are kept, if State is expired.
 	Why       string `json:"why,omitempty"`
 	Retention string `json:"retention,omitempty"`
@@ -163,6 +164,9 @@ func (a *api) decideTransaction(w http.ResponseWriter, r *http.Request) error {
 		return fail(http.StatusNotFound, "not found")
 	case action != command.BranchForget && (action == command.BranchCommit) != (e.Outcome == command.TxCommitted):
 		return fail(http.StatusConflict, "it was already decided, and stays "+e.Outcome.String())
+	case action != command.BranchForget && e.Reason != command.ReasonHeuristic:
+		return writeJSON(w, http.StatusOK,
+			Outcome{XID: shown, User: user, State: e.Outcome.String(), Why: "its owner had decided it already"})
 	default:
 		a.Logger.Warn("an operator decided or forgot a prepared transaction", "event", "audit.heuristic", "user",
 			callerOf(r).name, "action", r.PathValue("action"), "owner", user, "xid", ShowXID(xid), "state",

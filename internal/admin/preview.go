@@ -63,6 +63,8 @@ type MessageDetail struct {
 	// Headers are the fields of the AMQP header and properties that are set.
 	Headers     map[string]string `json:"headers"`
 	Annotations map[string]string `json:"annotations"`
+	// PropertyTypes has the AMQP type of each property, by which selectors compare it.
+	PropertyTypes map[string]string `json:"property_types,omitempty"`
 	// BodyType is text, binary, none, or value for an AMQP map, list or number, which is shown as JSON.
 	BodyType string `json:"body_type"`
 	// Body has the bytes from BodyOffset on, out of BodyBytes.

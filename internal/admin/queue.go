@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -133,7 +134,7 @@ func (a *api) readQueue(w http.ResponseWriter, r *http.Request) error {
 
 func (a *api) createQueue(w http.ResponseWriter, r *http.Request) error {
 	name, kind := r.PathValue("name"), r.URL.Query().Get("kind")
-	if err := CheckName(name); err != nil {
+	if err := cmp.Or(CheckName(name), CheckNoPrefix(name)); err != nil {
 		return badRequest(err)
 	}
 	routing, known := map[string]command.Routing{

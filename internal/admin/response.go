@@ -31,7 +31,7 @@ type Done struct {
 	Existed bool `json:"existed"`
 	// DeadLetter is the reason for which a sent message has become a dead letter at once, if it has.
 	DeadLetter string `json:"dead_letter,omitempty"`
-	// Removed counts the messages or duplicate IDs that were removed.
+	// Removed counts the messages or duplicate IDs that were removed. It is 1 for a sent message that nothing has kept.
 	Removed uint64 `json:"removed"`
 	// MadePermanent reports that the queue is no longer deleted when it lacks consumers.
 	MadePermanent bool `json:"made_permanent,omitempty"`
@@ -87,6 +87,13 @@ func writeTagged(w http.ResponseWriter, r *http.Request, v any) error {
 	}
 	writeAs(w, http.StatusOK, jsonType, body)
 	return nil
+}
+
+// writeVersioned responds to a GET with an ETag that depends only on definition, which is the part of v that a PUT
+// replaces.
+func writeVersioned(w http.ResponseWriter, v, definition any) error {
+	w.Header().Set("ETag", tagOf(encode(definition)))
+	return writeJSON(w, http.StatusOK, v)
 }
 
 // conditional reports whether a request has an If-Match or If-None-Match header.

@@ -12,6 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin/apivalue"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/message/selector"
 	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
@@ -95,7 +96,7 @@ func routeOperations() []operation {
 			viewEach, (*api).listRoutes, nil, listOf{"routes", Route{}}, ""),
 		op("getRoute", "GET /api/v1/routes/{route}", "Read a route",
 			viewEach, (*api).readRoute, nil, Route{}, ""),
-		op("putRoute", "PUT /api/v1/routes/{route}", "Create or replace a route; with If-None-Match: *, only create it",
+		op("putRoute", "PUT /api/v1/routes/{route}", "Create or replace a route; honours If-Match and If-None-Match",
 			managesAny, (*api).putRoute, RouteSpec{}, Done{}, "replaces"),
 		op("deleteRoute", "DELETE /api/v1/routes/{route}", "Remove a route",
 			managesAny, (*api).deleteRoute, nil, Done{}, ""),
@@ -130,15 +131,39 @@ func (a *api) listRoutes(w http.ResponseWriter, r *http.Request) error {
 	}.write(a, w, r)
 }
 
-func (a *api) readRoute(w http.ResponseWriter, r *http.Request) error {
+// findRoute reads the path's route, if the caller may view it.
+func (a *api) findRoute(r *http.Request) (Route, error) {
 	name := r.PathValue("route")
 	notFound := fmt.Errorf("there is no route %.300q; see oncemq route ls", name)
-	return writeFound(a, w, r, notFound, func(v *state.View) (Route, bool) {
+	return find(a, r, notFound, func(v *state.View) (Route, bool) {
 		if x, ok := v.Route(name); ok && callerOf(r).canView(x.From) {
 			return showRoute(&x), true
 		}
 		return Route{}, false
 	})
+}
+
+func (a *api) readRoute(w http.ResponseWriter, r *http.Request) error {
+	found, err := a.findRoute(r)
+	if err != nil {
+		return err
+	}
+	return writeVersioned(w, found, found.RouteSpec)
+}
+
+// checkRouteEdit compares a PUT with the stored route. A selector that is stored already is not questioned.
+func (a *api) checkRouteEdit(r *http.Request, put *command.RoutePut) error {
+	old, err := a.findRoute(r)
+	if err != nil && StatusOf(err) != http.StatusNotFound {
+		return err
+	}
+	if slip := selector.CheckQuotes(put.Route.Selector); slip != nil && put.Route.Selector != old.Selector {
+		return badRequest(slip)
+	}
+	if put.OnlyNew {
+		return nil
+	}
+	return checkPreconditions(r, old.RouteSpec, err == nil)
 }
 
 // unlessManager returns the caller's name, or "" if it may manage the cluster.
@@ -156,9 +181,16 @@ func (a *api) putRoute(w http.ResponseWriter, r *http.Request) error {
 	if err = cmp.Or(err, invalid); err != nil {
 		return badRequest(err)
 	}
-	put.OnlyNew = conditional(r)
+	put.OnlyNew = r.Header.Get("If-None-Match") == "*"
 	put.Replaces = r.URL.Query().Get("replaces")
 	if err := a.authorizeRoute(r, put); err != nil {
+		return err
+	}
+	if conditional(r) {
+		a.policyMu.Lock()
+		defer a.policyMu.Unlock()
+	}
+	if err := a.checkRouteEdit(r, put); err != nil {
 		return err
 	}
 	e, err := a.Node.Request(r.Context(), put)

@@ -25,9 +25,11 @@ type Retry struct {
 	Reason *string `json:"reason,omitempty"`
 	// Description is the exact text, or that of a DeadLetterGroup, with * for each number and ID.
 	Description *string `json:"description,omitempty"`
-	// Limit is the highest number of messages to handle. It is required, because a message that fails again returns to
-	// the dead-letter queue, and a retry would never end.
+	// Limit is the highest number of messages to handle. It is required.
 	Limit uint64 `json:"limit"`
+	// End is that of a DeadLetters. Later arrivals stay, such as messages that have failed again, so a repeated request
+	// moves nothing twice. The default is the queue's end when the retry begins.
+	End string `json:"end,omitempty"`
 	// After is the Next of an earlier answer.
 	After string `json:"after,omitempty"`
 }

@@ -37,8 +37,9 @@ func (c *call) editAccess(edit func(*admin.Access) error) error {
 	return c.details(a, "roles grants limits")
 }
 
-// addGrants parses arguments of the form PATTERN=PERMISSION,PERMISSION into a.
+// addGrants parses arguments of the form PATTERN=PERMISSION,PERMISSION into a. Those with the same pattern add up.
 func addGrants(a *admin.Access, args []string) error {
+	given := map[string][]string{}
 	for _, arg := range args {
 		at := strings.LastIndex(arg, "=")
 		if at < 0 {
@@ -48,7 +49,8 @@ func addGrants(a *admin.Access, args []string) error {
 		if err := admin.CheckNoPrefix(pattern); err != nil {
 			return fmt.Errorf("%w: %w", config.ErrUsage, err)
 		}
-		a.Grants[pattern] = input.List(input.Clean(arg[at+1:]))
+		given[pattern] = append(given[pattern], input.List(input.Clean(arg[at+1:]))...)
+		a.Grants[pattern] = given[pattern]
 	}
 	if _, err := a.Parse(); err != nil {
 		return fmt.Errorf("%w: %w", config.ErrUsage, err)

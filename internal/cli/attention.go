@@ -31,7 +31,9 @@ func (c *call) writeAttention(out io.Writer, all []attention.Concern, limit int)
 	for _, p := range all[:min(len(all), limit)] {
 		c.writeWrapped(out, " ", strings.Split("needs attention: "+p.Text, " ")...)
 		// There may be no queue to ask about, or the cause lies in none.
-		elsewhere := []string{attention.ReasonBlocked, attention.ReasonRefused, attention.ReasonForgetting}
+		elsewhere := []string{
+			attention.ReasonSchedule, attention.ReasonBlocked, attention.ReasonRefused, attention.ReasonForgetting,
+		}
 		if slices.Contains(elsewhere, p.Reason) && len(p.Cures) > 0 {
 			c.writeWrapped(out, " ", strings.Split("to do: "+p.Cures[0].Text, " ")...)
 		}

@@ -145,9 +145,9 @@ func checkProbe(c *call) admin.Finding {
 	err := c.scan(browse, func(m *admin.Message) (bool, error) {
 		positions = append(positions, m.Position)
 		return true, errEnough
-	}, func(incarnation uint64) (err error) {
+	}, func(slice admin.Slice) (err error) {
 		if positions != nil {
-			removed, err = c.moveOnce(probeQueue, admin.Move{Incarnation: incarnation, Positions: positions})
+			removed, err = c.moveOnce(probeQueue, admin.Move{Incarnation: slice.Incarnation, Positions: positions})
 		}
 		return err
 	})

@@ -66,7 +66,8 @@ func TestOperatorCorrectsAMessageOnHold(t *testing.T) {
 			p.reject()
 
 			why := p.run(exitOK, kind+" why payouts")
-			wantText(t, "why", why, "1 message on hold", "on-hold", "no such account", "--body FILE")
+			wantText(t, "why", why, "1 message on hold", "on-hold", "no such account", "--body FILE", "it is on hold (")
+			wantText(t, "trace", p.run(exitOK, "trace may"), "is on hold until an operator")
 			wantText(t, "status", p.run(exitOK, "status"), "on hold")
 			_, id, _ := strings.Cut(why, "--body FILE --id ")
 			retry := kind + " retry payouts --id " + strings.Fields(id)[0] + " --body "

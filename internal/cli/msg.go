@@ -91,7 +91,7 @@ var errEnough = errors.New("enough")
 // scan calls each for the messages that b and --selector select, until each has taken --limit of them. It calls
 // flush, which may be nil, after each slice.
 func (c *call) scan(
-	b admin.Browse, each func(*admin.Message) (taken bool, err error), flush func(incarnation uint64) error,
+	b admin.Browse, each func(*admin.Message) (taken bool, err error), flush func(admin.Slice) error,
 ) error {
 	b.Selector = cmp.Or(b.Selector, c.text("selector"))
 	warned, matched := false, false
@@ -114,7 +114,7 @@ func (c *call) scan(
 			c.PrintErrln("warning:", hiddenRecords(b.Queue))
 		}
 		if err == nil && flush != nil {
-			err = flush(slice.Incarnation)
+			err = flush(slice)
 		}
 		b.Incarnation, b.After = slice.Incarnation, slice.Next
 		if err == nil && !slice.More && !matched {

@@ -60,6 +60,7 @@ type mover struct {
 	// retried has the destinations that "dlq retry" has used.
 	retried map[destination]bool
 	body    []byte // replaces that of the one message, unless it is nil
+	end     admin.EndMark
 	total   admin.Moved
 }
 
@@ -71,8 +72,8 @@ func newMover(c *call, queue string) *mover {
 }
 
 // move moves each selected message of a queue to the destination that to returns, and skips it if that is zero.
-// If to is nil, the messages are removed. It examines no more messages than the queue had at the start, so that
-// senders cannot keep it running.
+// If to is nil, the messages are removed. It examines only the messages that the queue had at the start, so that
+// senders cannot keep it running, and none is moved again after it has come back.
 func (c *call) move(queue string, to func(*admin.Message) destination) error {
 	q, err := c.address(admin.KindQueue, queue)
 	if err != nil {
@@ -89,6 +90,9 @@ func (c *call) move(queue string, to func(*admin.Message) destination) error {
 			return false, errEnough
 		}
 		var d destination
+		if !x.end.Covers(m.Position) {
+			return false, nil
+		}
 		seen.Add(1)
 		if to != nil {
 			d = to(m)
@@ -99,7 +103,12 @@ func (c *call) move(queue string, to func(*admin.Message) destination) error {
 			x.batch[d] = append(x.batch[d], m.Position)
 		}
 		return taken, nil
-	}, x.flush)
+	}, func(slice admin.Slice) (err error) {
+		if x.end.Incarnation() == 0 {
+			x.end, err = admin.ParseEndMark(slice.End)
+		}
+		return cmp.Or(x.flush(slice.Incarnation), err)
+	})
 	end()
 	for _, d := range slices.SortedFunc(maps.Keys(x.closed), destination.compare) {
 		err = errors.Join(err, x.closed[d])
@@ -183,7 +192,7 @@ func (x *mover) checkDisplacing(d destination) error {
 		return err
 	}
 	settings, err := x.policyOf(name)
-	if err == nil && admin.MayDisplace(settings, q.Depth, len(x.batch[d])) {
+	if room, displaces := admin.RoomBeforeLoss(settings, q.Depth); displaces && uint64(len(x.batch[d])) > room {
 		return fmt.Errorf("%s %s %w", q.Kind, quoteIfUnsafe(name), errDisplaces)
 	}
 	return err

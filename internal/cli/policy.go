@@ -84,7 +84,7 @@ func testPolicy(c *call) error {
 	if err != nil {
 		return err
 	}
-	rows, sentence := viaJSON[[]object](origins), diagnose.DescribeSchedule(schedule)
+	rows, sentence := viaJSON[[]object](origins), diagnose.DescribeSchedule(schedule, origins)
 	return show(c.Command, object{"settings": rows, "schedule": sentence}, func(out io.Writer) error {
 		if err := c.writeTable(out, rows, originColumns); err != nil {
 			return err

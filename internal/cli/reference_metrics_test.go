@@ -53,6 +53,7 @@ func stateWithQuota() *state.View {
 		Bridge: command.Bridge{Name: "b", From: command.BridgeEnd{Address: "out"}, To: command.BridgeEnd{Address: "in"}},
 	})
 	n.Apply(&command.RoutePut{Route: command.Route{Name: "r", From: "out", To: "in"}})
+	n.Apply(&command.SchedulePut{Schedule: command.Schedule{Name: "s", To: "in", Owner: "nobody"}})
 	n.Apply(&command.PolicyPut{
 		Pattern: "other", Values: []command.PolicyValue{{Setting: command.DeadLetterAddress, Text: "out"}},
 	})

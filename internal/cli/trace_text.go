@@ -174,6 +174,8 @@ func obstacleText(step *trace.ChainStep) string {
 	switch {
 	case step.Prepared:
 		return "a prepared transaction has received it, and is not decided yet; see oncemq tx ls"
+	case step.State == trace.OnHold:
+		return "it has failed, and is on hold until an operator retries it"
 	case !step.Due.IsZero():
 		return "delayed until " + localTime(step.Due)
 	case step.Message.Delayed:

@@ -291,6 +291,13 @@ groups:
         annotations:
           summary: "Bridge {{ $labels.bridge }} moves no messages. See oncemq bridge why."
           runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqbridgestopped
+      - alert: OncemqScheduleBlocked
+        expr: max without (instance, pod) (oncemq_schedule_blocked) == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Schedule {{ $labels.schedule }} cannot send its messages. oncemq schedule ls gives the cause."
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqscheduleblocked
       - alert: OncemqRouteSuspended
         expr: max without (instance, pod) (oncemq_route_suspended) == 1
         for: 1m

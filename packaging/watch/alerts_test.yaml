@@ -43,6 +43,7 @@ tests:
       - {series: 'oncemq_cert_expiry_timestamp_seconds', values: 1213200x90}
       - {series: 'oncemq_login_source_up{source="ldap"}', values: 1x59 0x30}
       - {series: 'oncemq_bridge_state{bridge="b", state="halted"}', values: 0x59 1x30}
+      - {series: 'oncemq_schedule_blocked{schedule="s"}', values: _x60 1x30}
       - {series: 'oncemq_route_suspended{route="r"}', values: 0x59 1x30}
       - {series: 'oncemq_insecure', values: 0x59 1x30}
       - {series: 'oncemq_history_dropped_total{cause="disk"}', values: 7x69 9x20}
@@ -84,6 +85,7 @@ tests:
           - {labels: '{alertname="OncemqDuplicateIDsForgotten"}', value: 1}
           - {labels: '{alertname="OncemqTransactionInDoubt"}', value: 1}
           - {labels: '{alertname="OncemqBridgeStopped"}', value: 1}
+          - {labels: '{alertname="OncemqScheduleBlocked"}', value: 1}
           - {labels: '{alertname="OncemqRouteSuspended"}', value: 1}
           - {labels: '{alertname="OncemqClientsRefused"}', value: 1}
           - {labels: '{alertname="OncemqLoginSourceDown"}', value: 1}

@@ -19,7 +19,7 @@ const ReasonAlarm = "alarm"
 // Concern is one entry of the list.
 type Concern struct {
 	// Reason is full, held-back, quota, dropping, losing, on-hold, expiring, hung, looping, unread, behind, paused,
-	// nearly-full, blocked, refused, forgetting or alarm.
+	// nearly-full, schedule, blocked, refused, forgetting or alarm.
 	Reason string `json:"reason"`
 	// Address is empty for an alarm, and for some refusals. Subscription is the name of the stalled subscription, or of
 	// the one that keeps most of a topic's messages.

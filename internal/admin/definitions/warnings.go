@@ -33,6 +33,7 @@ func Warnings(ctx context.Context, api admin.Client, have *File, changes []Chang
 	owned.Subscriptions = slices.DeleteFunc(owned.Subscriptions,
 		func(s admin.Subscription) bool { return topics[s.Topic] || deleted[subscriptionOf(&s).key()] })
 	owned.Routes = changed(have.Routes, "route", changes)
+	owned.Schedules = changed(have.Schedules, kindSchedule, changes)
 	for _, user := range slices.Sorted(maps.Keys(users)) {
 		warnings = append(warnings, owned.LeftBy(user).Warnings...)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/admin"
@@ -15,6 +16,7 @@ type Belongings struct {
 	Subscriptions []admin.Subscription
 	Transactions  []admin.Transaction
 	Routes        map[string]admin.RouteSpec // by name
+	Schedules     map[string]admin.ScheduleSpec
 	// Certificates is set if the answering node takes client certificates. It cannot know which ones exist.
 	Certificates bool
 }
@@ -30,9 +32,17 @@ func ReadBelongings(ctx context.Context, from admin.Source, where ...string) (Be
 	for _, r := range routes {
 		b.Routes[r.Name] = r.RouteSpec
 	}
+	b.Schedules = map[string]admin.ScheduleSpec{}
+	schedules, err5 := list[admin.Schedule](ctx, from, "schedules", "owner!=")
+	for _, s := range schedules {
+		b.Schedules[s.Name] = s.ScheduleSpec
+	}
+	if admin.StatusOf(err5) == http.StatusNotFound { // during an upgrade, the node may not know schedules yet
+		err5 = nil
+	}
 	b.Certificates = slices.ContainsFunc(settings,
 		func(s admin.Setting) bool { return s.Name == "tls-client-ca" && s.Value != "" })
-	return b, cmp.Or(err1, err2, err3, err4)
+	return b, cmp.Or(err1, err2, err3, err4, err5)
 }
 
 // LeftBy returns what stays if the user is deleted. It does not judge whether that is the last administrator.
@@ -51,6 +61,11 @@ func (b *Belongings) LeftBy(user string) admin.UserRemoval {
 	for _, name := range slices.Sorted(maps.Keys(b.Routes)) {
 		if b.Routes[name].Owner == user {
 			r.Routes = append(r.Routes, name)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(b.Schedules)) {
+		if b.Schedules[name].Owner == user {
+			r.Schedules = append(r.Schedules, name)
 		}
 	}
 	r.Warnings = ownershipWarnings(user, &r)
@@ -82,6 +97,10 @@ func ownershipWarnings(user string, r *admin.UserRemoval) []string {
 		warnings = append(warnings, fmt.Sprintf("User %s owns routes, which stay but pass no messages without it: %s. "+
 			`Sends to their topics may be refused. To keep one working, run oncemq route set NAME --owner "".`,
 			user, firstFew(r.Routes)))
+	}
+	if len(r.Schedules) > 0 {
+		warnings = append(warnings, fmt.Sprintf("User %s owns schedules, which stay but send nothing without it: %s. "+
+			`To keep one working, run oncemq schedule set NAME --owner "".`, user, firstFew(r.Schedules)))
 	}
 	if len(warnings) > 0 {
 		warnings = append(warnings, fmt.Sprintf("A new user named %s is refused while they exist, unless it is "+

@@ -10,19 +10,33 @@ import (
 var (
 	// varying matches a UUID, an e-mail address, or a word that has a digit.
 	varying = regexp.MustCompile(`(?i)[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|[\w.+-]+@[\w.-]*\w|[a-z]*\d[a-z\d]*`)
+	// status matches a status code with its label. It says what went wrong, and not with which message.
+	status = regexp.MustCompile(
+		`(?i)\b(?:(?:http(?:/[\d.]+)?(?: ?error)?|status|(?:status|response|error)[ _]?code)\W{1,3}[1-5]\d\d|` +
+			`sqlstate\W{1,3}[\da-z]{5})\b`)
 	// joined matches what remains of a decimal number, a date or an IP address.
 	joined = regexp.MustCompile(`\*([-.:,/+]\*)+`)
 )
 
 // Cause returns a dead letter's description with each number and ID replaced by *, so that the failures of one bug are
-// equal.
+// equal. It keeps HTTP statuses and SQLSTATEs.
 func Cause(description string) string {
-	return joined.ReplaceAllLiteralString(varying.ReplaceAllLiteralString(description, "*"), "*")
+	cause, from := "", 0
+	for _, code := range status.FindAllStringIndex(description, -1) {
+		cause += mask(description[from:code[0]]) + description[code[0]:code[1]]
+		from = code[1]
+	}
+	return cause + mask(description[from:])
 }
 
-// HasCause reports whether a dead letter's description is wanted, or has wanted as its [Cause].
+func mask(text string) string {
+	return joined.ReplaceAllLiteralString(varying.ReplaceAllLiteralString(text, "*"), "*")
+}
+
+// HasCause reports whether wanted is a dead letter's description, its [Cause], or has * for its status codes too.
 func HasCause(description, wanted string) bool {
-	return description == wanted || (strings.Contains(wanted, "*") && Cause(description) == wanted)
+	return description == wanted ||
+		(strings.Contains(wanted, "*") && (Cause(description) == wanted || mask(description) == wanted))
 }
 
 // maxGroups limits the distinct causes in a result, because Cause does not recognize every ID.

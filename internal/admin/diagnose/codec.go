@@ -13,6 +13,7 @@ import (
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/input"
+	"github.com/oncemq/oncemq/internal/message"
 )
 
 // These limit a description, because a sender chooses the values and a browser has to show them.
@@ -21,6 +22,12 @@ const (
 	maxValues     = 200
 )
 
+// typeNames has the AMQP names of the Go types that selectors can compare.
+var typeNames = map[string]string{
+	"string": "string", "bool": "boolean", "float32": "float", "float64": "double", "int8": "byte", "int16": "short",
+	"int32": "int", "int64": "long", "uint8": "ubyte", "uint16": "ushort", "uint32": "uint", "uint64": "ulong",
+}
+
 // Describe implements [admin.Codec].
 func (Service) Describe(queue string, m *admin.Message) admin.MessageDetail {
 	decoded := Parse(m)
@@ -28,6 +35,10 @@ func (Service) Describe(queue string, m *admin.Message) admin.MessageDetail {
 	d.BodyType, d.Body = bodyOf(decoded)
 	d.Message = summarize(queue, m, decoded, string(d.Body[:min(len(d.Body), 256)]))
 	d.Message.Properties = shortValues(decoded.Properties)
+	d.PropertyTypes = map[string]string{}
+	for name := range d.Message.Properties {
+		d.PropertyTypes[name] = typeNames[fmt.Sprintf("%T", decoded.Properties[name])]
+	}
 	if d.Message.ID != nil {
 		*d.Message.ID = shorten(*d.Message.ID)
 	}
@@ -85,6 +96,25 @@ func headersOf(m *oncemq.Message) map[string]any {
 	return headers
 }
 
+// withTextKeys returns a copy of an AMQP value whose maps JSON can hold.
+func withTextKeys(value any) any {
+	switch v := value.(type) {
+	case message.Map:
+		converted := make(map[string]any, len(v))
+		for _, pair := range v {
+			converted[fmt.Sprint(pair.Key)] = withTextKeys(pair.Value)
+		}
+		return converted
+	case []any:
+		converted := make([]any, len(v))
+		for i, item := range v {
+			converted[i] = withTextKeys(item)
+		}
+		return converted
+	}
+	return value
+}
+
 // bodyOf returns the values of MessageDetail.BodyType and Body.
 func bodyOf(m *oncemq.Message) (kind string, body []byte) {
 	value := m.Value
@@ -102,8 +132,8 @@ func bodyOf(m *oncemq.Message) (kind string, body []byte) {
 	case []byte:
 		return "binary", v
 	}
-	text, err := json.Marshal(value)
-	if err != nil { // JSON has no NaN, and only string keys
+	text, err := json.Marshal(withTextKeys(value))
+	if err != nil { // JSON has no NaN
 		text = fmt.Append(nil, value)
 	}
 	return "value", text

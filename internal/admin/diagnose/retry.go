@@ -75,9 +75,15 @@ func ScheduleAt(level uint32, origins []admin.Origin) (state.RetrySchedule, erro
 	return state.ScheduleOf(cmp.Or(level, command.Level), values), err
 }
 
-// DescribeSchedule returns a sentence about the attempts that a failing message gets.
-func DescribeSchedule(s state.RetrySchedule) string {
+// DescribeSchedule returns a sentence about the attempts that a failing message gets. origins are the settings of its
+// address.
+func DescribeSchedule(s state.RetrySchedule, origins []admin.Origin) string {
 	const shown = 8
+	end := "a dead letter"
+	holds := func(o admin.Origin) bool { return o.Setting == command.OnDeadLetter.Info().Name && o.Value == "hold" }
+	if slices.ContainsFunc(origins, holds) {
+		end = "on hold (without a group, a dead letter)"
+	}
 	span := func(ms uint64) time.Duration { return time.Duration(ms) * time.Millisecond }
 	var delays []string
 	for i, ms := range s.Delays {
@@ -101,10 +107,10 @@ func DescribeSchedule(s state.RetrySchedule) string {
 	case 0:
 		return "a failing message is retried for ever, " + pauses
 	case 1:
-		return "a failing message is a dead letter after its first attempt"
+		return "a failing message is " + end + " after its first attempt"
 	}
-	return fmt.Sprintf("a failing message gets %d attempts in %v, %s; then it is a dead letter",
-		s.Attempts, span(s.Total), pauses)
+	return fmt.Sprintf("a failing message gets %d attempts in %v, %s; then it is %s",
+		s.Attempts, span(s.Total), pauses, end)
 }
 
 // maxAdvised limits the sources of dead letters whose policies retryAdvice reads.

@@ -28,6 +28,8 @@ type scanner struct {
 	resume  cursor
 	until   time.Time
 	started bool
+	// end is that of the first batch that was read to its end.
+	end string
 }
 
 func newScanner(from admin.Source, scan admin.Scan) (*scanner, error) {
@@ -69,6 +71,7 @@ func (s *scanner) read(ctx context.Context, b admin.Browse, each func(*admin.Mes
 			}
 			return nil
 		})
+		s.end = cmp.Or(s.end, slice.End)
 		if errors.Is(err, errEnough) {
 			return "", nil
 		}
@@ -98,7 +101,7 @@ func (Service) DeadLetters(
 		counted++
 		return counted != limit
 	})
-	result.Groups = groups.all
+	result.Groups, result.End = groups.all, s.end
 	slices.SortStableFunc(result.Groups, func(a, b admin.DeadLetterGroup) int {
 		return cmp.Or(b.Messages-a.Messages, a.Time.Compare(b.Time))
 	})

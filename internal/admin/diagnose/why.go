@@ -46,8 +46,11 @@ func (Service) Why(ctx context.Context, from admin.Source, kind, name string) (e
 	if err != nil {
 		return e, err
 	}
+	if room, displaces := admin.RoomBeforeLoss(e.Settings, q.Depth); displaces {
+		e.Room = &room
+	}
 	if schedule, err := ScheduleAt(LevelOf(ctx, from), e.Settings); err == nil && e.Failing > 0 {
-		e.Reasons = append(e.Reasons, DescribeSchedule(schedule))
+		e.Reasons = append(e.Reasons, DescribeSchedule(schedule, e.Settings))
 	}
 	// The status needs a permission that the caller may lack.
 	if st, err := get[admin.Status](ctx, from, admin.Path("status")); err == nil {

@@ -27,6 +27,7 @@ type State struct {
 	quotas    []quota
 	bridges   []state.BridgeInfo
 	routes    []state.RouteInfo
+	schedules scheduleFigures
 	leftovers []state.LeftoverInfo
 	targets   []state.Watched // of dead letters
 	// backupAge is in seconds, and nil if the feature level records no backups.
@@ -45,6 +46,7 @@ func Look(v *state.View, at time.Time, stallTime time.Duration) *State {
 		targets:   admin.DeadLetterTargets(v, now),
 		backupAge: backupAgeOf(v, now),
 		history:   v.HistoryTotals(),
+		schedules: schedulesOf(v),
 		problems:  v.Problems(now), stallTime: stallTime,
 	}
 }
@@ -132,6 +134,7 @@ func (x *State) collect(s series) {
 		s.put("dead_letter_target_info", "Always 1, for each dead-letter-address whose name does not begin with DLQ.",
 			1, "queue", q.Name)
 	}
+	x.schedules.collect(s)
 	for i := range x.routes {
 		collectRoute(s, &x.routes[i])
 	}

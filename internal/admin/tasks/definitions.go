@@ -24,12 +24,26 @@ func (Service) Export(ctx context.Context, api admin.Client) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	for pattern, settings := range file.Policies {
+		file.Policies[pattern] = withUnits(settings)
+	}
 	return toYAML(file)
+}
+
+func withUnits(settings admin.Settings) admin.Settings {
+	shown := admin.Settings{}
+	for name, value := range settings {
+		shown[name] = admin.WithUnit(name, value)
+	}
+	return shown
 }
 
 func toYAML(v any) (string, error) {
 	if v == nil {
 		return "", nil
+	}
+	if settings, ok := v.(admin.Settings); ok {
+		v = withUnits(settings)
 	}
 	var out strings.Builder
 	text, err := json.Marshal(v)

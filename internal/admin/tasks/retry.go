@@ -21,12 +21,11 @@ type Service struct{}
 func (Service) Retry(
 	ctx context.Context, api admin.Client, queue string, want admin.Retry, until time.Time,
 ) (done admin.Retried, err error) {
-	browse := admin.Browse{Queue: queue, NoBodies: true}
-	if want.After != "" {
-		if _, err := fmt.Sscanf(want.After, "%d.%d", &browse.Incarnation, &browse.After); err != nil {
-			return done, admin.BadRequest(fmt.Errorf("after %.60q: want the next value of an earlier answer", want.After))
-		}
+	end, after, err := boundsOf(want)
+	if err != nil {
+		return done, admin.BadRequest(err)
 	}
+	browse := admin.Browse{Queue: queue, NoBodies: true, Incarnation: end.Incarnation(), After: after}
 	origins, err := diagnose.ReadOrigins(ctx, api, queue)
 	if err != nil {
 		return done, err
@@ -34,7 +33,8 @@ func (Service) Retry(
 	for matched := uint64(0); ; {
 		batches := map[diagnose.Origin][]uint64{}
 		slice, err := api.Browse(ctx, browse, func(m *admin.Message) error {
-			if death := diagnose.LastDeath(diagnose.Deaths(m)); matched < want.Limit && selects(want, death) {
+			death := diagnose.LastDeath(diagnose.Deaths(m))
+			if matched < want.Limit && end.Covers(m.Position) && selects(want, death) {
 				matched++
 				if to := origins.Of(death); to.Address != "" && !m.Held {
 					batches[to] = append(batches[to], m.Position)
@@ -60,12 +60,28 @@ func (Service) Retry(
 		if !slice.More || matched == want.Limit {
 			return done, nil
 		}
+		if end.Incarnation() == 0 {
+			if end, err = admin.ParseEndMark(slice.End); err != nil {
+				return done, err
+			}
+		}
 		browse.Incarnation, browse.After = slice.Incarnation, slice.Next
 		if time.Now().After(until) {
-			done.Next = fmt.Sprintf("%d.%d", browse.Incarnation, browse.After)
+			done.Next = fmt.Sprintf("%d/%s", browse.After, end)
 			return done, nil
 		}
 	}
+}
+
+// boundsOf returns the end of a retry, and the position after which it continues.
+func boundsOf(want admin.Retry) (end admin.EndMark, after uint64, err error) {
+	if want.After != "" {
+		if _, err := fmt.Sscanf(want.After, "%d/%s", &after, &want.End); err != nil {
+			return end, 0, fmt.Errorf("after %.60q: want the next value of an earlier answer", want.After)
+		}
+	}
+	end, err = admin.ParseEndMark(want.End)
+	return end, after, err
 }
 
 func selects(want admin.Retry, d admin.Death) bool {

@@ -93,7 +93,7 @@ type ChainStep struct {
 	// Subscribers counts all in which it waits. For a waiting message, both need the view permission.
 	Subscriptions []string `json:"subscriptions,omitempty"`
 	Subscribers   int      `json:"subscribers,omitempty"`
-	// State is waiting, held or delayed, or else the reason why it left, such as consumed or expired.
+	// State is waiting, held, delayed or on-hold, or else the reason why it left, such as consumed.
 	State string `json:"state"`
 	// Due is when a delayed message's delivery time comes. It is absent for a redelivery delay.
 	Due time.Time `json:"due,omitzero"`

@@ -48,6 +48,9 @@ func (x *Step) StoredIn() string {
 	return x.Address
 }
 
+// OnHold is the state of a step whose message has failed, and waits for an operator.
+const OnHold = "on-hold"
+
 // describeStep fills in the fields of a step that do not depend on the others.
 func describeStep(x *Step, summary apivalue.MessageSummary, who state.Reader) ChainStep {
 	at, record := &x.Located, &x.Record
@@ -60,6 +63,9 @@ func describeStep(x *Step, summary apivalue.MessageSummary, who state.Reader) Ch
 	}
 	if at.Delayed {
 		step.Due = apivalue.Time(min(at.Due, command.MaxWall-1)) // a sender can name a year that JSON cannot hold
+	}
+	if at.OnHold {
+		step.State = OnHold
 	}
 	if record.Reason != 0 {
 		step.State = record.Reason.String()

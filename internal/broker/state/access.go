@@ -172,8 +172,7 @@ func (ac *accessControl) checkAccessPut(c *command.AccessPut, _ *plan) *command.
 		return refusal(command.CondLimit, "there are %d roles, which is the limit", maxRoles)
 	case c.Delete:
 		if users := slices.DeleteFunc(ac.usersOf(s), ac.isExternal); len(users) > 0 {
-			return refusal(command.CondLocked, "%d users have %s, such as %q: remove it from them first",
-				len(users), s, users[0])
+			return refusal(command.CondLocked, "%s is in use, such as by %q: remove it from its users first", s, users[0])
 		}
 	}
 	for _, name := range c.Access.Roles {

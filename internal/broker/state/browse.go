@@ -176,6 +176,15 @@ func (v *View) List(dst []command.Browsed, q BrowseQuery) (r BrowseResult, ok bo
 	return r, true
 }
 
+// NextPositions returns the positions that the next messages of a queue would get, one for each priority that it has
+// had. The caller owns the result.
+func (v *View) NextPositions(name string) []uint64 {
+	if a := v.addresses.readable(name); a != nil {
+		return slices.Clone(a.nextSeq)
+	}
+	return nil
+}
+
 // scanAddress is scanAfter for the schedule of a, if it has one, and then for its other messages.
 func (v *View) scanAddress(scan *browseScan, a *address, after uint64) (next uint64, more bool) {
 	next = after

@@ -103,6 +103,8 @@ type Located struct {
 	Subscriptions []string
 	// Prepared is set if a prepared transaction has received it, from a topic through any subscription.
 	Prepared bool
+	// OnHold is set if it waits for an operator, in a topic for any subscription.
+	OnHold bool
 	// Unrecorded is set if it is purged or deleted, and a job has yet to add it to the history.
 	Unrecorded bool
 }
@@ -135,7 +137,7 @@ func (v *View) Locate(inc command.Incarnation, position uint64) (x Located, ok b
 	if a.isSchedule {
 		x.ListedAs |= scheduledBit
 	}
-	x.Prepared = v.isPrepared(a.queue, mi)
+	x.Prepared, x.OnHold = v.isPrepared(a.queue, mi), a.queue.retries.isOnHold(position)
 	for _, s := range a.subs {
 		if s.deleting || !v.backlog.has(s, mi) {
 			continue
@@ -146,6 +148,7 @@ func (v *View) Locate(inc command.Incarnation, position uint64) (x Located, ok b
 		x.Due = max(x.Due, there.Due)
 		x.Count = max(x.Count, there.Count)
 		x.Prepared = x.Prepared || v.isPrepared(s, mi)
+		x.OnHold = x.OnHold || s.retries.isOnHold(position)
 		x.Subscribers++
 		if s.options.Name != "" && len(x.Subscriptions) < maxNames {
 			x.Subscriptions = append(x.Subscriptions, s.options.Name)

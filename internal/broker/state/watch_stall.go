@@ -112,6 +112,9 @@ func (v problemFinder) appendStallsOf(all []Problem, s *subscription, delays del
 		p.Backlog.Stopped = v.stoppedFor(s, delays)
 	}
 	untouched := s.inFlight == 0 && s.retrying.Len() == 0
+	if untouched && p.Backlog.Idle > 0 && s.retries.countOnHold() > 0 { // all that waits is behind those on hold
+		return all
+	}
 	if s.waiting() > 0 && (untouched || p.Backlog.Selective == len(s.links)) {
 		add(ProblemUnread, age, nil)
 	}

@@ -3,6 +3,7 @@ package selector
 import (
 	"fmt"
 	"regexp"
+	"strings"
 )
 
 // slips are the usual reasons why a valid selector matches nothing. Each pattern captures a value.
@@ -30,4 +31,16 @@ func Hint(text string) string {
 		}
 	}
 	return ""
+}
+
+// CheckQuotes refuses a selector that compares with a word in double quotes, which names a property. It is for places
+// where nobody would notice that nothing matches.
+func CheckQuotes(text string) error {
+	// The pieces with an odd index are inside string literals.
+	for i, piece := range strings.Split(text, "'") {
+		if found := slips[0].pattern.FindStringSubmatch(piece); found != nil && i%2 == 0 {
+			return fmt.Errorf("selector: "+slips[0].hint+", or put that property on the left", found[1])
+		}
+	}
+	return nil
 }

@@ -41,8 +41,10 @@ func TestScheduleIsExportedRunAndSuspended(t *testing.T) {
 		t.Errorf("the message is %+v", m)
 	}
 
-	removal := try(t, c.Nodes[0], "user rm alice")
-	wantText(t, removal, "alice was deleted")
+	wantText(t, try(t, c.Nodes[0], "user rm alice"), "owns schedules")
+	wantText(t, try(t, c.Nodes[0], "status"), "schedule new-year cannot send")
+	_, metrics := fetch(t, c, "/metrics")
+	wantText(t, string(metrics), `oncemq_schedule_blocked{schedule="new-year"} 1`)
 	wantText(t, run(t, c, "schedule ls"), "its owner alice is no user")
 	wantText(t, run(t, c, "events"), "queue.schedule-blocked")
 	wantText(t, try(t, c.Nodes[0], "schedule run new-year"), "its owner alice is no user")

@@ -1,0 +1,38 @@
+package cli
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/testkit"
+)
+
+func TestRepeatedRetryLeavesWhatHasFailedAgain(t *testing.T) {
+	p := startPayouts(t, "payouts", "queue create payouts")
+	for _, priority := range []uint8{0, 4, 9} {
+		p.send("payouts", &oncemq.Message{Value: "{}", Priority: priority, HasPriority: true})
+		p.reject()
+	}
+	p.send("payouts", oncemq.NewText("shows that the last rejection has been applied"))
+	testkit.Must(t, p.receive().Accept(t.Context()))
+	api, letters := admin.Client{Addr: p.admin}, admin.Path("queues", "DLQ.payouts")
+	var shown admin.DeadLetters
+	testkit.Must(t, api.Call(t.Context(), http.MethodGet, letters+"/dead-letters", nil, &shown))
+
+	for _, want := range []uint64{3, 0} {
+		var done admin.Retried
+		retry := admin.Retry{Limit: 100, End: shown.End}
+		testkit.Must(t, api.Call(t.Context(), http.MethodPost, letters+"/retry", retry, &done))
+		if done.Messages != want {
+			t.Fatalf("%d messages were moved back, want %d", done.Messages, want)
+		}
+		for range want {
+			p.reject()
+		}
+		p.send("payouts", oncemq.NewText("follows the rejections"))
+		testkit.Must(t, p.receive().Accept(t.Context()))
+	}
+	wantText(t, "a new retry", p.run(exitOK, "dlq retry DLQ.payouts"), "3 messages were moved back")
+}
