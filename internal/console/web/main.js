@@ -12,7 +12,7 @@ import { pageFor } from "./pages/sections.js";
 import { closeDialogs } from "./ui/dialog.js";
 import { failure } from "./ui/parts.js";
 import { Shell } from "./ui/shell.js";
-import { toasts } from "./ui/toast.js";
+import { toast, toasts } from "./ui/toast.js";
 
 /** @type {Shell | undefined} It is undefined while no user is logged in. */
 let shell;
@@ -83,6 +83,16 @@ async function tick() {
   if (!document.hidden && shell && await refreshDue(++waited)) refresh();
 }
 
+/**
+ * The second click of a double click would repeat a quick action, or confirm the dialog that the first has opened.
+ * @param {MouseEvent} event
+ */
+function ignoreSecondClick(event) {
+  if (event.detail < 2 || !(event.target instanceof Element) || !event.target.closest("button:not(.pager *)")) return;
+  event.preventDefault();
+  event.stopPropagation();
+}
+
 signals.addEventListener("unauthorized", () => {
   if (!shell) return;
   interrupted = { shell, user: me.user, url: location.href, title: document.title };
@@ -90,6 +100,8 @@ signals.addEventListener("unauthorized", () => {
   void start();
 });
 signals.addEventListener("changed", () => shell?.watch());
+signals.addEventListener("failed", (event) => toast(/** @type {ErrorEvent} */ (event).message, "critical"));
+addEventListener("click", ignoreSecondClick, { capture: true });
 addEventListener("click", followInPlace);
 addEventListener("hashchange", showPage);
 // Another tab has logged in or out, or changed the theme.

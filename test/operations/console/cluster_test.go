@@ -44,7 +44,7 @@ type secured struct {
 type member struct {
 	localcluster.Process
 	Config, Admin, AMQP, TLS string
-	Token                    string
+	AdminTLS, Token          string
 	dir                      string
 }
 
@@ -77,12 +77,14 @@ func startSecured(tb testing.TB) *secured {
 	cluster.WatchHost(tb, dir)
 	c.ca = certstest.New(tb)
 	cert, key := c.ca.Issue("node", "127.0.0.1")
-	addresses, err := localcluster.FreeAddrs(12)
+	addresses, err := localcluster.FreeAddrs(15)
 	c.check(err)
 	for i := range 3 {
 		name := fmt.Sprint("mq", i+1)
 		n := &member{dir: filepath.Join(dir, name), AMQP: addresses[4*i], Admin: addresses[4*i+1], TLS: addresses[4*i+3]}
 		tls := fmt.Sprintf("listen-tls: %s\ntls-cert: %s\ntls-key: %s\ntls-client-ca: %s\n", n.TLS, cert, key, c.ca.File)
+		n.AdminTLS = addresses[12+i]
+		tls += "admin-tls: " + n.AdminTLS + "\n"
 		n.Config, n.Log = n.dir+".yaml", n.dir+".log"
 		n.Args = []string{c.binary, "serve", "-c", n.Config}
 		c.check(os.WriteFile(n.Config, fmt.Appendf(nil, "name: %s\ndata: %s\nlisten: %s\nadmin: %s\npeer-listen: %s\n%s",

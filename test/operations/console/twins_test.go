@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strconv"
 
 	"github.com/oncemq/oncemq"
 )
@@ -58,6 +59,9 @@ func (c *twinClient) play(ctx context.Context, scene, name string) (err error) {
 	if scene == "fail" {
 		return failOrders(ctx, s, to)
 	}
+	if scene == "keep-rejecting" {
+		return keepRejecting(ctx, s, to)
+	}
 	if scene == "prepare" {
 		tx, err := s.Begin(ctx)
 		if err != nil {
@@ -110,4 +114,35 @@ func rejectAll(ctx context.Context, s *oncemq.Session, reasons ...string) error 
 		}
 	}
 	return r.Close(ctx)
+}
+
+// keepRejecting makes 2,000 dead letters, of which every tenth has the cause "bank down". It returns once they are
+// there, and goes on rejecting what comes back until its session ends.
+func keepRejecting(ctx context.Context, s *oncemq.Session, to *oncemq.Sender) error {
+	const messages = 2000
+	for i := range messages {
+		if _, err := to.SendAsync(ctx, oncemq.NewText(strconv.Itoa(i))); err != nil {
+			return err
+		}
+	}
+	r, err := s.NewReceiver(ctx, "twin.q", nil)
+	reject := func(ctx context.Context, i int) error {
+		d, err := r.Receive(ctx)
+		if err != nil {
+			return err
+		}
+		if i%10 == 0 || i >= messages {
+			return d.Reject(ctx, "bank down")
+		}
+		return d.Reject(ctx, "card declined")
+	}
+	for i := 0; i < messages && err == nil; i++ {
+		err = reject(ctx, i)
+	}
+	go func() {
+		for ended := err; ended == nil; {
+			ended = reject(context.WithoutCancel(ctx), messages)
+		}
+	}()
+	return err
 }

@@ -8,7 +8,10 @@ const csrfKey = "oncemq-csrf";
 const changeTimeout = 15_000;
 const readTimeout = 12_000;
 
-/** Fires "unauthorized" when the node no longer accepts the session, and "changed" after a dialog's action. */
+/**
+ * Fires "unauthorized" when the node no longer accepts the session, "changed" after a dialog's action, and "failed" if
+ * a button could not do its work.
+ */
 export const signals = new EventTarget();
 
 /** A failed request. Its status is 0 if the node did not answer. */
@@ -22,6 +25,12 @@ export class ApiError extends Error {
     this.status = status;
   }
 }
+
+/**
+ * Whether a change may have taken effect although it has failed.
+ * @param {unknown} error
+ */
+export const isInDoubt = (error) => error instanceof ApiError && (error.status === 0 || error.status >= 500);
 
 /**
  * Keeps the second half of the session's credentials. Unlike a cookie, storage is private to this port.

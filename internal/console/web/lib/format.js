@@ -85,7 +85,7 @@ export function moment(time) {
  * @param {string} text
  */
 export function sentence(text) {
-  const plain = text.replace(/^oncemq: /, "");
+  const plain = text.replace(/^oncemq: /, "").replace(/\b\d{4}-\d\d-\d\dT[\d:.]+Z/g, (time) => moment(time));
   // A command at the end gets no full stop, which would be copied with it.
   return plain.charAt(0).toUpperCase() + plain.slice(1) + (/[.?!]$|: oncemq /.test(plain) ? "" : ".");
 }

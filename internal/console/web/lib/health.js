@@ -11,6 +11,16 @@ const queuesPerPeriod = 2000;
 const mostPeriods = 6;
 let periods = 1;
 
+/** Whether the node could not serve when it was last asked. What it shows is then old. */
+export let isCutOff = false;
+
+/** Refuses a change at once that would only wait for the missing majority. */
+export async function checkMajority() {
+  if (isCutOff && await probe() === "not ready") {
+    throw new Error("nothing was changed, because this node reaches no majority of the cluster");
+  }
+}
+
 /** @returns {Promise<API.Overview>} */
 export function overview() {
   pending ??= load().finally(() => (pending = undefined));
@@ -21,6 +31,7 @@ async function load() {
   periods = 1;
   /** @type {API.Overview} */
   const o = await get(["overview"]);
+  isCutOff = o.health === "critical";
   if (o.health === "ok") periods = Math.min(mostPeriods, Math.max(1, Math.ceil(o.totals.queues / queuesPerPeriod)));
   return o;
 }

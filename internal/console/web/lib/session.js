@@ -15,12 +15,13 @@ export async function identify() {
   return true;
 }
 
-/** Fires "unauthorized" if the session has ended. It needs no permission. */
+/** Updates the user's permissions, or fires "unauthorized" if the session has ended. It needs no permission. */
 export async function checkSession() {
   const { user } = me;
   const now = await get(["session"]);
-  // An answer from before a login or logout says nothing about the present session.
-  if (me.user === user && now.user !== user) signals.dispatchEvent(new Event("unauthorized"));
+  if (me.user !== user) return; // an answer from before a login or logout says nothing about the present session
+  if (now.user === user) me = now;
+  else signals.dispatchEvent(new Event("unauthorized"));
 }
 
 /** @param {Partial<API.Login>} login */

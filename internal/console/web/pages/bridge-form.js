@@ -2,6 +2,7 @@
 
 import { change, request } from "../lib/api.js";
 import { command } from "../lib/command.js";
+import { staleError } from "../lib/edit.js";
 import { ask } from "../ui/dialog.js";
 
 /** @import { Field, Values } from "../ui/form.js" */
@@ -86,11 +87,16 @@ export function askAddBridge() {
 
 /**
  * Changes options of the bridge as it is now, which keeps what others have changed since the dialog opened.
- * @param {string} name
+ * It refuses once if they have changed one of the same options.
+ * @param {API.Bridge} seen is brought up to date by a refusal
  * @param {Options} options
  */
-async function update(name, options) {
+async function update(seen, options) {
+  const { name } = seen;
   const { data: now } = await request("GET", ["bridges", name]);
+  const [was, is] = [seen, now].map((b) => Object.fromEntries(Object.keys(options).map((key) => [key, b[key]])));
+  Object.assign(seen, is);
+  if (JSON.stringify(was) !== JSON.stringify(is)) throw staleError(was, is);
   const body = Object.fromEntries(Object.keys(optionFields).map((key) => [key, options[key] ?? now[key]]));
   if (!body.user) body.secret = options.secret;
   if (body.user && !body.secret && ("user" in options || "secret" in options)) throw new Error(needsFile);
@@ -100,13 +106,14 @@ async function update(name, options) {
 /** @param {API.Bridge} b */
 export function askEditBridge(b) {
   const fields = fieldsOf(b).filter((f) => f.name !== "selector");
+  const seen = { ...b };
   ask({
     title: `Edit ${b.name}`, label: "Save", fields,
     about: ["The bridge reconnects, and keeps its place. Its hosts can change, but its addresses and selector cannot.",
       b.password && " Its stored password stays until you name a file."],
     command: (v) => command("bridge set", [b.name], flagsOf(changed(fields, v))),
     run: async (v) => {
-      await update(b.name, changed(fields, v));
+      await update(seen, changed(fields, v));
       return `The bridge ${b.name} was changed.`;
     },
   });

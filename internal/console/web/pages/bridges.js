@@ -3,7 +3,8 @@
 import { change } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { h } from "../lib/dom.js";
-import { duration } from "../lib/format.js";
+import { duration, moment } from "../lib/format.js";
+import { isCutOff } from "../lib/health.js";
 import { lacks } from "../lib/session.js";
 import { ask } from "../ui/dialog.js";
 import { list } from "../ui/list.js";
@@ -14,17 +15,24 @@ import { askAddBridge, askEditBridge } from "./bridge-form.js";
 /** @type {Record<string, import("../ui/parts.js").Tone>} */
 const tones = { running: "ok", connecting: "warning", blocked: "warning", halted: "warning" };
 
-/** @type {Record<string, {verb: string, method: "PUT" | "POST" | "DELETE", path: string[], loss?: string}>} */
+/**
+ * @typedef {{verb: string, method: string, path: string[], done: string, loss?: string, force?: boolean}} Change
+ * @type {Record<string, Change>}
+ */
 const actions = {
-  Pause: { verb: "pause", method: "PUT", path: ["pause"] },
-  Resume: { verb: "resume", method: "DELETE", path: ["pause"] },
+  Pause: { verb: "pause", method: "PUT", path: ["pause"], done: "pauses once its ends agree on what has crossed" },
+  Resume: { verb: "resume", method: "DELETE", path: ["pause"], done: "was resumed" },
   Reset: {
-    verb: "reset", method: "POST", path: ["reset"],
+    verb: "reset", method: "POST", path: ["reset"], done: "was reset",
     loss: "A restored source sends messages again. A restored target lacks those that crossed since its backup.",
   },
   Remove: {
-    verb: "rm", method: "DELETE", path: [],
+    verb: "rm", method: "DELETE", path: [], done: "is removed once its ends agree on what has crossed",
     loss: "Messages stay in a source queue. A topic's subscription is deleted with the messages that wait in it.",
+  },
+  "Remove now": {
+    verb: "rm", method: "DELETE", path: [], force: true, done: "was removed",
+    loss: "This does not wait for the other end. Messages that have crossed may stay at the source too.",
   },
 };
 
@@ -33,13 +41,13 @@ const actions = {
  * @param {API.Bridge} b
  */
 function action(label, b) {
-  const { verb, method, path, loss } = actions[label];
+  const { verb, method, path, done, loss, force } = actions[label];
   return button(label, () => ask({
-    title: `${label} ${b.name}`, label, loss, about: b.why,
-    command: () => command(`bridge ${verb}`, [b.name]),
+    title: `${label}: ${b.name}`, label, loss,
+    command: () => command(`bridge ${verb}`, [b.name], { force }),
     run: async () => {
-      await change(method, ["bridges", b.name, ...path]);
-      return "The bridge was changed.";
+      await change(method, ["bridges", b.name, ...path], { query: { force: force ? "true" : "" } });
+      return `The bridge ${b.name} ${done}.`;
     },
   }), { small: true, lacks: lacks("manage") });
 }
@@ -47,7 +55,7 @@ function action(label, b) {
 /** @param {API.Bridge} b */
 function buttons(b) {
   const edit = button("Edit", () => askEditBridge(b), { small: true, lacks: lacks("manage") });
-  if (b.state === "removing") return edit; // the removal may wait for a host that has changed
+  if (b.state === "removing") return [edit, action("Remove now", b)]; // it may wait for a host that has changed
   const next = { halted: "Reset", paused: "Resume", pausing: "Resume", done: "Resume" }[b.state] ?? "Pause";
   return [edit, action(next, b), action("Remove", b)];
 }
@@ -58,9 +66,11 @@ const columns = [
   { title: "From and to", minor: true, cell: (b) => h("div", { class: "stack" }, name(b.from), name(b.to)) },
   {
     title: "State", sort: "state", wraps: true,
-    cell: (b) => h("div", { class: "stack" }, badge(b.state, tones[b.state] ?? "info"),
+    cell: (b) => h("div", { class: "stack" },
+      isCutOff ? badge(`was ${b.state}`) : badge(b.state, tones[b.state] ?? "info"),
       b.password && badge("password in clear", "warning"),
-      b.state !== "running" && b.error && h("small", {}, b.error)),
+      ["pausing", "removing"].includes(b.state) && h("small", {}, "It waits until it reaches both ends."),
+      b.state !== "running" && b.error && h("small", {}, `Last error, ${moment(b.error_at)}: ${b.error}`)),
   },
   { title: "Waiting", numeric: true, cell: (b) => (b.waiting === undefined ? muted("unknown") : figure(b.waiting)) },
   { title: "Oldest", numeric: true, minor: true, cell: (b) => (b.oldest_s ? duration(b.oldest_s) : muted("none")) },

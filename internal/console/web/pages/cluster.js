@@ -22,7 +22,8 @@ function askTransfer(n) {
     about: "Clients stay connected, and notice at most a short pause.",
     command: () => command("cluster transfer", [String(n.node)]),
     run: async () => {
-      await change("POST", ["cluster", "transfer"], { body: { to: n.node } });
+      const { leader } = await change("POST", ["cluster", "transfer"], { body: { to: n.node } });
+      if (leader !== n.node) throw new Error(`${nodeName(n)} has handed the leadership on again`);
       return `${nodeName(n)} is the leader now.`;
     },
   });
@@ -60,15 +61,17 @@ function member(n, status, drained, all, twoSites) {
   const [self, leads] = [n.node === status.node, n.node === status.leader && n.serving];
   const own = all.resources.find((r) => r.node === n.node);
   const options = { small: true, lacks: lacks("manage") };
+  const isDrained = self ? drained : own?.drained;
   const actions = [
-    n.serving && !leads && n.role === "voter" && button("Make leader", () => askTransfer(n), options),
+    n.serving && !leads && !isDrained && n.role === "voter" && button("Make leader", () => askTransfer(n), options),
+    !self && isDrained && muted("To undrain it, open its own console."),
     self && (drained ? button("Undrain", () => askUndrain(n), options) : button("Drain", () => askDrain(n), options)),
   ];
   return card(nodeName(n), [
     padded(facts([
       ["Role", `${n.role}, ID ${n.node}`], ["Site", twoSites && n.site],
       ["Lag", n.lag?.unknown ? "no copy confirmed" : n.lag && `${n.lag.seconds.toFixed(1)} s, ${bytes(n.lag.bytes)}`],
-      ["Connections", number(n.connections)],
+      ["Connections", n.serving && number(n.connections)],
       ["Clients", (n.amqps || n.amqp) && mono(n.amqps || n.amqp)], ["Peers", n.peer && mono(n.peer)],
       ["Joined", moment(n.added)], ["Version", own?.version],
     ]), own ? [usage("Memory", own.memory_used_bytes, own.memory_limit_bytes),
@@ -77,7 +80,7 @@ function member(n, status, drained, all, twoSites) {
       : muted(`Memory and disk are unknown: ${all.unreachable.find((u) => u.node === n.node)?.error ?? "no answer"}.`)),
     actions.some(Boolean) && h("footer", {}, actions),
   ], h("div", { class: "row" },
-    self && badge("this node"), (self ? drained : own?.drained) && badge("drained", "warning"),
+    self && badge("this node"), isDrained && badge("drained", "warning"),
     n.role === "standby" && badge("standby", "info"), n.leaving && badge("leaving", "warning"),
     leads && badge("leader", "info"), n.serving ? badge("up", "ok") : badge("down", "critical")));
 }

@@ -52,7 +52,7 @@ const connectionColumns = [
     title: "Client", sort: "client",
     cell: (c) => h("div", { class: "stack" }, c.name && name(c.name),
       name(c.client, href(["connections", "links"], { search: c.id })),
-      h("small", {}, `${c.id} on node ${c.node}`)),
+      h("small", {}, `${c.id} on ${c.node_name || `node ${c.node}`}`)),
   },
   { title: "User, login", sort: "user", cell: loginOf },
   { title: "TLS", sort: "tls", cell: tlsOf },

@@ -1,6 +1,6 @@
 // The consumers of an address, and the subscriptions of a topic.
 
-import { change } from "../lib/api.js";
+import { change, get, request } from "../lib/api.js";
 import { loadReasons, reasonsOf } from "../lib/attention.js";
 import { command } from "../lib/command.js";
 import { count, duration } from "../lib/format.js";
@@ -11,6 +11,8 @@ import { ask } from "../ui/dialog.js";
 import { list } from "../ui/list.js";
 import { badge, button, mono, muted, name } from "../ui/parts.js";
 import { figure } from "../ui/table.js";
+import { toast } from "../ui/toast.js";
+import { questionIfMore, waiting } from "./queue-actions.js";
 
 /** @param {{selector_text: string}} reader */
 const selectorOf = (reader) => (reader.selector_text ? mono(reader.selector_text) : figure(0));
@@ -48,7 +50,7 @@ function askChange(s, verb) {
     Resume: { word: "resume", method: "DELETE", path: ["pause"], loss: "" },
     Purge: {
       word: "purge", method: "POST", path: ["purge"],
-      loss: `This subscription will never get its ${count(s.depth - s.in_flight, "waiting message")}.`,
+      loss: `This subscription will never get its ${count(waiting(s), "waiting message")}.`,
     },
     Delete: {
       word: "rm", method: "DELETE", path: [],
@@ -59,9 +61,19 @@ function askChange(s, verb) {
   ask({
     title: `${verb} subscription ${s.name || s.id}`, label: verb, loss,
     about: "The topic's other subscriptions are not affected.",
+    check: async () => {
+      if (!loss) return undefined;
+      const query = { where: [`topic=${s.topic}`, `id=${s.id}`] };
+      const [now = s] = (await request("GET", ["subscriptions"], { query })).data.subscriptions;
+      const [said, there] = verb === "Purge" ? [waiting(s), waiting(now)] : [s.depth, now.depth];
+      return questionIfMore(verb, [said, there, "message"]);
+    },
     command: () => command(`sub ${word}`, [s.topic, s.name || "-"], { id: s.id }),
     run: async () => {
       await change(method, ["queues", s.topic, "subscriptions", s.id, ...path]);
+      if (verb === "Resume" && (await get(["queues", s.topic])).paused) {
+        return toast(`The subscription gets no messages until you resume the topic ${s.topic} too.`, "warning");
+      }
       return `The subscription was ${verb.toLowerCase()}d.`;
     },
   });
@@ -92,11 +104,15 @@ function subscriptionActions(s) {
     action("Purge", "manage", "danger"), action("Delete", "delete", "danger")];
 }
 
+/** @param {API.Subscription} s */
+const backlogLink = (s) =>
+  (lacks("browse", me.any_permissions) ? undefined : href(["queues", s.topic, "subscriptions", s.id]));
+
 /** @type {import("../ui/table.js").Column<API.Subscription>[]} */
 const subscriptionColumns = [
   {
     title: "Name", sort: "name",
-    cell: (s) => [name(s.name || "unnamed", href(["queues", s.topic, "subscriptions", s.id])),
+    cell: (s) => [name(s.name || "unnamed", backlogLink(s)),
       s.durable && badge("durable"), s.declared && badge("declared"), s.shared && badge("shared"),
       s.paused && badge("paused", "warning"),
       s.name && reasonsOf(s.topic, s.name).filter((reason) => reason !== "paused").map(reasonBadge)],

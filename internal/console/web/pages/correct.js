@@ -6,8 +6,6 @@ import { bytes } from "../lib/format.js";
 import { messagesLink } from "../lib/history.js";
 import { go } from "../lib/route.js";
 import { ask } from "../ui/dialog.js";
-import { messageOf } from "../ui/parts.js";
-import { toast } from "../ui/toast.js";
 
 /** The size limit of a new body, in bytes. */
 const maxBytes = 512 << 10;
@@ -21,8 +19,8 @@ const maxBytes = 512 << 10;
 async function editableBody(queue, position, query) {
   /** @type {API.MessageDetail} */
   const detail = await get(["queues", queue, "previews", position], { ...query, "body-length": maxBytes });
-  if (detail.body_bytes > maxBytes) throw new Error(`a new body has at most ${bytes(maxBytes)}, and this one is larger`);
-  if (detail.body_type === "value") throw new Error("only text and bytes can be replaced, and this body is an AMQP value");
+  if (detail.body_bytes > maxBytes) throw new Error(`this body is larger than the limit of ${bytes(maxBytes)}`);
+  if (detail.body_type === "value") throw new Error("this body is an AMQP value, and not text or bytes");
   const data = Uint8Array.from(atob(detail.body ?? ""), (character) => character.charCodeAt(0));
   const text = new TextDecoder().decode(data);
   if (/[\0\r\ufffd]/.test(text)) {
@@ -39,20 +37,13 @@ const base64 = (text) => btoa(Array.from(new TextEncoder().encode(text), (b) => 
  * @param {{about: string, line: string, send: (body: string) => Promise<void>}} action send takes the body in base64
  */
 async function askCorrect(present, { about, line, send }) {
-  try {
-    ask({
-      title: "Correct the body and retry", label: "Retry",
-      about: `${about} It keeps its IDs and properties, and the events and its trace show the change.`,
-      fields: [{ name: "body", label: "Body", rows: 12, required: true, value: await present }],
-      command: () => line,
-      run: async ({ body }) => {
-        await send(base64(body));
-        return "The message is corrected, and is being retried.";
-      },
-    });
-  } catch (error) {
-    toast(messageOf(error), "warning");
-  }
+  ask({
+    title: "Correct the body and retry", label: "Retry",
+    about: `${about} It keeps its IDs and properties, and the events and its trace show the change.`,
+    fields: [{ name: "body", label: "Body", rows: 12, required: true, value: await present }],
+    command: () => line,
+    run: ({ body }) => send(base64(body)).then(() => "The message is corrected, and is being retried."),
+  });
 }
 
 /**
@@ -78,11 +69,12 @@ export function askCorrectDeadLetter(queue, { incarnation, message: { position, 
     line: command("dlq retry", [queue], { position, incarnation, body: "FILE" }),
     send: async (body) => {
       // These numbers have 64 bits, which JavaScript's numbers cannot hold.
-      const json = `{"incarnation":${incarnation},"positions":[${position}],"to":${JSON.stringify(from)},"body":"${body}"}`;
+      const json = `{"incarnation":${incarnation},"positions":[${position}],"to":${JSON.stringify(from)},` +
+        `"body":"${body}"}`;
       /** @type {API.Moved} */
       const moved = await change("POST", ["queues", queue, "move"], { json });
       if (moved.messages + (moved.displaced ?? 0) === 0) {
-        throw new Error(`nothing was changed: ${moved.full ? `${from} is full` : "a consumer was faster"}`);
+        throw new Error(`nothing was changed: ${moved.full ? `${from} is full` : `the message has left ${queue}`}`);
       }
       go(messagesLink(queue));
     },

@@ -6,8 +6,8 @@ import { h } from "../lib/dom.js";
 import { bytes, count, duration, moment, number, sentence } from "../lib/format.js";
 import { region } from "../lib/live.js";
 import { go, href } from "../lib/route.js";
-import { lacks, permissionsOn } from "../lib/session.js";
-import { unreadWarning } from "../lib/unread.js";
+import { lacks, me, permissionsOn } from "../lib/session.js";
+import { targetWarning } from "../lib/target.js";
 import { ask } from "../ui/dialog.js";
 import { form } from "../ui/form.js";
 import { list } from "../ui/list.js";
@@ -28,30 +28,35 @@ const usedId = "duplicate-id";
 const doubling = "Their duplicate IDs were already used. If one only repeats the first message with its ID, " +
   "its retry does the work twice.";
 
+/** @param {API.DeadLetterGroup[]} groups */
+const sum = (groups) => groups.reduce((total, g) => total + g.messages, 0);
+
 /**
- * @param {string} queue
- * @param {number} messages how many there are to retry
- * @param {string[]} targets where they came from
+ * @param {API.Queue} q
+ * @param {API.DeadLetters} found what the page shows. Later arrivals stay, so repeating a retry moves nothing twice.
  * @param {API.DeadLetterGroup} [group] undefined for all
  */
-async function askRetry(queue, messages, targets, group) {
-  const warnings = group?.reason === usedId ? [doubling]
-    : await Promise.all([...new Set(targets)].filter(Boolean).map(unreadWarning));
+async function askRetry({ name: queue, depth }, { groups, end }, group) {
+  const chosen = group ? [group] : groups.filter((g) => g.reason !== usedId);
+  const uncounted = sum(groups) >= counted ? Math.max(0, depth - sum(groups)) : 0;
+  const warnings = group?.reason === usedId ? [doubling] : await Promise.all([...new Set(chosen.map((g) => g.from))]
+    .filter(Boolean).map((from) => targetWarning(from, sum(chosen.filter((g) => g.from === from)) + uncounted)));
   const description = group?.description;
+  const limit = sum(chosen) + uncounted;
   ask({
-    title: `Retry ${count(messages, "dead letter")}`, label: "Retry", loss: warnings.filter(Boolean).join("\n"),
-    about: `Each moves back to ${group?.from ?? "where it came from"}, and its failure count restarts at 0. ` +
-      `This includes any${group ? " with the same cause" : ""} that are not counted yet.` +
-      (group ? "" : ` Those with the reason ${usedId} stay, because they may be repeats.`),
+    title: `Retry ${count(group ? group.messages : limit, "dead letter")}`, label: "Retry",
+    loss: warnings.filter(Boolean).join("\n"),
+    about: [`Each moves back to ${group?.from ?? "where it came from"}, and its failure count restarts at 0.`,
+      group && uncounted > 0 && ` So do those with this cause among the ${number(uncounted)} that are not counted.`,
+      !group && ` Those with the reason ${usedId} stay, because they may be repeats.`],
     command: () => command("dlq retry", [queue], {
       reason: group?.reason, from: group?.from, description: description === undefined ? [] : [description],
     }),
     run: async () => {
-      const limit = Math.max(1, (await get(["queues", queue])).depth); // as in the command
       const total = { messages: 0, skipped: 0, next: "" };
       do {
         const rest = limit - total.messages - total.skipped;
-        const body = { from: group?.from, reason: group?.reason, description, limit: rest, after: total.next };
+        const body = { from: group?.from, reason: group?.reason, description, limit: rest, end, after: total.next };
         /** @type {API.Retried} */
         const done = await change("POST", ["queues", queue, "retry"], { body });
         Object.assign(total,
@@ -68,10 +73,11 @@ async function askRetry(queue, messages, targets, group) {
 /** @param {string} queue */
 async function causes(queue) {
   /** @type {[API.Queue, API.DeadLetters, string[]]} */
-  const [q, { groups, advice = [] }, granted] = await Promise.all([
+  const [q, found, granted] = await Promise.all([
     get(["queues", queue]), get(["queues", queue, "dead-letters"], { "max-messages": counted }), permissionsOn(queue)]);
   const missing = lacks("consume", granted);
-  const seen = groups.reduce((sum, g) => sum + g.messages, 0);
+  const { groups, advice = [] } = found;
+  const seen = sum(groups);
   const retriable = groups.reduce((rest, g) => rest - (g.reason === usedId ? g.messages : 0), q.depth);
   const content = groups.length === 0 ? empty("No dead letters", "This queue is empty.", "ok") : table("Causes", [
     { title: "From", cell: (g) => (g.from ? name(g.from, href(["queues", g.from])) : muted("sent here directly")) },
@@ -86,7 +92,7 @@ async function causes(queue) {
     {
       title: "",
       cell: (g) => g.from && g.description !== others &&
-        button("Retry", () => askRetry(queue, g.messages, [g.from], g), { small: true, lacks: missing }),
+        button("Retry", () => askRetry(q, found, g), { small: true, lacks: missing }),
     },
   ], groups);
   return [
@@ -95,7 +101,7 @@ async function causes(queue) {
       actions: [
         h("a", { class: "button", href: href(["queues", queue, "messages"]) }, "Browse"),
         button("Purge", () => askPurge(q), { kind: "danger", lacks: lacks("manage", granted) }),
-        button("Retry all", () => askRetry(queue, retriable, groups.map((g) => g.from)),
+        button("Retry all", () => askRetry(q, found),
           { kind: "primary", lacks: retriable > 0 ? missing : "There is nothing to retry." }),
       ],
     }),
@@ -105,9 +111,17 @@ async function causes(queue) {
   ];
 }
 
+const mayNotRead = () => lacks("browse", me.any_permissions);
+
+/**
+ * Links to a queue's causes, or to its figures if the user may read no messages.
+ * @param {{name: string}} q
+ */
+const linkTo = (q) => name(q.name, href([mayNotRead() ? "queues" : "dead-letters", q.name]));
+
 /** @type {import("../ui/table.js").Column<API.QueueRate>[]} */
 const columns = [
-  { title: "Queue", sort: "name", cell: (q) => name(q.name, href(["dead-letters", q.name])) },
+  { title: "Queue", sort: "name", cell: linkTo },
   { title: "Dead letters", sort: "depth", numeric: true, cell: (q) => figure(q.depth) },
   { title: "Size", sort: "bytes", numeric: true, minor: true, cell: (q) => figure(q.bytes, bytes) },
   { title: "Oldest", sort: "age_s", numeric: true, cell: (q) => figure(q.age_s, duration) },
@@ -118,7 +132,7 @@ async function policyTargets() {
   /** @type {{queues: API.Queue[]}} */
   const { queues } = await get(["dead-letter-targets"], { sort: "-depth" });
   return queues.length > 0 && card("Targets of policies, which may hold live work too", table("Targets of policies", [
-    { title: "Queue", cell: (q) => name(q.name, href(["dead-letters", q.name])) },
+    { title: "Queue", cell: linkTo },
     { title: "Messages", numeric: true, cell: (q) => figure(q.depth) },
   ], queues));
 }
@@ -135,7 +149,7 @@ export function deadLettersPage(queue) {
     }),
     region(policyTargets),
     card("Another queue", padded(form({
-      inline: true, label: "Show causes", submit: (v) => go(href(["dead-letters", v.queue])),
+      inline: true, label: "Show causes", lacks: mayNotRead(), submit: (v) => go(href(["dead-letters", v.queue])),
       fields: [{ name: "queue", label: "A policy's dead-letter or expiry address", required: true }],
     }))),
   ];

@@ -1,11 +1,11 @@
 // Edits the cluster's definitions as one text, and shows the differences before anything is applied.
 
-import { change, get } from "../lib/api.js";
+import { change, get, unless } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { h, patch } from "../lib/dom.js";
 import { count, number, sentence } from "../lib/format.js";
-import { region } from "../lib/live.js";
-import { lacks } from "../lib/session.js";
+import { region, reload } from "../lib/live.js";
+import { lacks, me } from "../lib/session.js";
 import { ask } from "../ui/dialog.js";
 import { form } from "../ui/form.js";
 import { badge, button, card, columns, empty, heading, muted, name, notice, padded } from "../ui/parts.js";
@@ -14,6 +14,10 @@ import { riskText } from "./policies.js";
 const file = "definitions.yaml";
 /** More changes than this would make the page slow. All of them are applied. */
 const shownChanges = 200;
+const pruneLabel = "Remove what the text does not have";
+
+/** @type {{user: string, text: string} | undefined} An edit that is not applied yet. It survives leaving the page. */
+let draft;
 
 /** @param {API.PlannedChange} c */
 function changeOf(c) {
@@ -32,6 +36,21 @@ function changeOf(c) {
 }
 
 /**
+ * Returns what an interrupted attempt has left of a plan. If there are other changes by now, it returns the plan
+ * itself, which the node refuses.
+ * @param {{text: string, prune: boolean}} want
+ * @param {API.Plan} plan
+ */
+async function remainder(want, plan) {
+  /** @type {API.Plan} */
+  const now = await change("POST", ["definitions", "diff"], { body: want });
+  /** @param {API.PlannedChange} c */
+  const keyOf = (c) => JSON.stringify({ ...c, in_use: Boolean(c.in_use) });
+  const shown = new Set(plan.changes.map(keyOf));
+  return now.changes.every((c) => shown.has(keyOf(c))) ? now : plan;
+}
+
+/**
  * @param {{text: string, prune: boolean}} want
  * @param {API.Plan} plan
  * @param {HTMLElement} result
@@ -41,6 +60,7 @@ function askApply(want, plan, result) {
   const named = removed.slice(0, 10).map((c) => `\n${c.kind} ${c.name}${c.in_use && `, with ${c.in_use}`}`).join("");
   const removal = `This deletes for good:${named}${removed.length > 10 ? `\nand ${removed.length - 10} more` : ""}`;
   const force = removed.some((c) => c.in_use);
+  let tried = false;
   ask({
     title: `Apply ${count(plan.changes.length, "change")}`, label: "Apply",
     about: "The changes are applied one by one. A new user has no password until you set one. The command needs the " +
@@ -49,11 +69,13 @@ function askApply(want, plan, result) {
       .filter(Boolean).join("\n"),
     command: () => command("def apply", [file], { prune: want.prune, force }),
     run: async () => {
-      let rest = plan;
+      let rest = tried ? await remainder(want, plan) : plan;
+      tried = true;
       while (rest.changes.length > 0) {
         rest = await change("POST", ["definitions", "apply"], { body: { ...want, force, plan: rest.id } });
       }
-      patch(result, empty("The cluster matches the text", undefined, "ok"));
+      draft = undefined;
+      patch(result, empty("The text was applied", undefined, "ok"));
       return `Applied ${count(plan.changes.length, "change")}.`;
     },
   });
@@ -62,17 +84,23 @@ function askApply(want, plan, result) {
 /**
  * @param {{text: string, prune: boolean}} want
  * @param {HTMLElement} result
+ * @param {() => boolean} isCurrent says whether the editor still has this text
  */
-async function compare(want, result) {
-  /** @type {API.Plan} */
-  const plan = await change("POST", ["definitions", "diff"], { body: want });
+async function compare(want, result, isCurrent) {
+  /** @type {(prune: boolean) => Promise<API.Plan>} */
+  const diff = (prune) => change("POST", ["definitions", "diff"], { body: { ...want, prune } });
+  const [plan, pruning] = await Promise.all([diff(want.prune), want.prune ? undefined : unless(diff(true), 400, 409)]);
+  if (!isCurrent()) return;
+  const spare = pruning?.changes.filter((c) => c.action === "remove") ?? [];
   const notes = [
+    spare.length > 0 && notice("info", `The text lacks ${count(spare.length, "item")} of the cluster, such as ` +
+      `${spare[0].kind} ${spare[0].name}. Only “${pruneLabel}” removes any.`),
     ...plan.warnings?.map((warning) => notice("warning", sentence(warning))) ?? [],
     ...[...plan.kept, riskText(plan.risk)].filter(Boolean).map((note) => notice("info", note)),
-  ];
+  ].filter(Boolean);
   const hidden = plan.changes.length - shownChanges;
   patch(result, plan.changes.slice(0, shownChanges).map(changeOf),
-    plan.changes.length === 0 && empty("Nothing to change", "The cluster already matches the text.", "ok"),
+    plan.changes.length === 0 && empty("Nothing to change", "The cluster has all that is in the text.", "ok"),
     notes.length > 0 && padded(notes),
     plan.changes.length > 0 && h("footer", {},
       muted(count(plan.changes.length, "change"), hidden > 0 && `, of which ${number(hidden)} are not shown`),
@@ -90,16 +118,24 @@ export function definitionsPage() {
   const result = h("div");
   const reset = () => patch(result, empty("Nothing compared yet",
     "Edit the text or open a file, then compare. Nothing changes until you apply.", "definitions"));
+  let edits = 0;
   const editor = form({
     label: "Compare", lacks: lacks("manage"),
     fields: [
       { name: "text", label: "YAML or JSON", rows: 22, required: true },
-      { name: "prune", label: "Remove what the text does not have", type: "checkbox" },
+      { name: "prune", label: pruneLabel, type: "checkbox" },
     ],
     command: (v) => command("def diff", [file], { prune: Boolean(v.prune) }),
-    submit: (v) => compare({ text: v.text, prune: Boolean(v.prune) }, result),
+    submit: (v) => {
+      const compared = edits;
+      return compare({ text: v.text, prune: Boolean(v.prune) }, result, () => edits === compared);
+    },
   });
-  editor.addEventListener("input", reset); // a comparison of an older text must not be applied
+  editor.addEventListener("input", () => {
+    edits++;
+    draft = { user: me.user, text: text.value };
+    reset(); // a comparison of an older text must not be applied
+  });
   const text = /** @type {HTMLTextAreaElement} */ (editor.querySelector("textarea"));
   text.wrap = "off"; // keeps YAML's indentation readable, and spares the browser the wrapping of a long file
   const picker = h("input", {
@@ -111,9 +147,21 @@ export function definitionsPage() {
     },
   });
   reset();
+  const isResumed = draft?.user === me.user;
+  if (isResumed) text.value = draft?.text ?? "";
+  const discard = () => {
+    [draft, text.value] = [undefined, ""];
+    edits++;
+    reset();
+    return reload();
+  };
   const exported = region(async () => {
-    text.value ||= (await get(["definitions"])).text;
-    return undefined;
+    if (!text.value) {
+      const { text: stored } = await get(["definitions"]);
+      text.value ||= stored;
+    }
+    return isResumed && draft &&
+      notice("info", "This is your earlier edit, which is not applied. ", button("Discard", discard, { small: true }));
   }, { polls: false });
   return [
     heading("Definitions", {

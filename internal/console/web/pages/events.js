@@ -20,7 +20,7 @@ function describe(e) {
 /** @type {import("../ui/table.js").Column<API.NodeEvent>[]} */
 const columns = [
   { title: "Time", sort: "time", cell: (e) => muted(moment(e.time)) },
-  { title: "Node", sort: "node", minor: true, cell: (e) => e.node },
+  { title: "Node", sort: "node", minor: true, cell: (e) => e.node_name || e.node },
   {
     title: "Event", sort: "event", minor: true,
     cell: (e) => [badge(e.event, tones.get(e.level)), h("span", { class: "unseen" }, e.level)],

@@ -6,13 +6,17 @@ import { count, number } from "../lib/format.js";
 import { messagesLink, originOf } from "../lib/history.js";
 import { go, href } from "../lib/route.js";
 import { lacks, permissionsOn } from "../lib/session.js";
-import { unreadWarning } from "../lib/unread.js";
+import { targetWarning } from "../lib/target.js";
 import { ask } from "../ui/dialog.js";
+import { Question } from "../ui/form.js";
 import { button } from "../ui/parts.js";
 import { toast } from "../ui/toast.js";
 import { askReplayOf } from "./replay.js";
 
 /** @typedef {{queue: string, incarnation: string, messages: API.MessageSummary[]}} Selection */
+
+/** @type {(queue: string, messages: number) => string} */
+const gone = (queue, messages) => `${count(messages, "message")} had left ${queue} or gone to a consumer`;
 
 /**
  * @param {Selection} selection
@@ -23,14 +27,17 @@ function askMove({ queue, incarnation, messages }, verb) {
   const what = messages.length === 1 ? "the message" : count(messages.length, "message");
   const position = messages.map((m) => m.position).join(",");
   const source = messages.every((m) => m.from === messages[0].from) ? messages[0].from : "";
-  /** @type {import("../ui/dialog.js").Action} */
-  const action = {
-    title: `${verb} ${what}`, label: verb,
+  ask({
+    title: `${verb} ${what}`, label: verb, adds: verb === "Copy",
     loss: verb === "Remove" &&
       `This deletes ${what} from ${queue} for good${originOf(queue) ? "" : ", unless the queue keeps history"}.`,
     fields: verb === "Remove" ? [] : [{ name: "to", label: "To queue", required: true, value: source }],
     command: ({ to }) =>
       command(`msg ${word}`, verb === "Remove" ? [queue] : [queue, to || "TO"], { position, incarnation }),
+    check: async ({ to }) => {
+      const warning = to && await targetWarning(to, messages.length);
+      return warning ? new Question(warning, `${verb} anyway`) : undefined;
+    },
     run: async ({ to }) => {
       // These numbers have 64 bits, which JavaScript's numbers cannot hold.
       const json = `{"incarnation":${incarnation},"positions":[${position}],"to":${JSON.stringify(to ?? "")},` +
@@ -38,31 +45,17 @@ function askMove({ queue, incarnation, messages }, verb) {
       /** @type {API.Moved} */
       const result = await change("POST", ["queues", queue, "move"], { json });
       const taken = result.messages + (result.displaced ?? 0);
-      const why = result.full ? `${to} is full` : "a consumer was faster";
+      const why = result.full ? `${to} is full` : gone(queue, messages.length - taken);
       if (taken === 0) throw new Error(`nothing was changed: ${why}`);
       // The page of a single message has nothing to show any more.
       if (verb !== "Copy" && location.hash.startsWith(`${href(["queues", queue, "messages"])}/`)) {
         go(messagesLink(queue));
       }
-      if (taken === messages.length) return taken === 1 ? `The message was ${done}.` : `${what} were ${done}.`;
-      toast(`Only ${number(taken)} of ${what} could be ${done}: ${why}.`, "warning");
-      return undefined;
+      const report = taken === messages.length ? `${taken === 1 ? "The message was" : `${what} were`} ${done}.`
+        : `Only ${number(taken)} of ${what} could be ${done}: ${why}.`;
+      if (result.displaced) return toast(`${report} ${to} dropped ${number(result.displaced)} at once.`, "warning");
+      return taken === messages.length ? report : toast(report, "warning");
     },
-  };
-  ask(verb === "Remove" ? action : { ...action, run: (values) => runOrWarn(action, values) });
-}
-
-/**
- * Asks again if nobody reads the target.
- * @param {import("../ui/dialog.js").Action} action
- * @param {import("../ui/form.js").Values} values
- */
-async function runOrWarn(action, values) {
-  const loss = await unreadWarning(values.to);
-  if (!loss) return action.run(values);
-  return ask({
-    title: action.title, label: `${action.label} anyway`, loss,
-    command: () => action.command(values), run: () => action.run(values),
   });
 }
 

@@ -14,6 +14,7 @@ import { terminal } from "../ui/terminal.js";
 import { askCorrectDeadLetter } from "./correct.js";
 import { lacksForActions, messageActions } from "./message-actions.js";
 import { messageBadges } from "./messages.js";
+import { failureCard } from "./retries.js";
 
 /**
  * Puts the times that a node has written into the browser's zone, like the rest of the page.
@@ -47,7 +48,11 @@ async function load(queue, position) {
   const id = m.id || detail.headers["duplicate-id"] || detail.headers["correlation-id"];
   const list = subscription ? href(["queues", queue, "subscriptions", subscription]) : messagesLink(queue);
   const isDeadLetter = !origin && !subscription && m.from && m.reason !== "moved" && m.from !== queue;
-  const extras = [...Object.entries(m.properties), ...Object.entries(inLocalZone(detail.annotations))];
+  const types = new Map(Object.entries(detail.property_types ?? {}));
+  /** @type {[string, string][]} */
+  const properties = Object.entries(m.properties)
+    .map(([key, value]) => [types.get(key) ? `${key} (${types.get(key)})` : key, value]);
+  const extras = [...properties, ...Object.entries(inLocalZone(detail.annotations))];
   return [
     heading(`Message ${position}`, {
       up: [["Queues and topics", href(["queues"])], [origin ? `History of ${origin}` : queue, list]],
@@ -56,6 +61,7 @@ async function load(queue, position) {
         isDeadLetter && button("Correct and retry", () => askCorrectDeadLetter(queue, detail), { lacks: missing }),
         !subscription && messageActions({ queue, incarnation: detail.incarnation, messages: [m] }, { lacks: missing })],
     }),
+    !origin && await failureCard(queue, subscription, position),
     columns(
       card("Headers", padded(asFacts(Object.entries({
         ...(m.id && { "message-id": m.id }), ...(m.arrived && { [origin ? "left" : "arrived"]: moment(m.arrived) }),

@@ -6,9 +6,10 @@ import { h, patch } from "../lib/dom.js";
 import { bytes, count, localZone, moment, number, zoned } from "../lib/format.js";
 import { hiddenAdvice, originOf } from "../lib/history.js";
 import { region, reload, setParams } from "../lib/live.js";
-import { href, param, withParams } from "../lib/route.js";
+import { href, param } from "../lib/route.js";
 import { form } from "../ui/form.js";
-import { badge, button, empty, heading, mono, muted, name, notice, padded, turn } from "../ui/parts.js";
+import { pageLinks } from "../ui/list.js";
+import { badge, button, empty, heading, mono, muted, name, notice, padded } from "../ui/parts.js";
 import { figure, table } from "../ui/table.js";
 import { terminal } from "../ui/terminal.js";
 import { lacksForActions, messageActions } from "./message-actions.js";
@@ -98,10 +99,8 @@ async function load(queue, subscription) {
     content,
     h("footer", {},
       terminal(command("msg browse", [queue], { ...filter, id: subscription, "newest-first": isHistory })),
-      h("div", { class: "row pager" }, muted(count(page.messages.length, "message")),
-        button("Refresh", reload, { small: true }),
-        after && turn("First", withParams({ after: "" })),
-        page.next && turn("Next", withParams({ after: page.next })))),
+      h("div", { class: "row pager" }, muted(`${count(page.messages.length, "message")} on this page`),
+        button("Refresh", reload, { small: true }), pageLinks(page.next))),
   ];
 }
 
@@ -126,7 +125,7 @@ function nothing(page, noun, filtered) {
  */
 export function messageBrowser(queue, subscription) {
   const filter = form({
-    inline: true, label: "Filter", submit: (values) => setParams({ ...values, after: "" }),
+    inline: true, label: "Filter", submit: (values) => setParams({ ...values, after: "", earlier: "" }),
     fields: [
       ...originOf(queue) ? periodFields() : [],
       { name: "selector", label: "Selector", value: param("selector"), placeholder: "region = 'EU' AND amount > 100" },

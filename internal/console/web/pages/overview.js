@@ -1,15 +1,15 @@
 // The start page: health in one sentence, what needs attention, totals, charts, and the largest backlogs.
 
-import { get } from "../lib/api.js";
+import { get, unless } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { bytes, count, duration, number, rate } from "../lib/format.js";
-import { overview } from "../lib/health.js";
+import { nodeName, overview } from "../lib/health.js";
 import { region } from "../lib/live.js";
 import { href } from "../lib/route.js";
 import { attentionCard } from "../ui/attention.js";
 import { depthChart, sampleCharts, rateChart } from "../ui/samples.js";
 import { icon } from "../ui/icons.js";
-import { card, empty, heading, name, stats } from "../ui/parts.js";
+import { card, empty, heading, name, notice, stats } from "../ui/parts.js";
 import { figure, table } from "../ui/table.js";
 
 /** @type {import("../ui/samples.js").HistoryChart} */
@@ -73,6 +73,14 @@ async function deepest() {
   ], queues);
 }
 
+/** Only the nodes themselves know whether they are drained. */
+async function drainedNodes() {
+  /** @type {[API.Overview, {resources: API.Resources[]} | undefined]} */
+  const [o, found] = await Promise.all([overview(), unless(get(["cluster", "resources"]), 403, 503)]);
+  return o.nodes.filter((n) => found?.resources.some((r) => r.node === n.node && r.drained)).map((n) =>
+    notice("warning", `${nodeName(n)} is drained, and refuses clients. `, h("a", { href: "#/cluster" }, "Show nodes")));
+}
+
 async function summary() {
   const o = await overview();
   const alarms = o.status.alarms.length + (o.status.peer_alarms?.length ?? 0);
@@ -85,6 +93,7 @@ export function overviewPage() {
   return [
     heading("Overview"),
     region(summary),
+    region(drainedNodes),
     ...sampleCharts(["samples"], [rateChart, depthChart, transactionChart, deadLetterChart]),
     card("Largest backlogs", region(deepest), h("a", { href: href(["queues"], { sort: "-depth" }) }, "All queues")),
   ];

@@ -1,15 +1,16 @@
 // The list of policies, and their editor.
 
-import { change, get, request, unless } from "../lib/api.js";
+import { change, get, unless } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { h } from "../lib/dom.js";
+import { beginEdit } from "../lib/edit.js";
 import { count, lines, moment, sentence } from "../lib/format.js";
 import { lacks, me } from "../lib/session.js";
 import { ask } from "../ui/dialog.js";
+import { Question } from "../ui/form.js";
 import { list } from "../ui/list.js";
 import { pairs } from "../ui/pairs.js";
-import { button, facts, heading, messageOf, muted, name } from "../ui/parts.js";
-import { toast } from "../ui/toast.js";
+import { button, facts, heading, muted, name } from "../ui/parts.js";
 
 /** @type {API.PolicySetting[]} The settings that the node knows, once they have been loaded. */
 let known = [];
@@ -62,40 +63,37 @@ const preview = (pattern, assignments) => change("POST", ["policies", pattern, "
 
 /** @param {string} [pattern] the dialog asks for it if it is missing */
 async function askEdit(pattern) {
-  // The condition keeps this dialog from overwriting what another user has saved meanwhile.
-  const old = pattern ? await unless(request("GET", ["policies", pattern]), 404) : undefined;
-  /** @type {Record<string, string>} */
-  const headers = old ? { "If-Match": old.tag } : { "If-None-Match": "*" };
-  /** @param {import("../ui/form.js").Values} v */
-  const line = (v) => command("policy set", [pattern ?? (v.pattern || "PATTERN"), ...lines(v.settings)],
-    { new: !old });
+  const old = pattern && await unless(beginEdit(["policies", pattern], (p) => Object.fromEntries(entriesOf(p))), 404);
   const patternField = {
     name: "pattern", label: "Pattern", required: true, placeholder: "orders.#",
     hint: "* matches one word of a name, and # any number of words.",
   };
   ask({
-    title: pattern ? `${old ? "Edit" : "Add"} policy ${pattern}` : "Add a policy", label: "Save", command: line,
+    title: pattern ? `${old ? "Edit" : "Add"} policy ${pattern}` : "Add a policy", label: "Save",
+    command: (v) => command("policy set", [pattern ?? (v.pattern || "PATTERN"), ...lines(v.settings)], { new: !old }),
     fields: [...pattern ? [] : [patternField], {
       name: "settings", label: "Settings", rows: 5, required: true, hint: "One setting=value on each line.",
       placeholder: "max-messages=100000\nredelivery-delay=5s",
       value: old && entriesOf(old.data).map((entry) => entry.join("=")).join("\n"),
     }],
     after: h("details", {}, h("summary", {}, "All settings"), facts(known.map((s) => [s.name, s.description]))),
+    check: async (v) => {
+      const { risk } = await preview(pattern ?? v.pattern, lines(v.settings));
+      return risk.messages > 0 ? new Question(riskText(risk), "Save and drop") : undefined;
+    },
     run: async (v) => {
-      const { settings, risk } = await preview(pattern ?? v.pattern, lines(v.settings));
-      const run = () => change("PUT", ["policies", pattern ?? v.pattern], { body: settings, headers }).then(
-        (/** @type {API.Policy} */ saved) => ["The policy was saved.", ...(saved.warnings ?? []).map(sentence)]
-          .join(" "),
-        (error) => {
-          throw error.status === 412 && !old ? new Error("this pattern already has a policy: edit that one") : error;
-        });
-      if (risk.messages === 0) return run();
-      ask({ title: "Drop stored messages?", label: "Save and drop", loss: riskText(risk), command: () => line(v),
-        run });
-      return undefined;
+      const { settings } = await preview(pattern ?? v.pattern, lines(v.settings));
+      const saved = await (old ? old.save(settings) : add(pattern ?? v.pattern, settings));
+      return ["The policy was saved.", ...(saved.warnings ?? []).map(sentence)].join(" ");
     },
   });
 }
+
+/** @type {(pattern: string, body: unknown) => Promise<API.Policy>} */
+const add = (pattern, body) => change("PUT", ["policies", pattern], { body, headers: { "If-None-Match": "*" } })
+  .catch((error) => {
+    throw error.status === 412 ? new Error("this pattern already has a policy: edit that one") : error;
+  });
 
 /** @param {string} pattern */
 async function askDelete(pattern) {
@@ -103,6 +101,10 @@ async function askDelete(pattern) {
   ask({
     title: `Delete policy ${pattern}`, label: "Delete",
     loss: `Its addresses lose these settings, and fall back to other policies or the defaults. ${riskText(risk)}`,
+    check: async () => {
+      const { risk: now } = await preview(pattern, []);
+      return now.messages > risk.messages ? new Question(riskText(now), "Delete and drop") : undefined;
+    },
     command: () => command("policy rm", [pattern]),
     run: () => change("DELETE", ["policies", pattern]).then(() => "The policy was deleted."),
   });
@@ -114,8 +116,7 @@ async function askDelete(pattern) {
  * @param {Parameters<typeof button>[2]} options
  */
 function action(label, open, options) {
-  return button(label, () => settingTexts().then(open).catch((error) => toast(messageOf(error), "critical")),
-    { ...options, lacks: lacks("manage", me.any_permissions) });
+  return button(label, () => settingTexts().then(open), { ...options, lacks: lacks("manage", me.any_permissions) });
 }
 
 /**

@@ -1,11 +1,12 @@
 // What an operator can do to a queue or topic.
 
-import { change } from "../lib/api.js";
+import { change, request } from "../lib/api.js";
 import { command } from "../lib/command.js";
-import { count } from "../lib/format.js";
+import { count, number } from "../lib/format.js";
 import { go, href } from "../lib/route.js";
 import { lacks } from "../lib/session.js";
 import { ask } from "../ui/dialog.js";
+import { Question } from "../ui/form.js";
 import { button } from "../ui/parts.js";
 
 /** @param {API.Queue} q */
@@ -25,12 +26,30 @@ function askPause(q) {
 /** @param {API.Queue} q */
 const howFinal = (q) => (q.message_history ? "(its history keeps copies)" : "for good");
 
+/**
+ * Asks again if there is more to destroy than a dialog has said.
+ * @param {string} verb
+ * @param {...[said: number, now: number, noun: string]} counts
+ */
+export function questionIfMore(verb, ...counts) {
+  const grown = counts.filter(([said, now]) => now > said)
+    .map(([said, now, noun]) => `${count(now, noun)} now, and not ${number(said)}`);
+  return grown.length === 0 ? undefined
+    : new Question(`Nothing was deleted, because it has ${grown.join("; ")}.`, `${verb} whatever is there`);
+}
+
+/** @param {{depth: number, in_flight: number}} held by a queue or subscription */
+export const waiting = (held) => Math.max(0, held.depth - held.in_flight);
+
+/** @type {(q: API.Queue) => Promise<API.Queue>} */
+const readAgain = async (q) => (await request("GET", ["queues", q.name])).data;
+
 /** @param {API.Queue} q */
 export function askPurge(q) {
   ask({
     title: `Purge ${q.name}`, label: "Purge",
-    loss: `This deletes ${count(Math.max(0, q.depth - q.in_flight), "message")} ${howFinal(q)}, and any that ` +
-      "arrive before you confirm. Messages that consumers hold are kept.",
+    loss: `This deletes ${count(waiting(q), "message")} ${howFinal(q)}. Messages that consumers hold are kept.`,
+    check: async () => questionIfMore("Purge", [waiting(q), waiting(await readAgain(q)), "waiting message"]),
     command: () => command(`${q.kind} purge`, [q.name]),
     run: async () => {
       /** @type {API.Done} */
@@ -47,11 +66,32 @@ function askDelete(q) {
     title: `Delete ${q.name}`, label: "Delete",
     loss: `This deletes the ${q.kind} with ${count(q.depth, "message")}${subscriptions} ${howFinal(q)}, and detaches ` +
       `${count(q.consumers, "consumer")}.`,
+    check: () => readAgain(q).then((now) => questionIfMore("Delete", [q.depth, now.depth, "message"],
+      [q.subscriptions, now.subscriptions, "subscription"], [q.consumers, now.consumers, "consumer"])),
     command: () => command(`${q.kind} rm`, [q.name]),
     run: async () => {
       await change("DELETE", ["queues", q.name], { query: { kind: q.kind } });
       go(href(["queues"]));
       return `The ${q.kind} ${q.name} was deleted.`;
+    },
+  });
+}
+
+/** @param {API.Queue} topic */
+function askSubscribe(topic) {
+  ask({
+    title: `Add a subscription to ${topic.name}`, label: "Add",
+    about: "It keeps the messages that are sent from now on, until its consumers take them.",
+    fields: [
+      { name: "name", label: "Name", required: true, half: true },
+      { name: "user", label: "User whose consumers read it", required: true, half: true },
+      { name: "selector", label: "Selector", placeholder: "all messages" },
+    ],
+    command: (v) => command("sub create", [topic.name, v.name || "NAME"], { user: v.user, selector: v.selector }),
+    run: async (body) => {
+      /** @type {API.CreatedSubscription} */
+      const { existed } = await change("POST", ["queues", topic.name, "subscriptions"], { body });
+      return `The subscription ${body.name} ${existed ? "already exists" : "was added"}.`;
     },
   });
 }
@@ -62,6 +102,8 @@ function askDelete(q) {
  */
 export function queueActions(q, granted) {
   return [
+    q.kind === "topic" && button("Add a subscription", () => askSubscribe(q),
+      { lacks: lacks("create", granted) || lacks("consume", granted) }),
     button("Send a message", () => go(href(["send"], { to: q.name })), { lacks: lacks("send", granted) }),
     button(q.paused ? "Resume" : "Pause", () => askPause(q), { lacks: lacks("manage", granted) }),
     button("Purge", () => askPurge(q), { kind: "danger", lacks: lacks("manage", granted) }),

@@ -48,8 +48,11 @@ function historyFigures(kept) {
   ]);
 }
 
-/** @param {API.Queue} q */
-function figures(q) {
+/**
+ * @param {API.Queue} q
+ * @param {boolean} reads whether the user may browse it
+ */
+function figures(q, reads) {
   return stats([
     { label: "Messages", value: number(q.depth), note: bytes(q.bytes) },
     { label: "In flight", value: number(q.in_flight), note: "not yet settled" },
@@ -59,7 +62,7 @@ function figures(q) {
       label: "Consumers", value: number(q.consumers),
       note: q.kind === "topic" ? count(q.subscriptions, "subscription") : "attached now",
     },
-    reach(q),
+    reads ? reach(q) : { ...reach(q), href: undefined },
     ...(q.duplicate_ids
       ? [{ label: "Duplicate IDs", value: number(q.duplicate_ids), note: `reach back ${duration(q.oldest_id_s)}` }]
       : []),
@@ -124,8 +127,9 @@ async function deletedTop(address, notFound) {
 async function addressTop(address, tab) {
   /** @type {[API.Queue, string[]]} */
   const [q, granted] = await Promise.all([get(["queues", address]), permissionsOn(address)]);
-  const names = ["", q.kind === "topic" ? "subscriptions" : "messages", "consumers"];
-  if (q.message_history) names.push("history");
+  const reads = granted.includes("browse");
+  const names = ["", ...q.kind === "topic" ? ["subscriptions"] : reads ? ["messages"] : [], "consumers"];
+  if (q.message_history && reads) names.push("history");
   return [
     heading(address, {
       up, badges: stateBadges(q),
@@ -136,7 +140,7 @@ async function addressTop(address, tab) {
       t ? t[0].toUpperCase() + t.slice(1) : "Summary", href(t ? ["queues", address, t] : ["queues", address]),
       t === tab,
     ])),
-    !tab && figures(q),
+    !tab && figures(q, reads),
     tab === "history" && q.message_history && historyFigures(q.message_history),
   ];
 }

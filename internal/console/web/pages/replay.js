@@ -6,7 +6,7 @@ import { h, patch } from "../lib/dom.js";
 import { count, localZone, moment, number, sentence, zoned } from "../lib/format.js";
 import { param } from "../lib/route.js";
 import { lacks } from "../lib/session.js";
-import { unreadWarning } from "../lib/unread.js";
+import { targetWarning } from "../lib/target.js";
 import { ask, dialog } from "../ui/dialog.js";
 import { form } from "../ui/form.js";
 import { button, notice } from "../ui/parts.js";
@@ -33,6 +33,19 @@ const workField = {
 /** @type {Field} */
 const toField = { name: "to", label: "To", half: true, placeholder: "where they were" };
 
+/** @type {Field[]} */
+const nameFields = [
+  { name: "name", label: "Name", placeholder: "needed to send messages a second time" },
+  { name: "resume", label: "Continue the replay with this name, whatever it selects", type: "checkbox" },
+];
+
+/** @type {[RegExp, string][]} The node's advice names the flags of the command. */
+const flagsAsFields = [
+  [/--resume (\S+?)(?=,|$)/g, "the name $1 and “Continue the replay”"],
+  [/--name\b/g, "name"],
+  [/--id\b/g, "“Its ID”"],
+];
+
 /**
  * @param {API.Queue} q
  * @returns {Field[]}
@@ -47,14 +60,14 @@ const fieldsFor = (q) => [
   workField,
   { name: "reason", label: "Reason why they left", half: true, placeholder: "consumed" },
   toField,
-  { name: "name", label: "Name", placeholder: "needed to send messages a second time" },
+  ...nameFields,
 ];
 
 /**
  * @param {Values} v
  * @returns {Request}
  */
-const requestOf = (v) => ({
+const requestOf = (v) => (v.resume ? { name: v.name, resume: true, wait_ms: waitWhenFull } : {
   subscription: v.subscription, subscription_id: v.id, since: zoned(v.since), until: zoned(v.until),
   selector: v.selector, reasons: v.reason.split(/[\s,]+/).filter(Boolean), to: v.to, name: v.name,
   same_work: v.work === "same work", new_work: v.work === "new work",
@@ -67,7 +80,8 @@ const requestOf = (v) => ({
  */
 const commandOf = (source, r) => command("msg replay", [r.subscription ? `${source}::${r.subscription}` : source], {
   id: r.subscription_id, since: r.since, until: r.until, selector: r.selector, reason: r.reasons?.join(","), to: r.to,
-  name: r.name, "same-work": r.same_work, "new-work": r.new_work, partial: r.partial, "dry-run": r.dry_run,
+  [r.resume ? "resume" : "name"]: r.name, "same-work": r.same_work, "new-work": r.new_work, partial: r.partial,
+  "dry-run": r.dry_run,
 });
 
 /**
@@ -94,6 +108,9 @@ async function follow(source, request, progress) {
       patch(progress, r.state === "counting" ? `Counted ${count(r.total, "message")} so far`
         : `Sent ${number(r.sent)} of ${count(r.total, "message")}${r.full ? ", waiting for space" : ""}`);
     }
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    throw new ApiError(error.status, flagsAsFields.reduce((text, change) => text.replace(...change), error.message));
   } finally {
     patch(progress);
   }
@@ -146,7 +163,7 @@ async function adviceOn(source, plan, picked) {
     plan.grouped && plan.to === source &&
       "The copies come after newer messages of their group. If that matters, replay them to another queue.",
     plan.repeats && "An earlier replay has sent some of these messages too.",
-    await unreadWarning(plan.to),
+    await targetWarning(plan.to, plan.total - plan.sent),
   ];
   return [...notes.map((text) => text && notice("info", text)),
     ...warnings.map((text) => text && notice("warning", text))];
@@ -175,7 +192,7 @@ async function preview(source, typed, plan, { picked, closeForm }) {
   ask({
     title: `Replay ${count(left, "message")} to ${targetOf(request, plan)}?`,
     label: request.partial && !picked ? "Replay what is there" : "Replay", about, after: [...advice, progress],
-    loss: !picked && "Closing this dialog stops the replay, but takes no copy back.",
+    loss: !picked && "Closing this dialog stops the replay, but takes no copy back.", stops: true,
     command: () => commandOf(source, request),
     run: async () => {
       const report = await send(source, request, plan, progress);
@@ -201,7 +218,7 @@ function askReplay(source, { about, fields, picked }) {
       submit: async (v) => {
         const plan = await follow(source, { ...requestFor(v), dry_run: true, partial: true }, progress);
         if (!plan || !progress.isConnected) return;
-        if (plan.total > 0 && plan.reasons.includes("consumed") && !v.work) {
+        if (plan.total > 0 && plan.reasons.includes("consumed") && !v.work && !v.resume) {
           throw new Error("Choose whether to replay consumed messages as the same work or as new work.");
         }
         await preview(source, requestFor(v), plan, { picked: Boolean(picked), closeForm });
@@ -226,9 +243,9 @@ export function askReplayOf(source, records) {
   const reason = [...new Set(records.map((m) => m.reason))].join(",");
   const selector = records.map((m) => m.selector).join(" OR ");
   const subscription = records[0].from.slice(`${source}::`.length);
-  const picked = { subscription, id, reason, selector, since: "", until: "", name: `selected-${Date.now()}` };
+  const picked = { subscription, id, reason, selector, since: "", until: "" };
   const about = `This sends copies of the ${count(records.length, "selected message")}.`;
-  return askReplay(source, { about, fields: [workField, toField], picked });
+  return askReplay(source, { about, fields: [workField, toField, ...nameFields], picked });
 }
 
 /**

@@ -1,12 +1,14 @@
 // The failing messages of a queue or topic, and the groups that wait with them.
 
-import { change } from "../lib/api.js";
+import { change, get, unless } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { h } from "../lib/dom.js";
 import { count, duration, moment, number } from "../lib/format.js";
+import { href, param, withParams } from "../lib/route.js";
 import { lacks, permissionsOn } from "../lib/session.js";
 import { ask } from "../ui/dialog.js";
-import { button, card, muted, name } from "../ui/parts.js";
+import { pageLinks } from "../ui/list.js";
+import { button, card, facts, muted, name, padded, turn } from "../ui/parts.js";
 import { figure, table } from "../ui/table.js";
 import { askCorrectOnHold } from "./correct.js";
 
@@ -60,40 +62,82 @@ function nextAttempt({ state, next_attempt: due }) {
 }
 
 /**
+ * The buttons for one failing message.
+ * @param {API.Queue} q
+ * @param {API.WaitingRetry} r
+ * @param {string[]} granted the permissions that the user has on q
+ * @param {boolean} small
+ */
+function buttons(q, r, granted, small) {
+  const missing = lacks("manage", granted);
+  return [
+    ["delayed", "on-hold"].includes(r.state) &&
+      button("Retry now", () => askRetry(q, 1, r.id), { small, lacks: missing }),
+    r.state === "on-hold" &&
+      button("Correct", () => askCorrectOnHold(q, r.id), { small, lacks: missing || lacks("send", granted) }),
+    button("Dead-letter", () => askDeadLetter(q, r),
+      { small, kind: "danger", lacks: missing || lacks("consume", granted) }),
+  ];
+}
+
+/**
+ * Says when a message is tried again, and offers what can be done. It returns nothing unless the message has failed.
+ * @param {string} address
+ * @param {string} subscription its ID, or ""
+ * @param {string} position
+ */
+export async function failureCard(address, subscription, position) {
+  const prefix = subscription && `${subscription}:`;
+  const after = `${prefix}${BigInt(position) - 1n}`;
+  /** @type {API.WaitingRetries | undefined} */
+  const page = await unless(get(["queues", address, "retries"], { after }), 400, 403, 404);
+  const r = page?.retries.find(({ id }) => id === prefix + position);
+  if (!r) return undefined;
+  const [q, granted] = await Promise.all([get(["queues", address]), permissionsOn(address)]);
+  return card("It has failed", [
+    padded(facts([["Last error", r.last_error], ["Failures", number(r.failures)], ["Next attempt", nextAttempt(r)]])),
+    h("footer", {}, h("div", { class: "row" }, buttons(q, r, granted, false)))]);
+}
+
+/**
+ * @param {API.Queue} q
+ * @param {API.WaitingRetry} r
+ */
+function linkTo(q, r) {
+  const [position, subscription] = r.id.split(":").reverse();
+  return name(r.group || `none (message ${position})`,
+    href(["queues", q.name, "messages", position], { subscription }));
+}
+
+/**
  * Returns the card of the failing messages, or nothing if the user sees none.
  * @param {API.Queue} q
  * @param {API.Explanation} why
  */
-export async function retriesCard(q, { retries = [], retrying = 0, on_hold: onHold = 0, failing = 0 }) {
-  if (retries.length === 0) return undefined;
+export async function retriesCard(q, { retries: urgent = [], retrying = 0, on_hold: onHold = 0, failing = 0 }) {
+  if (urgent.length === 0) return undefined;
   const granted = await permissionsOn(q.name);
-  const missing = lacks("manage", granted);
+  /** @type {Partial<API.WaitingRetries>} */
+  const { retries = urgent, next } =
+    param("failing") ? await get(["queues", q.name, "retries"], { after: param("after") }) : {};
   /** @type {import("../ui/table.js").Column<API.WaitingRetry>[]} */
   const columns = [
-    { title: "Group", cell: (r) => (r.group ? h("strong", {}, name(r.group)) : muted(`none (message ${r.id})`)) },
+    { title: "Group", cell: (r) => linkTo(q, r) },
     { title: "Age", numeric: true, cell: (r) => figure(r.age_s, duration) },
     { title: "Attempts", numeric: true, cell: (r) => figure(r.attempts) },
     { title: "Failures", numeric: true, cell: (r) => figure(r.failures) },
     { title: "Last error", wraps: true, cell: (r) => r.last_error || muted("not reported") },
     { title: "Next attempt", cell: (r) => muted(nextAttempt(r)) },
-    {
-      title: "",
-      cell: (r) => [
-        ["delayed", "on-hold"].includes(r.state) &&
-          button("Retry now", () => askRetry(q, 1, r.id), { small: true, lacks: missing }),
-        r.state === "on-hold" &&
-          button("Correct", () => askCorrectOnHold(q, r.id), { small: true, lacks: missing || lacks("send", granted) }),
-        button("Dead-letter", () => askDeadLetter(q, r),
-          { small: true, kind: "danger", lacks: missing || lacks("consume", granted) }),
-      ],
-    },
+    { title: "", cell: (r) => buttons(q, r, granted, true) },
   ];
   if (q.kind === "topic") columns.unshift({ title: "Subscription", cell: (r) => name(r.subscription) });
-  const first = retries.length < failing ? `The first ${number(retries.length)} of ` : "";
+  const isPart = retries.length < failing;
   return card("Waiting for a retry", [
     table("Waiting for a retry", columns, retries),
-    h("footer", {}, muted(first + count(failing, "message")),
-      retrying + onHold > 0 &&
-        button("Retry all now", () => askRetry(q, retrying + onHold), { small: true, lacks: missing })),
+    h("footer", {},
+      h("div", { class: "row pager" }, muted(isPart && `${number(retries.length)} of `, count(failing, "message")),
+        param("failing") ? pageLinks(next) : isPart && turn("Page through all", withParams({ failing: "all" }))),
+      retrying + onHold > 0 && button("Retry all now", () => askRetry(q, retrying + onHold),
+        { small: true, lacks: lacks("manage", granted) })),
   ]);
 }

@@ -3,6 +3,7 @@
 import { change, get, request } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { h } from "../lib/dom.js";
+import { beginEdit } from "../lib/edit.js";
 import { href } from "../lib/route.js";
 import { lacks, me } from "../lib/session.js";
 import { ask } from "../ui/dialog.js";
@@ -47,15 +48,20 @@ function askAdd() {
 }
 
 /** @param {API.Route} r */
-function askEdit(r) {
+const definitionOf = (r) => ({ from: r.from, to: r.to, copy: r.copy, selector: r.selector });
+
+/** @param {API.Route} shown */
+async function askEdit(shown) {
+  const edit = await beginEdit(["routes", shown.name], (r) => ({ ...definitionOf(r), owner: r.owner }));
+  /** @type {API.Route} */
+  const r = edit.data;
   ask({
     title: `Edit ${r.name}`, label: "Save", fields: fieldsOf(r),
     about: lacks("manage") && r.owner !== me.user && "You become its owner.",
     command: (v) =>
       command("route set", [r.name], { ...specOf(v), selector: [v.selector], "copy=false": v.kind === "move" }),
     run: async (v) => {
-      const { data: now } = await request("GET", ["routes", r.name]); // someone may have taken it over
-      await change("PUT", ["routes", r.name], { body: { ...specOf(v), owner: now.owner } });
+      await edit.save({ ...specOf(v), owner: edit.data.owner });
       return `The route ${r.name} was changed.`;
     },
   });
@@ -74,9 +80,6 @@ function askRemove(r) {
 }
 
 /** @param {API.Route} r */
-const definitionOf = (r) => ({ from: r.from, to: r.to, copy: r.copy, selector: r.selector });
-
-/** @param {API.Route} r */
 function askTakeOver(r) {
   const owner = lacks("manage") ? me.user : "the cluster";
   ask({
@@ -87,11 +90,11 @@ function askTakeOver(r) {
     command: () => command("route set", [r.name], { owner: [""] }),
     run: async () => {
       const body = definitionOf(r);
-      const { data: now } = await request("GET", ["routes", r.name]);
+      const { data: now, tag } = await request("GET", ["routes", r.name]);
       if (JSON.stringify(definitionOf(now)) !== JSON.stringify(body)) {
         throw new Error("the route has changed since this dialog opened: cancel, and look at it again");
       }
-      await change("PUT", ["routes", r.name], { body });
+      await change("PUT", ["routes", r.name], { body, headers: { "If-Match": tag } });
       return `The route ${r.name} belongs to ${owner}.`;
     },
   });

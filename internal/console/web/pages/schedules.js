@@ -3,6 +3,7 @@
 import { change, request } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { h } from "../lib/dom.js";
+import { beginEdit } from "../lib/edit.js";
 import { count, lines, moment, sentence } from "../lib/format.js";
 import { href } from "../lib/route.js";
 import { lacks, me } from "../lib/session.js";
@@ -47,16 +48,15 @@ function parseProperty(line) {
  * Stores a schedule, and returns the sentence with its next times.
  * @param {string} title
  * @param {Values} v
- * @param {Record<string, string>} headers
+ * @param {(body: unknown) => Promise<API.StoredSchedule>} save
  * @param {API.ScheduleSpec} [old]
  */
-async function put(title, v, headers, old) {
+async function put(title, v, save, old) {
   // The lines cannot show every value that a file may have set.
   const properties = v.properties === propertiesOf(old) ? old?.properties
     : Object.fromEntries(lines(v.properties).map(parseProperty));
   const body = { to: v.to, cron: v.cron, zone: v.zone, body: v.body, properties, owner: old?.owner };
-  /** @type {API.StoredSchedule} */
-  const { next } = await change("PUT", ["schedules", title], { body, headers });
+  const { next } = await save(body);
   return `The schedule ${title} was ${old ? "changed" : "added"}. Its next times are ${next.map(moment).join(", ")}.`;
 }
 
@@ -66,13 +66,15 @@ function askAdd() {
     fields: [{ name: "name", label: "Name", required: true, placeholder: "nightly" }, ...fieldsOf()],
     command: (v) => command("schedule add", [v.name || "NAME"],
       { to: v.to, cron: v.cron, zone: v.zone, body: v.body, property: lines(v.properties) }),
-    run: (v) => put(v.name, v, { "If-None-Match": "*" }),
+    run: (v) =>
+      put(v.name, v, (body) => change("PUT", ["schedules", v.name], { body, headers: { "If-None-Match": "*" } })),
   });
 }
 
 /** @param {API.Schedule} s */
 async function askEdit(s) {
-  const { data: old, tag } = await request("GET", ["schedules", s.name]);
+  const edit = await beginEdit(["schedules", s.name]);
+  const old = edit.data;
   /** @param {string[]} kept */
   const removals = (kept) => Object.keys(old.properties ?? {}).map((key) => `${key}=`)
     .filter((start) => !kept.some((line) => line.startsWith(start)));
@@ -83,7 +85,7 @@ async function askEdit(s) {
       to: v.to, cron: v.cron, zone: [v.zone], body: [v.body],
       property: [...removals(lines(v.properties)), ...lines(v.properties)],
     }),
-    run: (v) => put(s.name, v, { "If-Match": tag }, old),
+    run: (v) => put(s.name, v, edit.save, edit.data),
   });
 }
 
@@ -105,7 +107,7 @@ async function askTakeOver(s) {
 function askRun(s) {
   ask({
     title: `Run ${s.name} now`, label: "Run", about: `This sends one more message to ${s.to}, with an ID of its own.`,
-    command: () => command("schedule run", [s.name]),
+    command: () => command("schedule run", [s.name]), adds: true,
     run: () => change("POST", ["schedules", s.name, "run"])
       .then((/** @type {API.ScheduleRun} */ run) => `The message ${run.id} was sent.`),
   });

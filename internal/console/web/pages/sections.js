@@ -1,7 +1,7 @@
 // The table of the console's sections, from which both the navigation and the routing are made.
 
 import { h } from "../lib/dom.js";
-import { lacks } from "../lib/session.js";
+import { lacks, me } from "../lib/session.js";
 import { empty, heading } from "../ui/parts.js";
 import { bridgesPage } from "./bridges.js";
 import { clusterPage } from "./cluster.js";
@@ -29,6 +29,7 @@ import { usersPage } from "./users.js";
  * @property {(...rest: string[]) => Content} page gets the further parts of the path
  * @property {string} [group] begins a group in the navigation
  * @property {boolean} [cluster] needs the view permission on $cluster
+ * @property {string} [needs] a permission that it needs on some address
  */
 
 /** @type {Section["page"]} */
@@ -39,8 +40,8 @@ export const sections = [
   { path: "overview", title: "Overview", icon: "overview", page: overviewPage, cluster: true },
   { path: "cluster", title: "Cluster", icon: "cluster", page: clusterPage, cluster: true },
   { path: "queues", title: "Queues and topics", icon: "queues", page: queueOrList, group: "Messaging" },
-  { path: "send", title: "Send", icon: "send", page: sendPage },
-  { path: "trace", title: "Trace", icon: "search", page: tracePage },
+  { path: "send", title: "Send", icon: "send", page: sendPage, needs: "send" },
+  { path: "trace", title: "Trace", icon: "search", page: tracePage, needs: "browse" },
   { path: "dead-letters", title: "Dead letters", icon: "dead", page: deadLettersPage },
   { path: "transactions", title: "Transactions", icon: "transactions", page: transactionsPage, cluster: true },
   { path: "routes", title: "Routes", icon: "routes", page: routesPage },
@@ -52,6 +53,9 @@ export const sections = [
   { path: "events", title: "Events and audit", icon: "events", page: eventsPage, cluster: true },
   { path: "definitions", title: "Definitions", icon: "definitions", page: definitionsPage, cluster: true },
 ];
+
+/** @param {Section} s */
+export const isOffered = (s) => !(s.cluster && lacks("view")) && !(s.needs && lacks(s.needs, me.any_permissions));
 
 /**
  * @param {string[]} path

@@ -1,12 +1,13 @@
 // The form that sends a text message.
 
-import { change } from "../lib/api.js";
+import { change, isInDoubt } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { h, patch } from "../lib/dom.js";
 import { lines } from "../lib/format.js";
+import { checkMajority } from "../lib/health.js";
 import { href, param } from "../lib/route.js";
 import { lacks, me } from "../lib/session.js";
-import { form } from "../ui/form.js";
+import { form, Question } from "../ui/form.js";
 import { heading, mono, notice, padded } from "../ui/parts.js";
 
 /** @param {string} line */
@@ -38,41 +39,52 @@ async function send(v) {
     correlation_id: v.correlation, reply_to: v.reply, priority: v.priority ? Number(v.priority) : undefined,
     properties: Object.fromEntries(lines(v.properties).map(property)),
   };
+  await checkMajority();
   /** @type {API.Done} */
   const done = await change("POST", ["queues", v.to, "messages"], { body: { text } });
   if (done.dead_letter) {
     return notice("warning", "The duplicate ID was used with another body, so the message is a dead letter.");
   }
   if (done.existed) return notice("warning", "The duplicate ID is known, so the message was not stored again.");
+  if (done.removed) return notice("warning", "Nobody gets the message: no subscription matches, or a policy drops it.");
   return notice("ok", "Sent as ", mono(id), ". ", h("a", { href: href(["queues", v.to]) }, `Open ${v.to}`));
 }
 
+/** @returns {import("../ui/form.js").Field[]} */
+const fields = () => [
+  { name: "to", label: "Queue or topic", required: true, value: param("to"), placeholder: "orders" },
+  { name: "body", label: "Body", rows: 6, hint: "Text of up to 512 KiB." },
+  {
+    name: "properties", label: "Properties", rows: 2, placeholder: "region=EU",
+    hint: "One name=value on each line. Whole numbers are sent as integers.",
+  },
+  { name: "group", label: "Group", half: true, placeholder: "none" },
+  { name: "id", label: "Message ID", half: true, placeholder: "random" },
+  { name: "duplicate", label: "Duplicate ID", half: true, placeholder: "none" },
+  { name: "correlation", label: "Correlation ID", half: true, placeholder: "none" },
+  { name: "reply", label: "Reply to", half: true, placeholder: "none" },
+  { name: "priority", label: "Priority, 0 to 9", half: true, placeholder: "4" },
+  { name: "ttl", label: "Time to live", half: true, placeholder: "such as 1h" },
+  { name: "delay", label: "Delay", half: true, placeholder: "such as 30s" },
+];
+
 export function sendPage() {
   const result = h("div", { role: "status" });
+  let last = "";
   return [
     heading("Send a message", { about: "It is confirmed once a majority of the nodes has it on disk." }),
     h("section", { class: "card narrow" }, padded(form({
-      label: "Send", lacks: lacks("send", me.any_permissions), after: result,
-      fields: [
-        { name: "to", label: "Queue or topic", required: true, value: param("to"), placeholder: "orders" },
-        { name: "body", label: "Body", rows: 6, hint: "Text of up to 512 KiB." },
-        {
-          name: "properties", label: "Properties", rows: 2, placeholder: "region=EU",
-          hint: "One name=value on each line. Whole numbers are sent as integers.",
-        },
-        { name: "group", label: "Group", half: true, placeholder: "none" },
-        { name: "id", label: "Message ID", half: true, placeholder: "random" },
-        { name: "duplicate", label: "Duplicate ID", half: true, placeholder: "none" },
-        { name: "correlation", label: "Correlation ID", half: true, placeholder: "none" },
-        { name: "reply", label: "Reply to", half: true, placeholder: "none" },
-        { name: "priority", label: "Priority, 0 to 9", half: true, placeholder: "4" },
-        { name: "ttl", label: "Time to live", half: true, placeholder: "such as 1h" },
-        { name: "delay", label: "Delay", half: true, placeholder: "such as 30s" },
-      ],
-      command: sendCommand,
-      submit: async (v) => {
+      label: "Send", lacks: lacks("send", me.any_permissions), after: result, fields: fields(), command: sendCommand,
+      submit: async (v, insists) => {
+        if (last === JSON.stringify(v) && !v.duplicate && !insists) {
+          return new Question("This message has been sent already, or may have been.", "Send it again");
+        }
         patch(result);
-        patch(result, await send(v));
+        last = JSON.stringify(v);
+        return patch(result, await send(v).catch((error) => {
+          if (!isInDoubt(error)) last = "";
+          throw error;
+        }));
       },
     }))),
   ];

@@ -43,8 +43,9 @@ function askDecide(t, action) {
     title: `${label} ${t.xid}`, label, loss,
     command: () => command(`tx ${action}`, [t.xid], { user: t.user }),
     run: async () => {
-      await change("POST", ["transactions", action], { query: { user: t.user, xid: t.xid } });
-      return `The transaction was ${result}.`;
+      /** @type {API.Outcome} */
+      const { why } = await change("POST", ["transactions", action], { query: { user: t.user, xid: t.xid } });
+      return `The transaction was ${result}${why ? `: ${why}` : ""}.`;
     },
   });
 }

@@ -3,10 +3,12 @@
 import { change, get, request } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { h } from "../lib/dom.js";
+import { beginEdit } from "../lib/edit.js";
 import { count, lines } from "../lib/format.js";
 import { go, href } from "../lib/route.js";
 import { me } from "../lib/session.js";
 import { ask, dialog } from "../ui/dialog.js";
+import { Question } from "../ui/form.js";
 import { button, notice } from "../ui/parts.js";
 
 /** @import { Field } from "../ui/form.js" */
@@ -102,13 +104,28 @@ export async function askDeleteUser(u) {
   });
 }
 
+/**
+ * Asks again before the only administrator loses a role or a grant.
+ * @param {API.User} u
+ */
+async function questionIfLast(u) {
+  /** @type {API.UserRemoval} */
+  const { last_administrator: isLast } = await get(["users", u.name, "removal"]);
+  return isLast ? new Question(`${u.name} is the only administrator. If this takes manage on $cluster away, ` +
+    "only a node's admin.token can give it back.", "Save anyway") : undefined;
+}
+
 /** @param {API.User} u */
-export function askSetRoles(u) {
+export async function askSetRoles(u) {
+  const edit = await beginEdit(["users", u.name, "access"]);
+  /** @type {string[]} */
+  const roles = edit.data.roles ?? [];
   ask({
     title: `Set the roles of ${u.name}`, label: "Save", about: closes,
-    fields: [{ ...rolesField, value: u.roles?.join(", ") }],
+    fields: [{ ...rolesField, value: roles.join(", ") }],
+    check: async (v) => (roles.every((role) => items(v.roles).includes(role)) ? undefined : questionIfLast(u)),
     command: (v) => command("user roles", [u.name, ...items(v.roles).length > 0 ? items(v.roles) : ["-"]]),
-    run: (v) => editAccess(u.name, () => ({ roles: items(v.roles) })).then(() => "The roles were saved."),
+    run: (v) => edit.save({ ...edit.data, roles: items(v.roles) }).then(() => "The roles were saved."),
   });
 }
 
@@ -136,6 +153,7 @@ export function askRemoveGrant(u, pattern) {
   ask({
     title: `Remove the grant on ${pattern}`, label: "Remove",
     loss: `${u.name} loses these permissions, unless another grant gives them. ${closes}`,
+    check: async () => (u.grants?.[pattern]?.includes("manage") ? questionIfLast(u) : undefined),
     command: () => command("grant rm", [u.name, pattern]),
     run: async () => {
       await editAccess(u.name, ({ grants }) =>
@@ -154,6 +172,7 @@ export function askCreateToken(u) {
       { name: "lifetime", label: "Lifetime", value: "720h", half: true, hint: "Empty means until it is revoked." }],
     command: (v) => command("token add", [u.name, v.name || "NAME"], { expires: v.lifetime }),
     run: async (v) => {
+      if (/^[0.]+\D*$/.test(v.lifetime)) throw new Error("a lifetime must be above 0; leave it empty for no end");
       /** @type {API.Token} */
       const { token } = await change("POST", ["users", u.name, "tokens", v.name], { body: { lifetime: v.lifetime } });
       dialog("The new API token", (close) => [
@@ -177,27 +196,38 @@ export function askRevokeToken(u, token) {
   });
 }
 
-/** @param {string} line */
-function grantOf(line) {
-  const at = line.lastIndexOf("=");
-  if (at < 1) throw new Error(`the grant “${line}” must be written as pattern=permissions`);
-  return [patternOf(line.slice(0, at)), items(line.slice(at + 1))];
+/**
+ * Reads one grant from each line. Those with the same pattern add up.
+ * @param {string} text
+ */
+function grantsOf(text) {
+  /** @type {Map<string, string[]>} */
+  const grants = new Map();
+  for (const line of lines(text)) {
+    const at = line.lastIndexOf("=");
+    if (at < 1) throw new Error(`the grant “${line}” must be written as pattern=permissions`);
+    const pattern = patternOf(line.slice(0, at));
+    if (/=\S+\s/.test(pattern)) throw new Error(`“${line}” has several grants; give each its own line`);
+    grants.set(pattern, [...grants.get(pattern) ?? [], ...items(line.slice(at + 1))]);
+  }
+  return Object.fromEntries(grants);
 }
 
 /** @param {API.Role} [role] an existing one */
-export function askSetRole(role) {
+export async function askSetRole(role) {
+  const edit = role && await beginEdit(["roles", role.name]);
   ask({
     title: role ? `Edit role ${role.name}` : "Add a role", label: "Save", about: role && closes,
     fields: [...role ? [] : [{ name: "name", label: "Name", required: true }], {
       name: "grants", label: "Grants", rows: 4, required: true, placeholder: "orders.#=send,consume",
       hint: `One pattern=permissions on each line. The permissions are ${permissions.join(", ")}.`,
-      value: Object.entries(role?.grants ?? {}).map(([pattern, granted]) => `${pattern}=${granted}`).join("\n"),
+      value: Object.entries(edit?.data.grants ?? {}).map(([pattern, granted]) => `${pattern}=${granted}`).join("\n"),
     }],
     command: (v) => command("role set", [role?.name ?? (v.name || "NAME"), ...lines(v.grants)], { new: !role }),
     run: async (v) => {
-      const body = { grants: Object.fromEntries(lines(v.grants).map(grantOf)) };
-      await change("PUT", ["roles", role?.name ?? v.name], { body, headers: role ? {} : { "If-None-Match": "*" } })
-        .catch((error) => Promise.reject(error.status === 412 ? new Error("this role already exists") : error));
+      const body = { grants: grantsOf(v.grants) };
+      await (edit?.save(body) ?? change("PUT", ["roles", v.name], { body, headers: { "If-None-Match": "*" } })
+        .catch((error) => Promise.reject(error.status === 412 ? new Error("this role already exists") : error)));
       return "The role was saved.";
     },
   });

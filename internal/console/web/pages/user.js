@@ -6,12 +6,11 @@ import { bytes, count, moment, number } from "../lib/format.js";
 import { region } from "../lib/live.js";
 import { href } from "../lib/route.js";
 import { lacks } from "../lib/session.js";
-import { badge, button, card, columns, empty, facts, heading, messageOf, muted, name, padded } from "../ui/parts.js";
+import { badge, button, card, columns, empty, facts, heading, muted, name, padded } from "../ui/parts.js";
 import { table } from "../ui/table.js";
-import { toast } from "../ui/toast.js";
 import * as actions from "./user-actions.js";
 
-/** @type {(label: string, onclick: () => void, kind?: "danger") => HTMLElement} */
+/** @type {(label: string, onclick: () => unknown, kind?: "danger") => HTMLElement} */
 const small = (label, onclick, kind) => button(label, onclick, { small: true, kind, lacks: lacks("manage") });
 
 /**
@@ -74,8 +73,7 @@ async function load(user) {
         h("a", { class: "button", href: href(["users", "check"], { user }) }, "Check a permission"),
         button("Set password", () => actions.askPassword(u), { lacks: lacks("manage") }),
         u.old_password && button("End the old password", () => actions.askDiscardOld(u), { lacks: lacks("manage") }),
-        button("Delete", () => actions.askDeleteUser(u).catch((error) => toast(messageOf(error), "critical")),
-          { kind: "danger", lacks: lacks("manage") }),
+        button("Delete", () => actions.askDeleteUser(u), { kind: "danger", lacks: lacks("manage") }),
       ],
     }),
     grantsCard(u, grants ?? []),

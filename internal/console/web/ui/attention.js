@@ -3,12 +3,12 @@
 import { problems } from "../lib/attention.js";
 import { h } from "../lib/dom.js";
 import { number, sentence } from "../lib/format.js";
-import { href } from "../lib/route.js";
-import { badge, card, muted, name } from "./parts.js";
+import { href, param, withParams } from "../lib/route.js";
+import { badge, card, muted, name, turn } from "./parts.js";
 import { terminal } from "./terminal.js";
 
-/** The card shows this many problems. */
-const shown = 10;
+/** The card shows this many problems at first, and at most that many. */
+const [few, many] = [10, 1000];
 
 /** @param {string} reason */
 export function reasonBadge(reason) {
@@ -21,7 +21,7 @@ const cureItem = (cure) => h("li", {}, sentence(cure.text), cure.command && term
 
 /** @param {API.Concern} p */
 function entry(p) {
-  return h("div", { class: "problem" },
+  return h("div", { class: "concern" },
     h("div", { class: "row" }, p.address && name(p.address, href(["queues", p.address])), reasonBadge(p.reason),
       p.stopped_s !== undefined && reasonBadge("stopped")),
     h("p", {}, sentence(p.text)),
@@ -31,7 +31,9 @@ function entry(p) {
 
 /** The card with the most urgent problems, or nothing if there is none. */
 export async function attentionCard() {
+  const shown = param("problems") ? many : few;
   const { attention, total } = await problems(shown);
   return total > 0 && card("Needs attention", attention.map(entry),
-    total > shown && muted(`the first ${shown} of ${number(total)}`));
+    total > shown && h("div", { class: "row" }, muted(`the first ${number(shown)} of ${number(total)}`),
+      shown < many && turn("Show more", withParams({ problems: "all" }))));
 }

@@ -12,6 +12,7 @@ const states = {
   waiting: ["Waiting", "info", "events"],
   held: ["Held by a consumer", "info", "events"],
   delayed: ["Delayed", "info", "events"],
+  "on-hold": ["On hold", "warning", "warning"],
   consumed: ["Consumed", "ok", "ok"],
   moved: ["Moved", "info", "routes"],
   "dead-lettered": ["Dead-lettered", "critical", "critical"],

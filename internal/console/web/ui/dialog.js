@@ -1,14 +1,15 @@
 // Every action goes through a dialog, which says what will happen and shows the command that does the same.
 
-import { signals } from "../lib/api.js";
+import { isInDoubt, signals } from "../lib/api.js";
 import { h, visible } from "../lib/dom.js";
+import { checkMajority } from "../lib/health.js";
 import { reload } from "../lib/live.js";
 import { form } from "./form.js";
 import { button, notice } from "./parts.js";
 import { toast } from "./toast.js";
 
 /** @import { Content } from "../lib/dom.js" */
-/** @import { Field, Values } from "./form.js" */
+/** @import { Field, Question, Values } from "./form.js" */
 /**
  * @typedef {object} Action
  * @property {string} title
@@ -18,13 +19,18 @@ import { toast } from "./toast.js";
  * @property {Field[]} [fields]
  * @property {Content} [after] shown below the fields
  * @property {(values: Values) => string} command
+ * @property {(values: Values) => Promise<Question | undefined>} [check] looks at the broker just before run, and asks
+ *   again if the action would do more than the dialog has said
  * @property {(values: Values) => Promise<string | void>} run returns the sentence that reports success
+ * @property {boolean} [adds] says that each run adds something, so one with an unknown result must not be repeated
+ * @property {boolean} [stops] says that closing the dialog stops a run. Other dialogs stay open until it ends.
  */
 
 /**
  * Opens a modal dialog, which is removed when it closes.
  * @param {string} title
  * @param {(close: () => void) => Content} content
+ * @returns {HTMLDialogElement}
  */
 export function dialog(title, content) {
   const element = h("dialog", { "aria-label": visible(title), onclose: () => element.remove() });
@@ -34,22 +40,48 @@ export function dialog(title, content) {
   return element;
 }
 
+/**
+ * Returns the function that sends an action's form.
+ * @param {Action} action
+ * @param {HTMLButtonElement} cancel
+ * @param {() => void} close
+ * @returns {import("./form.js").Submit}
+ */
+function submitOf({ check, run, adds, stops }, cancel, close) {
+  let inDoubt = false;
+  return async (values, insists) => {
+    if (inDoubt) throw new Error("the last attempt may have taken effect; close this dialog, and check first");
+    cancel.disabled = !stops;
+    try {
+      await checkMajority();
+      const question = insists ? undefined : await check?.(values);
+      if (question) return question;
+      const report = await run(values).catch((error) => {
+        inDoubt = Boolean(adds) && isInDoubt(error);
+        throw error;
+      });
+      close();
+      if (report) toast(report);
+    } finally {
+      cancel.disabled = false;
+    }
+    signals.dispatchEvent(new Event("changed"));
+    return reload();
+  };
+}
+
 /** @param {Action} action */
-export function ask({ title, label, about, loss, fields, after, command, run }) {
+export function ask(action) {
+  const { title, label, about, loss, fields, after, command } = action;
+  const cancel = button("Cancel", () => element.close());
   const element = dialog(title, (close) => [
     about && h("p", { class: "muted" }, about),
     loss && notice("warning", loss),
     form({
-      fields, after, command, label, danger: Boolean(loss), buttons: button("Cancel", close),
-      submit: async (values) => {
-        const report = await run(values);
-        close();
-        if (report) toast(report);
-        signals.dispatchEvent(new Event("changed"));
-        await reload();
-      },
+      fields, after, command, label, danger: Boolean(loss), buttons: cancel, submit: submitOf(action, cancel, close),
     }),
   ]);
+  element.oncancel = () => !cancel.disabled;
   // Without a field to fill in, Enter must not destroy anything.
   const first = element.querySelector(".field :is(input, textarea, select)") ??
     element.querySelector(loss ? ".buttons button" : ".buttons button:last-child");

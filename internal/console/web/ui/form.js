@@ -3,6 +3,7 @@
 import { h, patch, visible } from "../lib/dom.js";
 import { messageOf, notice } from "./parts.js";
 import { terminal } from "./terminal.js";
+import { toast } from "./toast.js";
 
 /** @import { Content } from "../lib/dom.js" */
 /** @typedef {Record<string, string>} Values */
@@ -20,6 +21,23 @@ import { terminal } from "./terminal.js";
  * @property {boolean} [half] lets it share a row
  * @property {string} [autocomplete]
  */
+/**
+ * Sends a form. It may return a question, which the form shows. If the user then submits the same values again, insists
+ * is true.
+ * @typedef {(values: Values, insists: boolean) => unknown} Submit
+ */
+
+/** A reason to ask once more before an action. */
+export class Question {
+  /**
+   * @param {string} text what else would happen
+   * @param {string} label of the button that accepts it
+   */
+  constructor(text, label) {
+    this.text = text;
+    this.label = label;
+  }
+}
 
 let fieldCount = 0;
 
@@ -57,12 +75,23 @@ export function field(f) {
 }
 
 /**
- * Returns a form that shows its command while the user types, and its error if submit fails.
+ * Spaces around a typed line come from copying, and would make a name that matches nothing. A value that the form was
+ * given stays as it is.
+ * @param {Field} f
+ * @param {FormData} data
+ */
+function valueOf(f, data) {
+  const text = String(data.get(f.name) ?? "");
+  return f.rows || f.type === "password" || text === f.value ? text : text.trim();
+}
+
+/**
+ * Returns a form that shows its command while the user types, and its error if submit fails. It is sent once at a time.
  * @param {object} spec
  * @param {Field[]} [spec.fields]
  * @param {Content} [spec.after] shown below the fields
  * @param {(values: Values) => string} [spec.command]
- * @param {(values: Values) => unknown} spec.submit
+ * @param {Submit} spec.submit
  * @param {string} spec.label of the submit button
  * @param {boolean} [spec.danger]
  * @param {string} [spec.lacks] disables the button, and says why
@@ -71,29 +100,39 @@ export function field(f) {
  */
 export function form({ fields = [], after, command, submit, label, danger, lacks, buttons, inline }) {
   const [line, problem] = [h("div", { class: "command" }), h("div", { class: "problem", role: "alert" })];
-  const style = `button ${danger ? "danger solid" : "primary"}`;
-  const send = h("button", { class: style, disabled: Boolean(lacks) }, label);
+  const send = h("button", { disabled: Boolean(lacks) });
   const element = h("form", { class: inline ? "inline" : "" }, fields.map(field), after, line, problem,
     h("div", { class: "buttons" }, lacks && h("small", {}, lacks), buttons, send));
   const values = () => {
     const data = new FormData(element);
-    return Object.fromEntries(fields.map((f) => [f.name, String(data.get(f.name) ?? "")]));
+    return Object.fromEntries(fields.map((f) => [f.name, valueOf(f, data)]));
   };
-  const showCommand = () => patch(line, command && terminal(command(values())));
-  element.oninput = showCommand;
+  let insists = false;
+  /** @param {Question} [question] */
+  const show = (question) => {
+    if (question || insists) patch(problem, question && notice("warning", question.text));
+    insists = Boolean(question);
+    send.textContent = question?.label ?? label;
+    send.className = `button ${danger || question ? "danger solid" : "primary"}`;
+    patch(line, command && terminal(command(values())));
+  };
+  element.oninput = () => show();
   element.onsubmit = async (event) => {
     event.preventDefault();
     if (send.ariaDisabled) return; // "disabled" would take the focus away
+    const sent = values();
     send.ariaDisabled = "true";
     patch(problem);
     try {
-      await submit(values());
+      const answer = await submit(sent, insists);
+      show(answer instanceof Question && JSON.stringify(values()) === JSON.stringify(sent) ? answer : undefined);
     } catch (error) {
-      patch(problem, notice("critical", messageOf(error)));
+      if (element.isConnected) patch(problem, notice("critical", messageOf(error)));
+      else toast(`“${label}” has failed. ${messageOf(error)}`, "critical");
     } finally {
       send.ariaDisabled = null;
     }
   };
-  showCommand();
+  show();
   return element;
 }

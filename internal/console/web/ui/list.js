@@ -7,7 +7,7 @@ import { number } from "../lib/format.js";
 import { region, setParams } from "../lib/live.js";
 import { param, withParams } from "../lib/route.js";
 import { icon } from "./icons.js";
-import { button, empty, notice, padded, tabs } from "./parts.js";
+import { button, empty, notice, padded, tabs, turn } from "./parts.js";
 import { table } from "./table.js";
 import { terminal } from "./terminal.js";
 
@@ -52,13 +52,26 @@ function searchBox(label) {
 function pager(page, total) {
   const last = Math.min(total, page * pageSize);
   /** @param {number} to */
-  const turn = (to) => () => setParams({ page: to > 1 ? to : "" });
+  const goTo = (to) => () => setParams({ page: to > 1 ? to : "" });
   return h("div", { class: "row pager" },
     h("span", { class: "muted" }, `${number((page - 1) * pageSize + 1)}–${number(last)} of ${number(total)}`),
     total > pageSize && [
-      button("Previous", turn(page - 1), { small: true, lacks: page === 1 ? "This is the first page." : "" }),
-      button("Next", turn(page + 1), { small: true, lacks: last === total ? "This is the last page." : "" }),
+      button("Previous", goTo(page - 1), { small: true, lacks: page === 1 ? "This is the first page." : "" }),
+      button("Next", goTo(page + 1), { small: true, lacks: last === total ? "This is the last page." : "" }),
     ]);
+}
+
+/**
+ * The links of a list whose pages begin after a cursor. The parameter "earlier" has the cursors of the way back.
+ * @param {string} [next] the cursor of the following page, if there is one
+ */
+export function pageLinks(next) {
+  const [after, earlier] = [param("after"), param("earlier").split(",").filter(Boolean)];
+  return [
+    earlier.length > 0 && turn("First", withParams({ after: "", earlier: "" })),
+    after && turn("Previous", withParams({ after: earlier.at(-1), earlier: earlier.slice(0, -1).join(",") })),
+    next && turn("Next", withParams({ after: next, earlier: [...earlier, after].join(",") })),
+  ];
 }
 
 /** @param {API.Unreachable[]} [nodes] */

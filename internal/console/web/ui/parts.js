@@ -1,6 +1,6 @@
 // The small building blocks of pages.
 
-import { ApiError } from "../lib/api.js";
+import { ApiError, signals } from "../lib/api.js";
 import { h, visible } from "../lib/dom.js";
 import { sentence } from "../lib/format.js";
 import { icon } from "./icons.js";
@@ -71,10 +71,17 @@ export const muted = (...content) => h("span", { class: "muted" }, ...content);
 
 /**
  * @param {string} label
- * @param {() => unknown} onclick
+ * @param {() => unknown} act if it fails, for example in reading what a dialog needs, the signal "failed" has the error
  * @param {{kind?: "primary" | "danger", lacks?: string, small?: boolean}} [options] lacks disables it, and says why
  */
-export function button(label, onclick, { kind, lacks, small } = {}) {
+export function button(label, act, { kind, lacks, small } = {}) {
+  const onclick = async () => {
+    try {
+      await act();
+    } catch (error) {
+      signals.dispatchEvent(new ErrorEvent("failed", { error, message: messageOf(error) }));
+    }
+  };
   const style = `button ${kind ?? ""} ${small ? "small" : ""}`;
   return h("button", { type: "button", class: style, onclick, disabled: Boolean(lacks), title: lacks || undefined },
     label);

@@ -7,7 +7,7 @@ import { nodeName, overview, probe, suspendedRoutes } from "../lib/health.js";
 import { href } from "../lib/route.js";
 import { checkSession, lacks, me } from "../lib/session.js";
 import { toggleTheme } from "../lib/theme.js";
-import { sections } from "../pages/sections.js";
+import { isOffered, sections } from "../pages/sections.js";
 import { icon } from "./icons.js";
 import { button, muted, name, notice } from "./parts.js";
 
@@ -59,9 +59,7 @@ export class Shell {
     const first = !this.#section;
     const tab = document.activeElement?.closest(".tabs") && document.activeElement.textContent;
     this.#section = section;
-    patch(this.#nav, sections.filter((s) => !s.cluster || !lacks("view")).map((s) => [
-      s.group && h("p", {}, s.group),
-      h("a", { href: href([s.path]), "aria-current": s.path === section && "page" }, icon(s.icon), s.title)]));
+    this.#showSections();
     this.#toggle.ariaExpanded = "false";
     this.#main.replaceChildren(...h("div", {}, content).childNodes);
     this.#showHealth();
@@ -71,15 +69,24 @@ export class Shell {
     if (!same) scrollTo(0, 0);
   }
 
-  /** Asks the node how it is, and updates the banner. */
+  #showSections() {
+    patch(this.#nav, sections.filter(isOffered).map((s) => [
+      s.group && h("p", {}, s.group),
+      h("a", { href: href([s.path]), "aria-current": s.path === this.#section && "page" }, icon(s.icon), s.title)]));
+  }
+
+  /** Asks the node how it is and what the user may do, and updates the banner and the navigation. */
   async watch() {
-    const asked = (lacks("view") ? checkSession().then(() => undefined) : overview()).catch(() => undefined);
+    const session = checkSession().catch(() => undefined);
+    const asked = lacks("view") ? undefined : overview().catch(() => undefined);
     const suspended = suspendedRoutes().catch(() => []);
     this.#state = await probe();
     if (this.#state !== "silent") {
       this.#lastAnswer = Date.now();
       this.#overview = await asked;
       this.#suspended = await suspended;
+      await session;
+      this.#showSections();
     }
     this.#showHealth();
   }

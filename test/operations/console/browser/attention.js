@@ -9,8 +9,8 @@ export function attentionTests(page) {
     await shell("oncemq policy set tight max-messages=5; oncemq queue create tight; " +
       "for n in 1 2 3 4; do oncemq msg send tight m; done");
     await open(page, "overview");
-    await see(page, 'Queue "tight" is nearly full, with 4 of 5 messages', ".problem");
-    await see(page, "oncemq queue update tight max-messages=10", ".problem .terminal");
+    await see(page, 'Queue "tight" is nearly full, with 4 of 5 messages', ".concern");
+    await see(page, "oncemq queue update tight max-messages=10", ".concern .terminal");
     await open(page, "queues?search=tight");
     await see(page, "nearly full", "tbody .badge");
     await shell("oncemq queue rm tight --yes; oncemq policy rm tight --yes");

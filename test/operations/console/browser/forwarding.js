@@ -70,8 +70,12 @@ function routeTests(page) {
     await add(t, { ...queues, "routes/cards": { ...cards, owner: "desk" } });
     await open(page, "routes");
     await press(page, "Edit");
+    await see(page, "Cancel", "dialog");
     await put("routes/cards", cards);
-    await confirm(page, { values: { kind: "copy" }, command: "--copy", reports: "was changed" });
+    await confirm(page, { values: { kind: "copy" }, command: "--copy" });
+    await see(page, "owner: was desk, is now none", "dialog .problem");
+    await shoot(page, "stale-form");
+    await confirm(page, { command: "--copy", reports: "was changed" });
     assert.deepEqual(await api("routes/cards"), { name: "cards", ...cards, copy: true, state: "active", messages: 0 });
   });
 

@@ -23,8 +23,8 @@ const binary = String(process.env.ONCEMQ);
 
 /**
  * @type {{
- *   nodes: {Admin: string, TLS: string, Token: string, Config: string}[], control: string, password: string,
- *   ca: string, hostile: string, hostileUser: string
+ *   nodes: {Admin: string, AdminTLS: string, TLS: string, Token: string, Config: string}[], control: string,
+ *   password: string, ca: string, hostile: string, hostileUser: string
  * }}
  */
 export const fixture = JSON.parse(String(process.env.ONCEMQ_FIXTURE));
@@ -53,12 +53,13 @@ export function drawNothing() {
 export async function newPage() {
   const page = await browser.newPage({
     viewport: { width: 1360, height: 860 }, reducedMotion: "reduce", timezoneId: "Europe/Berlin",
+    ignoreHTTPSErrors: true, // the browser does not know the test's CA
   });
   page.setDefaultTimeout(patience);
   page.on("pageerror", (error) => incidents.push(String(error.stack)));
   page.on("dialog", (dialog) => incidents.push(`alert ${dialog.message()}`));
   page.on("console", (m) => m.type() === "error" && !m.text().startsWith("Failed to load") && incidents.push(m.text()));
-  page.on("request", (r) => /^(blob:)?http:\/\/127\.0\.0\.1:/.test(r.url()) || incidents.push(`request ${r.url()}`));
+  page.on("request", (r) => /^(blob:)?https?:\/\/127\.0\.0\.1:/.test(r.url()) || incidents.push(`request ${r.url()}`));
   return page;
 }
 

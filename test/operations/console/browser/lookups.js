@@ -13,7 +13,7 @@ function detailTests(page) {
   it("shows the address, start and traffic of another node's connection, and a consumer's selector", async () => {
     await open(page, "connections?search=label-printer");
     await eventually(async () => assert.match(await page.innerText("tbody"),
-      new RegExp(`on node 3.*127\\.0\\.0\\.1:\\d+\\s+AMQP 1.0\\s+${time}\\s+[\\d.]+ (Ki)?B\\s+[\\d.]+ (Ki)?B`, "s")));
+      new RegExp(`on mq3.*127\\.0\\.0\\.1:\\d+\\s+AMQP 1.0\\s+${time}\\s+[\\d.]+ (Ki)?B\\s+[\\d.]+ (Ki)?B`, "s")));
     await open(page, "queues/shipping.labels/consumers");
     await see(page, "region IN ('EU', 'US')", "tbody");
   });

@@ -33,7 +33,6 @@ export function scheduleTests(page) {
     await see(page, "has changed since you read it", "dialog");
     assert.equal((await api("schedules/nightly")).cron, nightly.cron);
 
-    await put("schedules/nightly", nightly);
     await api("schedules/nightly/run", { method: "POST" }); // a run is no change
     await confirm(page, { command: "schedule set nightly", reports: "Its next times are" });
     assert.equal((await api("schedules/nightly")).cron, "0 3 * * *");

@@ -1,9 +1,10 @@
-// Does every action twice from the same state: with its button, and with the command that its dialog shows.
+// Does every action twice from the same state: with its button, and with the command that its dialog shows. The
+// button gets a careless user: stray spaces, a double click, and Escape while the request is under way.
 
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { isDeepStrictEqual } from "node:util";
-import { api, fill, fixture, long, longOnly, open, press, shell } from "./harness.js";
+import { api, fill, fixture, long, longOnly, open, press, see, shell } from "./harness.js";
 
 /** @import { Page } from "playwright-core" */
 /**
@@ -17,11 +18,12 @@ import { api, fill, fixture, long, longOnly, open, press, shell } from "./harnes
  * @property {Record<string, string | boolean> & {password?: string}} [values]
  * @property {RegExp} [result] what observe must see afterwards, as JSON
  * @property {boolean} [refused] both ways must fail, and change nothing
+ * @property {() => Promise<unknown>} [meanwhile] is another user's change, which an open form must not overwrite
  * @property {boolean} [short] puts it into the fast form
  */
 
 /** @type {(method: string, path: string, body?: unknown) => Promise<any>} */
-const call = (method, path, body) => api(path, { method, body: JSON.stringify(body) });
+export const call = (method, path, body) => api(path, { method, body: JSON.stringify(body) });
 
 /** @type {(scene: string, name?: string) => Promise<void>} */
 export async function client(scene, name = "") {
@@ -31,7 +33,7 @@ export async function client(scene, name = "") {
 
 const queues = ["twin.q", "twin.to", "DLQ.twin.q"];
 
-async function clear() {
+export async function clear() {
   await client("leave");
   await Promise.all(["routes/twin", "schedules/twin", "bridges/twin?force=true"].map((path) => call("DELETE", path)));
   await Promise.all([...[...queues, "twin.t"].map((q) => `queues/${q}`), "users/twin", "policies/twin.q"]
@@ -40,7 +42,7 @@ async function clear() {
 }
 
 /** @param {string} [scene] of the client, or none for empty queues */
-const withQueues = (scene) => async () => {
+export const withQueues = (scene) => async () => {
   await clear();
   await Promise.all(["twin.q", "twin.to"].map((q) => call("PUT", `queues/${q}`)));
   if (scene) await client(scene);
@@ -84,6 +86,8 @@ function messageTwins() {
     { ...dead, name: "retry a masked cause", button: ["Retry", "order * not"], result: /"ac","","bd"/ },
     { ...dead, name: "retry an exact cause", button: ["Retry", "timed out"], result: /"b","","acd"/ },
     { ...dead, name: "retry all", button: ["Retry all"], result: /"abcd","",""/ },
+    { ...dead, name: "correct a dead letter", view: "queues/DLQ.twin.q/messages/2", button: ["Correct and retry"],
+      values: { body: "B" }, result: /"B","","acd"/ },
     { ...dead, name: "purge dead letters", button: ["Purge"], result: /"","",""/ },
     { ...send, name: "send a long text", values: { ...extras, id: "x", body: "it's long\n".repeat(100) } },
     { ...send, name: "send a request", values: { id: "x", correlation: "c-1", reply: "twin.to", priority: "4" },
@@ -110,11 +114,24 @@ function addressTwins() {
     },
     observe: async () => [(await api("queues/twin.q/retries")).total, await contents()],
   };
+  const held = async () => {
+    await withQueues()();
+    await call("PUT", "policies/twin.q", { "on-dead-letter": "hold", "max-failures": 1 });
+    await client("fail");
+  };
   return [
     { ...waiting, name: "retry all waiting groups", button: ["Retry all now"], result: /^\[0,/ },
     { ...waiting, name: "retry a waiting group", button: ["Retry now", "customer-b"], result: /^\[2,.*"abc"/ },
     { ...waiting, name: "dead-letter a waiting message", button: ["Dead-letter", "customer-b"], result: /"ac","","b"/ },
+    { ...waiting, name: "retry from a message's page", view: "queues/twin.q/messages/1", button: ["Retry now"],
+      result: /^\[2,/ },
+    { ...waiting, name: "correct a message on hold", button: ["Correct", "customer-b"], values: { body: "B" },
+      arrange: held, result: /"acB"/ },
     { ...create, name: "create a queue", button: ["Create"], values: { name: "twin.q" } },
+    { ...create, name: "create a queue with a prefix", button: ["Create"], values: { name: "topic://twin.t" },
+      refused: true },
+    { ...policies, name: "put two settings on a line", arrange: clear, button: ["Add a policy"], refused: true,
+      values: { ...values, settings: "dead-letter-address=pay.failed history=7d" } },
     { ...create, name: "create a topic", button: ["Create"], values: { name: "twin.t", kind: "topic" } },
     { ...queue, name: "pause a queue", button: ["Pause"] },
     { ...queue, name: "resume a queue", arrange: paused, button: ["Resume"] },
@@ -122,7 +139,8 @@ function addressTwins() {
     { ...queue, name: "delete a queue", button: ["Delete"] },
     { ...policies, name: "add a policy", arrange: clear, button: ["Add a policy"], values },
     { ...policies, name: "add a taken policy", arrange: ruled, button: ["Add a policy"], values, refused: true },
-    { ...policies, name: "edit a policy", arrange: ruled, button: ["Edit"], values: { settings: values.settings } },
+    { ...policies, name: "edit a policy", arrange: ruled, button: ["Edit"], values: { settings: values.settings },
+      meanwhile: () => call("PUT", "policies/twin.q", { "max-failures": 5 }) },
     { ...policies, name: "delete a policy", arrange: ruled, button: ["Delete"] },
     { ...create, name: "apply definitions", view: "definitions", button: ["Apply"], before: compareDefinitions },
   ];
@@ -159,6 +177,8 @@ function topicTwins() {
       button: ["Resume"] },
     { ...topic, name: "purge a topic", button: ["Purge"] },
     { ...topic, name: "delete a topic", button: ["Delete"] },
+    { ...topic, name: "add a subscription", button: ["Add a subscription"], result: /third/,
+      values: { name: "third", user: "shop", selector: "n > 1" } },
     { ...sub, name: "pause a subscription without a name", button: ["Pause", "unnamed"] },
     { ...sub, name: "resume a subscription", arrange: paused, button: ["Resume", "second"] },
     { ...sub, name: "purge a subscription", button: ["Purge", "second"] },
@@ -182,14 +202,18 @@ function forwardingTwins() {
   };
   return [
     { ...route, ...add, name: "add a route", button: ["Add a route"] },
-    { ...route, name: "edit a route", button: ["Edit"], values: { kind: "move", selector: "" } },
+    { ...route, name: "edit a route", button: ["Edit"], values: { kind: "move", selector: "" },
+      meanwhile: () => call("PUT", "routes/twin", { ...spec, copy: true, selector: "n > 1" }) },
+    { ...route, ...add, name: "add a route with text in double quotes", button: ["Add a route"], refused: true,
+      values: { ...add.values, selector: 'region = "EU"' }, result: /./ },
     { ...route, name: "remove a route", button: ["Remove"] },
     { ...route, name: "take over a route", button: ["Take over"], result: /active/,
       arrange: () => add.arrange().then(() => call("PUT", "routes/twin", { ...spec, owner: "desk" })) },
     { ...bridge, ...add, name: "add a bridge", button: ["Add a bridge"],
       values: { ...add.values, to: remote, user: "link", secret: "eu", text_as_bytes: true } },
     { ...bridge, name: "edit a bridge", button: ["Edit"], result: /CERTIFICATE/,
-      values: { to: other, until_empty: true, text_as_bytes: false } },
+      values: { to: other, until_empty: true, text_as_bytes: false },
+      meanwhile: () => call("PUT", "bridges/twin", { ...options, to: `amqps://${fixture.nodes[2].TLS}/in` }) },
     { ...bridge, name: "remove a bridge's login and CA", button: ["Edit"], values: { user: "", ca: "" } },
   ];
 }
@@ -207,7 +231,8 @@ function scheduleTwins() {
   return [
     { ...schedule, name: "add a schedule", button: ["Add a schedule"], arrange: withQueues(), result: /Berlin/,
       values: { name: "twin", ...spec, properties: "a=1\nb=x=y" } },
-    { ...schedule, name: "edit a schedule", button: ["Edit"], values: { zone: "", properties: "b=3" }, result: /UTC/ },
+    { ...schedule, name: "edit a schedule", button: ["Edit"], values: { zone: "", properties: "b=3" }, result: /UTC/,
+      meanwhile: () => call("PUT", "schedules/twin", { ...spec, cron: "0 3 29 2 *" }) },
     { ...schedule, name: "run a schedule", button: ["Run now"], result: /"messages":1/ },
     { ...schedule, name: "pause a schedule", button: ["Pause"], result: /paused/ },
     { ...schedule, name: "resume a schedule", button: ["Resume"], result: /active/,
@@ -234,13 +259,14 @@ function accessTwins() {
     return [u && [u.roles, u.grants, u.tokens?.map(hours), login?.user], (await api("roles/twin")).grants];
   };
   const [user, roles] = ["user/twin", "roles?search=twin"].map((tab) => ({ arrange, observe, view: `users/${tab}` }));
-  const [role, { password }] = [{ name: "twin", grants: "x.# = send, view\ny=consume" }, fixture];
+  const [role, { password }] = [{ name: "twin", grants: "x.# = send, view\ny=consume\ny=browse" }, fixture];
   const add = { ...roles, arrange: clear };
   return [
     { ...add, name: "add a user", button: ["Add a user"], values: { name: "twin", password, roles: "monitor,client" } },
     { ...add, name: "add a user without a password", button: ["Add a user"], values: { name: "twin" } },
     { ...user, name: "set a password", button: ["Set password"], values: { password }, result: /"twin"/ },
-    { ...user, name: "set roles", button: ["Set roles"], values: { roles: "twin, client" } },
+    { ...user, name: "set roles", button: ["Set roles"], values: { roles: "twin, client" },
+      meanwhile: () => call("PUT", "users/twin/access", { roles: [] }) },
     { ...user, name: "take all roles", button: ["Set roles"], values: { roles: "" } },
     { ...user, name: "add a grant", button: ["Add a grant"], values: { pattern: " d.# ", rights: "send, view" },
       short: true },
@@ -248,12 +274,17 @@ function accessTwins() {
       values: { pattern: "jms.queue.d", rights: "send" } },
     { ...user, name: "remove a grant", button: ["Remove", "send"] },
     { ...user, name: "create a token", button: ["Create a token"], values: { name: "new" } },
+    { ...user, name: "create a token for days", button: ["Create a token"], values: { name: "new", lifetime: "30d" },
+      result: /720/ },
     { ...user, name: "create a lasting token", button: ["Create a token"], values: { name: "new", lifetime: "" } },
     { ...user, name: "revoke a token", button: ["Revoke"] },
     { ...user, name: "delete a user", button: ["Delete"] },
     { ...add, name: "add a role", button: ["Add a role"], values: role },
     { ...roles, name: "add a taken role", button: ["Add a role"], values: role, refused: true },
-    { ...roles, name: "edit a role", button: ["Edit"], values: { grants: role.grants } },
+    { ...roles, name: "edit a role", button: ["Edit"], values: { grants: role.grants },
+      result: /"y":\["consume","browse"/, meanwhile: () => call("PUT", "roles/twin", { grants: { b: ["view"] } }) },
+    { ...add, name: "add a role with a comma", button: ["Add a role"], values: { ...role, name: "a,b" },
+      refused: true },
     { ...roles, name: "delete a role", button: ["Delete"] },
   ];
 }
@@ -316,16 +347,73 @@ async function begin(page, twin) {
   return { state, form };
 }
 
+/** @param {import("playwright-core").Locator} form */
+const padFields = (form) => form.evaluate((element) => {
+  for (const input of element.querySelectorAll("input[type=text]")) {
+    if (input instanceof HTMLInputElement && input.value) input.value = ` ${input.value} `;
+  }
+});
+
+/**
+ * Sends a form with a double click, and tries to cancel while the first change waits.
+ * @param {Page} page
+ * @param {import("playwright-core").Locator} form
+ */
+async function submitCarelessly(page, form) {
+  const button = await form.locator(".buttons button").last().elementHandle();
+  /** @type {string[][]} */
+  const [changes, faults] = [[], []];
+  await page.route(/\/api\/v1\//, async (route) => {
+    const r = route.request();
+    if (r.method() === "GET" || /\/preview\?/.test(r.url())) return route.continue();
+    changes.push(`${r.method()} ${r.url()} ${r.postData()}`);
+    await page.keyboard.press("Escape");
+    if (!await button?.isVisible()) faults.push("Escape has closed the dialog during its request");
+    if (await page.locator("dialog button:text-is('Cancel'):enabled").count() > 0) faults.push("Cancel is enabled");
+    return route.continue();
+  });
+  await button?.evaluate(async (element) => {
+    const ended = new Promise((done) => {
+      new MutationObserver(() => element.ariaDisabled || done(undefined)).observe(element, { attributes: true });
+    });
+    /** @param {number} detail */
+    const click = (detail) =>
+      element.dispatchEvent(new MouseEvent("click", { detail, bubbles: true, cancelable: true }));
+    click(1);
+    click(2);
+    await ended;
+    if (element.isConnected) click(2); // the second click can also come after a quick answer
+    if (element.ariaDisabled) throw new Error("the second click has sent the form again");
+  });
+  await page.unrouteAll({ behavior: "wait" });
+  assert.deepEqual([faults, changes], [[], [...new Set(changes)]]);
+}
+
+/**
+ * @param {Page} page
+ * @param {Twin} twin
+ */
+async function refusesWhenStale(page, twin) {
+  const { form } = await begin(page, twin);
+  await twin.meanwhile?.();
+  const [state, typed] = [await twin.observe(), await form.locator(".terminal").innerText()];
+  await form.locator(".buttons button").last().click();
+  await see(page, ", is now ", "dialog .problem");
+  assert.deepEqual([await twin.observe(), await form.locator(".terminal").innerText()], [state, typed]);
+  await form.locator(".buttons button").last().click();
+  await form.waitFor({ state: "detached" });
+  assert.notDeepEqual(await twin.observe(), state);
+}
+
 /**
  * @param {Page} page
  * @param {Twin} twin
  */
 async function bothWays(page, twin) {
+  if (twin.meanwhile) await refusesWhenStale(page, twin);
   const { state, form } = await begin(page, twin);
-  await form.locator(".buttons button").last().evaluate((button) => new Promise((done) => {
-    new MutationObserver(() => button.ariaDisabled || done(undefined)).observe(button, { attributes: true });
-    if (button instanceof HTMLElement) button.click();
-  }));
+  await padFields(form);
+  await submitCarelessly(page, form);
   assert.equal(await page.locator(".problem .notice").count(), twin.refused ? 1 : 0, await page.innerText("body"));
   const byButton = await twin.observe();
   assert.equal(isDeepStrictEqual(byButton, state), Boolean(twin.refused), JSON.stringify(byButton));
@@ -335,8 +423,11 @@ async function bothWays(page, twin) {
   await form.getByLabel("Copy the command").click();
   const line = await page.evaluate(() => navigator.clipboard.readText());
   // There is no terminal to type the password at.
-  const running = shell(line, twin.values?.password ? "--password-file -" : "", twin.values?.password);
-  await (twin.refused ? assert.rejects(running, /already exists|match no address/) : running);
+  const [flags, input] = twin.values?.password ? ["--password-file -", twin.values.password] : ["", twin.values?.body];
+  const confirmed = line.replace(/^oncemq (msg rm|(queue|topic|sub) (rm|purge)|tx rollback) .*/, "$& --yes");
+  const running = shell(confirmed.replace("FILE", "-"), flags, line.includes("FILE") || flags ? `${input}` : "");
+  const causes = /already exists|match no address|names a property|cannot have a comma|contains the setting/;
+  await (twin.refused ? assert.rejects(running, causes) : running);
   assert.deepEqual(await twin.observe(), byButton, line);
 }
 

@@ -1,0 +1,128 @@
+// Actions whose object changes while the user looks at it.
+
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { api, confirm, eventually, fill, longOnly, open, press, see, shoot } from "./harness.js";
+import { call, clear, client, withQueues } from "./twins.js";
+
+/** @import { Page } from "playwright-core" */
+
+/** @type {(address: string, body?: string) => Promise<unknown>} */
+const send = (address, body = "late") => call("POST", `queues/${address}/messages`, { text: { body } });
+
+/** @param {string} queue */
+const depth = async (queue) => (await api(`queues/${queue}`)).depth;
+
+/** @param {Page} page */
+function lossTests(page) {
+  const cases = [["twin.q", "", "Purge"], ["twin.q", "", "Delete"], ["twin.t", "", "Purge"], ["twin.t", "", "Delete"],
+    ["twin.t", "/subscriptions", "Purge"], ["twin.t", "/subscriptions", "Delete"]];
+  cases.forEach(([address, tab, verb], i) => {
+    it(`asks again before ${verb} on ${address}${tab} destroys more`, i > 0 ? longOnly : {}, async () => {
+      await withQueues()();
+      await call("PUT", "queues/twin.t?kind=topic");
+      await call("POST", "queues/twin.t/subscriptions", { name: "first", user: "shop" });
+      await open(page, `queues/${address}${tab}`);
+      await press(page, verb, tab && "first");
+      await send(address);
+      await confirm(page, { warns: "0 ", command: address });
+      await see(page, "message now, and not 0", "dialog .problem");
+      await shoot(page, "asks-again");
+      assert.equal(await depth(address), 1);
+      await send(address);
+      await page.click(`dialog button:text-is("${verb} whatever is there")`);
+      await page.locator("dialog").waitFor({ state: "detached" });
+      assert.equal(await depth(address) ?? 0, 0);
+    });
+  });
+
+  for (const policy of [{ "max-messages": 1, "when-full": "ring" }, { "last-value-key": "k" }]) {
+    it(`asks before a move into a queue with ${Object.keys(policy)}`, longOnly, async (t) => {
+      await withQueues("fill")();
+      await call("PUT", "policies/twin.to", policy);
+      t.after(() => call("DELETE", "policies/twin.to"));
+      await send("twin.to");
+      await open(page, "queues/twin.q/messages/1");
+      await press(page, "Move");
+      await confirm(page, { values: { to: "twin.to" }, command: "msg move" });
+      await see(page, "may destroy 1 message there", "dialog .problem");
+      assert.equal(await depth("twin.q"), 4);
+    });
+  }
+}
+
+/** @param {Page} page */
+function repeatTests(page) {
+  it("retries 200 of 2,000 dead letters once each, although they fail again at once", longOnly, async () => {
+    await withQueues("keep-rejecting")();
+    await eventually(async () => assert.equal(await depth("DLQ.twin.q"), 2000));
+    await open(page, "dead-letters/DLQ.twin.q");
+    await press(page, "Retry", "bank down");
+    const sent = page.waitForRequest(/retry\?/);
+    await confirm(page, { command: "dlq retry", reports: "Moved 200 messages back." });
+    await eventually(async () => assert.equal(await depth("DLQ.twin.q"), 2000));
+    const repeated = await call("POST", "queues/DLQ.twin.q/retry", (await sent).postDataJSON());
+    assert.deepEqual([repeated.messages, (await api("queues/twin.q")).stored], [0, 2200]);
+    await client("leave");
+  });
+
+  it("asks before it sends the same message again, and takes a body of 512 KiB", longOnly, async () => {
+    await withQueues()();
+    await open(page, "send?to=twin.q");
+    await fill(page, { body: "x".repeat(512 << 10) });
+    await press(page, "Send");
+    await see(page, "Sent as");
+    await press(page, "Send");
+    await see(page, "has been sent already");
+    assert.equal(await depth("twin.q"), 1);
+    await press(page, "Send it again");
+    await eventually(async () => assert.equal(await depth("twin.q"), 2));
+  });
+
+  it("says that no subscription has taken a message", longOnly, async () => {
+    await clear();
+    await call("PUT", "queues/twin.t?kind=topic");
+    await call("POST", "queues/twin.t/subscriptions", { name: "first", user: "shop", selector: "n = 1" });
+    await open(page, "send?to=twin.t");
+    for (const [properties, report] of [["n=2", "no subscription matches"], ["n=1", "Sent as"]]) {
+      await fill(page, { properties });
+      await press(page, "Send");
+      await see(page, report);
+    }
+  });
+}
+
+/** @param {Page} page */
+function definitionTests(page) {
+  it("drops the comparison of an older text, keeps an edit, and names what the text lacks", longOnly, async () => {
+    await withQueues()();
+    await open(page, "definitions");
+    await fill(page, { text: "queues: [twin.old]" });
+    await page.route(/diff\?/, (route) => fill(page, { text: "queues: [twin.q]" }).then(() => route.continue()));
+    await Promise.all([page.waitForResponse(/diff\?/), press(page, "Compare")]);
+    await page.locator("main form button:not([aria-disabled])", { hasText: "Compare" }).waitFor();
+    await page.unrouteAll({ behavior: "wait" });
+    await see(page, "Nothing compared yet");
+    await open(page, "queues");
+    await open(page, "definitions");
+    assert.equal(await page.inputValue("textarea"), "queues: [twin.q]");
+    await press(page, "Compare");
+    await see(page, "The text lacks");
+    await shoot(page, "definitions-draft");
+    await press(page, "Discard");
+    await eventually(async () => assert.match(await page.inputValue("textarea"), /orders\.eu/));
+  });
+}
+
+/** @param {Page} page */
+export function careTests(page) {
+  for (const tests of [lossTests, repeatTests, definitionTests]) tests(page);
+  it("asks before the only administrator gives up that role", async () => {
+    await clear();
+    await open(page, "users/user/admin");
+    await press(page, "Set roles");
+    await confirm(page, { values: { roles: "monitor" }, command: "user roles admin monitor" });
+    await see(page, "admin is the only administrator", "dialog");
+    assert.deepEqual((await api("users/admin/access")).roles, ["admin"]);
+  });
+}
