@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"crypto/sha256"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -174,6 +175,17 @@ func (n *Node) openReplica() (err error) {
 	return err
 }
 
+// outboxID returns the ID by which relays claim an outbox for this cluster. A single development node is known by its
+// address, because developers delete its data and go on with the same database.
+func (n *Node) outboxID() [16]byte {
+	status := n.replica.Status()
+	if n.opts.Config.Dev && status.Alone {
+		sum := sha256.Sum256([]byte(n.addresses().AMQP))
+		return [16]byte(sum[:])
+	}
+	return status.OriginalID
+}
+
 // addresses returns the addresses that this node advertises. They default to those on which it listens.
 func (n *Node) addresses() command.Addresses {
 	cfg := &n.opts.Config
@@ -224,7 +236,7 @@ func (n *Node) listen(clients int) error {
 			Slow:    func() bool { return n.replica.Slow() },
 
 			ClusterTime: func(t time.Time) time.Time { return n.replica.ClusterTime(t) },
-			ClusterID:   func() [16]byte { return n.replica.Status().OriginalID },
+			ClusterID:   n.outboxID,
 			Denied: func(user string, right command.Permission, address string) {
 				n.opts.Logger.Warn("permission denied", "event", "audit.denied", "user", user,
 					"permission", right.String(), "address", address)
