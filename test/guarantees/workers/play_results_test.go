@@ -1,6 +1,11 @@
 package workers
 
-import "github.com/oncemq/oncemq"
+import (
+	"strings"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/test/harness/cluster"
+)
 
 func succeeds(r *run) {
 	r.order(3)
@@ -56,6 +61,9 @@ func retriesLater(r *run) {
 		w.next(1).fail("retry", "bank-is-down")
 	}
 	w.awaitError("bank-is-down")
+	if why := cluster.CLI(r, r.site.Nodes[0].Admin, "", "queue", "why", r.in); !strings.Contains(why, "bank-is-down") {
+		r.Fatalf("why does not name the error:\n%s", why)
+	}
 }
 
 func endsItsTransaction(r *run) {
