@@ -45,7 +45,8 @@ def returned(failure: Failure | None) -> bytes:
         return composite(frames.MODIFIED, NULL, NULL, symbol_map({"x-opt-oncemq-bypass-caller": True}))
     text = failure.text.encode(errors="replace")[:1000].decode(errors="ignore")
     if failure.delay == 0:
-        return composite(frames.MODIFIED, NULL, NULL, symbol_map({"x-opt-oncemq-retry-reason": text})) if text else RELEASED
+        reason = symbol_map({"x-opt-oncemq-retry-reason": text})
+        return composite(frames.MODIFIED, NULL, NULL, reason) if text else RELEASED
     if failure.delay is not None:
         notes: dict[str, object] = {"x-opt-delivery-delay": math.ceil(failure.delay * 1000)}
         if text:

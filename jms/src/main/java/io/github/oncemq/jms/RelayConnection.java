@@ -5,7 +5,6 @@ import java.util.List;
 import java.util.Map;
 import org.apache.qpid.jms.provider.ProviderException;
 import org.apache.qpid.proton.amqp.Symbol;
-import org.apache.qpid.proton.amqp.Symbol;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
