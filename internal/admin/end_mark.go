@@ -2,11 +2,10 @@ package admin
 
 import (
 	"errors"
-	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
+	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
 // EndMark separates the messages that a queue had at some moment from those that came later. A job that keeps to it
@@ -22,9 +21,7 @@ func (m EndMark) Incarnation() uint64 { return m.incarnation }
 
 // Covers reports whether the message at a position was in the queue when the mark was made.
 func (m EndMark) Covers(position uint64) bool {
-	return m.incarnation == 0 || slices.ContainsFunc(m.next, func(next uint64) bool {
-		return seqnum.FirstOf(next) <= position && position < next
-	})
+	return m.incarnation == 0 || state.CameBefore(position, m.next)
 }
 
 // String returns the form that [ParseEndMark] reads.

@@ -185,6 +185,11 @@ func (v *View) NextPositions(name string) []uint64 {
 	return nil
 }
 
+// CameBefore reports whether a position had been given out when NextPositions returned next.
+func CameBefore(position uint64, next []uint64) bool {
+	return slices.ContainsFunc(next, func(n uint64) bool { return seqnum.FirstOf(n) <= position && position < n })
+}
+
 // scanAddress is scanAfter for the schedule of a, if it has one, and then for its other messages.
 func (v *View) scanAddress(scan *browseScan, a *address, after uint64) (next uint64, more bool) {
 	next = after
