@@ -1,6 +1,8 @@
 package database
 
 import (
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -8,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/oncesql"
 	"github.com/oncemq/oncemq/oncesql/oncepgx"
@@ -56,32 +59,56 @@ func servesOneCluster(c *matrixCell) {
 	sends(c.startProbe(probeConfig{}), 3)
 }
 
+// startClaimant starts a service that runs until the test ends, and so keeps any claim that it makes.
+func startClaimant(t *testing.T, url, dsn string, opts oncesql.ServiceOptions) error {
+	s := must(oncepgx.NewService("shop", url, dsn, &opts))
+	t.Cleanup(func() { check(s.Stop(t.Context())) })
+	return s.Start(t.Context())
+}
+
 func TestAClaimOnAnOutboxOutlastsARestoreButNotANewCluster(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
-	nodes, db := cluster.Start(t, 1), newDatabase(t, "pgx")
-	node, backup := nodes.Nodes[0], filepath.Join(t.TempDir(), "backup")
-	start := func(opts oncesql.ServiceOptions) error {
-		s := must(oncepgx.NewService("shop", nodes.URLs(), db.DSN, &opts))
-		t.Cleanup(func() { check(s.Stop(t.Context())) })
-		return s.Start(t.Context())
-	}
+	dir, db, addresses := t.TempDir(), newDatabase(t, "pgx"), must(localcluster.FreeAddrs(3))
+	data, config, backup := filepath.Join(dir, "data"), filepath.Join(dir, "node.yaml"), filepath.Join(dir, "backup")
+	check(os.WriteFile(config, fmt.Appendf(nil, "data: %s\nlisten: %s\nadmin: %s\npeer-listen: %s\ndisk-reserve: 16MiB\n",
+		data, addresses[0], addresses[1], addresses[2]), 0o600))
+	node := localcluster.Process{Args: []string{cluster.Binary(t), "serve", "-c", config}, Log: filepath.Join(dir, "log")}
+	t.Cleanup(func() { check(node.Stop(syscall.SIGKILL)) })
 	run := func(args ...string) {
-		_, text, err := cluster.Run(t, "", args...)
+		_, text, err := cluster.Run(t, "a-long-password", append(args, "-c", config)...)
 		want(t, text, err, nil)
 	}
-	wipe := func() {
-		node.Stop(syscall.SIGTERM)
-		check(os.RemoveAll(node.Dir))
+	replace := func(prepare ...string) {
+		check(errors.Join(node.Stop(syscall.SIGTERM), os.RemoveAll(data)))
+		run(prepare...)
+		check(node.Start())
+		run("check", "ready", "--wait", "2m")
 	}
-	check(start(oncesql.ServiceOptions{})) // it goes on running, and so keeps its claim
+	create := func() {
+		replace("cluster", "init")
+		run("user", "add", "shop", "--role", "client", "--password-file", "-")
+	}
+	url := "amqp://shop:a-long-password@" + addresses[0]
+
+	create()
+	check(startClaimant(t, url, db.DSN, oncesql.ServiceOptions{}))
 	until("the outbox is claimed", func() bool { return db.count("oncemq.inbox") == 1 })
-	run("backup", "create", backup, "--admin", node.Admin)
-	wipe()
-	run("backup", "restore", backup, "--data", node.Dir)
-	node.StartAndWait()
-	check(start(oncesql.ServiceOptions{NoRelay: true}))
-	wipe()
-	node.StartAndWait()
-	wantErrorText(t, start(oncesql.ServiceOptions{NoRelay: true}), "serves another cluster")
+	run("backup", "create", backup)
+	replace("backup", "restore", backup, "--data", data)
+	check(startClaimant(t, url, db.DSN, oncesql.ServiceOptions{NoRelay: true}))
+	create()
+	wantErrorText(t, startClaimant(t, url, db.DSN, oncesql.ServiceOptions{NoRelay: true}), "serves another cluster")
+}
+
+func TestAClaimOnAnOutboxOutlastsTheDataOfADevelopmentNode(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	nodes, db := cluster.Start(t, 1), newDatabase(t, "pgx")
+	check(startClaimant(t, nodes.URLs(), db.DSN, oncesql.ServiceOptions{}))
+	until("the outbox is claimed", func() bool { return db.count("oncemq.inbox") == 1 })
+	nodes.Nodes[0].Stop(syscall.SIGTERM)
+	check(os.RemoveAll(nodes.Nodes[0].Dir))
+	nodes.Nodes[0].StartAndWait()
+	check(startClaimant(t, nodes.URLs(), db.DSN, oncesql.ServiceOptions{NoRelay: true}))
 }
