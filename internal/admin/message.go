@@ -124,9 +124,30 @@ func (a *api) send(w http.ResponseWriter, r *http.Request) error {
 	if err := failureOf(e, err, adviseCheck); err != nil {
 		return err
 	}
-	removed := uint64(command.DetailOf[command.Removed](e))
-	done := Done{Name: name, Existed: e.Existed, DeadLetter: e.Reason, Removed: removed}
+	done := Done{Name: name, Existed: e.Existed, DeadLetter: e.Reason}
+	if callerOf(r).canView(name) {
+		done.Unmatched = a.isUnmatched(r.Context(), name, &sections)
+	}
 	return writeJSON(w, putStatus(e.Existed), done)
+}
+
+// isUnmatched reports whether an address is a topic, and none of its subscriptions selects a message. The state does
+// not know that at the send, because it tests selectors later. The result is false if the state cannot be read.
+func (a *api) isUnmatched(ctx context.Context, name string, m *message.Sections) bool {
+	now, subscriptions := a.now().UnixMilli(), []state.SubscriptionInfo(nil)
+	isTopic, _ := Ask(ctx, a.Node.ReadStale, func(v *state.View) bool {
+		q, _ := v.Watch(name, now)
+		subscriptions = v.SubscriptionsOf(name, now)
+		return q.Topic
+	})
+	fields := &selector.Message{
+		Header: m.Header, MessageAnnotations: m.MessageAnnotations,
+		Properties: m.Properties, ApplicationProperties: m.ApplicationProperties,
+	}
+	return isTopic && !slices.ContainsFunc(subscriptions, func(s state.SubscriptionInfo) bool {
+		filter, err := selector.Decode(s.Selector.Form)
+		return len(s.Selector.Form) == 0 || err != nil || filter.Match(fields)
+	})
 }
 
 // mayOpen protects the messages of a temporary address, which over AMQP only its own connection can read. Here

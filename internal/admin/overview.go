@@ -188,11 +188,11 @@ func (o *Overview) assess(notReady error) (health, summary string) {
 		return HealthWarning, "This node has an alarm: " + strings.TrimSuffix(o.Status.Alarms[0], ".") + "."
 	case len(o.Status.PeerAlarms) > 0:
 		return HealthWarning, "Another node has an alarm: " + o.Status.PeerAlarms[0] + "."
-	case o.Attention == 1:
+	case o.Attention == 1 && o.Refused == 0:
 		return HealthWarning, "The cluster serves clients, but a queue or topic needs attention."
-	case o.Attention > 1:
+	case o.Attention > 0:
 		return HealthWarning, fmt.Sprintf("The cluster serves clients, but %d problems with queues or topics need attention.",
-			o.Attention)
+			o.Attention+o.Refused)
 	case o.Refused > 0:
 		return HealthWarning, "The cluster is up, but it keeps refusing some clients or their messages."
 	case o.Status.Safety == "off":

@@ -31,7 +31,9 @@ type Done struct {
 	Existed bool `json:"existed"`
 	// DeadLetter is the reason for which a sent message has become a dead letter at once, if it has.
 	DeadLetter string `json:"dead_letter,omitempty"`
-	// Removed counts the messages or duplicate IDs that were removed. It is 1 for a sent message that nothing has kept.
+	// Unmatched reports that a sent message matches no subscription of its topic. A route or a wildcard may take it.
+	Unmatched bool `json:"unmatched,omitempty"`
+	// Removed counts the messages or duplicate IDs that were removed.
 	Removed uint64 `json:"removed"`
 	// MadePermanent reports that the queue is no longer deleted when it lacks consumers.
 	MadePermanent bool `json:"made_permanent,omitempty"`

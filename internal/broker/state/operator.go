@@ -111,15 +111,12 @@ func (op *operator) changePublish(c *command.Publish, p *plan) command.Effect {
 	// The only address that checkPublish allows to be created is an event topic.
 	a := op.addresses.findOrCreate(0, c.Address, command.Multicast, sender)
 	op.admission.charge(&p.footprint)
-	stays := op.admission.storeChecked(a, sent{message: c.Message, user: c.User}, p.id, nil, sender.payer())
+	op.admission.storeChecked(a, sent{message: c.Message, user: c.User}, p.id, nil, sender.payer())
 	if sender.quotas.SendRate != 0 {
 		op.access.meterSends(sender, nil, 1)
 	}
 	if p.id.body == conflictBody {
 		return command.Effect{Reason: forward.ReasonDuplicateID}
-	}
-	if !stays {
-		return command.Effect{Detail: command.Removed(1)}
 	}
 	return command.Effect{}
 }

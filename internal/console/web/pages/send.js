@@ -46,7 +46,10 @@ async function send(v) {
     return notice("warning", "The duplicate ID was used with another body, so the message is a dead letter.");
   }
   if (done.existed) return notice("warning", "The duplicate ID is known, so the message was not stored again.");
-  if (done.removed) return notice("warning", "Nobody gets the message: no subscription matches, or a policy drops it.");
+  if (done.unmatched) {
+    return notice("warning",
+      "Sent, but no subscription matches it. It is lost, unless a route or a wildcard takes it.");
+  }
   return notice("ok", "Sent as ", mono(id), ". ", h("a", { href: href(["queues", v.to]) }, `Open ${v.to}`));
 }
 

@@ -19,10 +19,17 @@ export function reasonBadge(reason) {
 /** @param {API.Cure} cure */
 const cureItem = (cure) => h("li", {}, sentence(cure.text), cure.command && terminal(cure.command));
 
+/**
+ * Senders also wait for addresses that do not exist.
+ * @param {API.Concern} p
+ */
+const linkTo = (p) => (["blocked", "refused", "schedule"].includes(p.reason)
+  ? href(["queues"], { search: p.address }) : href(["queues", p.address]));
+
 /** @param {API.Concern} p */
 function entry(p) {
   return h("div", { class: "concern" },
-    h("div", { class: "row" }, p.address && name(p.address, href(["queues", p.address])), reasonBadge(p.reason),
+    h("div", { class: "row" }, p.address && name(p.address, linkTo(p)), reasonBadge(p.reason),
       p.stopped_s !== undefined && reasonBadge("stopped")),
     h("p", {}, sentence(p.text)),
     (p.causes ?? []).map((cause) => h("p", {}, sentence(cause))),
