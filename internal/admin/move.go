@@ -101,7 +101,7 @@ func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) error {
 		batch.Positions = batches[0]
 		e, err := a.Node.Request(r.Context(), &batch)
 		if err := failureOf(e, err, adviseCheck); err != nil {
-			return err
+			return a.explainMove(r, &batch, err)
 		}
 		moved := command.DetailOf[command.Moved](e)
 		done = Moved{done.Messages + moved.Kept, done.Displaced + moved.Displaced, e.Pending}
@@ -121,6 +121,22 @@ func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) error {
 		a.logCorrection(r, strconv.FormatUint(body.Positions[0], 10), body.To)
 	}
 	return writeJSON(w, http.StatusOK, done)
+}
+
+// explainMove corrects the refusal of a move to a topic, which the state words as if there were no such address.
+func (a *api) explainMove(r *http.Request, c *command.Move, refused error) error {
+	if StatusOf(refused) != http.StatusNotFound || c.Subscription != 0 {
+		return refused
+	}
+	isTopic, _ := read(a, r, func(v *state.View) bool { // without an answer, the refusal stays as it is
+		q, _ := v.Watch(c.To, a.now().UnixMilli())
+		return q.Topic
+	})
+	if !isTopic {
+		return refused
+	}
+	return withStatus(http.StatusNotFound,
+		fmt.Errorf("%.300q is a topic: name one of its subscriptions, as TOPIC::NAME, or a queue", c.To))
 }
 
 // moveTargets is the result of state.View.MoveTargets.

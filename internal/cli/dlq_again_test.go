@@ -36,3 +36,8 @@ func TestRepeatedRetryLeavesWhatHasFailedAgain(t *testing.T) {
 	}
 	wantText(t, "a new retry", p.run(exitOK, "dlq retry DLQ.payouts"), "3 messages were moved back")
 }
+
+func TestMoveToATopicAsksForASubscription(t *testing.T) {
+	p := startPayouts(t, "idle", "queue create payouts", "topic create news", "msg send payouts text")
+	wantText(t, "the move", p.run(exitFailed, "msg move payouts news"), "is a topic")
+}

@@ -213,6 +213,11 @@ func (l *Log) record(r *slog.Record, e Event) (write bool, audit *os.File) {
 	}
 	l.last++
 	e.Number = l.last
+	if write && e.Code == "audit.denied" { // a client that keeps trying must not push out all other events
+		l.recent = slices.DeleteFunc(l.recent, func(old Event) bool {
+			return old.Code == e.Code && maps.Equal(old.Attributes, e.Attributes)
+		})
+	}
 	if write {
 		l.recent = append(l.recent[max(0, len(l.recent)-kept+1):], e)
 	}

@@ -166,3 +166,13 @@ func TestProgramThatPollsAQueueHidesNoOtherBrowser(t *testing.T) {
 		}
 	})
 }
+
+func TestRepeatedDenialIsListedOnce(t *testing.T) {
+	l := New(slog.DiscardHandler)
+	for _, address := range []string{"a", "b", "a", "a"} {
+		l.Logger().Warn("permission denied", "event", "audit.denied", "address", address)
+	}
+	if all := l.Recent(); len(all) != 2 || all[0].Number != 2 || all[1].Number != 4 {
+		t.Errorf("the recent events are %+v, want the second and the last", all)
+	}
+}

@@ -7,17 +7,19 @@ import { count, number, sentence } from "../lib/format.js";
 import { region, reload } from "../lib/live.js";
 import { lacks, me } from "../lib/session.js";
 import { ask } from "../ui/dialog.js";
-import { form } from "../ui/form.js";
+import { form, Question } from "../ui/form.js";
 import { badge, button, card, columns, empty, heading, muted, name, notice, padded } from "../ui/parts.js";
-import { riskText } from "./policies.js";
+import { questionIfWorse, riskText } from "./policies.js";
 
 const file = "definitions.yaml";
 /** More changes than this would make the page slow. All of them are applied. */
 const shownChanges = 200;
+/** The node refuses a text of this many characters, and a much longer one would not fit into the tab's storage. */
+const draftLength = 2 << 20;
 const pruneLabel = "Remove what the text does not have";
 
-/** @type {{user: string, text: string} | undefined} An edit that is not applied yet. It survives leaving the page. */
-let draft;
+/** The key of an edit that is not applied yet. The tab keeps it through leaving the page, and through a reload. */
+const draftKey = () => `oncemq-definitions-${me.user}`;
 
 /** @param {API.PlannedChange} c */
 function changeOf(c) {
@@ -67,6 +69,13 @@ function askApply(want, plan, result) {
       `text as ${file}, which Download saves.`,
     loss: [removed.length > 0 && removal, riskText(plan.risk), ...plan.warnings?.map(sentence) ?? []]
       .filter(Boolean).join("\n"),
+    check: async () => {
+      /** @type {API.Plan} */
+      const now = await change("POST", ["definitions", "diff"], { body: want });
+      const [said, there] = [plan, now].map((p) => p.changes.map((c) => c.in_use).filter(Boolean).join("; "));
+      if (now.id !== plan.id || said === there) return questionIfWorse(plan.risk, now.risk, "Apply");
+      return new Question(`What this deletes has changed, and is now: ${there}.`, "Apply and delete whatever is there");
+    },
     command: () => command("def apply", [file], { prune: want.prune, force }),
     run: async () => {
       let rest = tried ? await remainder(want, plan) : plan;
@@ -74,7 +83,7 @@ function askApply(want, plan, result) {
       while (rest.changes.length > 0) {
         rest = await change("POST", ["definitions", "apply"], { body: { ...want, force, plan: rest.id } });
       }
-      draft = undefined;
+      sessionStorage.removeItem(draftKey());
       patch(result, empty("The text was applied", undefined, "ok"));
       return `Applied ${count(plan.changes.length, "change")}.`;
     },
@@ -133,8 +142,8 @@ export function definitionsPage() {
   });
   editor.addEventListener("input", () => {
     edits++;
-    draft = { user: me.user, text: text.value };
     reset(); // a comparison of an older text must not be applied
+    sessionStorage.setItem(draftKey(), text.value.slice(0, draftLength));
   });
   const text = /** @type {HTMLTextAreaElement} */ (editor.querySelector("textarea"));
   text.wrap = "off"; // keeps YAML's indentation readable, and spares the browser the wrapping of a long file
@@ -147,10 +156,11 @@ export function definitionsPage() {
     },
   });
   reset();
-  const isResumed = draft?.user === me.user;
-  if (isResumed) text.value = draft?.text ?? "";
+  text.value = sessionStorage.getItem(draftKey()) ?? "";
+  const isResumed = Boolean(text.value);
   const discard = () => {
-    [draft, text.value] = [undefined, ""];
+    sessionStorage.removeItem(draftKey());
+    text.value = "";
     edits++;
     reset();
     return reload();
@@ -160,7 +170,7 @@ export function definitionsPage() {
       const { text: stored } = await get(["definitions"]);
       text.value ||= stored;
     }
-    return isResumed && draft &&
+    return isResumed && sessionStorage.getItem(draftKey()) &&
       notice("info", "This is your earlier edit, which is not applied. ", button("Discard", discard, { small: true }));
   }, { polls: false });
   return [

@@ -54,6 +54,10 @@ export function riskText({ messages, addresses }) {
     `${count(messages, "message")} from ${addresses.slice(0, 3).join(", ")}${more} for good.`;
 }
 
+/** @type {(said: API.Risk, now: API.Risk, verb: string) => Question | undefined} */
+export const questionIfWorse = (said, now, verb) =>
+  (now.messages > said.messages ? new Question(riskText(now), `${verb} and drop whatever is there`) : undefined);
+
 /**
  * @param {string} pattern
  * @param {string[]} assignments
@@ -78,8 +82,10 @@ async function askEdit(pattern) {
     }],
     after: h("details", {}, h("summary", {}, "All settings"), facts(known.map((s) => [s.name, s.description]))),
     check: async (v) => {
-      const { risk } = await preview(pattern ?? v.pattern, lines(v.settings));
-      return risk.messages > 0 ? new Question(riskText(risk), "Save and drop") : undefined;
+      const measure = async () => (await preview(pattern ?? v.pattern, lines(v.settings))).risk;
+      const risk = await measure();
+      const recheck = async () => questionIfWorse(risk, await measure(), "Save");
+      return risk.messages > 0 ? new Question(riskText(risk), "Save and drop", recheck) : undefined;
     },
     run: async (v) => {
       const { settings } = await preview(pattern ?? v.pattern, lines(v.settings));
@@ -101,10 +107,7 @@ async function askDelete(pattern) {
   ask({
     title: `Delete policy ${pattern}`, label: "Delete",
     loss: `Its addresses lose these settings, and fall back to other policies or the defaults. ${riskText(risk)}`,
-    check: async () => {
-      const { risk: now } = await preview(pattern, []);
-      return now.messages > risk.messages ? new Question(riskText(now), "Delete and drop") : undefined;
-    },
+    check: async () => questionIfWorse(risk, (await preview(pattern, [])).risk, "Delete"),
     command: () => command("policy rm", [pattern]),
     run: () => change("DELETE", ["policies", pattern]).then(() => "The policy was deleted."),
   });

@@ -78,8 +78,8 @@ export function sendPage() {
     heading("Send a message", { about: "It is confirmed once a majority of the nodes has it on disk." }),
     h("section", { class: "card narrow" }, padded(form({
       label: "Send", lacks: lacks("send", me.any_permissions), after: result, fields: fields(), command: sendCommand,
-      submit: async (v, insists) => {
-        if (last === JSON.stringify(v) && !v.duplicate && !insists) {
+      submit: async (v, accepted) => {
+        if (last === JSON.stringify(v) && !v.duplicate && !accepted) {
           return new Question("This message has been sent already, or may have been.", "Send it again");
         }
         patch(result);

@@ -49,12 +49,12 @@ export function dialog(title, content) {
  */
 function submitOf({ check, run, adds, stops }, cancel, close) {
   let inDoubt = false;
-  return async (values, insists) => {
+  return async (values, accepted) => {
     if (inDoubt) throw new Error("the last attempt may have taken effect; close this dialog, and check first");
     cancel.disabled = !stops;
     try {
       await checkMajority();
-      const question = insists ? undefined : await check?.(values);
+      const question = await (accepted ? accepted.recheck?.() : check?.(values));
       if (question) return question;
       const report = await run(values).catch((error) => {
         inDoubt = Boolean(adds) && isInDoubt(error);
@@ -82,6 +82,7 @@ export function ask(action) {
     }),
   ]);
   element.oncancel = () => !cancel.disabled;
+  element.onkeydown = (event) => event.key !== "Escape" || !cancel.disabled; // a browser lets a repeated one through
   // Without a field to fill in, Enter must not destroy anything.
   const first = element.querySelector(".field :is(input, textarea, select)") ??
     element.querySelector(loss ? ".buttons button" : ".buttons button:last-child");

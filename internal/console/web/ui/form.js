@@ -22,9 +22,9 @@ import { toast } from "./toast.js";
  * @property {string} [autocomplete]
  */
 /**
- * Sends a form. It may return a question, which the form shows. If the user then submits the same values again, insists
- * is true.
- * @typedef {(values: Values, insists: boolean) => unknown} Submit
+ * Sends a form. It may return a question, which the form shows. If the user then submits the same values again, it gets
+ * that question as accepted.
+ * @typedef {(values: Values, accepted?: Question) => unknown} Submit
  */
 
 /** A reason to ask once more before an action. */
@@ -32,10 +32,12 @@ export class Question {
   /**
    * @param {string} text what else would happen
    * @param {string} label of the button that accepts it
+   * @param {() => Promise<Question | undefined>} [recheck] asks once more if the text has become too mild by then
    */
-  constructor(text, label) {
+  constructor(text, label, recheck) {
     this.text = text;
     this.label = label;
+    this.recheck = recheck;
   }
 }
 
@@ -107,11 +109,12 @@ export function form({ fields = [], after, command, submit, label, danger, lacks
     const data = new FormData(element);
     return Object.fromEntries(fields.map((f) => [f.name, valueOf(f, data)]));
   };
-  let insists = false;
+  /** @type {Question | undefined} */
+  let asked;
   /** @param {Question} [question] */
   const show = (question) => {
-    if (question || insists) patch(problem, question && notice("warning", question.text));
-    insists = Boolean(question);
+    if (question || asked) patch(problem, question && notice("warning", question.text));
+    asked = question;
     send.textContent = question?.label ?? label;
     send.className = `button ${danger || question ? "danger solid" : "primary"}`;
     patch(line, command && terminal(command(values())));
@@ -124,7 +127,7 @@ export function form({ fields = [], after, command, submit, label, danger, lacks
     send.ariaDisabled = "true";
     patch(problem);
     try {
-      const answer = await submit(sent, insists);
+      const answer = await submit(sent, asked);
       show(answer instanceof Question && JSON.stringify(values()) === JSON.stringify(sent) ? answer : undefined);
     } catch (error) {
       if (element.isConnected) patch(problem, notice("critical", messageOf(error)));

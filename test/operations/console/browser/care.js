@@ -36,6 +36,20 @@ function lossTests(page) {
     });
   });
 
+  it("asks again before a policy drops more than it has said", longOnly, async () => {
+    await withQueues("fill")();
+    await open(page, "queues/twin.q");
+    await press(page, "Set its policy");
+    await confirm(page, { values: { settings: "max-messages=2\nwhen-full=ring" }, command: "policy set" });
+    await see(page, "up to 2 messages", "dialog .problem");
+    await send("twin.q");
+    await page.click("dialog button:text-is('Save and drop')");
+    await see(page, "up to 3 messages", "dialog .problem");
+    assert.equal(await depth("twin.q"), 5);
+    await page.click("dialog button:text-is('Save and drop whatever is there')");
+    await eventually(async () => assert.equal(await depth("twin.q"), 2));
+  });
+
   for (const policy of [{ "max-messages": 1, "when-full": "ring" }, { "last-value-key": "k" }]) {
     it(`asks before a move into a queue with ${Object.keys(policy)}`, longOnly, async (t) => {
       await withQueues("fill")();
@@ -103,8 +117,8 @@ function definitionTests(page) {
     await page.locator("main form button:not([aria-disabled])", { hasText: "Compare" }).waitFor();
     await page.unrouteAll({ behavior: "wait" });
     await see(page, "Nothing compared yet");
-    await open(page, "queues");
-    await open(page, "definitions");
+    await page.reload();
+    await see(page, "your earlier edit");
     assert.equal(await page.inputValue("textarea"), "queues: [twin.q]");
     await press(page, "Compare");
     await see(page, "The text lacks");

@@ -365,9 +365,9 @@ async function submitCarelessly(page, form) {
   const [changes, faults] = [[], []];
   await page.route(/\/api\/v1\//, async (route) => {
     const r = route.request();
-    if (r.method() === "GET" || /\/preview\?/.test(r.url())) return route.continue();
+    if (r.method() === "GET" || /\/(preview|diff)\?/.test(r.url())) return route.continue();
     changes.push(`${r.method()} ${r.url()} ${r.postData()}`);
-    await page.keyboard.press("Escape");
+    for (let i = 0; i < 3; i++) await page.keyboard.press("Escape");
     if (!await button?.isVisible()) faults.push("Escape has closed the dialog during its request");
     if (await page.locator("dialog button:text-is('Cancel'):enabled").count() > 0) faults.push("Cancel is enabled");
     return route.continue();
