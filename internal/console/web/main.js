@@ -9,7 +9,7 @@ import { finishSignOn, identify, logOut, me } from "./lib/session.js";
 import { applyTheme } from "./lib/theme.js";
 import { loginPage } from "./pages/login.js";
 import { pageFor } from "./pages/sections.js";
-import { closeDialogs } from "./ui/dialog.js";
+import { closeDialogs, keepBusyDialog } from "./ui/dialog.js";
 import { failure } from "./ui/parts.js";
 import { Shell } from "./ui/shell.js";
 import { toast, toasts } from "./ui/toast.js";
@@ -103,6 +103,7 @@ signals.addEventListener("changed", () => shell?.watch());
 signals.addEventListener("failed", (event) => toast(/** @type {ErrorEvent} */ (event).message, "critical"));
 addEventListener("click", ignoreSecondClick, { capture: true });
 addEventListener("click", followInPlace);
+addEventListener("keydown", keepBusyDialog);
 addEventListener("hashchange", showPage);
 // Another tab has logged in or out, or changed the theme.
 addEventListener("storage", (event) => (event.key === "oncemq-theme" ? applyTheme() : start()));

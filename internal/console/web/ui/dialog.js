@@ -82,11 +82,18 @@ export function ask(action) {
     }),
   ]);
   element.oncancel = () => !cancel.disabled;
-  element.onkeydown = (event) => event.key !== "Escape" || !cancel.disabled; // a browser lets a repeated one through
   // Without a field to fill in, Enter must not destroy anything.
   const first = element.querySelector(".field :is(input, textarea, select)") ??
     element.querySelector(loss ? ".buttons button" : ".buttons button:last-child");
   if (first instanceof HTMLElement) first.focus();
+}
+
+/**
+ * Ignores Escape while a dialog's Cancel is disabled. A browser lets a page refuse the event "cancel" only once.
+ * @param {KeyboardEvent} event
+ */
+export function keepBusyDialog(event) {
+  if (event.key === "Escape" && document.querySelector("dialog[open] .buttons button:disabled")) event.preventDefault();
 }
 
 export function closeDialogs() {

@@ -112,7 +112,10 @@ function definitionTests(page) {
     await withQueues()();
     await open(page, "definitions");
     await fill(page, { text: "queues: [twin.old]" });
-    await page.route(/diff\?/, (route) => fill(page, { text: "queues: [twin.q]" }).then(() => route.continue()));
+    /** @type {Promise<unknown> | undefined} */
+    let edited; // once, although a comparison makes two requests
+    await page.route(/diff\?/,
+      (route) => (edited ??= fill(page, { text: "queues: [twin.q]" })).then(() => route.continue()));
     await Promise.all([page.waitForResponse(/diff\?/), press(page, "Compare")]);
     await page.locator("main form button:not([aria-disabled])", { hasText: "Compare" }).waitFor();
     await page.unrouteAll({ behavior: "wait" });
