@@ -67,6 +67,8 @@ func TestMetrics(t *testing.T) {
 		check(must(s.Sender(ctx, "ring")).Send(ctx, oncemq.NewText("m")))
 	}
 	sh(t, "oncemq queue update ring max-messages=30") // a full ring has no stall
+	sh(t, "oncemq schedule add s --to to --cron @daily --owner nobody")
+	check(must(s.Sender(ctx, "$oncemq.outbox")).Send(ctx, oncemq.NewText("relay\toutbox\nto\t1\t1\t1000\tit is full")))
 	all = n.text("/metrics")
 	dashboard, rules := must(os.ReadFile(root+"/packaging/watch/dashboard.json")), "groups:\n- name: d\n  rules:\n"
 	for i, m := range regexp.MustCompile(`"expr": (".*?[^\\]")`).FindAllSubmatch(dashboard, -1) {

@@ -38,6 +38,7 @@ var moreArguments = map[string]string{
 	"check cert": "--days 0", "check disk": "--min-free 0", "trace": "order-17",
 	"bridge add": "--from idle --to prices", "bridge set": "--to prices",
 	"route add": "--from idle --to prices", "route set": "--to prices",
+	"schedule add": "--to idle --cron @daily", "schedule set": "--cron @weekly",
 	"dlq purge": "--yes", "queue purge": "--yes", "queue rm": "--yes", "tx rollback": "--yes",
 }
 
@@ -49,7 +50,7 @@ var notReads = regexp.MustCompile(
 var needCluster = regexp.MustCompile(`^(check (standby|production)|cluster promote)`)
 
 // newCommands has the first words of the commands that ask for something which the last release lacks.
-var newCommands = []string{}
+var newCommands = []string{"schedule"}
 
 // TestTodaysReadCommandsWorkWithReleasedNodes finds the read commands by trying all commands on today's node: they
 // are those that send no request that changes something. During an upgrade, each must work with a released node too.
@@ -146,6 +147,7 @@ func populatedNode(t *testing.T, v version, client string) *readOnlyNode {
 		"grant set shop orders.#=send",
 		"msg send orders pears --id order-17", "msg send orders figs --duplicate-id order-18",
 		"queue create idle", "bridge add till --from idle --to orders", "route add till --from idle --to orders",
+		"schedule add till --to idle --cron @yearly",
 	} {
 		if !n.lacks(line) {
 			own(line)

@@ -221,6 +221,7 @@ function administrationTests(page) {
     for (const body of ["a", "b"]) {
       await api("queues/spare/messages", { method: "POST", body: JSON.stringify({ text: { body } }) });
     }
+    await page.evaluate(() => sessionStorage.clear()); // it has the edits of earlier tests
     await open(page, "definitions");
     const [download] = await Promise.all([page.waitForEvent("download"), press(page, "Download")]);
     assert.match(await shell(`oncemq def diff ${await download.path()} --prune`), /nothing to change/);
