@@ -56,8 +56,8 @@ type Explanation struct {
 	Retries  []WaitingRetry `json:"retries,omitempty"`
 	// Settings are those that policies set for the address.
 	Settings []Origin `json:"settings"`
-	// Room is how many messages can arrive before a ring or a last-value key may drop some. It is absent without those.
-	Room *uint64 `json:"room,omitempty"`
+	// SafeArrivals is how many messages can arrive before a ring or a last-value key may drop some, if it has either.
+	SafeArrivals *uint64 `json:"safe_arrivals,omitempty"`
 }
 
 // UserRemoval holds the facts that an operator should know before deleting a user.

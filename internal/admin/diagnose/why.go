@@ -47,7 +47,7 @@ func (Service) Why(ctx context.Context, from admin.Source, kind, name string) (e
 		return e, err
 	}
 	if room, displaces := admin.RoomBeforeLoss(e.Settings, q.Depth); displaces {
-		e.Room = &room
+		e.SafeArrivals = &room
 	}
 	if schedule, err := ScheduleAt(LevelOf(ctx, from), e.Settings); err == nil && e.Failing > 0 {
 		e.Reasons = append(e.Reasons, DescribeSchedule(schedule, e.Settings))

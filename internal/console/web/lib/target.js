@@ -18,7 +18,7 @@ export async function targetWarning(target, messages) {
   const [address] = target.split("::");
   /** @type {[API.Explanation | undefined, string]} */
   const [why, unread] = await Promise.all([read(["queues", address, "why"]), unreadWarning(address)]);
-  const lost = messages - (why?.room ?? Infinity);
+  const lost = messages - (why?.safe_arrivals ?? Infinity);
   const loss = lost > 0 && `${address} is a ring, or keeps only last values, so this may destroy ` +
     `${count(lost, "message")} there.`;
   return [loss, unread].filter(Boolean).join("\n");
