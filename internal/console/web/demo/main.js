@@ -66,7 +66,8 @@ function counters(s) {
 
 /** @param {State} s */
 function throughput(s) {
-  const from = Math.max(s.times?.[0] ?? 0, s.now - 60_000);
+  const start = Math.min(s.times?.[0] ?? 0, s.incidents?.[0]?.time ?? Infinity);
+  const from = Math.max(start, s.now - 60_000);
   return chart({
     title: "Commits", unit: "per second", from, to: Math.max(s.now, from + 20_000), gap: Infinity, timeLabel: minutes,
     times: s.times ?? [], lines: [{ label: "Now", values: s.rates ?? [], color: "blue" }],
