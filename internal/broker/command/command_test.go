@@ -85,7 +85,7 @@ func samples() []Command {
 			[]string{"a"}, []Grant{{"a.#", PermView}}, Limits{1, 2, 3, Quotas{}}, []APIToken{{"t", [32]byte{4}, 5}},
 		}},
 		&ConnClose{1, 2, false},
-		&SubscriptionChange{1, "t", 2, SubscriptionPause},
+		&SubscriptionChange{1, "t", 2, SubscriptionPause, 0},
 		&QueuePause{1, "q", true},
 		&Publish{1, "q", []byte("m"), ""},
 		&Move{1, "q", 2, "r", true, []uint64{3, 4}, 0, "", false, nil},
@@ -161,6 +161,13 @@ func samples() []Command {
 		}},
 		&ScheduleChange{Request: 8, Name: "s", Action: ScheduleRun, By: "anna", Message: []byte{1}},
 		&ScheduleAdvance{Name: "s", Revision: 9, Progress: ScheduleProgress{1, 2, 3, 4}, Message: []byte{1}, Failure: "f"},
+		&QueueDelete{Request: 8, Name: "q", Allowed: AtMost(0)},
+		&QueuePurge{Request: 8, Name: "q", Allowed: AtMost(2)},
+		&SubscriptionChange{Request: 8, Topic: "t", ID: 9, Action: SubscriptionPurge, Allowed: AtMost(2)},
+		&PolicyPut{Request: 8, Pattern: "q", Expects: PolicyFingerprint([]PolicyValue{{Setting: MaxMessages, Number: 1}})},
+		&PolicyDelete{Request: 8, Pattern: "q", Expects: Undefined},
+		&RoutePut{Request: 8, Filter: []byte{1}, Route: Route{Name: "r"}, Expects: (&Route{Name: "r"}).Fingerprint()},
+		&SchedulePut{Request: 8, Schedule: Schedule{Name: "s"}, Expects: (&Schedule{Name: "s"}).Fingerprint()},
 	}
 }
 

@@ -75,7 +75,8 @@ type SchedulePut struct {
 	// OnlyNew refuses to replace a schedule.
 	OnlyNew bool
 	// By is the user that asks. It is empty if that user may manage the cluster.
-	By string
+	By      string
+	Expects Fingerprint
 }
 
 // KindSchedulePut is the kind of SchedulePut.
@@ -90,11 +91,12 @@ func (c *SchedulePut) Header() Header {
 
 func (c *SchedulePut) append(dst []byte) []byte {
 	dst = AppendSchedule(appendUint(dst, c.Request), &c.Schedule)
-	return appendString(appendBool(dst, c.OnlyNew), c.By)
+	return appendGuard(appendString(appendBool(dst, c.OnlyNew), c.By), c.Expects)
 }
 
 func (c *SchedulePut) decode(r *reader) {
 	*c = SchedulePut{Request: r.Uint(), Schedule: ReadSchedule(&r.Reader), OnlyNew: r.bool(), By: r.Text()}
+	c.Expects = readGuard[Fingerprint](r)
 }
 
 // ScheduleAction is what a ScheduleChange does.

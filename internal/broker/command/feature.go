@@ -390,4 +390,6 @@ const (
 	PolicyTTLFollowsDelay Feature = Level11
 	// FalseSendersAreStamped stamps a message that names another sender than its own, unless a policy allows that.
 	FalseSendersAreStamped Feature = Level11
+	// ChangesAreGuarded means that a command may have a Fingerprint or an Allowance.
+	ChangesAreGuarded Feature = Level11
 )

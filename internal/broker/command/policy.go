@@ -324,6 +324,7 @@ type PolicyPut struct {
 	Request uint64
 	Pattern string
 	Values  []PolicyValue // sorted by setting, without repeats
+	Expects Fingerprint
 }
 
 // KindPolicyPut is the kind of PolicyPut.
@@ -337,7 +338,7 @@ func (c *PolicyPut) Header() Header {
 }
 
 func (c *PolicyPut) level() uint32 {
-	level := uint32(Level1)
+	level := guardLevel(c.Expects)
 	for _, v := range c.Values {
 		if info := v.Setting.Info(); info != nil { // the state refuses an unknown one
 			level = max(level, info.Level)
@@ -348,20 +349,21 @@ func (c *PolicyPut) level() uint32 {
 
 func (c *PolicyPut) append(dst []byte) []byte {
 	dst = appendString(appendUint(dst, c.Request), c.Pattern)
-	return appendBytes(dst, AppendPolicyValues(nil, c.Values))
+	return appendGuard(appendBytes(dst, AppendPolicyValues(nil, c.Values)), c.Expects)
 }
 
 func (c *PolicyPut) decode(r *reader) {
 	c.Request, c.Pattern = r.Uint(), r.Text()
 	values, err := DecodePolicyValues(r.Bytes())
 	r.Fail(err)
-	c.Values = values
+	c.Values, c.Expects = values, readGuard[Fingerprint](r)
 }
 
 // PolicyDelete deletes the policy for a pattern. Only the admin API proposes it. EffectPolicy answers it.
 type PolicyDelete struct {
 	Request uint64
 	Pattern string
+	Expects Fingerprint
 }
 
 // KindPolicyDelete is the kind of PolicyDelete.
@@ -374,10 +376,15 @@ func (c *PolicyDelete) Header() Header {
 	return Header{Kind: KindPolicyDelete, Level: Level1, From: FromNode, Request: &c.Request, Answer: EffectPolicy}
 }
 
+func (c *PolicyDelete) level() uint32 { return guardLevel(c.Expects) }
+
 func (c *PolicyDelete) append(dst []byte) []byte {
-	return appendString(appendUint(dst, c.Request), c.Pattern)
+	return appendGuard(appendString(appendUint(dst, c.Request), c.Pattern), c.Expects)
 }
-func (c *PolicyDelete) decode(r *reader) { c.Request, c.Pattern = r.Uint(), r.Text() }
+
+func (c *PolicyDelete) decode(r *reader) {
+	*c = PolicyDelete{Request: r.Uint(), Pattern: r.Text(), Expects: readGuard[Fingerprint](r)}
+}
 
 // AppendPolicyValues appends the encoding of a policy's values to dst. Each is its setting (1 byte), followed
 // by a number or a length-prefixed text.

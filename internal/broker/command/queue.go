@@ -56,6 +56,7 @@ type QueueDelete struct {
 	Conn    ConnID
 	Request uint64
 	Name    string
+	Allowed Allowance
 }
 
 // KindQueueDelete is the kind of QueueDelete.
@@ -71,8 +72,16 @@ func (c *QueueDelete) Header() Header {
 	}
 }
 
-func (c *QueueDelete) append(dst []byte) []byte { return appendQueue(dst, c.Conn, c.Request, c.Name) }
-func (c *QueueDelete) decode(r *reader)         { c.Conn, c.Request, c.Name = r.queue() }
+func (c *QueueDelete) level() uint32 { return guardLevel(c.Allowed) }
+
+func (c *QueueDelete) append(dst []byte) []byte {
+	return appendGuard(appendQueue(dst, c.Conn, c.Request, c.Name), c.Allowed)
+}
+
+func (c *QueueDelete) decode(r *reader) {
+	c.Conn, c.Request, c.Name = r.queue()
+	c.Allowed = readGuard[Allowance](r)
+}
 
 // QueuePurge removes the messages that are in the queue now, except those in flight. EffectQueue answers it
 // once the background job has finished, with Removed.
@@ -80,6 +89,7 @@ type QueuePurge struct {
 	Conn    ConnID
 	Request uint64
 	Name    string
+	Allowed Allowance
 }
 
 // KindQueuePurge is the kind of QueuePurge.
@@ -95,8 +105,16 @@ func (c *QueuePurge) Header() Header {
 	}
 }
 
-func (c *QueuePurge) append(dst []byte) []byte { return appendQueue(dst, c.Conn, c.Request, c.Name) }
-func (c *QueuePurge) decode(r *reader)         { c.Conn, c.Request, c.Name = r.queue() }
+func (c *QueuePurge) level() uint32 { return guardLevel(c.Allowed) }
+
+func (c *QueuePurge) append(dst []byte) []byte {
+	return appendGuard(appendQueue(dst, c.Conn, c.Request, c.Name), c.Allowed)
+}
+
+func (c *QueuePurge) decode(r *reader) {
+	c.Conn, c.Request, c.Name = r.queue()
+	c.Allowed = readGuard[Allowance](r)
+}
 
 func appendQueue(dst []byte, conn ConnID, request uint64, name string) []byte {
 	dst = appendUint(dst, uint64(conn))

@@ -58,6 +58,7 @@ type RoutePut struct {
 	By string
 	// Replaces names another route, which is removed in the same step if it exists. It needs feature level 6.
 	Replaces string
+	Expects  Fingerprint
 }
 
 // KindRoutePut is the kind of RoutePut.
@@ -72,9 +73,9 @@ func (c *RoutePut) Header() Header {
 
 func (c *RoutePut) level() uint32 {
 	if c.Replaces != "" {
-		return Level6
+		return max(Level6, guardLevel(c.Expects))
 	}
-	return Level5
+	return guardLevel(c.Expects)
 }
 
 func (c *RoutePut) append(dst []byte) []byte {
@@ -83,8 +84,8 @@ func (c *RoutePut) append(dst []byte) []byte {
 	dst = appendBytes(dst, c.Filter)
 	dst = appendBool(dst, c.OnlyNew)
 	dst = appendString(dst, c.By)
-	if c.Replaces != "" {
-		dst = appendString(dst, c.Replaces)
+	if c.level() >= Level6 {
+		dst = appendGuard(appendString(dst, c.Replaces), c.Expects)
 	}
 	return dst
 }
@@ -95,10 +96,10 @@ func (c *RoutePut) decode(r *reader) {
 	c.Filter = r.Bytes()
 	c.OnlyNew = r.bool()
 	c.By = r.Text()
-	c.Replaces = ""
+	c.Replaces, c.Expects = "", 0
 	if r.more() {
-		c.Replaces = r.Text()
-		r.needed(c.Replaces != "")
+		c.Replaces, c.Expects = r.Text(), readGuard[Fingerprint](r)
+		r.needed(c.level() >= Level6)
 	}
 }
 

@@ -6,14 +6,30 @@ func (op *operator) checkQueueDelete(c *command.QueueDelete, p *plan) checkResul
 	if refused := op.routes.checkUnused(c.Name); refused != nil {
 		return p.refuse(refused)
 	}
-	return op.addresses.checkQueue(c.Name, p)
+	if result := op.addresses.checkQueue(c.Name, p); result != proceed {
+		return result
+	}
+	if refused := checkAllowance(c.Allowed, p.address.info().Depth); refused != nil {
+		return p.refuse(refused)
+	}
+	return proceed
 }
 
 func (op *operator) checkQueuePurge(c *command.QueuePurge, p *plan) checkResult {
-	if p.address = op.addresses.readable(c.Name); p.address != nil || op.addresses.isEmptyHistory(c.Name) {
-		return proceed
+	if p.address = op.addresses.readable(c.Name); p.address == nil {
+		if op.addresses.isEmptyHistory(c.Name) {
+			return proceed
+		}
+		return op.addresses.checkQueue(c.Name, p)
 	}
-	return op.addresses.checkQueue(c.Name, p)
+	q := p.address.info()
+	if !q.Topic { // a message that one subscription's consumer holds may still wait in another
+		q.Depth -= q.InFlight
+	}
+	if refused := checkAllowance(c.Allowed, q.Depth); refused != nil {
+		return p.refuse(refused)
+	}
+	return proceed
 }
 
 func (op *operator) checkQueuePause(c *command.QueuePause, p *plan) *command.Refusal {
@@ -53,7 +69,7 @@ func (op *operator) checkSubscriptionChange(c *command.SubscriptionChange, p *pl
 		return refusal(command.CondLocked, "subscription %q is in use: close its consumers first", s.fullName())
 	}
 	p.subscription = s
-	return nil
+	return checkAllowance(c.Allowed, s.waiting()+s.notDue())
 }
 
 func (op *operator) changeSubscriptionChange(c *command.SubscriptionChange, p *plan) command.Effect {

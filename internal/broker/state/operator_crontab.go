@@ -1,6 +1,8 @@
 package state
 
 import (
+	"cmp"
+
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
@@ -26,7 +28,8 @@ func CheckSchedule(s *command.Schedule) *command.Refusal {
 
 func (op *operator) checkSchedulePut(c *command.SchedulePut, _ *plan) *command.Refusal {
 	want := &c.Schedule
-	if refused := CheckSchedule(want); refused != nil {
+	changed := checkFingerprint(c.Expects, op.crontab.fingerprint(want.Name))
+	if refused := cmp.Or(CheckSchedule(want), changed); refused != nil {
 		return refused
 	}
 	old := op.crontab.byName[want.Name]

@@ -8,6 +8,9 @@ import (
 )
 
 func (op *operator) checkPolicyPut(c *command.PolicyPut, p *plan) checkResult {
+	if refused := checkFingerprint(c.Expects, op.policies.fingerprint(c.Pattern)); refused != nil {
+		return p.refuse(refused)
+	}
 	if result := op.policies.checkPolicyPut(c, p); result != proceed {
 		return result
 	}
@@ -15,6 +18,9 @@ func (op *operator) checkPolicyPut(c *command.PolicyPut, p *plan) checkResult {
 }
 
 func (op *operator) checkPolicyDelete(c *command.PolicyDelete, p *plan) checkResult {
+	if refused := checkFingerprint(c.Expects, op.policies.fingerprint(c.Pattern)); refused != nil {
+		return p.refuse(refused)
+	}
 	if result := op.policies.checkPolicyDelete(c, p); result != proceed {
 		return result
 	}

@@ -14,7 +14,8 @@ func (op *operator) checkRoutePut(c *command.RoutePut, p *plan) *command.Refusal
 	if refused := cmp.Or(op.checkRouteOwner(c), op.checkRouteName(c), op.checkRouteEnds(want)); refused != nil {
 		return refused
 	}
-	if refused := op.checkRouteSparesCluster(c); refused != nil {
+	changed := checkFingerprint(c.Expects, op.routes.fingerprint(want.Name))
+	if refused := cmp.Or(changed, op.checkRouteSparesCluster(c)); refused != nil {
 		return refused
 	}
 	if old := op.replacedBy(c); old != nil {
