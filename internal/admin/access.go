@@ -147,6 +147,12 @@ func (a *api) editAccess(r *http.Request, edit func(*command.AccessPut) (notFoun
 		if notFound := edit(put); notFound != nil {
 			return false, withStatus(http.StatusNotFound, notFound)
 		}
+		for _, g := range put.Access.Grants {
+			isStored := slices.ContainsFunc(old.value.Grants, func(x command.Grant) bool { return x.Pattern == g.Pattern })
+			if err := checkNoStraySpace(g.Pattern); err != nil && !isStored {
+				return false, err
+			}
+		}
 		e, err := a.Node.Request(r.Context(), put)
 		if err != nil || e.Refusal == nil || e.Refusal.Condition != command.CondPrecondition {
 			return old.exists, failureOf(e, err, adviseRetry)
@@ -244,8 +250,11 @@ func (a *api) createAPIToken(w http.ResponseWriter, r *http.Request) error {
 		return badRequest(errors.New(`want {"lifetime": "720h"}, or no body for a token that is valid until revoked`))
 	}
 	lifetime, err := input.Duration(cmp.Or(want.Lifetime, "0"))
-	if err != nil || lifetime < 0 {
-		return badRequest(fmt.Errorf("lifetime %.60q: %w", want.Lifetime, cmp.Or(err, errors.New("it is negative"))))
+	if err == nil && want.Lifetime != "" && lifetime <= 0 {
+		err = errors.New("it must be above 0; leave it out for a token that is valid until revoked")
+	}
+	if err != nil {
+		return badRequest(fmt.Errorf("lifetime %.60q: %w", want.Lifetime, err))
 	}
 	s, _ := subjectOf(r)
 	text := NewToken(s.Name)

@@ -25,9 +25,9 @@ type api struct {
 	Config
 	// routes serves all operations. Diagnoses read through it.
 	routes http.Handler
-	// backupMu allows one backup at a time, because each reads the whole state from disk. policyMu serializes
-	// this node's conditional changes of policies and schedules.
-	backupMu, policyMu sync.Mutex
+	// backupMu allows one backup at a time, because each reads the whole state from disk. conditionalMu
+	// serializes this node's conditional changes, which the state does not check below feature level 11.
+	backupMu, conditionalMu sync.Mutex
 	// replayRuns counts the requests for replays that are being served.
 	replayRuns atomic.Int32
 
@@ -225,6 +225,8 @@ func refusalStatus(r *command.Refusal) int {
 		return http.StatusForbidden
 	case command.CondLocked, command.CondPrecondition:
 		return http.StatusConflict
+	case command.CondChanged:
+		return http.StatusPreconditionFailed
 	case command.CondLimit:
 		return http.StatusInsufficientStorage
 	case command.CondNotImplemented:

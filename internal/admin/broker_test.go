@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -29,6 +30,9 @@ type broker struct {
 	token string
 	// seen is every byte that the team has received, with the messages of the admin API decoded.
 	seen []byte
+	// header is added to requests. meanwhile is applied just before the next command of the admin API.
+	header    http.Header
+	meanwhile []command.Command
 
 	server   *gateway.Endpoint
 	client   *engine.Conn
@@ -97,6 +101,7 @@ func (b *broker) request(method, path string, body any) (status int, answer stri
 	encoded, err := json.Marshal(body)
 	testkit.Must(b.t, err)
 	r := httptest.NewRequest(method, "http://127.0.0.1"+path, bytes.NewReader(encoded))
+	maps.Copy(r.Header, b.header)
 	r.Header.Set("Authorization", "Bearer "+b.token)
 	r.Header.Set("Content-Type", "application/json")
 	w := httptest.NewRecorder()
@@ -167,6 +172,10 @@ type brokerNode struct {
 func (brokerNode) ClusterTime(t time.Time) time.Time { return t }
 
 func (n brokerNode) Request(_ context.Context, c command.Command) (command.Effect, error) {
+	if len(n.broker.meanwhile) > 0 {
+		n.broker.must(n.broker.meanwhile...)
+		n.broker.meanwhile = nil
+	}
 	for _, e := range n.broker.route(n.broker.Apply(c)) {
 		if e.Local == 0 && e.Kind == c.Header().Answer {
 			return e, nil

@@ -12,6 +12,7 @@ type object = map[string]any
 var parameterDocs = map[string]string{
 	"replaces":       "another route, which is removed in the same step if it exists; needs feature level 6",
 	"kind":           "queue or topic; the request is refused if the address exists and is of the other kind",
+	"max-removed":    "from feature level 11, the request fails with 412 if it would remove more messages than this",
 	"routes":         `true also puts the routes of a JSON body {"routes": {NAME: RouteSpec}}, in the same step`,
 	"id":             "a duplicate ID to look up",
 	"consumed":       "true makes the queue's history record removed messages as consumed",

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/big"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -225,7 +226,12 @@ func (a *api) putPolicy(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	e, err := a.changePolicy(r, &command.PolicyPut{Pattern: pattern, Values: values})
+	isStored := slices.ContainsFunc(stored, func(p state.PolicyInfo) bool { return p.Pattern == pattern })
+	if err := checkNoStraySpace(pattern); err != nil && !isStored {
+		return err
+	}
+	put := &command.PolicyPut{Pattern: pattern, Values: values}
+	e, err := a.changeIfMatch(r, put, &put.Expects, storedPolicy(pattern))
 	if err != nil {
 		return err
 	}
@@ -249,27 +255,19 @@ func (a *api) deletePolicy(w http.ResponseWriter, r *http.Request) error {
 	if err := a.mayChangePolicy(r, r.PathValue("name"), nil); err != nil {
 		return err
 	}
-	if _, err := a.changePolicy(r, &command.PolicyDelete{Pattern: r.PathValue("name")}); err != nil {
+	c := &command.PolicyDelete{Pattern: r.PathValue("name")}
+	if _, err := a.changeIfMatch(r, c, &c.Expects, storedPolicy(c.Pattern)); err != nil {
 		return err
 	}
 	return writeJSON(w, http.StatusOK, Done{Name: r.PathValue("name"), Existed: true})
 }
 
-// changePolicy is change with the request's If-Match and If-None-Match conditions. The state machine does not
-// check those, so a simultaneous change through another node can still be overwritten.
-func (a *api) changePolicy(r *http.Request, c command.Command) (command.Effect, error) {
-	if conditional(r) {
-		a.policyMu.Lock()
-		defer a.policyMu.Unlock()
-		old, err := read(a, r, asOptional(policyNamed(r.PathValue("name"))))
-		if err == nil {
-			err = checkPreconditions(r, old.value, old.exists)
-		}
-		if err != nil {
-			return command.Effect{}, err
-		}
+func storedPolicy(pattern string) func(*state.View) (definition, bool) {
+	return func(v *state.View) (definition, bool) {
+		p, ok := v.Policy(pattern)
+		shown, _ := showPolicy(&p)
+		return definition{shown, command.PolicyFingerprint(p.Values)}, ok
 	}
-	return a.change(r, c)
 }
 
 // SettingDocs returns the name and a one-line description of each policy setting.

@@ -143,6 +143,11 @@ func (a *api) createQueue(w http.ResponseWriter, r *http.Request) error {
 	if !known {
 		return badRequest(fmt.Errorf("kind %.60q: want queue or topic", kind))
 	}
+	if slip := checkNoStraySpace(name); slip != nil {
+		if _, err := a.findAddress(r); StatusOf(err) == http.StatusNotFound {
+			return slip
+		}
+	}
 	user, err := a.creator(r)
 	if err != nil {
 		return err
@@ -180,14 +185,22 @@ func (a *api) deleteQueue(w http.ResponseWriter, r *http.Request) error {
 		return withStatus(http.StatusConflict,
 			errors.New("a history cannot be deleted: purge it, or set history=0 in the policy of its queue"))
 	}
-	return a.changeQueue(w, r, "deleted", &command.QueueDelete{Name: r.PathValue("name")})
+	allowed, err := a.allowanceOf(r)
+	if err != nil {
+		return err
+	}
+	return a.changeQueue(w, r, "deleted", &command.QueueDelete{Name: r.PathValue("name"), Allowed: allowed})
 }
 
 func (a *api) purgeQueue(w http.ResponseWriter, r *http.Request) error {
 	if err := a.mayErase(r, nil); err != nil {
 		return err
 	}
-	return a.changeQueue(w, r, "purged", &command.QueuePurge{Name: r.PathValue("name")})
+	allowed, err := a.allowanceOf(r)
+	if err != nil {
+		return err
+	}
+	return a.changeQueue(w, r, "purged", &command.QueuePurge{Name: r.PathValue("name"), Allowed: allowed})
 }
 
 func (a *api) pauseQueue(w http.ResponseWriter, r *http.Request) error {
@@ -252,7 +265,11 @@ func showSubscription(s *state.SubscriptionInfo) (shown Subscription, topic stri
 
 func changeSubscription(action command.SubscriptionAction, done string) handler {
 	return func(a *api, w http.ResponseWriter, r *http.Request) error {
-		c := &command.SubscriptionChange{Topic: r.PathValue("name"), ID: pathID(r), Action: action}
+		allowed, err := a.allowanceOf(r)
+		if err != nil {
+			return err
+		}
+		c := &command.SubscriptionChange{Topic: r.PathValue("name"), ID: pathID(r), Action: action, Allowed: allowed}
 		return a.changeQueue(w, r, "subscription "+done, c)
 	}
 }

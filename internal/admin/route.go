@@ -78,8 +78,8 @@ func (s RouteSpec) Parse(name string) (*command.RoutePut, error) {
 	if refused := state.CheckRoute(&put.Route); refused != nil {
 		return nil, errors.New(refused.Description)
 	}
-	if owner, err := auth.Name(s.Owner); s.Owner != "" && (err != nil || owner != s.Owner) {
-		return nil, fmt.Errorf("owner %.300q: want the name of a local user, as oncemq user ls shows it", s.Owner)
+	if err := checkOwner(s.Owner); err != nil {
+		return nil, err
 	}
 	filter, err := apivalue.EncodeSelector(s.Selector)
 	if err != nil {
@@ -87,6 +87,14 @@ func (s RouteSpec) Parse(name string) (*command.RoutePut, error) {
 	}
 	put.Filter = filter
 	return put, nil
+}
+
+// checkOwner checks the name of a route's or schedule's owner, which is empty for the cluster.
+func checkOwner(name string) error {
+	if prepared, err := auth.Name(name); name != "" && (err != nil || prepared != name) {
+		return fmt.Errorf("owner %.300q: want the name of a local user, as oncemq user ls shows it", name)
+	}
+	return nil
 }
 
 func routeOperations() []operation {
@@ -151,19 +159,17 @@ func (a *api) readRoute(w http.ResponseWriter, r *http.Request) error {
 	return writeVersioned(w, found, found.RouteSpec)
 }
 
-// checkRouteEdit compares a PUT with the stored route. A selector that is stored already is not questioned.
-func (a *api) checkRouteEdit(r *http.Request, put *command.RoutePut) error {
-	old, err := a.findRoute(r)
-	if err != nil && StatusOf(err) != http.StatusNotFound {
-		return err
-	}
-	if slip := selector.CheckQuotes(put.Route.Selector); slip != nil && put.Route.Selector != old.Selector {
-		return badRequest(slip)
-	}
-	if put.OnlyNew {
+// checkRouteQuotes refuses a selector with a likely slip, unless the route has it already.
+func (a *api) checkRouteQuotes(r *http.Request, text string) error {
+	slip := selector.CheckQuotes(text)
+	if slip == nil {
 		return nil
 	}
-	return checkPreconditions(r, old.RouteSpec, err == nil)
+	old, err := a.findRoute(r)
+	if old.Selector == text || err != nil && StatusOf(err) != http.StatusNotFound {
+		return err
+	}
+	return badRequest(slip)
 }
 
 // unlessManager returns the caller's name, or "" if it may manage the cluster.
@@ -186,18 +192,16 @@ func (a *api) putRoute(w http.ResponseWriter, r *http.Request) error {
 	if err := a.authorizeRoute(r, put); err != nil {
 		return err
 	}
-	if conditional(r) {
-		a.policyMu.Lock()
-		defer a.policyMu.Unlock()
-	}
-	if err := a.checkRouteEdit(r, put); err != nil {
+	if err := a.checkRouteQuotes(r, put.Route.Selector); err != nil {
 		return err
 	}
-	e, err := a.Node.Request(r.Context(), put)
+	e, err := a.changeIfMatch(r, put, &put.Expects, func(v *state.View) (definition, bool) {
+		x, ok := v.Route(put.Route.Name)
+		return definition{showRoute(&x).RouteSpec, x.Fingerprint()}, ok && callerOf(r).canView(x.From)
+	})
 	if e.Refusal != nil && e.Refusal.Condition == command.CondPrecondition && put.OnlyNew {
 		return withStatus(http.StatusPreconditionFailed, errors.New(e.Refusal.Description))
-	}
-	if err := failureOf(e, err, adviseCheck); err != nil {
+	} else if err != nil {
 		return err
 	}
 	return writeJSON(w, putStatus(e.Existed), Done{Name: put.Route.Name, Existed: e.Existed})

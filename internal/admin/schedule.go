@@ -16,7 +16,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/schedule"
-	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
 // ScheduleSpec is the definition of a schedule, which GET and PUT /api/v1/schedules/NAME exchange. It leaves out the
@@ -90,8 +89,8 @@ func (s ScheduleSpec) Parse(name string) (*command.SchedulePut, error) {
 	if refused := state.CheckSchedule(&want); refused != nil {
 		return nil, errors.New(refused.Description)
 	}
-	if owner, err := auth.Name(s.Owner); s.Owner != "" && (err != nil || owner != s.Owner) {
-		return nil, fmt.Errorf("owner %.300q: want the name of a local user, as oncemq user ls shows it", s.Owner)
+	if err := checkOwner(s.Owner); err != nil {
+		return nil, err
 	}
 	return &command.SchedulePut{Schedule: want}, nil
 }
@@ -212,18 +211,10 @@ func (a *api) putSchedule(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	put.OnlyNew = r.Header.Get("If-None-Match") == "*"
-	if conditional(r) && !put.OnlyNew {
-		a.policyMu.Lock()
-		defer a.policyMu.Unlock()
-		old, err := a.findSchedule(r)
-		if err == nil || StatusOf(err) == http.StatusNotFound {
-			err = checkPreconditions(r, ShowSchedule(&old.Schedule), err == nil)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	e, err := a.change(r, put)
+	e, err := a.changeIfMatch(r, put, &put.Expects, func(v *state.View) (definition, bool) {
+		s, ok := v.Schedule(put.Schedule.Name)
+		return definition{ShowSchedule(&s.Schedule), s.Fingerprint()}, ok && callerOf(r).canView(s.To)
+	})
 	if e.Refusal != nil && e.Refusal.Condition == command.CondPrecondition {
 		return withStatus(http.StatusPreconditionFailed, errors.New(e.Refusal.Description))
 	} else if err != nil {

@@ -52,6 +52,8 @@ type Definitions struct {
 	Force bool `json:"force,omitempty"`
 	// Plan, if set, is the ID of a Plan. Nothing is applied if the changes are no longer those.
 	Plan string `json:"plan,omitempty"`
+	// MaxRemoved, if set, limits the messages of all that it deletes. Otherwise Force allows any number.
+	MaxRemoved *uint64 `json:"max_removed,omitempty"`
 	// ForDevelopment skips users, roles, bridges and all owners. Only a node sets it, for its own start.
 	ForDevelopment bool `json:"-"`
 }
@@ -65,6 +67,8 @@ type Plan struct {
 	// Warnings says which routes are suspended once all changes are made, and what stays of removed users.
 	Warnings []string `json:"warnings,omitempty"`
 	Risk     Risk     `json:"risk"`
+	// Messages counts those of the addresses and subscriptions that it deletes.
+	Messages uint64 `json:"messages"`
 	// Applied counts the changes that this request made. If Changes is not empty afterwards, time ran out: repeat the
 	// request with the new ID.
 	Applied int `json:"applied"`

@@ -151,7 +151,11 @@ func tokenCommand() *cobra.Command {
 	add := onCluster("add USER NAME", "Create an API token and print it once; replaces a token of the same name",
 		func(c *call) error {
 			var t admin.Token
-			if err := c.do(http.MethodPost, path(c), object{"lifetime": c.text("expires")}, &t); err != nil {
+			want := object{}
+			if c.Flags().Changed("expires") {
+				want["lifetime"] = c.text("expires")
+			}
+			if err := c.do(http.MethodPost, path(c), want, &t); err != nil {
 				return err
 			}
 			return c.printResult(t, "%s", t.Token)

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // addressPath returns the API path of an address, or of a part of it, for a request that must fail unless the
@@ -46,15 +47,15 @@ func (c *call) deleteAddress(kind, name string) error {
 		err = c.confirmLoss(true, "Delete %s %s with everything in it? You may not view how much that is.", kind, name)
 	case kind == admin.KindTopic && (q.Subscriptions > 0 || q.Depth > 0):
 		err = c.confirmLoss(q.Depth > 0, "Delete topic %s with %s and %s?",
-			name, counted(q.Subscriptions, "subscription"), counted(q.Depth, "message"))
+			name, input.Counted(q.Subscriptions, "subscription"), input.Counted(q.Depth, "message"))
 	case q.Depth > 0:
-		err = c.confirmLoss(true, "Delete queue %s with %s?", name, counted(q.Depth, "message"))
+		err = c.confirmLoss(true, "Delete queue %s with %s?", name, input.Counted(q.Depth, "message"))
 	}
 	if err != nil {
 		return err
 	}
 	c.warnIfKept(q)
-	return c.removeMessages(http.MethodDelete, addressPath(kind, name), "deleted")
+	return c.removeMessages(http.MethodDelete, addressPath(kind, name), "deleted", depthOf(q))
 }
 
 // purgeAddress removes the messages that no consumer holds, in one step.
@@ -63,17 +64,19 @@ func (c *call) purgeAddress(kind, name string) error {
 	if err != nil {
 		return err
 	}
-	what, from, loses := "all waiting messages", kind+" "+name, true
+	what, from, loses, said := "all waiting messages", kind+" "+name, true, depthOf(q)
 	if q != nil {
 		waiting := q.Depth - min(q.Depth, q.InFlight)
 		if c.is("dry-run") {
 			return c.printDryRun(name, "purged", waiting)
 		}
-		what, loses = counted(waiting, "message"), waiting > 0 || kind == admin.KindTopic
+		what, loses = input.Counted(waiting, "message"), waiting > 0 || kind == admin.KindTopic
 		if kind == admin.KindTopic {
 			// A message that one subscription's consumer holds may still wait in another.
-			what = "up to " + counted(q.Depth, "message")
-			from += " and its " + counted(q.Subscriptions, "subscription")
+			what = "up to " + input.Counted(q.Depth, "message")
+			from += " and its " + input.Counted(q.Subscriptions, "subscription")
+		} else {
+			said = &waiting
 		}
 	}
 	if q == nil || q.Depth > 0 {
@@ -82,7 +85,7 @@ func (c *call) purgeAddress(kind, name string) error {
 		}
 	}
 	c.warnIfKept(q)
-	return c.removeMessages(http.MethodPost, addressPath(kind, name, "purge"), "purged")
+	return c.removeMessages(http.MethodPost, addressPath(kind, name, "purge"), "purged", said)
 }
 
 func (c *call) printDryRun(name, done string, messages uint64) error {
@@ -90,9 +93,31 @@ func (c *call) printDryRun(name, done string, messages uint64) error {
 		"%s would be %s: %d messages", name, done, messages)
 }
 
-func (c *call) removeMessages(method, path, done string) error {
+func depthOf(q *admin.Queue) *uint64 {
+	if q == nil {
+		return nil
+	}
+	return &q.Depth
+}
+
+// doRemoval makes a request that removes messages. If there are more than the user was told, it asks again. said is nil
+// if the user has agreed to an unknown number.
+func (c *call) doRemoval(method, path string, said *uint64, answer any) error {
+	if said != nil && c.guardsLoss() {
+		err := c.do(method, admin.RemovingAtMost(path, *said), nil, answer)
+		if admin.StatusOf(err) != http.StatusPreconditionFailed {
+			return err
+		}
+		if err := c.confirmLoss(true, "More messages have arrived. Remove whatever is there?"); err != nil {
+			return err
+		}
+	}
+	return c.do(method, path, nil, answer)
+}
+
+func (c *call) removeMessages(method, path, done string, said *uint64) error {
 	var answer admin.Done
-	if err := c.do(method, path, nil, &answer); err != nil {
+	if err := c.doRemoval(method, path, said, &answer); err != nil {
 		return err
 	}
 	return c.printResult(answer, "%s was %s: %d messages", answer.Name, done, answer.Removed)

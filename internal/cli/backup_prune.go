@@ -15,6 +15,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/cluster/backup"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // backupNameLayout is the time layout of the names that "backup create" chooses. They sort by age.
@@ -83,7 +84,7 @@ func pruneBackups(c *call) error {
 		own := byOrigin[origin]
 		if origin == "" { // each of these may be another cluster's last backup
 			c.PrintErrf("warning: keeping %s of an unknown cluster, up to %s; add --one-cluster if no other cluster "+
-				"uses this directory\n", counted(len(own), "backup"), own[len(own)-1])
+				"uses this directory\n", input.Counted(len(own), "backup"), own[len(own)-1])
 			continue
 		}
 		count := uint64(len(own))
@@ -94,7 +95,7 @@ func pruneBackups(c *call) error {
 		old = append(old, surplus...)
 		if len(byOrigin) > 1 {
 			c.PrintErrf("note: keeping %s of %s, up to %s\n",
-				counted(len(own)-len(surplus), "backup"), origin, own[len(own)-1])
+				input.Counted(len(own)-len(surplus), "backup"), origin, own[len(own)-1])
 		}
 	}
 	slices.Sort(old)
@@ -105,7 +106,7 @@ func pruneBackups(c *call) error {
 	}
 	kept = slices.DeleteFunc(kept, func(name string) bool { return slices.Contains(old, name) })
 	return c.printResult(object{"deleted": old, "kept": kept}, "deleted %s and kept %d",
-		counted(len(old), "backup"), len(kept))
+		input.Counted(len(old), "backup"), len(kept))
 }
 
 // groupBackups returns those of the named files that are backups, both as one list and by their [backup.Origin].

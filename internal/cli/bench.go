@@ -192,7 +192,7 @@ func (f *benchFlags) selectCluster(c *call) error {
 		if (err == nil && q.Depth == 0) || admin.StatusOf(err) == http.StatusNotFound {
 			return nil
 		} else if err == nil {
-			what = counted(q.Depth, "message")
+			what = input.Counted(q.Depth, "message")
 		}
 	}
 	return c.confirmLoss(true, "Consume and discard %s in %s?", what, quoteIfUnsafe(f.Queue))

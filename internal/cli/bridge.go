@@ -183,9 +183,9 @@ func explainBridge(c *call) error {
 	}
 	return show(c.Command, b, func(out io.Writer) error {
 		fmt.Fprintf(out, "bridge %s is %s: %s -> %s\n%s\n", b.Name, b.State, b.From, b.To, b.Why)
-		fmt.Fprintf(out, "moved: %s\n", counted(b.Moved, "message"))
+		fmt.Fprintf(out, "moved: %s\n", input.Counted(b.Moved, "message"))
 		if b.Waiting != nil && b.Oldest != nil {
-			fmt.Fprintf(out, "waiting: %s, the oldest for %v\n", counted(*b.Waiting, "message"),
+			fmt.Fprintf(out, "waiting: %s, the oldest for %v\n", input.Counted(*b.Waiting, "message"),
 				time.Duration(*b.Oldest)*time.Second)
 		}
 		if b.Error != "" && !b.ErrorAt.IsZero() {
@@ -228,7 +228,7 @@ func (c *call) confirmUnsubscribe(question string, where ...string) error {
 	case err != nil:
 		return err
 	case len(found) > 0:
-		return c.confirmLoss(true, "%s, with the %s waiting in it?", question, counted(found[0].Depth, "message"))
+		return c.confirmLoss(true, "%s, with the %s waiting in it?", question, input.Counted(found[0].Depth, "message"))
 	}
 	return c.confirm("%s?", question)
 }

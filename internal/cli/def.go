@@ -123,6 +123,7 @@ func applyDefinitions(c *call, really bool) error {
 		result["kept"] = kept
 	}
 	for i := 0; really && i < len(changes); i++ {
+		changes[i].AnyMessages = c.is("force") && c.is("yes")
 		if err = changes[i].Apply(c.Context(), c.api); err != nil {
 			err = fmt.Errorf("%s %s: %w; %d of %d changes were made", changes[i].Kind, changes[i].Name, err, i, len(changes))
 			changes = changes[:i]
@@ -149,7 +150,7 @@ func allowRemovals(c *call, changes []definitions.Change) error {
 	var list []string
 	loses := false
 	for _, x := range changes {
-		loses = loses || x.DropsMessages
+		loses = loses || x.Messages > 0
 		switch {
 		case x.InUse != "" && !c.is("force"):
 			return x.NeedsForce("use --force")
@@ -166,7 +167,7 @@ func allowRemovals(c *call, changes []definitions.Change) error {
 		return nil
 	}
 	return c.confirmLoss(loses, "Not in %s:\n%sRemove %s?",
-		c.args[0], strings.Join(list, ""), counted(len(list), "definition"))
+		c.args[0], strings.Join(list, ""), input.Counted(len(list), "definition"))
 }
 
 func printChange(out io.Writer, x *definitions.Change) {

@@ -14,6 +14,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
@@ -63,7 +64,7 @@ func listDeadLetterQueues(c *call, query url.Values) (shown, total int, err erro
 	for _, q := range targets {
 		if !c.is("watch") {
 			c.PrintErrf("note: a policy also sends dead letters to %s, which has %s\n",
-				quoteIfUnsafe(q.Name), counted(q.Depth, "message"))
+				quoteIfUnsafe(q.Name), input.Counted(q.Depth, "message"))
 		}
 	}
 	return len(rows), total, err
@@ -164,11 +165,11 @@ func retryOne(c *call, origins *diagnose.Origins) error {
 func (c *call) warnOfRepeats(n uint64) {
 	const risk = "if one only repeats the first message with its ID, its retry does the work twice"
 	if c.text("reason") != "" {
-		c.PrintErrf("warning: selected %s with a used duplicate ID: %s\n", counted(n, "dead letter"), risk)
+		c.PrintErrf("warning: selected %s with a used duplicate ID: %s\n", input.Counted(n, "dead letter"), risk)
 		return
 	}
 	c.PrintErrf("warning: skipped %s with a used duplicate ID: %s; check them, then add --reason %s\n",
-		counted(n, "dead letter"), risk, forward.ReasonDuplicateID)
+		input.Counted(n, "dead letter"), risk, forward.ReasonDuplicateID)
 }
 
 // suggestDeadLetterQueue helps a user who has named a queue in place of its dead-letter queue.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // historyLines returns the lines of "queue info" that say how far back a history reaches, if there is one.
@@ -14,8 +15,8 @@ func historyLines(h *admin.QueueHistory) []string {
 	}
 	line := "history:\tno records"
 	if h.Records > 0 {
-		line = fmt.Sprintf("history:\t%s of %s, back to %s", counted(h.Records, "record"), counted(h.Bytes, "byte"),
-			cell("oldest", h.Oldest.UTC().Format(time.RFC3339)))
+		line = fmt.Sprintf("history:\t%s of %s, back to %s", input.Counted(h.Records, "record"),
+			input.Counted(h.Bytes, "byte"), cell("oldest", h.Oldest.UTC().Format(time.RFC3339)))
 	}
 	if h.CompleteSince.IsZero() {
 		return []string{line + "; complete"}

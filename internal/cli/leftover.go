@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 func leftoverCommand() *cobra.Command {
@@ -44,5 +45,6 @@ func removeLeftovers(c *call, idle time.Duration) error {
 		total.Removed += batch.Removed
 		total.More = batch.More
 	}
-	return c.printResult(total, "removed %s of %s, unused for at least %s", counted(total.Removed, "leftover"), user, idle)
+	return c.printResult(total, "removed %s of %s, unused for at least %s",
+		input.Counted(total.Removed, "leftover"), user, idle)
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cli/export"
+	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/message/selector"
 )
 
@@ -143,7 +144,7 @@ func (x *fullExport) exportMessages(s *script, of state.BrowseQuery, what, targe
 		if err != nil {
 			return fmt.Errorf("%s: %w", what, err)
 		}
-		x.PrintErrf("%s: %s of %s\n", name, counted(r.Messages, "message"), quoteIfUnsafe(what))
+		x.PrintErrf("%s: %s of %s\n", name, input.Counted(r.Messages, "message"), quoteIfUnsafe(what))
 		return nil
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
@@ -137,7 +138,7 @@ func (c *call) confirmRemoval(queue string) error {
 	if err != nil || matching.Load() == 0 {
 		return err
 	}
-	return c.confirmLoss(true, "Remove %s from queue %s?", counted(matching.Load(), "message"), queue)
+	return c.confirmLoss(true, "Remove %s from queue %s?", input.Counted(matching.Load(), "message"), queue)
 }
 
 func (x *mover) flush(incarnation uint64) error {

@@ -12,6 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // withPositions adds the flags of call.movePositions to a command.
@@ -105,7 +106,7 @@ func (c *call) movePositions(queue string, to destination) error {
 	}
 	if to.address == "" && len(positions) > 0 {
 		c.warnIfKept(q)
-		err := c.confirmLoss(true, "Remove %s from queue %s?", counted(len(positions), "message"), queue)
+		err := c.confirmLoss(true, "Remove %s from queue %s?", input.Counted(len(positions), "message"), queue)
 		if err != nil {
 			return err
 		}
@@ -123,7 +124,7 @@ func (c *call) movePositions(queue string, to destination) error {
 	err = errors.Join(err, x.closed[to])
 	if missed := named - x.total.Messages - x.total.Displaced; err == nil && missed > 0 {
 		err = fmt.Errorf("queue %s has no waiting message at %d of %s: consumed, moved, expired, or held by a consumer",
-			queue, missed, counted(named, "position"))
+			queue, missed, input.Counted(named, "position"))
 	}
 	return x.report(named, err)
 }

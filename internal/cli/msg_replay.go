@@ -96,7 +96,7 @@ func replayMessages(c *call) error {
 		}
 		return fmt.Errorf("nothing was sent: %w", err)
 	}
-	if err := c.confirm("Replay %s to %s?", counted(left, "message"), replayTarget(&plan.Replay)); err != nil {
+	if err := c.confirm("Replay %s to %s?", input.Counted(left, "message"), replayTarget(&plan.Replay)); err != nil {
 		return err
 	}
 	x.request.DryRun, x.counted = false, plan.Total
@@ -213,7 +213,7 @@ func (x *replayer) explain(r *admin.ReplayReport) {
 		since = input.MomentText(r.Since)
 	}
 	x.PrintErrf("replay %s: %s %s from %s until %s\n",
-		r.Name, counted(r.Total, "message"), strings.Join(r.Reasons, " or "), since, input.MomentText(r.Until))
+		r.Name, input.Counted(r.Total, "message"), strings.Join(r.Reasons, " or "), since, input.MomentText(r.Until))
 	unread := func(queue string) string { return admin.UnreadWarning(x.Context(), x.api, queue) }
 	r.Advise(x.source, &x.request, time.Local, unread)
 	for _, note := range r.Notes {

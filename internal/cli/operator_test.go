@@ -46,6 +46,7 @@ func TestOperatorCommands(t *testing.T) {
 		"definitions escape direction overrides":                     definitionsEscapeOverrides,
 		"trace tells the story":                                      traceTellsTheStory,
 		"trace lists all waiting messages despite its limit":         traceListsAllWaitingMessagesDespiteItsLimit,
+		"trace names the source of a route":                          traceNamesTheSourceOfARoute,
 		"trace tells a gap and a delay":                              traceTellsAGapAndADelay,
 		"browse takes times and subscriptions":                       browseTakesTimesAndSubscriptions,
 		"top fits 80 columns":                                        topFits80Columns,

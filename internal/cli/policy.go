@@ -15,6 +15,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 const originColumns = "setting value pattern"
@@ -173,7 +174,7 @@ func (c *call) confirmPolicies(change func([]admin.Policy) []admin.Policy) error
 		names = append(names[:3], fmt.Sprintf("and %d more", len(names)-3))
 	}
 	return c.confirmLoss(true, "The change also applies to stored messages, and may drop up to %s from %s. Continue?",
-		counted(messages, "message"), strings.Join(names, ", "))
+		input.Counted(messages, "message"), strings.Join(names, ", "))
 }
 
 func updatePolicy(c *call, kind string) error {

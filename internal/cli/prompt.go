@@ -93,11 +93,3 @@ func (c *call) confirmLoss(loses bool, format string, args ...any) error {
 	}
 	return c.confirm(format, args...)
 }
-
-// counted returns "1 message" or "2 messages" for the noun "message".
-func counted[N int | uint64](n N, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}

@@ -70,7 +70,7 @@ func retryNow(c *call, kind string) (err error) {
 	if body.Body != nil {
 		return c.printResult(total, "corrected message %s of %s %s, and retrying it now", body.ID, kind, c.args[0])
 	}
-	return c.printResult(total, "retrying %s of %s %s now", counted(total.Messages, "message"), kind, c.args[0])
+	return c.printResult(total, "retrying %s of %s %s now", input.Counted(total.Messages, "message"), kind, c.args[0])
 }
 
 // writeRetries prints the failing messages, if there are any.

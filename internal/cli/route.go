@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -57,6 +58,9 @@ func putRoute(c *call, api admin.Client, want admin.RouteSpec, done string) erro
 	if _, err := want.Parse(name); err != nil {
 		return fmt.Errorf("%w: %w", config.ErrUsage, err)
 	}
+	if err := c.checkOwnerFlag(); err != nil {
+		return err
+	}
 	var answer admin.Done
 	if err := api.Call(c.Context(), http.MethodPut, admin.Path("routes", name), want, &answer); err != nil {
 		return err
@@ -79,4 +83,19 @@ func removeRoute(c *call) error {
 		return err
 	}
 	return c.change(http.MethodDelete, admin.Path("routes", name), "route "+name, "removed")
+}
+
+// checkOwnerFlag refuses an --owner that would not take effect. A user who does not manage the cluster owns each route
+// or schedule that it stores.
+func (c *call) checkOwnerFlag() error {
+	if !c.Flags().Changed("owner") {
+		return nil
+	}
+	var me admin.Identity
+	err := c.get(admin.Path("session"), &me)
+	if err != nil || me.User == c.text("owner") || slices.Contains(me.ClusterPermissions, "manage") {
+		return err
+	}
+	return fmt.Errorf("nothing was changed: user %s lacks the manage permission on $cluster, so it can only be the "+
+		"owner itself", me.User)
 }

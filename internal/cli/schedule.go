@@ -94,6 +94,9 @@ func editSchedule(c *call, want *admin.ScheduleSpec) error {
 
 func putSchedule(c *call, api admin.Client, want admin.ScheduleSpec, done string) error {
 	name := c.args[0]
+	if err := c.checkOwnerFlag(); err != nil {
+		return err
+	}
 	var answer admin.StoredSchedule
 	if err := api.Call(c.Context(), http.MethodPut, admin.Path("schedules", name), want, &answer); err != nil {
 		return err

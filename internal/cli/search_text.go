@@ -11,6 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin/trace"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 const aboutText = "find `TEXT`, whatever its case, in IDs, group IDs, subjects, properties, and text or map bodies"
@@ -33,7 +34,7 @@ func (c *call) searchText(q admin.ChainQuery) (trace.Chain, error) {
 	}
 	if found.SkippedBodies > 0 {
 		c.PrintErrf("not searched: the bodies of %s, which are binary or above 1 MiB\n",
-			counted(found.SkippedBodies, "message"))
+			input.Counted(found.SkippedBodies, "message"))
 	}
 	return found, err
 }
@@ -45,7 +46,8 @@ func traceText(c *call, q admin.ChainQuery) error {
 	}
 	defer c.PrintErr(coverageText(&found))
 	if len(found.Steps) == 0 {
-		return fmt.Errorf("none of the %s that were searched contains %q", counted(found.Searched, "message"), c.text("text"))
+		return fmt.Errorf("none of the %s that were searched contains %q",
+			input.Counted(found.Searched, "message"), c.text("text"))
 	}
 	return show(c.Command, found, func(out io.Writer) error {
 		_, err := io.WriteString(out, matchesText(found.Steps))

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 const subColumns = "topic name depth in_flight consumers age_s durable paused | shared user client id " +
@@ -22,10 +23,10 @@ func subCommand() *cobra.Command {
 		destructive(subVerb("purge TOPIC NAME", "Remove a subscription's waiting messages; other subscriptions keep theirs",
 			purgeSub)),
 		subVerb("pause TOPIC NAME", "Stop delivering to a subscription's consumers; it still receives messages",
-			func(c *call, x admin.Subscription) error { return c.changeSub(x, http.MethodPut, "paused", "pause") }),
+			func(c *call, x admin.Subscription) error { return c.changeSub(x, http.MethodPut, "paused", nil, "pause") }),
 		subVerb("resume TOPIC NAME", "Resume delivery, unless the topic is paused",
 			func(c *call, x admin.Subscription) error {
-				return c.changeSub(x, http.MethodDelete, "resumed", "pause")
+				return c.changeSub(x, http.MethodDelete, "resumed", nil, "pause")
 			}))
 }
 
@@ -53,25 +54,27 @@ func subVerb(use, about string, run func(*call, admin.Subscription) error) *cobr
 
 func deleteSub(c *call, x admin.Subscription) error {
 	if err := c.confirmLoss(x.Depth > 0, "Delete subscription %q of topic %s with %s?",
-		x.Name, x.Topic, counted(x.Depth, "message")); err != nil {
+		x.Name, x.Topic, input.Counted(x.Depth, "message")); err != nil {
 		return err
 	}
-	return c.changeSub(x, http.MethodDelete, "deleted")
+	return c.changeSub(x, http.MethodDelete, "deleted", &x.Depth)
 }
 
 func purgeSub(c *call, x admin.Subscription) error {
-	if waiting := x.Depth - min(x.Depth, x.InFlight); waiting > 0 {
+	waiting := x.Depth - min(x.Depth, x.InFlight)
+	if waiting > 0 {
 		if err := c.confirmLoss(true, "Remove %s from subscription %q of topic %s?",
-			counted(waiting, "message"), x.Name, x.Topic); err != nil {
+			input.Counted(waiting, "message"), x.Name, x.Topic); err != nil {
 			return err
 		}
 	}
-	return c.changeSub(x, http.MethodPost, "purged", "purge")
+	return c.changeSub(x, http.MethodPost, "purged", &waiting, "purge")
 }
 
-func (c *call) changeSub(x admin.Subscription, method, done string, part ...string) error {
+// changeSub makes a request about a subscription. said is as for doRemoval.
+func (c *call) changeSub(x admin.Subscription, method, done string, said *uint64, part ...string) error {
 	path := admin.Path(append([]string{"queues", x.Topic, "subscriptions", x.ID}, part...)...)
-	return c.change(method, path, fmt.Sprintf("subscription %q with %d messages", x.Name, x.Depth), done)
+	return c.changeRemoving(method, path, fmt.Sprintf("subscription %q with %d messages", x.Name, x.Depth), done, said)
 }
 
 func createSubCommand() *cobra.Command {
@@ -113,6 +116,6 @@ the manage permission on $cluster, and feature level 11.`, func(c *call, x admin
 			return err
 		}
 		return c.printResult(object{"topic": x.Topic, "name": x.Name, "user": to.User},
-			"subscription %q with %s belongs to user %s now", x.Name, counted(x.Depth, "message"), to.User)
+			"subscription %q with %s belongs to user %s now", x.Name, input.Counted(x.Depth, "message"), to.User)
 	})
 }

@@ -124,7 +124,7 @@ func (r *rates) draw(c *call, columns int) error {
 			fmt.Sprintf("oldest %v", time.Duration(sum.Due)*time.Second), fmt.Sprintf("%d prepared", len(prepared)))
 		alarms := "no alarm"
 		if len(st.Alarms) > 0 {
-			alarms = counted(len(st.Alarms), "alarm") + ":"
+			alarms = input.Counted(len(st.Alarms), "alarm") + ":"
 		}
 		c.writeWrapped(out, "  ", "memory "+cmp.Or(shareOf(st.MemoryUsed, st.MemoryLimit), "-"),
 			"state "+cmp.Or(shareOf(st.Capacity.MemoryUsed, st.Capacity.MemoryBudget), "-"),

@@ -82,3 +82,9 @@ func browseTakesTimesAndSubscriptions(o operator, _ testNode) {
 	}
 	wantText(o.T, "a topic", o.run(exitFailed, "msg browse desk --since now"), "only a history")
 }
+
+func traceNamesTheSourceOfARoute(o operator, _ testNode) {
+	o.all("queue create way.in", "queue create way.out", "route add way --from way.in --to way.out",
+		"msg send way.in figs --id routed-1")
+	wantText(o.T, "a routed message", o.run(exitOK, "trace routed-1 --in way"), "by a route from way.in")
+}

@@ -102,6 +102,9 @@ func (s *story) tell(tree []trace.ChainStep, indent string) {
 	if why := obstacleText(step); why != "" {
 		s.line("", indent, why)
 	}
+	if step.RoutedFrom != "" {
+		s.line("", indent, "by a route from "+step.RoutedFrom)
+	}
 	if step.Replay != "" {
 		s.line("", indent, "as a copy from the replay "+step.Replay)
 	}

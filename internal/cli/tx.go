@@ -10,6 +10,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 const txColumns = "xid state heuristic age_s user client holds sends | id prepared-at decided-at"
@@ -77,7 +78,7 @@ func decideCommand(action, about, done string) *cobra.Command {
 		}
 		if action == "rollback" && !x.Heuristic && sends > 0 {
 			if err := c.confirmLoss(true, "Roll back %s of %s, and discard the %s that it sent?",
-				x.XID, x.User, counted(sends, "message")); err != nil {
+				x.XID, x.User, input.Counted(sends, "message")); err != nil {
 				return err
 			}
 		}

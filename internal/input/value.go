@@ -162,6 +162,14 @@ func FormatSize(n int64) string {
 	return strconv.FormatInt(n, 10) + " " + units[0]
 }
 
+// Counted returns "1 message" or "2 messages" for the noun "message".
+func Counted[N int | uint64](n N, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
 // Assignment splits NAME=VALUE at the first =, and removes the white space around both parts.
 func Assignment(text string) (name, value string, ok bool) {
 	name, value, ok = strings.Cut(text, "=")

@@ -190,7 +190,7 @@ func describeHolders(p *state.Problem) (text string) {
 		return ""
 	}
 	for _, h := range p.Holders {
-		text += fmt.Sprintf("; %s keeps %s", subscription(&h), counted(h.Depth, "message"))
+		text += fmt.Sprintf("; %s keeps %s", subscription(&h), input.Counted(h.Depth, "message"))
 		if h.Paused {
 			text += " and is paused"
 		} else if h.Consumers == 0 {
@@ -229,13 +229,6 @@ func KindOf(p *state.Problem) string {
 	return "queue"
 }
 
-func counted(n uint64, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
-
 // size rounds down to the largest unit of which there are at least ten.
 func size(bytes uint64) string {
 	unit := uint64(1)
@@ -243,7 +236,7 @@ func size(bytes uint64) string {
 		unit <<= 10
 	}
 	if unit == 1 {
-		return counted(bytes, "byte")
+		return input.Counted(bytes, "byte")
 	}
 	return input.FormatSize(int64(bytes - bytes%unit))
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/refused"
 )
 
@@ -24,7 +25,7 @@ func DescribeBlocked(b *refused.Blocked, details bool) Concern {
 	c := Concern{
 		Reason: ReasonBlocked, Address: b.Address, Age: uint64(b.Age.Seconds()),
 		Text: fmt.Sprintf("%s has %s %s, and the first has waited for %v",
-			outbox, counted(b.Rows, "blocked row"), target, b.Age.Round(time.Second)),
+			outbox, input.Counted(b.Rows, "blocked row"), target, b.Age.Round(time.Second)),
 		Cures: []Cure{{Text: "the program's log has the cause; once that has gone, the relay sends the rows by itself"}},
 	}
 	if details {

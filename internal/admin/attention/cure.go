@@ -90,8 +90,8 @@ func deleteCures(p *state.Problem) (cures []Cure) {
 func unsubscribeCures(p *state.Problem) (cures []Cure) {
 	for _, h := range p.Holders {
 		if h.Durable && h.Consumers == 0 {
-			cures = append(cures, Cure{Text: fmt.Sprintf("or, if its service was renamed, let that read %q again, with its "+
-				"old inbox's name; it then repeats what it has handled from a new subscription",
+			cures = append(cures, Cure{Text: fmt.Sprintf("or, if its service was renamed, follow the recipe \"Undo a "+
+				"service's new name\" in the manual: it then reads %q again, with its old inbox's name, and repeats nothing",
 				"topic://"+p.Address+"::"+h.Name)})
 			text := fmt.Sprintf("or, if its subscriber has gone for good, delete %s with its messages", subscription(&h))
 			cures = append(cures, Cure{text, subCommand("rm", p, &h)})

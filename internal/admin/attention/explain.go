@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // maxYoung limits the sentences that Explain has about subscriptions that are not stalled.
@@ -80,7 +81,7 @@ func (e *explanation) addAddress(q *state.Watched, all []state.Problem) {
 		"its senders are held back until it is consumed, or the cluster has room again")
 	e.addIf(q.Duplicates > 0, "since this node started, it has stored %d and skipped %s, the last %v ago; "+
 		"if those are no repeats, give each message its own duplicate ID",
-		q.Stored, counted(q.Duplicates, "duplicate"), seconds(q.LastDuplicate))
+		q.Stored, input.Counted(q.Duplicates, "duplicate"), seconds(q.LastDuplicate))
 	e.addIf(delayed > 0, "%d are waiting for %s", delayed, awaited)
 	e.addIf(q.Topic && q.Subscriptions == 0, "it has no direct subscriptions, so it stores nothing but scheduled messages")
 	e.addIf(q.Topic && !q.Paused && q.Depth > q.InFlight+q.Delayed,

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // ReasonSchedule is the reason of a problem that stands for a schedule which cannot send.
@@ -13,7 +14,8 @@ const ReasonSchedule = "schedule"
 func DescribeSchedule(s *state.ScheduleInfo, now int64) Concern {
 	c := Concern{
 		Reason: ReasonSchedule, Address: s.To,
-		Text: fmt.Sprintf("schedule %s cannot send, and has %s: %s", s.Name, counted(s.Unsent, "unsent time"), s.Cause()),
+		Text: fmt.Sprintf("schedule %s cannot send, and has %s: %s",
+			s.Name, input.Counted(s.Unsent, "unsent time"), s.Cause()),
 		Cures: []Cure{
 			{Text: "remove that cause; the schedule then sends one message for its unsent times"},
 			{Text: "or pause it", Command: "oncemq schedule pause " + s.Name},

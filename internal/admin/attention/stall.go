@@ -7,6 +7,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // This file words the problems of messages: the symptom, its causes, and the cures.
@@ -21,15 +22,15 @@ func describeStall(p *state.Problem, program Program) string {
 	switch {
 	case p.Kind == state.ProblemOnHold:
 		return fmt.Sprintf("%s has %s on hold after a failure; no later message of the same group is delivered",
-			source, counted(h.OnHold, "message"))
+			source, input.Counted(h.OnHold, "message"))
 	case p.Kind == state.ProblemExpiring:
 		return fmt.Sprintf("subscription-expiry deletes %s in %v, with its %s",
-			source, seconds(p.ExpiresIn), counted(h.Depth, "message"))
+			source, seconds(p.ExpiresIn), input.Counted(h.Depth, "message"))
 	case p.Kind == state.ProblemDropping:
 		return fmt.Sprintf("%s has dropped expired messages for %v, and none was consumed", source, age)
 	case p.Kind == state.ProblemLosing:
 		return fmt.Sprintf("%s has lost %d of its last %s, because their TTL ran out",
-			source, p.Lost, counted(uint64(p.Lost)+uint64(p.Consumed), "message"))
+			source, p.Lost, input.Counted(uint64(p.Lost)+uint64(p.Consumed), "message"))
 	case p.Kind == state.ProblemPaused:
 		return fmt.Sprintf("%s is paused, and a message that has arrived since has waited for %v", source, age)
 	case p.Kind == state.ProblemHung:
@@ -45,7 +46,7 @@ func describeStall(p *state.Problem, program Program) string {
 		return fmt.Sprintf("%s is not being read, and its backlog of %d has waited for %v", source, h.Waiting, age)
 	}
 	return fmt.Sprintf("%s is %v behind, with %s to consume",
-		source, age, counted(h.Waiting+h.InFlight+h.Retrying, "message"))
+		source, age, input.Counted(h.Waiting+h.InFlight+h.Retrying, "message"))
 }
 
 // failuresOf returns a clause about the failures of a message that loops, or "" if it has had none.
@@ -53,7 +54,7 @@ func failuresOf(c *state.StalledConsumer) string {
 	if c.Failures == 0 {
 		return ""
 	}
-	return "; it has had " + counted(uint64(c.Failures), "failure")
+	return "; it has had " + input.Counted(uint64(c.Failures), "failure")
 }
 
 // causesOf returns the value of [Concern.Causes].

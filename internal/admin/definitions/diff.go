@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // These are the actions of a Change.
@@ -31,8 +32,9 @@ type Change struct {
 	// InUse describes what would be lost by removing an address, or by deleting or transferring a subscription. It may
 	// be empty.
 	InUse string `json:"in_use,omitempty"`
-	// DropsMessages is true if that includes messages.
-	DropsMessages bool `json:"-"`
+	// Messages counts the messages that it deletes. Apply fails if there are more by then, unless AnyMessages is set.
+	Messages    uint64 `json:"-"`
+	AnyMessages bool   `json:"-"`
 	// Replaces is the old name of a renamed route. The next change removes it, unless the cluster has done so with this.
 	Replaces string `json:"-"`
 	// WithSource marks a route that the creation of its source has put already.
@@ -113,9 +115,10 @@ func Diff(have, want *File, prune bool) (changes []Change, kept []Kept, err erro
 			kept = append(kept, Kept{q.Kind, name, reason})
 			continue
 		}
-		c := Change{Action: Remove, Kind: q.Kind, Name: name, DropsMessages: q.Depth > 0}
+		c := Change{Action: Remove, Kind: q.Kind, Name: name, Messages: q.Depth}
 		if q.Depth > 0 || q.Consumers+q.Subscriptions > 0 {
-			c.InUse = fmt.Sprintf("%d messages, %d consumers, %d subscriptions", q.Depth, q.Consumers, q.Subscriptions)
+			c.InUse = input.Counted(q.Depth, "message") + ", " + input.Counted(q.Consumers, "consumer") + ", " +
+				input.Counted(q.Subscriptions, "subscription")
 		}
 		changes = append(changes, c)
 		order.noteRemoval(q)
@@ -209,7 +212,7 @@ func (c *Change) Apply(ctx context.Context, api admin.Client) error {
 		path = admin.Path("queues", c.Name) + "?kind=" + c.Kind
 	}
 	if c.Action == Remove {
-		return unless(http.StatusNotFound, api.Call(ctx, http.MethodDelete, path, nil, nil))
+		return c.remove(ctx, api, path)
 	}
 	if c.routes != nil {
 		return api.Call(ctx, http.MethodPut, path+"&routes=true", admin.FirstRoutes{Routes: c.routes}, nil)
@@ -230,6 +233,13 @@ func (c *Change) Apply(ctx context.Context, api admin.Client) error {
 		}
 	}
 	return api.Call(ctx, http.MethodPut, path+"/access", c.To, nil)
+}
+
+func (c *Change) remove(ctx context.Context, api admin.Client, path string) error {
+	if !c.AnyMessages && slices.Contains([]string{admin.KindQueue, admin.KindTopic, kindSubscription}, c.Kind) {
+		path = admin.RemovingAtMost(path, c.Messages)
+	}
+	return unless(http.StatusNotFound, api.Call(ctx, http.MethodDelete, path, nil, nil))
 }
 
 // unless returns err, or nil if it is an answer with the given status.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/input/yamldoc"
 	"github.com/oncemq/oncemq/internal/message/selector"
 )
@@ -190,7 +191,7 @@ func transfer(old *admin.Subscription, user string) Change {
 	to.User = user
 	c := Change{Action: Update, Kind: kindSubscription, Name: was.fullName(), Was: was, To: to}
 	c.transfers = admin.Path("queues", old.Topic, "subscriptions", old.ID, "owner")
-	c.InUse = fmt.Sprintf("%d messages, which pass from user %s to %s", old.Depth, old.User, user)
+	c.InUse = fmt.Sprintf("%s, passing from user %s to %s", input.Counted(old.Depth, "message"), old.User, user)
 	if old.Consumers > 0 {
 		c.loss = fmt.Sprintf("subscription %s would pass to user %s, and has consumers: stop them first, or list it "+
 			"for both users", c.Name, user)
@@ -279,8 +280,8 @@ func pruneSubscriptions(have, want *File, removedTopics map[string]bool) (change
 // noteDeletion makes c delete a subscription. Even an empty one counts as in use, because it collects later messages.
 func (c *Change) noteDeletion(old *admin.Subscription) {
 	c.deletes = admin.Path("queues", old.Topic, "subscriptions", old.ID)
-	c.InUse = fmt.Sprintf("%d messages, %d consumers", old.Depth, old.Consumers)
-	c.DropsMessages = old.Depth > 0
+	c.InUse = input.Counted(old.Depth, "message") + ", " + input.Counted(old.Consumers, "consumer")
+	c.Messages = old.Depth
 	if old.Consumers > 0 {
 		c.loss = fmt.Sprintf("subscription %s would be deleted, and has consumers: stop them first", c.Name)
 	}
@@ -288,12 +289,9 @@ func (c *Change) noteDeletion(old *admin.Subscription) {
 
 // applySubscription deletes a subscription only if it is in the way, since a create can also make it permanent.
 func (c *Change) applySubscription(ctx context.Context, api admin.Client) error {
-	remove := func() error {
-		return unless(http.StatusNotFound, api.Call(ctx, http.MethodDelete, c.deletes, nil, nil))
-	}
 	s, isWanted := c.To.(Subscription)
 	if !isWanted {
-		return remove()
+		return c.remove(ctx, api, c.deletes)
 	}
 	if c.transfers != "" {
 		return api.Call(ctx, http.MethodPut, c.transfers, admin.SubscriptionOwner{User: s.User}, nil)
@@ -303,7 +301,7 @@ func (c *Change) applySubscription(ctx context.Context, api admin.Client) error 
 	if c.deletes == "" || admin.StatusOf(err) != http.StatusConflict {
 		return err
 	}
-	if err := remove(); err != nil {
+	if err := c.remove(ctx, api, c.deletes); err != nil {
 		return err
 	}
 	return api.Call(ctx, http.MethodPost, path, s.NewSubscription, nil)

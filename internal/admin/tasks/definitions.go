@@ -78,6 +78,12 @@ func (Service) Apply(
 			Text: "the cluster has changed since the comparison, and nothing more was applied: compare again",
 		}
 	}
+	if want.MaxRemoved != nil && plan.Messages > *want.MaxRemoved {
+		return plan, &admin.StatusError{
+			Code: http.StatusPreconditionFailed,
+			Text: fmt.Sprint("nothing more was applied, because the number of messages to delete has risen to ", plan.Messages),
+		}
+	}
 	if err := definitions.Check(ctx, api, changes); err != nil {
 		return plan, err
 	}
@@ -95,10 +101,12 @@ func (Service) Apply(
 		if plan.Applied > 0 && changes[plan.Applied-1].Replaces == "" && !c.WithSource && time.Now().After(until) {
 			break
 		}
+		c.AnyMessages = want.Force && want.MaxRemoved == nil
 		if err := c.Apply(ctx, api); err != nil {
 			return plan, fmt.Errorf("%s %s: %w; %d of %d changes were made", c.Kind, c.Name, err, plan.Applied, len(changes))
 		}
 		plan.Applied++
+		plan.Messages -= c.Messages
 	}
 	plan.Changes = plan.Changes[plan.Applied:]
 	plan.ID = planID(plan.Changes)
@@ -137,6 +145,7 @@ func compare(
 		if err = cmp.Or(err, err2); err != nil {
 			return nil, plan, err
 		}
+		plan.Messages += c.Messages
 		plan.Changes = append(plan.Changes,
 			admin.PlannedChange{Action: c.Action, Kind: c.Kind, Name: c.Name, Was: was, To: to, InUse: c.InUse})
 	}

@@ -99,6 +99,8 @@ type ChainStep struct {
 	Due time.Time `json:"due,omitzero"`
 	// Prepared reports that a prepared transaction has received the message, which stays until that is decided.
 	Prepared bool `json:"prepared,omitempty"`
+	// RoutedFrom is the address that the message was sent to, if a route has brought it here.
+	RoutedFrom string `json:"routed_from,omitempty"`
 	// Left is absent while the message is in the queue. To is the queue that it was moved to, if any.
 	Left time.Time `json:"left,omitzero"`
 	To   string    `json:"to,omitempty"`

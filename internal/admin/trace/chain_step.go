@@ -61,6 +61,7 @@ func describeStep(x *Step, summary apivalue.MessageSummary, who state.Reader) Ch
 		SentBy: decimal(record.SentBy), Commit: decimal(record.Commit), Sent: record.Sent, ClientName: record.ClientName,
 		Stored: MessageLocation{x.StoredIn(), decimal(uint64(at.ListedIn)), decimal(at.ListedAs)},
 	}
+	step.RoutedFrom = x.routedFrom()
 	if at.Delayed {
 		step.Due = apivalue.Time(min(at.Due, command.MaxWall-1)) // a sender can name a year that JSON cannot hold
 	}

@@ -47,6 +47,15 @@ func (x *Step) Origin() Origin {
 	return o
 }
 
+// routedFrom returns the address from which a route has brought the message to its queue, or "".
+func (x *Step) routedFrom() string {
+	overlay := message.Encoded(x.Located.Overlay)
+	if overlay.Lookup(forward.OriginalID) != nil { // it has moved since
+		return ""
+	}
+	return string(overlay.Lookup(forward.OriginalAddress).Name())
+}
+
 // Is reports whether both are origins of one message.
 func (o Origin) Is(other Origin) bool {
 	if o.Incarnation == 0 || other.Incarnation == 0 {

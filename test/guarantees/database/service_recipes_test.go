@@ -14,6 +14,7 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/oncesql"
+	"github.com/oncemq/oncemq/oncesql/oncepgx"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 	"github.com/oncemq/oncemq/test/harness/manual"
 )
@@ -177,4 +178,43 @@ func TestLaterReaderGetsEachEventOnce(t *testing.T) {
 	want(t, "events of the later reader", db.count("seen"), 5)
 	want(t, "different ones", db.count("(SELECT DISTINCT event FROM seen) AS d"), 5)
 	want(t, "there are dead letters", strings.Contains(run("dlq ls"), "DLQ.closed"), false)
+}
+
+func TestServiceThatGetsItsNameBackHandlesEachEventOnce(t *testing.T) {
+	t.Parallel()
+	b, db := newBroker(t), newDatabase(t, "pgx")
+	must(db.Exec("CREATE TABLE seen (event INT)"))
+	start := func(name string) *oncesql.Service[pgx.Tx] {
+		s := must(oncepgx.NewService(name, b.URLs(), db.DSN, nil))
+		oncesql.Handle(s, "topic://paid", nil, func(ctx context.Context, tx pgx.Tx, event int) error {
+			_, err := tx.Exec(ctx, "INSERT INTO seen VALUES ($1)", event)
+			return err
+		})
+		check(s.Start(b.ctx))
+		return s
+	}
+	run := func(args ...string) string { return cluster.CLI(t, b.Nodes[0].Admin, "", args...) }
+	events := 0
+	publish := func() {
+		for range 3 {
+			events++
+			b.sendJSON("topic://paid", fmt.Sprint(events))
+		}
+	}
+	for i, name := range []string{"billing", "invoicing"} {
+		s := start(name)
+		until(name+" has subscribed", func() bool { return strings.Contains(run("sub", "ls"), name) })
+		publish()
+		until(name+" has handled its events", func() bool { return db.count("seen") == 3*(i+1) })
+		check(s.Stop(b.ctx))
+		publish()
+	}
+	must(db.Exec(recipesPage().Code("sql")))
+	s := start("billing")
+	run("sub", "rm", "paid", "invoicing", "--yes")
+	until("all are handled", func() bool { return b.depth("paid") == 0 })
+	check(s.Stop(b.ctx))
+	want(t, "rows", db.count("seen"), events)
+	want(t, "different ones", db.count("(SELECT DISTINCT event FROM seen) AS d"), events)
+	want(t, "there are dead letters", strings.Contains(run("dlq", "ls"), "paid"), false)
 }

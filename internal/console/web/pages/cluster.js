@@ -51,6 +51,15 @@ function askUndrain(n) {
 }
 
 /**
+ * A node takes orders about its own clients only at its own address.
+ * @param {API.NodeHealth} n
+ */
+function consoleLink(n) {
+  const url = `${location.protocol}//${n.admin}${location.pathname}${href(["cluster"])}`;
+  return n.admin ? h("a", { href: url }, "Undrain it in its own console") : muted("Undrain it in its own console.");
+}
+
+/**
  * @param {API.NodeHealth} n
  * @param {API.Status} status
  * @param {boolean} drained whether the node that serves the console is
@@ -64,7 +73,7 @@ function member(n, status, drained, all, twoSites) {
   const isDrained = self ? drained : own?.drained;
   const actions = [
     n.serving && !leads && !isDrained && n.role === "voter" && button("Make leader", () => askTransfer(n), options),
-    !self && isDrained && muted("To undrain it, open its own console."),
+    !self && isDrained && consoleLink(n),
     self && (drained ? button("Undrain", () => askUndrain(n), options) : button("Drain", () => askDrain(n), options)),
   ];
   return card(nodeName(n), [

@@ -12,7 +12,7 @@ import { list } from "../ui/list.js";
 import { badge, button, mono, muted, name } from "../ui/parts.js";
 import { figure } from "../ui/table.js";
 import { toast } from "../ui/toast.js";
-import { questionIfMore, waiting } from "./queue-actions.js";
+import { atMost, questionIfMore, waiting } from "./queue-actions.js";
 
 /** @param {{selector_text: string}} reader */
 const selectorOf = (reader) => (reader.selector_text ? mono(reader.selector_text) : figure(0));
@@ -58,6 +58,8 @@ function askChange(s, verb) {
         "history. It gets no new messages.",
     },
   }[verb];
+  /** @param {API.Subscription} x */
+  const removed = (x) => (verb === "Purge" ? waiting(x) : x.depth);
   ask({
     title: `${verb} subscription ${s.name || s.id}`, label: verb, loss,
     about: "The topic's other subscriptions are not affected.",
@@ -65,12 +67,12 @@ function askChange(s, verb) {
       if (!loss) return undefined;
       const query = { where: [`topic=${s.topic}`, `id=${s.id}`] };
       const [now = s] = (await request("GET", ["subscriptions"], { query })).data.subscriptions;
-      const [said, there] = verb === "Purge" ? [waiting(s), waiting(now)] : [s.depth, now.depth];
-      return questionIfMore(verb, [said, there, "message"]);
+      return questionIfMore(verb, [removed(s), removed(now), "message"]);
     },
     command: () => command(`sub ${word}`, [s.topic, s.name || "-"], { id: s.id }),
-    run: async () => {
-      await change(method, ["queues", s.topic, "subscriptions", s.id, ...path]);
+    run: async (_, takesAll) => {
+      const query = loss ? atMost(removed(s), takesAll) : {};
+      await change(method, ["queues", s.topic, "subscriptions", s.id, ...path], { query });
       if (verb === "Resume" && (await get(["queues", s.topic])).paused) {
         return toast(`The subscription gets no messages until you resume the topic ${s.topic} too.`, "warning");
       }

@@ -73,15 +73,18 @@ function askApply(want, plan, result) {
       /** @type {API.Plan} */
       const now = await change("POST", ["definitions", "diff"], { body: want });
       const [said, there] = [plan, now].map((p) => p.changes.map((c) => c.in_use).filter(Boolean).join("; "));
-      if (now.id !== plan.id || said === there) return questionIfWorse(plan.risk, now.risk, "Apply");
-      return new Question(`What this deletes has changed, and is now: ${there}.`, "Apply and delete whatever is there");
+      const worse = questionIfWorse(plan.risk, now.risk, "Apply");
+      if (now.messages <= plan.messages && (now.id !== plan.id || said === there)) return worse;
+      return new Question(`What this deletes has changed, and is now: ${there}. ${worse?.text ?? ""}`,
+        "Apply and delete whatever is there");
     },
     command: () => command("def apply", [file], { prune: want.prune, force }),
-    run: async () => {
+    run: async (_, takesAll) => {
       let rest = tried ? await remainder(want, plan) : plan;
       tried = true;
       while (rest.changes.length > 0) {
-        rest = await change("POST", ["definitions", "apply"], { body: { ...want, force, plan: rest.id } });
+        const limit = takesAll ? {} : { max_removed: Math.min(plan.messages, rest.messages) };
+        rest = await change("POST", ["definitions", "apply"], { body: { ...want, ...limit, force, plan: rest.id } });
       }
       sessionStorage.removeItem(draftKey());
       patch(result, empty("The text was applied", undefined, "ok"));

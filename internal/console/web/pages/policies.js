@@ -1,6 +1,6 @@
 // The list of policies, and their editor.
 
-import { change, get, unless } from "../lib/api.js";
+import { change, get, request, unless } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { h } from "../lib/dom.js";
 import { beginEdit } from "../lib/edit.js";
@@ -82,6 +82,7 @@ async function askEdit(pattern) {
     }],
     after: h("details", {}, h("summary", {}, "All settings"), facts(known.map((s) => [s.name, s.description]))),
     check: async (v) => {
+      if (!old && await unless(request("GET", ["policies", pattern ?? v.pattern]), 403, 404)) throw taken();
       const measure = async () => (await preview(pattern ?? v.pattern, lines(v.settings))).risk;
       const risk = await measure();
       const recheck = async () => questionIfWorse(risk, await measure(), "Save");
@@ -95,10 +96,12 @@ async function askEdit(pattern) {
   });
 }
 
+const taken = () => new Error("this pattern already has a policy: edit that one");
+
 /** @type {(pattern: string, body: unknown) => Promise<API.Policy>} */
 const add = (pattern, body) => change("PUT", ["policies", pattern], { body, headers: { "If-None-Match": "*" } })
   .catch((error) => {
-    throw error.status === 412 ? new Error("this pattern already has a policy: edit that one") : error;
+    throw error.status === 412 ? taken() : error;
   });
 
 /** @param {string} pattern */

@@ -38,22 +38,33 @@ export function questionIfMore(verb, ...counts) {
     : new Question(`Nothing was deleted, because it has ${grown.join("; ")}.`, `${verb} whatever is there`);
 }
 
+/** @type {(said: number, takesAll: boolean) => import("../lib/api.js").Query} */
+export const atMost = (said, takesAll) => ({ "max-removed": takesAll ? undefined : said });
+
 /** @param {{depth: number, in_flight: number}} held by a queue or subscription */
 export const waiting = (held) => Math.max(0, held.depth - held.in_flight);
 
 /** @type {(q: API.Queue) => Promise<API.Queue>} */
 const readAgain = async (q) => (await request("GET", ["queues", q.name])).data;
 
+/**
+ * A message that one subscription's consumer holds may still wait in another.
+ * @param {API.Queue} q
+ */
+const purgeable = (q) => (q.kind === "topic" ? q.depth : waiting(q));
+
 /** @param {API.Queue} q */
 export function askPurge(q) {
+  const what = (q.kind === "topic" ? "up to " : "") + count(purgeable(q), "message");
   ask({
     title: `Purge ${q.name}`, label: "Purge",
-    loss: `This deletes ${count(waiting(q), "message")} ${howFinal(q)}. Messages that consumers hold are kept.`,
-    check: async () => questionIfMore("Purge", [waiting(q), waiting(await readAgain(q)), "waiting message"]),
+    loss: `This deletes ${what} ${howFinal(q)}. Messages that consumers hold are kept.`,
+    check: async () => questionIfMore("Purge", [purgeable(q), purgeable(await readAgain(q)), "waiting message"]),
     command: () => command(`${q.kind} purge`, [q.name]),
-    run: async () => {
+    run: async (_, takesAll) => {
+      const query = { kind: q.kind, ...atMost(purgeable(q), takesAll) };
       /** @type {API.Done} */
-      const done = await change("POST", ["queues", q.name, "purge"], { query: { kind: q.kind } });
+      const done = await change("POST", ["queues", q.name, "purge"], { query });
       return `Purged ${count(done.removed, "message")}.`;
     },
   });
@@ -69,8 +80,8 @@ function askDelete(q) {
     check: () => readAgain(q).then((now) => questionIfMore("Delete", [q.depth, now.depth, "message"],
       [q.subscriptions, now.subscriptions, "subscription"], [q.consumers, now.consumers, "consumer"])),
     command: () => command(`${q.kind} rm`, [q.name]),
-    run: async () => {
-      await change("DELETE", ["queues", q.name], { query: { kind: q.kind } });
+    run: async (_, takesAll) => {
+      await change("DELETE", ["queues", q.name], { query: { kind: q.kind, ...atMost(q.depth, takesAll) } });
       go(href(["queues"]));
       return `The ${q.kind} ${q.name} was deleted.`;
     },

@@ -8,6 +8,7 @@ import { historyOf } from "../lib/history.js";
 import { region } from "../lib/live.js";
 import { href } from "../lib/route.js";
 import { permissionsOn } from "../lib/session.js";
+import { buttonFor } from "../ui/attention.js";
 import { depthChart, sampleCharts, rateChart } from "../ui/samples.js";
 import { card, columns, empty, heading, mono, name, notice, padded, stats, tabs } from "../ui/parts.js";
 import { table } from "../ui/table.js";
@@ -75,7 +76,7 @@ async function diagnosis(address) {
   const [q, why, text] = await Promise.all([get(["queues", address]), get(["queues", address, "why"]), settingTexts()]);
   const causes = why.reasons.filter((reason) => !why.route_notes?.includes(reason));
   const reasons = causes.length > 0
-    ? padded(h("div", { class: "reasons" }, causes.map((reason) => notice("info", sentence(reason)))))
+    ? padded(h("div", { class: "reasons" }, causes.map((text) => notice("info", sentence(text), buttonFor(text)))))
     : empty("Nothing is waiting", q.depth > 0 && "Consumers are working on all of its messages.", "ok");
   const policy = why.settings.length === 0 ? empty("No policy applies", "Every setting has its default.", "policies")
     : table("Effective policy", [
@@ -101,11 +102,12 @@ async function top(address, tab, below) {
   const content = await addressTop(address, tab)
     .catch((error) => (error.status === 404 && tab === "history" ? deletedTop(address, error) : Promise.reject(error)))
     .catch((error) => {
-      below.hidden = error.status === 403 || error.status === 404;
-      throw error;
+      below.hidden ||= error.status === 403;
+      if (error.status !== 404) throw error;
     });
-  below.hidden = false;
-  return content;
+  below.hidden = !content;
+  return content ?? [heading(address, { up }),
+    empty("No such queue or topic", "It has been deleted, or nobody has created it yet.", "warning")];
 }
 
 /**

@@ -29,13 +29,16 @@ function sendCommand(v) {
   return `${command("msg send", [to], { ...flags, text: true })} </dev/null`; // it refuses an empty argument
 }
 
-/** @param {import("../ui/form.js").Values} v */
-async function send(v) {
+/**
+ * @param {import("../ui/form.js").Values} v
+ * @param {string} key the default of both IDs. The broker stores only one message for it.
+ */
+async function send(v, key) {
   if (!/^\d?$/.test(v.priority)) throw new Error("the priority must be 0 to 9");
-  const id = v.id || `ID:${crypto.randomUUID()}`;
+  const id = v.id || key;
   /** @type {Partial<API.TextMessage>} */
   const text = {
-    body: v.body, id, duplicate_id: v.duplicate, group_id: v.group, ttl: v.ttl, delay: v.delay,
+    body: v.body, id, duplicate_id: v.duplicate || key, group_id: v.group, ttl: v.ttl, delay: v.delay,
     correlation_id: v.correlation, reply_to: v.reply, priority: v.priority ? Number(v.priority) : undefined,
     properties: Object.fromEntries(lines(v.properties).map(property)),
   };
@@ -45,6 +48,7 @@ async function send(v) {
   if (done.dead_letter) {
     return notice("warning", "The duplicate ID was used with another body, so the message is a dead letter.");
   }
+  if (done.existed && !v.duplicate) return notice("ok", "The last attempt had stored it, as ", mono(id), ".");
   if (done.existed) return notice("warning", "The duplicate ID is known, so the message was not stored again.");
   if (done.unmatched) {
     return notice("warning",
@@ -63,7 +67,7 @@ const fields = () => [
   },
   { name: "group", label: "Group", half: true, placeholder: "none" },
   { name: "id", label: "Message ID", half: true, placeholder: "random" },
-  { name: "duplicate", label: "Duplicate ID", half: true, placeholder: "none" },
+  { name: "duplicate", label: "Duplicate ID", half: true, placeholder: "random" },
   { name: "correlation", label: "Correlation ID", half: true, placeholder: "none" },
   { name: "reply", label: "Reply to", half: true, placeholder: "none" },
   { name: "priority", label: "Priority, 0 to 9", half: true, placeholder: "4" },
@@ -71,23 +75,28 @@ const fields = () => [
   { name: "delay", label: "Delay", half: true, placeholder: "such as 30s" },
 ];
 
+const repeatQuestion = () => new Question("This message has been sent already.", "Send it again");
+const finishQuestion = () => new Question("This message may have been sent. Another attempt has the same duplicate " +
+  "ID, so it is stored once, unless its policy has duplicate-ids=0.", "Finish sending");
+
 export function sendPage() {
   const result = h("div", { role: "status" });
-  let last = "";
+  let last = { values: "", key: "", isInDoubt: false };
   return [
     heading("Send a message", { about: "It is confirmed once a majority of the nodes has it on disk." }),
     h("section", { class: "card narrow" }, padded(form({
       label: "Send", lacks: lacks("send", me.any_permissions), after: result, fields: fields(), command: sendCommand,
       submit: async (v, accepted) => {
-        if (last === JSON.stringify(v) && !v.duplicate && !accepted) {
-          return new Question("This message has been sent already, or may have been.", "Send it again");
-        }
+        const isRepeat = last.values === JSON.stringify(v);
+        if (isRepeat && !v.duplicate && !accepted) return last.isInDoubt ? finishQuestion() : repeatQuestion();
         patch(result);
-        last = JSON.stringify(v);
-        return patch(result, await send(v).catch((error) => {
-          if (!isInDoubt(error)) last = "";
+        const key = isRepeat && last.isInDoubt ? last.key : `ID:${crypto.randomUUID()}`;
+        const report = await send(v, key).catch((error) => {
+          if (isInDoubt(error)) last = { values: JSON.stringify(v), key, isInDoubt: true };
           throw error;
-        }));
+        });
+        last = { values: JSON.stringify(v), key, isInDoubt: false };
+        return patch(result, report);
       },
     }))),
   ];

@@ -172,7 +172,6 @@ export function askCreateToken(u) {
       { name: "lifetime", label: "Lifetime", value: "720h", half: true, hint: "Empty means until it is revoked." }],
     command: (v) => command("token add", [u.name, v.name || "NAME"], { expires: v.lifetime }),
     run: async (v) => {
-      if (/^[0.]+\D*$/.test(v.lifetime)) throw new Error("a lifetime must be above 0; leave it empty for no end");
       /** @type {API.Token} */
       const { token } = await change("POST", ["users", u.name, "tokens", v.name], { body: { lifetime: v.lifetime } });
       dialog("The new API token", (close) => [

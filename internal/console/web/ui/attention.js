@@ -16,8 +16,32 @@ export function reasonBadge(reason) {
   return badge(reason.replace("-", " "), isCritical ? "critical" : "warning");
 }
 
+/** @type {[RegExp, string][]} the commands that advice names, and where the console does the same */
+const buttons = [
+  [/^(queue|topic) resume/, "“Resume” on the address's page"],
+  [/^queue purge/, "“Purge” on the queue's page"],
+  [/^(queue|topic|policy) update/, "“Set its policy” on the address's page"],
+  [/^(queue|topic) retry --dead-letter/, "“Dead-letter” in the address's list of failing messages"],
+  [/^(queue|topic) retry --body/, "“Correct” in the address's list of failing messages"],
+  [/^(queue|topic) retry/, "“Retry all now” on the address's page"],
+  [/^sub resume/, "“Resume” in the topic's Subscriptions"],
+  [/^sub purge/, "“Purge” in the topic's Subscriptions"],
+  [/^sub rm/, "“Delete” in the topic's Subscriptions"],
+  [/^conn close/, "“Close” in Connections"],
+];
+
+/**
+ * Names the button that does the same as the command in a piece of advice.
+ * @param {string} [advice]
+ */
+export function buttonFor(advice = "") {
+  const [, words = ""] = advice.match(/(?:^|: )oncemq (.*)/) ?? [];
+  const [, place] = buttons.find(([pattern]) => pattern.test(words)) ?? [];
+  return place && muted(` Here, use ${place}.`);
+}
+
 /** @param {API.Cure} cure */
-const cureItem = (cure) => h("li", {}, sentence(cure.text), cure.command && terminal(cure.command));
+const cureItem = ({ text, command }) => h("li", {}, sentence(text), buttonFor(command), command && terminal(command));
 
 /**
  * Senders also wait for addresses that do not exist.

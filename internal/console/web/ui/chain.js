@@ -47,6 +47,7 @@ function circumstances(step) {
     names.length > 0 && ` for ${firstFew(names, step.subscribers)}`,
     names.length === 0 && step.subscribers > 0 && ` for ${count(step.subscribers, "subscription")}`,
     attempts > (step.left ? 1 : 0) && `, after ${count(attempts, "attempt")}`,
+    step.routed_from && `, by a route from ${step.routed_from}`,
     user && client && muted(` · client ${client}`),
   ];
 }

@@ -4,12 +4,12 @@ import { isInDoubt, signals } from "../lib/api.js";
 import { h, visible } from "../lib/dom.js";
 import { checkMajority } from "../lib/health.js";
 import { reload } from "../lib/live.js";
-import { form } from "./form.js";
+import { form, Question } from "./form.js";
 import { button, notice } from "./parts.js";
 import { toast } from "./toast.js";
 
 /** @import { Content } from "../lib/dom.js" */
-/** @import { Field, Question, Values } from "./form.js" */
+/** @import { Field, Values } from "./form.js" */
 /**
  * @typedef {object} Action
  * @property {string} title
@@ -21,7 +21,8 @@ import { toast } from "./toast.js";
  * @property {(values: Values) => string} command
  * @property {(values: Values) => Promise<Question | undefined>} [check] looks at the broker just before run, and asks
  *   again if the action would do more than the dialog has said
- * @property {(values: Values) => Promise<string | void>} run returns the sentence that reports success
+ * @property {(values: Values, takesAll: boolean) => Promise<string | void>} run returns the sentence that reports
+ *   success. Unless takesAll, it makes the node refuse with 412 to destroy more than the dialog has said.
  * @property {boolean} [adds] says that each run adds something, so one with an unknown result must not be repeated
  * @property {boolean} [stops] says that closing the dialog stops a run. Other dialogs stay open until it ends.
  */
@@ -56,10 +57,11 @@ function submitOf({ check, run, adds, stops }, cancel, close) {
       await checkMajority();
       const question = await (accepted ? accepted.recheck?.() : check?.(values));
       if (question) return question;
-      const report = await run(values).catch((error) => {
+      const report = await run(values, Boolean(accepted)).catch(async (error) => {
         inDoubt = Boolean(adds) && isInDoubt(error);
-        throw error;
+        return (error.status === 412 && !accepted && await check?.(values)) || Promise.reject(error);
       });
+      if (report instanceof Question) return report;
       close();
       if (report) toast(report);
     } finally {

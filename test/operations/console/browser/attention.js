@@ -11,6 +11,7 @@ export function attentionTests(page) {
     await open(page, "overview");
     await see(page, 'Queue "tight" is nearly full, with 4 of 5 messages', ".concern");
     await see(page, "oncemq queue update tight max-messages=10", ".concern .terminal");
+    await see(page, "use “Set its policy”", ".concern");
     await open(page, "queues?search=tight");
     await see(page, "nearly full", "tbody .badge");
     await shell("oncemq queue rm tight --yes; oncemq policy rm tight --yes");

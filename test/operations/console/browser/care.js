@@ -24,7 +24,8 @@ function lossTests(page) {
       await call("POST", "queues/twin.t/subscriptions", { name: "first", user: "shop" });
       await open(page, `queues/${address}${tab}`);
       await press(page, verb, tab && "first");
-      await send(address);
+      // The message arrives after the dialog has counted again.
+      await page.route(/max-removed=0/, (route) => send(address).then(() => route.continue()), { times: 1 });
       await confirm(page, { warns: "0 ", command: address });
       await see(page, "message now, and not 0", "dialog .problem");
       await shoot(page, "asks-again");
@@ -91,6 +92,18 @@ function repeatTests(page) {
     assert.equal(await depth("twin.q"), 1);
     await press(page, "Send it again");
     await eventually(async () => assert.equal(await depth("twin.q"), 2));
+  });
+
+  it("finishes a send that has lost its answer, and stores it once", longOnly, async () => {
+    await withQueues()();
+    await open(page, "send?to=twin.q");
+    await page.route(/messages\?/, (route) => route.fetch().then(() => route.abort()), { times: 1 });
+    await press(page, "Send");
+    await see(page, "does not answer");
+    await press(page, "Send");
+    await press(page, "Finish sending");
+    await see(page, "The last attempt had stored it");
+    assert.equal(await depth("twin.q"), 1);
   });
 
   it("says that no subscription has taken a message", longOnly, async () => {

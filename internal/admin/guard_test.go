@@ -1,0 +1,96 @@
+package admin
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/message"
+)
+
+func newAdministeredBroker(t *testing.T, level uint32) *broker {
+	b := newBroker(t, level, command.Grant{Pattern: "#", Perms: command.AllPerms},
+		command.Grant{Pattern: command.ClusterAddress, Perms: command.PermManage | command.PermView})
+	b.must(&command.QueueCreate{Name: "q"}, &command.QueueCreate{Name: "r"}, &command.QueueCreate{Name: "s"},
+		&command.QueueCreate{Name: "t", Routing: command.Multicast})
+	return b
+}
+
+func (b *broker) wantStatus(want int, method, path string, body any) {
+	b.t.Helper()
+	if status, answer := b.request(method, path, body); status != want {
+		b.t.Errorf("%s %s: %d %s, want %d", method, path, status, answer, want)
+	}
+}
+
+func TestRemovalSparesAMessageThatArrivesAtTheLastMoment(t *testing.T) {
+	for _, request := range []string{
+		"DELETE q", "POST q purge", "DELETE t", "POST t purge", "DELETE t subscriptions ID", "POST t subscriptions ID purge",
+	} {
+		b := newAdministeredBroker(t, command.Level)
+		b.wantStatus(http.StatusCreated, http.MethodPost, Path("queues", "t", "subscriptions"),
+			NewSubscription{Name: "all", User: "team"})
+		words := strings.Fields(strings.Replace(request, "ID", showID(b.Machine.SubscriptionsOf("t", 0)[0].ID), 1))
+		method, path := words[0], Path(append([]string{"queues"}, words[1:]...)...)
+		send := &command.Publish{Address: words[1], Message: message.AppendAMQPValue(nil, "m")}
+		b.must(send)
+		b.meanwhile = []command.Command{send}
+		b.wantStatus(http.StatusPreconditionFailed, method, RemovingAtMost(path, 1), nil)
+		b.wantStatus(http.StatusBadRequest, method, path+"?max-removed=few", nil)
+		if _, answer := b.request(method, RemovingAtMost(path, 2), nil); !strings.Contains(answer, `"removed":2`) {
+			t.Errorf("%s with room for both messages: %s", request, answer)
+		}
+	}
+}
+
+func TestConditionalPutLosesToAChangeThroughAnotherNode(t *testing.T) {
+	limit := func(n uint64) []command.PolicyValue {
+		return []command.PolicyValue{{Setting: command.MaxMessages, Number: n}}
+	}
+	route := func(to string) command.Route { return command.Route{Name: "x", From: "q", To: to} }
+	schedule := func(to string) command.Schedule { return command.Schedule{Name: "x", To: to, Cron: "@daily"} }
+	for list, c := range map[string]struct {
+		first, second command.Command
+		body          any
+	}{
+		"policies": {
+			&command.PolicyPut{Pattern: "x", Values: limit(1)}, &command.PolicyPut{Pattern: "x", Values: limit(2)},
+			Settings{"max-messages": 3},
+		},
+		"routes": {&command.RoutePut{Route: route("r")}, &command.RoutePut{Route: route("s")}, RouteSpec{From: "q", To: "t"}},
+		"schedules": {
+			&command.SchedulePut{Schedule: schedule("r")}, &command.SchedulePut{Schedule: schedule("s")},
+			ScheduleSpec{To: "q", Cron: "@daily"},
+		},
+	} {
+		b, path := newAdministeredBroker(t, command.Level), Path(list, "x")
+		b.header, b.meanwhile = http.Header{"If-None-Match": {"*"}}, []command.Command{c.first}
+		b.wantStatus(http.StatusPreconditionFailed, http.MethodPut, path, c.body)
+		b.header, b.meanwhile = http.Header{"If-Match": {"*"}}, []command.Command{c.second}
+		b.wantStatus(http.StatusPreconditionFailed, http.MethodPut, path, c.body)
+		b.wantStatus(http.StatusOK, http.MethodPut, path, c.body)
+	}
+}
+
+func TestConditionsProposeNothingThatTheLastReleaseCannotRead(t *testing.T) {
+	b := newAdministeredBroker(t, command.Level10)
+	b.wantStatus(http.StatusOK, http.MethodDelete, RemovingAtMost(Path("queues", "s"), 0), nil)
+	b.header = http.Header{"If-None-Match": {"*"}}
+	b.wantStatus(http.StatusCreated, http.MethodPut, Path("policies", "x"), Settings{"max-messages": 3})
+	b.wantStatus(http.StatusPreconditionFailed, http.MethodPut, Path("policies", "x"), Settings{"max-messages": 3})
+	b.wantStatus(http.StatusCreated, http.MethodPut, Path("routes", "x"), RouteSpec{From: "q", To: "r"})
+}
+
+func TestStraySpacesAreRefusedUnlessTheyAreStored(t *testing.T) {
+	b := newAdministeredBroker(t, command.Level)
+	b.must(&command.QueueCreate{Name: "old "}, &command.PolicyPut{Pattern: "old "}, &command.AccessPut{
+		Subject: command.Subject{Name: "shop", Role: true},
+		Access:  command.Access{Grants: []command.Grant{{Pattern: "old ", Perms: command.PermSend}}},
+	})
+	for name, status := range map[string]int{"old ": http.StatusOK, " new": http.StatusBadRequest} {
+		b.wantStatus(status, http.MethodPut, Path("queues", name), nil)
+		b.wantStatus(status, http.MethodPut, Path("policies", name), Settings{"max-messages": 3})
+		b.wantStatus(status, http.MethodPut, Path("roles", "shop"), object{"grants": object{name: []string{"view"}}})
+	}
+}

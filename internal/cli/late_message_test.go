@@ -1,0 +1,50 @@
+package cli
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestRemovalsSpareALateMessage(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, filepath.Join(t.TempDir(), "n1"))
+	o := operator{t, n.admin}
+	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: strings.TrimPrefix(n.admin, "http://")})
+	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodDelete || strings.HasSuffix(r.URL.Path, "/purge") {
+			o.all("msg send late.q m", "msg send late.t m")
+		}
+		node.ServeHTTP(w, r)
+	}))
+	defer front.Close()
+	delayed := operator{t, front.Listener.Addr().String()}
+	o.all("queue create late.q", "topic create late.t", "sub create late.t all")
+	for _, line := range []string{
+		"queue rm late.q", "queue purge late.q", "topic rm late.t", "topic purge late.t", "sub rm late.t all",
+		"sub purge late.t all",
+	} {
+		wantText(t, line, delayed.run(exitFailed, line), "More messages have arrived", "--yes")
+		wantText(t, line, o.run(exitOK, "queue purge late.q --yes")+o.run(exitOK, "topic purge late.t --yes"),
+			"late.q was purged: 1 ", "late.t was purged: 1 ")
+	}
+	wantText(t, "a prune", delayed.apply(exitFailed, "topics: [late.t]", "--prune"), "has risen to 1")
+	wantText(t, "with --yes", delayed.run(exitOK, "queue rm late.q --yes"), "deleted: 2 messages")
+}
+
+func TestSlipsInAnOwnerOrALifetimeAreRefused(t *testing.T) {
+	t.Parallel()
+	o := operator{t, startNode(t, filepath.Join(t.TempDir(), "n1")).admin}
+	o.apply(exitOK, "queues: [a, b]\nusers: {team: {grants: {'#': [manage, send, consume, view]}}}", "")
+	wantText(t, "lifetime", o.run(exitFailed, "token add team t --expires 0"), "must be above 0")
+	asTeam := " --admin-token-file " + writeTemp(t, "token", o.run(exitOK, "token add team t"))
+	for kind, flags := range map[string]string{"schedule": "--cron @daily", "route": "--from a"} {
+		o.all(kind + " add x --to b --owner team " + flags + asTeam)
+		wantText(t, kind, o.run(exitFailed, kind+" set x --owner="+asTeam), "nothing was changed", "manage")
+		o.all(kind + " set x --owner=")
+	}
+}
