@@ -140,24 +140,37 @@ func (a *api) editAccess(r *http.Request, edit func(*command.AccessPut) (notFoun
 		if err := checkPreconditions(r, ShowAccess(&old.value.Access), old.exists); err != nil {
 			return false, err
 		}
-		if s.Role && !old.exists && r.Method == http.MethodPut && strings.Contains(s.Name, ",") {
-			return false, badRequest(fmt.Errorf("role %.300q: a name cannot have a comma, which separates roles", s.Name))
-		}
 		put := &command.AccessPut{Subject: s, Revision: old.value.Revision, Access: old.value.Access}
 		if notFound := edit(put); notFound != nil {
 			return false, withStatus(http.StatusNotFound, notFound)
 		}
-		for _, g := range put.Access.Grants {
-			isStored := slices.ContainsFunc(old.value.Grants, func(x command.Grant) bool { return x.Pattern == g.Pattern })
-			if err := checkNoStraySpace(g.Pattern); err != nil && !isStored {
-				return false, err
-			}
+		if err := checkNewAccess(put, old); err != nil {
+			return false, err
 		}
 		e, err := a.Node.Request(r.Context(), put)
 		if err != nil || e.Refusal == nil || e.Refusal.Condition != command.CondPrecondition {
 			return old.exists, failureOf(e, err, adviseRetry)
 		}
 	}
+}
+
+// checkNewAccess refuses slips in a role's name and in patterns, unless they are stored already.
+func checkNewAccess(put *command.AccessPut, old optional[state.AccessInfo]) error {
+	if s := put.Subject; s.Role && !old.exists && !put.Delete {
+		if strings.Contains(s.Name, ",") {
+			return badRequest(fmt.Errorf("role %.300q: a name cannot have a comma, which separates roles", s.Name))
+		}
+		if err := checkNoStraySpace(s.Name); err != nil {
+			return err
+		}
+	}
+	for _, g := range put.Access.Grants {
+		isStored := func(x command.Grant) bool { return x.Pattern == g.Pattern }
+		if err := checkNoStraySpace(g.Pattern); err != nil && !slices.ContainsFunc(old.value.Grants, isStored) {
+			return err
+		}
+	}
+	return nil
 }
 
 func (a *api) putAccess(w http.ResponseWriter, r *http.Request) error {

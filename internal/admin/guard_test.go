@@ -87,10 +87,14 @@ func TestStraySpacesAreRefusedUnlessTheyAreStored(t *testing.T) {
 	b.must(&command.QueueCreate{Name: "old "}, &command.PolicyPut{Pattern: "old "}, &command.AccessPut{
 		Subject: command.Subject{Name: "shop", Role: true},
 		Access:  command.Access{Grants: []command.Grant{{Pattern: "old ", Perms: command.PermSend}}},
-	})
+	}, &command.AccessPut{Subject: command.Subject{Name: "old ", Role: true}},
+		&command.SubscriptionCreate{Topic: "t", Name: "old ", User: "team", Shared: true})
+	b.wantStatus(http.StatusBadRequest, http.MethodPut, Path("users", "new "), object{"password": nil})
 	for name, status := range map[string]int{"old ": http.StatusOK, " new": http.StatusBadRequest} {
 		b.wantStatus(status, http.MethodPut, Path("queues", name), nil)
 		b.wantStatus(status, http.MethodPut, Path("policies", name), Settings{"max-messages": 3})
 		b.wantStatus(status, http.MethodPut, Path("roles", "shop"), object{"grants": object{name: []string{"view"}}})
+		b.wantStatus(status, http.MethodPut, Path("roles", name), object{})
+		b.wantStatus(status, http.MethodPost, Path("queues", "t", "subscriptions"), NewSubscription{Name: name})
 	}
 }

@@ -121,7 +121,9 @@ func (a *api) send(w http.ResponseWriter, r *http.Request) error {
 		publish.User = callerOf(r).name // a policy may stamp it on the message
 	}
 	e, err := a.Node.Request(r.Context(), publish)
-	if err := failureOf(e, err, adviseCheck); err != nil {
+	if err := failureOf(e, err, adviseCheck); StatusOf(err) == http.StatusNotFound {
+		return withStatus(http.StatusNotFound, cmp.Or(CheckNoPrefix(name), err))
+	} else if err != nil {
 		return err
 	}
 	done := Done{Name: name, Existed: e.Existed, DeadLetter: e.Reason}

@@ -56,6 +56,8 @@ type Totals struct {
 	Bytes           uint64 `json:"bytes"`
 	Consumers       int    `json:"consumers"`
 	Connections     uint64 `json:"connections"`
+	// TemporaryConsumers counts the consumers of temporary addresses, such as a library's queue for answers.
+	TemporaryConsumers int `json:"temporary_consumers"`
 	// DeadLetters counts the messages in queues whose names begin with DLQ.
 	DeadLetters uint64 `json:"dead_letters"`
 	// InDeadLetterTargets counts the messages in the other queues to which policies send dead letters.
@@ -78,6 +80,9 @@ func (a *api) totalsOf(v *state.View) (t Totals) {
 		t.Consumers = t.Consumers + q.Links
 		if q.Topic {
 			t.Topics++
+		}
+		if command.IsTemporary(q.Name) {
+			t.TemporaryConsumers += q.Links
 		}
 		if command.IsTemporary(q.Name) && q.Topic {
 			t.TemporaryTopics++

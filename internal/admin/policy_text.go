@@ -152,11 +152,3 @@ func CheckNoPrefix(name string) error {
 	return fmt.Errorf("%.300q would match no address, because the prefix %s is not part of a name; write %.300q",
 		name, strings.TrimSuffix(name, rest), rest)
 }
-
-// checkNoStraySpace refuses a new name or pattern with white space at an end, which comes from copying.
-func checkNoStraySpace(name string) error {
-	if trimmed := input.Trim(name); trimmed != name {
-		return badRequest(fmt.Errorf("%.300q begins or ends with a space; write %.300q", name, trimmed))
-	}
-	return nil
-}

@@ -143,10 +143,9 @@ func (a *api) createQueue(w http.ResponseWriter, r *http.Request) error {
 	if !known {
 		return badRequest(fmt.Errorf("kind %.60q: want queue or topic", kind))
 	}
-	if slip := checkNoStraySpace(name); slip != nil {
-		if _, err := a.findAddress(r); StatusOf(err) == http.StatusNotFound {
-			return slip
-		}
+	exists := func(v *state.View) bool { _, ok := v.Watch(name, a.now().UnixMilli()); return ok }
+	if err := a.checkNewName(r, name, exists); err != nil {
+		return err
 	}
 	user, err := a.creator(r)
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -48,6 +49,12 @@ func (a *api) createSubscription(w http.ResponseWriter, r *http.Request) error {
 	}
 	if err != nil {
 		return badRequest(err)
+	}
+	if err := a.checkNewName(r, c.Name, func(v *state.View) bool {
+		all := v.SubscriptionsOf(c.Topic, a.now().UnixMilli())
+		return slices.ContainsFunc(all, func(s state.SubscriptionInfo) bool { return s.Name == c.Name })
+	}); err != nil {
+		return err
 	}
 	if c.User, err = a.subscriber(r, body.User); err != nil {
 		return err

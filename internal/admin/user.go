@@ -90,6 +90,11 @@ func usersPage(v *state.View, p state.Page, now int64) (users []User, total int)
 }
 
 func (a *api) putUser(w http.ResponseWriter, r *http.Request) error {
+	typed := r.PathValue("name")
+	exists := func(v *state.View) bool { _, ok := v.User(typed); return ok }
+	if err := a.checkNewName(r, typed, exists); err != nil {
+		return err
+	}
 	inherit := false
 	if err := parameter(r.URL.Query(), "inherit", input.Bool, &inherit); err != nil {
 		return badRequest(err)

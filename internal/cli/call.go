@@ -176,16 +176,11 @@ func destructive(c *cobra.Command) *cobra.Command {
 
 // change sends a request, unless this is a dry run, and prints "SUBJECT was DONE".
 func (c *call) change(method, path, subject, done string) error {
-	return c.changeRemoving(method, path, subject, done, nil)
-}
-
-// changeRemoving is change for a request that may remove messages. said is as for doRemoval.
-func (c *call) changeRemoving(method, path, subject, done string, said *uint64) error {
 	if c.is("dry-run") {
 		return c.printResult(object{"name": c.args[0], "dry_run": true}, "%s would be %s", subject, done)
 	}
 	var answer object
-	if err := c.doRemoval(method, path, said, &answer); err != nil {
+	if err := c.do(method, path, nil, &answer); err != nil {
 		return err
 	}
 	return c.printResult(answer, "%s was %s", subject, done)

@@ -23,7 +23,9 @@ func subCommand() *cobra.Command {
 		destructive(subVerb("purge TOPIC NAME", "Remove a subscription's waiting messages; other subscriptions keep theirs",
 			purgeSub)),
 		subVerb("pause TOPIC NAME", "Stop delivering to a subscription's consumers; it still receives messages",
-			func(c *call, x admin.Subscription) error { return c.changeSub(x, http.MethodPut, "paused", nil, "pause") }),
+			func(c *call, x admin.Subscription) error {
+				return c.changeSub(x, http.MethodPut, "paused", nil, "pause")
+			}),
 		subVerb("resume TOPIC NAME", "Resume delivery, unless the topic is paused",
 			func(c *call, x admin.Subscription) error {
 				return c.changeSub(x, http.MethodDelete, "resumed", nil, "pause")
@@ -71,10 +73,18 @@ func purgeSub(c *call, x admin.Subscription) error {
 	return c.changeSub(x, http.MethodPost, "purged", &waiting, "purge")
 }
 
-// changeSub makes a request about a subscription. said is as for doRemoval.
+// changeSub makes a request about a subscription. said is as for doRemoval, and nil if it removes no message.
 func (c *call) changeSub(x admin.Subscription, method, done string, said *uint64, part ...string) error {
 	path := admin.Path(append([]string{"queues", x.Topic, "subscriptions", x.ID}, part...)...)
-	return c.changeRemoving(method, path, fmt.Sprintf("subscription %q with %d messages", x.Name, x.Depth), done, said)
+	const subject = "subscription %q with %d messages"
+	if said == nil || c.is("dry-run") {
+		return c.change(method, path, fmt.Sprintf(subject, x.Name, x.Depth), done)
+	}
+	var answer admin.Done
+	if err := c.doRemoval(method, path, said, &answer); err != nil {
+		return err
+	}
+	return c.printResult(answer, subject+" was %s", x.Name, answer.Removed, done)
 }
 
 func createSubCommand() *cobra.Command {

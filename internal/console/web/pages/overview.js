@@ -47,7 +47,10 @@ function totals({ totals: t, nodes, health }) {
       label: "Queues", value: number(t.queues - t.temporary_queues), href: href(["queues"]),
       note: `and ${count(t.topics - t.temporary_topics, "topic")}`,
     },
-    { label: "Connections", value: number(t.connections), note: count(t.consumers, "consumer"), href: "#/connections" },
+    {
+      label: "Connections", value: number(t.connections), href: "#/connections",
+      note: count(t.consumers - t.temporary_consumers, "consumer"),
+    },
     {
       label: "Prepared", value: number(t.prepared), note: `${number(t.in_doubt)} in doubt`,
       href: href(["transactions", "prepared"]), tone: t.in_doubt ? "warning" : undefined,

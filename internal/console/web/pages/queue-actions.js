@@ -3,6 +3,7 @@
 import { change, request } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { count, number } from "../lib/format.js";
+import { originOf } from "../lib/history.js";
 import { go, href } from "../lib/route.js";
 import { lacks } from "../lib/session.js";
 import { ask } from "../ui/dialog.js";
@@ -24,7 +25,7 @@ function askPause(q) {
 }
 
 /** @param {API.Queue} q */
-const howFinal = (q) => (q.message_history ? "(its history keeps copies)" : "for good");
+const howFinal = (q) => (q.message_history && !originOf(q.name) ? "(its history keeps copies)" : "for good");
 
 /**
  * Asks again if there is more to destroy than a dialog has said.

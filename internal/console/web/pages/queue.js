@@ -57,7 +57,10 @@ function figures(q, reads) {
   return stats([
     { label: "Messages", value: number(q.depth), note: bytes(q.bytes) },
     { label: "In flight", value: number(q.in_flight), note: "not yet settled" },
-    { label: "Delayed", value: number(q.delayed), note: "due later" },
+    {
+      label: "Delayed", value: number(q.delayed - (q.on_hold ?? 0)),
+      note: q.on_hold ? `besides ${number(q.on_hold)} on hold` : "due later",
+    },
     { label: "Oldest", value: q.age_s ? duration(q.age_s) : "–", note: "due, not yet consumed" },
     {
       label: "Consumers", value: number(q.consumers),
