@@ -66,7 +66,13 @@ func runJUnit(t *testing.T, class string, options ...string) {
 	want(t, "clusters that have left data", len(must(filepath.Glob(temporary+"/oncemq-*"))), 0)
 }
 
-func runDatabaseTest(t *testing.T, db database, options ...string) {
+func runDatabaseTest(t *testing.T, kind string, options ...string) {
+	var db database
+	if kind == "pgx" {
+		_, db = ownPostgres(t) // a transaction takes fewer locks while other tests fill the server's lock table
+	} else {
+		db = newDatabase(t, kind)
+	}
 	options = append(options, "-Ddatabase="+db.forJava(), "-Dtestdata=../../../testdata")
 	runJUnit(t, "io.github.oncemq.jms.DatabaseTest", options...)
 }
@@ -76,7 +82,7 @@ var javaDatabases = []string{"pgx", "mysql", "mysql8"}
 func TestJavaInboxAndOutboxPassTheirOwnTests(t *testing.T) {
 	t.Parallel()
 	for _, kind := range testkit.ByForm(javaDatabases[:1], javaDatabases) {
-		t.Run(kind, func(t *testing.T) { runDatabaseTest(t, newDatabase(t, kind)) })
+		t.Run(kind, func(t *testing.T) { runDatabaseTest(t, kind) })
 	}
 }
 
@@ -90,7 +96,7 @@ func TestJavaInboxAndOutboxWorkWithJavax(t *testing.T) {
 	file := dir + "/DatabaseTest.java"
 	check(os.WriteFile(file, []byte(strings.ReplaceAll(source, "jakarta.", "javax.")), 0o600))
 	runJava(t, exec.Command("javac", "-J-XX:TieredStopAtLevel=1", "-encoding", "UTF-8", "-cp", classpath, "-d", dir, file))
-	runDatabaseTest(t, newDatabase(t, "pgx"), "-cp", classpath)
+	runDatabaseTest(t, "pgx", "-cp", classpath)
 }
 
 func TestJUnitExtensionKillsAndRestartsThreeNodes(t *testing.T) {
