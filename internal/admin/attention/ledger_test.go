@@ -162,7 +162,7 @@ func (l *ledger) judgeStop(at moment) verdict {
 	if n := len(l.finished); n > 0 && at.now-l.finished[n-1] < l.patience() {
 		return verdict{forbids: l.finished[n-1] > at.restarted}
 	}
-	v := verdict{forbids: true}
+	var v verdict
 	failing, busy := map[string]bool{}, map[string]bool{}
 	for _, e := range l.open {
 		if (l.serial || (l.retryFor && l.workers > 0)) && e.group != "" {
@@ -170,12 +170,18 @@ func (l *ledger) judgeStop(at moment) verdict {
 			busy[e.group] = busy[e.group] || (l.serial && e.holder != nil)
 		}
 	}
-	overdueFailures := 0
+	overdue, overdueFailures := 0, 0
 	for _, e := range l.open {
+		if l.isOverdue(e, at) {
+			overdue++
+		}
 		if e.failed && l.isOverdue(e, at) {
 			overdueFailures++
 		}
 	}
+	// Without a worker, a failure is not why work waits. And the list looks at the groups of only so many messages.
+	const examined = 256
+	v.forbids = overdue == 0 || (l.workers > 0 && overdue <= examined)
 	if overdueFailures > 1 {
 		return verdict{demands: at.now-at.restarted >= l.patience()}
 	}
