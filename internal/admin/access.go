@@ -144,7 +144,7 @@ func (a *api) editAccess(r *http.Request, edit func(*command.AccessPut) (notFoun
 		if notFound := edit(put); notFound != nil {
 			return false, withStatus(http.StatusNotFound, notFound)
 		}
-		if err := checkNewAccess(put, old); err != nil {
+		if err := a.checkNewAccess(r, put, old); err != nil {
 			return false, err
 		}
 		e, err := a.Node.Request(r.Context(), put)
@@ -155,18 +155,18 @@ func (a *api) editAccess(r *http.Request, edit func(*command.AccessPut) (notFoun
 }
 
 // checkNewAccess refuses slips in a role's name and in patterns, unless they are stored already.
-func checkNewAccess(put *command.AccessPut, old optional[state.AccessInfo]) error {
+func (a *api) checkNewAccess(r *http.Request, put *command.AccessPut, old optional[state.AccessInfo]) error {
 	if s := put.Subject; s.Role && !old.exists && !put.Delete {
 		if strings.Contains(s.Name, ",") {
 			return badRequest(fmt.Errorf("role %.300q: a name cannot have a comma, which separates roles", s.Name))
 		}
-		if err := checkNoStraySpace(s.Name); err != nil {
+		if err := a.checkNewName(r, s.Name, func(*state.View) bool { return false }); err != nil {
 			return err
 		}
 	}
 	for _, g := range put.Access.Grants {
-		isStored := func(x command.Grant) bool { return x.Pattern == g.Pattern }
-		if err := checkNoStraySpace(g.Pattern); err != nil && !slices.ContainsFunc(old.value.Grants, isStored) {
+		isStored := slices.ContainsFunc(old.value.Grants, func(x command.Grant) bool { return x.Pattern == g.Pattern })
+		if err := a.checkNewPattern(r, g.Pattern, isStored); err != nil {
 			return err
 		}
 	}

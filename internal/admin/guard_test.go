@@ -89,6 +89,8 @@ func TestStraySpacesAreRefusedUnlessTheyAreStored(t *testing.T) {
 		Access:  command.Access{Grants: []command.Grant{{Pattern: "old ", Perms: command.PermSend}}},
 	}, &command.AccessPut{Subject: command.Subject{Name: "old ", Role: true}},
 		&command.SubscriptionCreate{Topic: "t", Name: "old ", User: "team", Shared: true})
+	b.must(&command.QueueCreate{Name: "a client's "})
+	b.wantStatus(http.StatusCreated, http.MethodPut, Path("policies", "a client's "), Settings{"max-messages": 3})
 	b.wantStatus(http.StatusBadRequest, http.MethodPut, Path("users", "new "), object{"password": nil})
 	for name, status := range map[string]int{"old ": http.StatusOK, " new": http.StatusBadRequest} {
 		b.wantStatus(status, http.MethodPut, Path("queues", name), nil)

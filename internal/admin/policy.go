@@ -227,7 +227,7 @@ func (a *api) putPolicy(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	isStored := slices.ContainsFunc(stored, func(p state.PolicyInfo) bool { return p.Pattern == pattern })
-	if err := checkNoStraySpace(pattern); err != nil && !isStored {
+	if err := a.checkNewPattern(r, pattern, isStored); err != nil {
 		return err
 	}
 	put := &command.PolicyPut{Pattern: pattern, Values: values}

@@ -143,8 +143,7 @@ func (a *api) createQueue(w http.ResponseWriter, r *http.Request) error {
 	if !known {
 		return badRequest(fmt.Errorf("kind %.60q: want queue or topic", kind))
 	}
-	exists := func(v *state.View) bool { _, ok := v.Watch(name, a.now().UnixMilli()); return ok }
-	if err := a.checkNewName(r, name, exists); err != nil {
+	if err := a.checkNewPattern(r, name, false); err != nil {
 		return err
 	}
 	user, err := a.creator(r)

@@ -8,22 +8,23 @@ import (
 	"github.com/oncemq/oncemq/internal/input"
 )
 
-// checkNoStraySpace refuses a new name or pattern with white space at an end, which comes from copying.
-func checkNoStraySpace(name string) error {
-	if trimmed := input.Trim(name); trimmed != name {
-		return badRequest(fmt.Errorf("%.300q begins or ends with a space; write %.300q", name, trimmed))
-	}
-	return nil
-}
-
-// checkNewName is checkNoStraySpace for a name that may be stored already.
-func (a *api) checkNewName(r *http.Request, name string, exists func(*state.View) bool) error {
-	slip := checkNoStraySpace(name)
-	if slip == nil {
+// checkNewName refuses a name or pattern with white space at an end, which comes from copying, unless isKnown reports
+// that the state has it already.
+func (a *api) checkNewName(r *http.Request, name string, isKnown func(*state.View) bool) error {
+	trimmed := input.Trim(name)
+	if trimmed == name {
 		return nil
 	}
-	if isStored, err := read(a, r, exists); isStored || err != nil {
+	if known, err := read(a, r, isKnown); known || err != nil {
 		return err
 	}
-	return slip
+	return badRequest(fmt.Errorf("%.300q begins or ends with a space; write %.300q", name, trimmed))
+}
+
+// checkNewPattern is checkNewName for an address, or for a pattern that may be the name of one.
+func (a *api) checkNewPattern(r *http.Request, pattern string, isStored bool) error {
+	return a.checkNewName(r, pattern, func(v *state.View) bool {
+		_, exists := v.Watch(pattern, a.now().UnixMilli())
+		return exists || isStored
+	})
 }

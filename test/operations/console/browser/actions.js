@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { api, confirm, eventually, fill, fixture, longOnly, open, press, see, shell } from "./harness.js";
+import { client } from "./twins.js";
 
 /** @import { Page } from "playwright-core" */
 
@@ -101,7 +102,8 @@ function queueTests(page) {
 /** @param {Page} page */
 function detailTests(page) {
   it("shows the space at the end of a name, and sets that queue's policy from its page", longOnly, async () => {
-    await api("queues/padded%20", { method: "PUT" });
+    await client("listen", "padded%20");
+    await client("leave");
     await open(page, "queues?search=padded");
     await page.click("tbody a:text-is('padded␣')");
     await see(page, "padded␣", "h1");

@@ -347,5 +347,5 @@ export const views = [
   ["check", "users/check?user=shop&permission=view&address=orders.eu", "Yes."],
   ["events", "events?search=session", "console login"],
   ["definitions", "definitions", "Nothing compared yet"],
-  ["missing", "queues/misspelt", "There is no queue"],
+  ["missing", "queues/misspelt", "No such queue or topic"],
 ];

@@ -75,7 +75,8 @@ function messageTwins() {
       return [m?.id, m?.properties, m?.delayed, headers, [created, expires, due].map(Boolean), body_type, body];
     },
   };
-  const extras = { properties: "region = EU\nn=2", duplicate: "d", ttl: "2h", delay: "1h" };
+  const ids = { id: "x", duplicate: "d" }; // the form's defaults are random
+  const extras = { ...ids, properties: "region = EU\nn=2", ttl: "2h", delay: "1h" };
   return [
     { ...one, name: "remove a message without an ID", button: ["Remove"], result: /"abd",""/ },
     { ...one, name: "move a message without an ID", button: ["Move"], values, result: /"abd","c"/ },
@@ -89,11 +90,11 @@ function messageTwins() {
     { ...dead, name: "correct a dead letter", view: "queues/DLQ.twin.q/messages/2", button: ["Correct and retry"],
       values: { body: "B" }, result: /"B","","acd"/ },
     { ...dead, name: "purge dead letters", button: ["Purge"], result: /"","",""/ },
-    { ...send, name: "send a long text", values: { ...extras, id: "x", body: "it's long\n".repeat(100) } },
-    { ...send, name: "send a request", values: { id: "x", correlation: "c-1", reply: "twin.to", priority: "4" },
+    { ...send, name: "send a long text", values: { ...extras, body: "it's long\n".repeat(100) } },
+    { ...send, name: "send a request", values: { ...ids, correlation: "c-1", reply: "twin.to", priority: "4" },
       result: /"correlation-id":"c-1".*"priority":"4","reply-to":"twin.to"/ },
-    { ...send, name: "send in a group", values: { id: "x", group: "acme" }, result: /"group-id":"acme"/ },
-    { ...send, name: "send an empty text", values: { id: "x" }, result: /"text"/ },
+    { ...send, name: "send in a group", values: { ...ids, group: "acme" }, result: /"group-id":"acme"/ },
+    { ...send, name: "send an empty text", values: ids, result: /"text"/ },
   ];
 }
 
