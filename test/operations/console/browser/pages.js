@@ -10,7 +10,7 @@ export function pageTests(page) {
     for (const [name, view, text] of views) {
       await open(page, view);
       await see(page, text, "main");
-      assert.equal(await page.locator(".failure:visible").count(), name === "missing" ? 1 : 0, name);
+      assert.equal(await page.locator(".failure:visible").count(), 0, name);
       if (long) await checkAccessibility(page, "dark");
       if (long) await checkAccessibility(page, "light");
     }
