@@ -41,6 +41,16 @@ func (a *api) allowanceOf(r *http.Request) (command.Allowance, error) {
 	return command.AtMost(messages), nil
 }
 
+// takeOnlyNew reports whether a request has If-None-Match: *, and removes that. It is for commands that check this
+// themselves, and whose refusal names the cure.
+func takeOnlyNew(r *http.Request) bool {
+	if r.Header.Get("If-None-Match") != "*" {
+		return false
+	}
+	r.Header.Del("If-None-Match")
+	return true
+}
+
 // definition is a stored policy, route or schedule. shown is the value of its ETag.
 type definition struct {
 	shown       any

@@ -187,7 +187,7 @@ func (a *api) putRoute(w http.ResponseWriter, r *http.Request) error {
 	if err = cmp.Or(err, invalid); err != nil {
 		return badRequest(err)
 	}
-	put.OnlyNew = r.Header.Get("If-None-Match") == "*"
+	put.OnlyNew = takeOnlyNew(r)
 	put.Replaces = r.URL.Query().Get("replaces")
 	if err := a.authorizeRoute(r, put); err != nil {
 		return err

@@ -210,7 +210,7 @@ func (a *api) putSchedule(w http.ResponseWriter, r *http.Request) error {
 	if err := a.authorizeSchedule(r, put); err != nil {
 		return err
 	}
-	put.OnlyNew = r.Header.Get("If-None-Match") == "*"
+	put.OnlyNew = takeOnlyNew(r)
 	e, err := a.changeIfMatch(r, put, &put.Expects, func(v *state.View) (definition, bool) {
 		s, ok := v.Schedule(put.Schedule.Name)
 		return definition{ShowSchedule(&s.Schedule), s.Fingerprint()}, ok && callerOf(r).canView(s.To)

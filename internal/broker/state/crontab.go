@@ -351,3 +351,10 @@ func (m *loader) scheduleStatus(k, v *varint.Reader) error {
 	m.crontab.list(j)
 	return nil
 }
+
+func (ct *crontab) fingerprint(name string) command.Fingerprint {
+	if j := ct.byName[name]; j != nil {
+		return j.Fingerprint()
+	}
+	return command.Undefined
+}

@@ -17,24 +17,3 @@ func checkFingerprint(expected, stored command.Fingerprint) *command.Refusal {
 	}
 	return refusal(command.CondChanged, "it has changed since you read it, and nothing was done: read it again")
 }
-
-func (pt *policyTable) fingerprint(pattern string) command.Fingerprint {
-	if at, found := pt.findPolicy(pattern); found {
-		return command.PolicyFingerprint(pt.list[at].values)
-	}
-	return command.Undefined
-}
-
-func (rt *routeTable) fingerprint(name string) command.Fingerprint {
-	if r := rt.find(name); r != nil {
-		return r.Fingerprint()
-	}
-	return command.Undefined
-}
-
-func (ct *crontab) fingerprint(name string) command.Fingerprint {
-	if j := ct.byName[name]; j != nil {
-		return j.Fingerprint()
-	}
-	return command.Undefined
-}

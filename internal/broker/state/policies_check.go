@@ -93,3 +93,10 @@ func (pt *policyTable) checkTargets(values []command.PolicyValue) *command.Refus
 	}
 	return nil
 }
+
+func (pt *policyTable) fingerprint(pattern string) command.Fingerprint {
+	if at, found := pt.findPolicy(pattern); found {
+		return command.PolicyFingerprint(pt.list[at].values)
+	}
+	return command.Undefined
+}

@@ -232,3 +232,10 @@ func (m *loader) route(v *varint.Reader) error {
 	m.routes.define(stored, f).stored = true
 	return nil
 }
+
+func (rt *routeTable) fingerprint(name string) command.Fingerprint {
+	if r := rt.find(name); r != nil {
+		return r.Fingerprint()
+	}
+	return command.Undefined
+}
