@@ -169,7 +169,7 @@ test-packaging: dist-host setup-debian-utilities
 	cd test && $(WITH) ONCEMQ_DIST="$(CURDIR)/dist" $(GO) test -count=1 -run TestPackaging ./release/compat
 	cd test && ONCEMQ_DEB="$$(realpath ../dist/*.deb)" $(GO) test -count=1 -run TestDebianPackage ./release/install
 
-# What a release records for later ones. docs/internals/releasing.md says when.
+# What a release records for later ones. packaging/releasing.md says when.
 
 LOGS = testdata/logs/$(or $(VERSION),$(error set VERSION, as in VERSION=v0.11.0))
 

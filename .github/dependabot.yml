@@ -17,7 +17,7 @@ updates:
       - dependency-name: go.opentelemetry.io/*
       - dependency-name: github.com/pires/go-proxyproto
         versions: [">=0.16.0"] # these need a later Go than 1.26.0
-      # docs/internals/releasing.md lists what to check for these.
+      # CONTRIBUTING.md lists what to check for these.
       - dependency-name: github.com/cockroachdb/pebble/*
         update-types: [version-update:semver-major, version-update:semver-minor]
       - dependency-name: go.etcd.io/raft/*

@@ -1,4 +1,4 @@
-# Publishes a release. docs/internals/releasing.md lists what the repository's owner must set up first.
+# Publishes a release. packaging/releasing.md lists what the repository's owner must set up first.
 name: Release
 
 on:

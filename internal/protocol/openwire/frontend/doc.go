@@ -1,6 +1,6 @@
 // Package frontend adapts OpenWire, the protocol of ActiveMQ Classic's clients, to package gateway.
 //
-// Three habits of those clients shape it. docs/internals/openwire.md explains each.
+// Three habits of those clients shape it. internal/protocol/openwire/README.md explains each.
 //
 //   - After a failover, a client reports every unanswered commit as rolled back. So the answers are repeated before the
 //     greeting, for a token that the client has got as part of the nodes' addresses (token.go, failover.go).
