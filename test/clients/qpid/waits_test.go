@@ -46,7 +46,7 @@ func TestOperatorCanStillLimitAHandler(t *testing.T) {
 	}
 }
 
-// TestEachWaitInAnOutageCanBeLimited uses the options that docs/clients/jms.md gives.
+// TestEachWaitInAnOutageCanBeLimited uses the options that docs/reference/clients.md gives.
 func TestEachWaitInAnOutageCanBeLimited(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()

@@ -66,9 +66,9 @@ func Parse(path, text string) Page {
 // details are the pages of the reference whose commands and code are tested like those of the guides.
 var details = []string{
 	"activemq", "artemis", "bridges", "clients", "command-line", "database-failover", "databases",
-	"delivery", "demo", "forwarding", "identity", "inbox-outbox", "logins", "message-states",
-	"openmq", "other-brokers-metrics", "permissions", "policies", "selectors", "slow-clients", "stomp",
-	"subscriptions", "transactions",
+	"definitions", "delivery", "demo", "forwarding", "frameworks", "history", "identity", "inbox-outbox",
+	"joining", "logins", "message-states", "monitoring", "openmq", "other-brokers-metrics", "permissions",
+	"policies", "selectors", "slow-clients", "stomp", "subscriptions", "transactions",
 }
 
 // Guides reads the pages that are written for users: the READMEs, the guides, and the pages of the reference that

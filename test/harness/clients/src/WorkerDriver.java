@@ -127,7 +127,7 @@ public final class WorkerDriver {
         return Clients.factory(nodes, Clients.failover(options.split("[ ,]")));
     }
 
-    /** Returns the URI options that docs/clients/jms.md gives for the settings. */
+    /** Returns the URI options that docs/reference/clients.md gives for the settings. */
     private String layerOptions(String silence) {
         List<String> options = new ArrayList<>();
         options.add("jms.prefetchPolicy.all=" + settings.getOrDefault("prefetch", "1000"));
