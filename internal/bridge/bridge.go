@@ -4,7 +4,7 @@
 //
 // A [Bridge] works in runs. A run connects to both ends, claims them, and moves messages until anything fails. The next
 // run relies on nothing but what the two ends have stored, so it may be on another node.
-// docs/internals/bridges.md explains why no message is lost or repeated.
+// internal/bridge/README.md explains why no message is lost or repeated.
 package bridge
 
 import (

@@ -9,7 +9,7 @@ import (
 )
 
 // This file has what a bridge needs besides the usual sessions: sessions that any AMQP 1.0 broker accepts, control
-// over a link's Attach and credit, and the numbers of docs/internals/bridges.md.
+// over a link's Attach and credit, and the numbers of internal/bridge/README.md.
 
 // OpenPlainSession starts a session that leaves no record in the broker, and so works with any AMQP 1.0 broker. It has
 // no transactions, and fails with the connection. Its receivers get no credit until SetWindow is called.

@@ -1,6 +1,6 @@
 package command
 
-// A bridge moves messages from a source to a target; docs/internals/bridges.md explains the protocol. Everything in
+// A bridge moves messages from a source to a target; internal/bridge/README.md explains the protocol. Everything in
 // this file needs feature level 4, and EffectQueue answers its commands.
 
 // BridgePrincipal is the user as which a bridge connects to its own cluster. Nobody can log in under this name,

@@ -12,7 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
-// A bridge moves messages from a source to a target (docs/internals/bridges.md). The cluster that runs it stores its
+// A bridge moves messages from a source to a target (internal/bridge/README.md). The cluster that runs it stores its
 // configuration. Each cluster that has one of its ends stores a claim, which nothing expires or evicts. A run is one
 // attempt to connect both ends. A timeline is the period between two restores or forced recoveries.
 

@@ -8,7 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// This file lets a run of a bridge claim an end (docs/internals/bridges.md). A run claims the target first, which
+// This file lets a run of a bridge claim an end (internal/bridge/README.md). A run claims the target first, which
 // fences earlier runs, and learns the number of the last message that has crossed. It then claims the source with that
 // number. The source's link numbers its deliveries, and keeps them when it ends, so the number decides each of them.
 

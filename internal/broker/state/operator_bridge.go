@@ -7,7 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// This file creates, changes and deletes this cluster's bridges (docs/internals/bridges.md).
+// This file creates, changes and deletes this cluster's bridges (internal/bridge/README.md).
 
 // maxBridgeError limits the stored text of a bridge's latest error, in bytes.
 const maxBridgeError = 1024

@@ -213,7 +213,7 @@ func (p *player) apply(what byte, index uint64, body []byte, want uint64) (err e
 	}
 	if p.m.Digest() != want {
 		return fmt.Errorf("the digest is %016x, recorded was %016x: at feature level %d this entry now changes the state "+
-			"differently. Gate the change on the open level (docs/internals/feature-levels.md)", p.m.Digest(), want,
+			"differently. Gate the change on the open level (internal/broker/feature-levels.md)", p.m.Digest(), want,
 			p.m.cluster.level.number)
 	}
 	for _, e := range effects {
