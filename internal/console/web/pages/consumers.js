@@ -67,7 +67,7 @@ function askChange(s, verb) {
       if (!loss) return undefined;
       const query = { where: [`topic=${s.topic}`, `id=${s.id}`] };
       const [now = s] = (await request("GET", ["subscriptions"], { query })).data.subscriptions;
-      return questionIfMore(verb, [removed(s), removed(now), "message"]);
+      return questionIfMore(verb, removed(s), removed(now));
     },
     command: () => command(`sub ${word}`, [s.topic, s.name || "-"], { id: s.id }),
     run: async (_, takesAll) => {

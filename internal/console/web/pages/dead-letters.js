@@ -15,7 +15,7 @@ import { badge, button, card, empty, heading, muted, name, notice, padded } from
 import { figure, table } from "../ui/table.js";
 import { terminal } from "../ui/terminal.js";
 import { toast } from "../ui/toast.js";
-import { askPurge } from "./queue-actions.js";
+import { askPurge, questionIfTargetChanged } from "./queue-actions.js";
 
 /** Grouping reads every message that it counts, so it stops here to keep the page quick. */
 const counted = 10_000;
@@ -39,13 +39,17 @@ const sum = (groups) => groups.reduce((total, g) => total + g.messages, 0);
 async function askRetry({ name: queue, depth }, { groups, end }, group) {
   const chosen = group ? [group] : groups.filter((g) => g.reason !== usedId);
   const uncounted = sum(groups) >= counted ? Math.max(0, depth - sum(groups)) : 0;
-  const warnings = group?.reason === usedId ? [doubling] : await Promise.all([...new Set(chosen.map((g) => g.from))]
-    .filter(Boolean).map((from) => targetWarning(from, sum(chosen.filter((g) => g.from === from)) + uncounted)));
+  const sources = group?.reason === usedId ? [] : [...new Set(chosen.map((g) => g.from))].filter(Boolean);
+  const targets = await Promise.all(sources.map(async (target) => {
+    const messages = sum(chosen.filter((g) => g.from === target)) + uncounted;
+    return { target, messages, warning: await targetWarning(target, messages) };
+  }));
   const description = group?.description;
   const limit = sum(chosen) + uncounted;
   ask({
     title: `Retry ${count(group ? group.messages : limit, "dead letter")}`, label: "Retry",
-    loss: warnings.filter(Boolean).join("\n"),
+    loss: group?.reason === usedId ? doubling : targets.map((t) => t.warning).filter(Boolean).join("\n"),
+    check: () => Promise.all(targets.map((said) => questionIfTargetChanged("Retry", said))),
     about: [`Each moves back to ${group?.from ?? "where it came from"}, and its failure count restarts at 0.`,
       group && uncounted > 0 && ` So do those with this cause among the ${number(uncounted)} that are not counted.`,
       !group && ` Those with the reason ${usedId} stay, because they may be repeats.`],

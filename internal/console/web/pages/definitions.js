@@ -6,7 +6,7 @@ import { h, patch } from "../lib/dom.js";
 import { count, number, sentence } from "../lib/format.js";
 import { region, reload } from "../lib/live.js";
 import { lacks, me } from "../lib/session.js";
-import { ask } from "../ui/dialog.js";
+import { anyMessages, ask } from "../ui/dialog.js";
 import { form, Question } from "../ui/form.js";
 import { badge, button, card, columns, empty, heading, muted, name, notice, padded } from "../ui/parts.js";
 import { questionIfWorse, riskText } from "./policies.js";
@@ -52,43 +52,45 @@ async function remainder(want, plan) {
   return now.changes.every((c) => shown.has(keyOf(c))) ? now : plan;
 }
 
+/** @param {API.Plan} plan */
+const removalsOf = (plan) => plan.changes.filter((c) => c.action === "remove" || c.in_use)
+  .map((c) => `${c.kind} ${c.name}${c.in_use && `, with ${c.in_use}`}`);
+
+/** @param {string[]} items */
+const listed = (items) => items.slice(0, 10).join("\n") + (items.length > 10 ? `\nand ${items.length - 10} more` : "");
+
 /**
  * @param {{text: string, prune: boolean}} want
  * @param {API.Plan} plan
  * @param {HTMLElement} result
  */
 function askApply(want, plan, result) {
-  const removed = plan.changes.filter((c) => c.action === "remove" || c.in_use);
-  const named = removed.slice(0, 10).map((c) => `\n${c.kind} ${c.name}${c.in_use && `, with ${c.in_use}`}`).join("");
-  const removal = `This deletes for good:${named}${removed.length > 10 ? `\nand ${removed.length - 10} more` : ""}`;
-  const force = removed.some((c) => c.in_use);
-  let tried = false;
+  const said = removalsOf(plan);
+  const removal = said.length > 0 && `This deletes for good:\n${listed(said)}`;
+  const force = plan.changes.some((c) => c.in_use);
+  let rest = plan;
   ask({
     title: `Apply ${count(plan.changes.length, "change")}`, label: "Apply",
     about: "The changes are applied one by one. A new user has no password until you set one. The command needs the " +
       `text as ${file}, which Download saves.`,
-    loss: [removed.length > 0 && removal, riskText(plan.risk), ...plan.warnings?.map(sentence) ?? []]
-      .filter(Boolean).join("\n"),
+    loss: [removal, riskText(plan.risk), ...plan.warnings?.map(sentence) ?? []].filter(Boolean).join("\n"),
     check: async () => {
-      /** @type {API.Plan} */
-      const now = await change("POST", ["definitions", "diff"], { body: want });
-      const [said, there] = [plan, now].map((p) => p.changes.map((c) => c.in_use).filter(Boolean).join("; "));
-      const worse = questionIfWorse(plan.risk, now.risk, "Apply");
-      if (now.messages <= plan.messages && (now.id !== plan.id || said === there)) return worse;
-      return new Question(`What this deletes has changed, and is now: ${there}. ${worse?.text ?? ""}`,
-        "Apply and delete whatever is there");
+      rest = await remainder(want, plan);
+      const now = removalsOf(rest);
+      const changed = now.filter((item) => !said.includes(item));
+      const text = `What this deletes has changed, and is now:\n${listed([...new Set([...changed, ...now])])}`;
+      return [changed.length > 0 ? new Question(text, "Apply and delete whatever is there", anyMessages) : undefined,
+        questionIfWorse(plan.risk, rest.risk, "Apply")];
     },
     command: () => command("def apply", [file], { prune: want.prune, force }),
     run: async (_, takesAll) => {
-      let rest = tried ? await remainder(want, plan) : plan;
-      tried = true;
       while (rest.changes.length > 0) {
-        const limit = takesAll ? {} : { max_removed: Math.min(plan.messages, rest.messages) };
+        const limit = takesAll ? {} : { max_removed: rest.messages };
         rest = await change("POST", ["definitions", "apply"], { body: { ...want, ...limit, force, plan: rest.id } });
       }
       sessionStorage.removeItem(draftKey());
       patch(result, empty("The text was applied", undefined, "ok"));
-      return `Applied ${count(plan.changes.length, "change")}.`;
+      return "The definitions were applied.";
     },
   });
 }

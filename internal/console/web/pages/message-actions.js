@@ -35,6 +35,7 @@ function askMove({ queue, incarnation, messages }, verb) {
     command: ({ to }) =>
       command(`msg ${word}`, verb === "Remove" ? [queue] : [queue, to || "TO"], { position, incarnation }),
     check: async ({ to }) => {
+      if (to === queue) throw new Error("choose another queue, because this one is the source");
       const warning = to && await targetWarning(to, messages.length);
       return warning ? new Question(warning, `${verb} anyway`) : undefined;
     },

@@ -56,7 +56,8 @@ export function riskText({ messages, addresses }) {
 
 /** @type {(said: API.Risk, now: API.Risk, verb: string) => Question | undefined} */
 export const questionIfWorse = (said, now, verb) =>
-  (now.messages > said.messages ? new Question(riskText(now), `${verb} and drop whatever is there`) : undefined);
+  (now.messages > said.messages
+    ? new Question(riskText(now), `${verb} and drop whatever is there`, "drop") : undefined);
 
 /**
  * @param {string} pattern
@@ -72,6 +73,8 @@ async function askEdit(pattern) {
     name: "pattern", label: "Pattern", required: true, placeholder: "orders.#",
     hint: "* matches one word of a name, and # any number of words.",
   };
+  /** @type {API.Risk} */
+  let said;
   ask({
     title: pattern ? `${old ? "Edit" : "Add"} policy ${pattern}` : "Add a policy", label: "Save",
     command: (v) => command("policy set", [pattern ?? (v.pattern || "PATTERN"), ...lines(v.settings)], { new: !old }),
@@ -81,12 +84,12 @@ async function askEdit(pattern) {
       value: old && entriesOf(old.data).map((entry) => entry.join("=")).join("\n"),
     }],
     after: h("details", {}, h("summary", {}, "All settings"), facts(known.map((s) => [s.name, s.description]))),
-    check: async (v) => {
+    check: async (v, accepted) => {
       if (!old && await unless(request("GET", ["policies", pattern ?? v.pattern]), 403, 404)) throw taken();
-      const measure = async () => (await preview(pattern ?? v.pattern, lines(v.settings))).risk;
-      const risk = await measure();
-      const recheck = async () => questionIfWorse(risk, await measure(), "Save");
-      return risk.messages > 0 ? new Question(riskText(risk), "Save and drop", recheck) : undefined;
+      const { risk } = await preview(pattern ?? v.pattern, lines(v.settings));
+      if (accepted.length > 0) return questionIfWorse(said, risk, "Save");
+      said = risk;
+      return risk.messages > 0 ? new Question(riskText(risk), "Save and drop") : undefined;
     },
     run: async (v) => {
       const { settings } = await preview(pattern ?? v.pattern, lines(v.settings));

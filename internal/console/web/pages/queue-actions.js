@@ -6,7 +6,8 @@ import { count, number } from "../lib/format.js";
 import { originOf } from "../lib/history.js";
 import { go, href } from "../lib/route.js";
 import { lacks } from "../lib/session.js";
-import { ask } from "../ui/dialog.js";
+import { targetWarning } from "../lib/target.js";
+import { anyMessages, ask } from "../ui/dialog.js";
 import { Question } from "../ui/form.js";
 import { button } from "../ui/parts.js";
 
@@ -30,13 +31,25 @@ const howFinal = (q) => (q.message_history && !originOf(q.name) ? "(its history 
 /**
  * Asks again if there is more to destroy than a dialog has said.
  * @param {string} verb
- * @param {...[said: number, now: number, noun: string]} counts
+ * @param {number} said
+ * @param {number} now
+ * @param {string} [noun] of what is counted
  */
-export function questionIfMore(verb, ...counts) {
-  const grown = counts.filter(([said, now]) => now > said)
-    .map(([said, now, noun]) => `${count(now, noun)} now, and not ${number(said)}`);
-  return grown.length === 0 ? undefined
-    : new Question(`Nothing was deleted, because it has ${grown.join("; ")}.`, `${verb} whatever is there`);
+export function questionIfMore(verb, said, now, noun = "message") {
+  if (now <= said) return undefined;
+  const text = `Nothing was deleted, because it has ${count(now, noun)} now, and not ${number(said)}.`;
+  return noun === "message" ? new Question(text, `${verb} whatever is there`, anyMessages)
+    : new Question(text, `${verb} with all ${noun}s`, noun);
+}
+
+/**
+ * Asks again if a target's warning is no longer the one that a dialog has shown.
+ * @param {string} verb
+ * @param {{target: string, messages: number, warning: string}} said
+ */
+export async function questionIfTargetChanged(verb, { target, messages, warning }) {
+  const now = await targetWarning(target, messages);
+  return now && now !== warning ? new Question(now, `${verb} whatever the loss`, `target ${target}`) : undefined;
 }
 
 /** @type {(said: number, takesAll: boolean) => import("../lib/api.js").Query} */
@@ -60,7 +73,7 @@ export function askPurge(q) {
   ask({
     title: `Purge ${q.name}`, label: "Purge",
     loss: `This deletes ${what} ${howFinal(q)}. Messages that consumers hold are kept.`,
-    check: async () => questionIfMore("Purge", [purgeable(q), purgeable(await readAgain(q)), "waiting message"]),
+    check: async () => questionIfMore("Purge", purgeable(q), purgeable(await readAgain(q))),
     command: () => command(`${q.kind} purge`, [q.name]),
     run: async (_, takesAll) => {
       const query = { kind: q.kind, ...atMost(purgeable(q), takesAll) };
@@ -78,8 +91,9 @@ function askDelete(q) {
     title: `Delete ${q.name}`, label: "Delete",
     loss: `This deletes the ${q.kind} with ${count(q.depth, "message")}${subscriptions} ${howFinal(q)}, and detaches ` +
       `${count(q.consumers, "consumer")}.`,
-    check: () => readAgain(q).then((now) => questionIfMore("Delete", [q.depth, now.depth, "message"],
-      [q.subscriptions, now.subscriptions, "subscription"], [q.consumers, now.consumers, "consumer"])),
+    check: () => readAgain(q).then((now) => [questionIfMore("Delete", q.depth, now.depth),
+      questionIfMore("Delete", q.subscriptions, now.subscriptions, "subscription"),
+      questionIfMore("Delete", q.consumers, now.consumers, "consumer")]),
     command: () => command(`${q.kind} rm`, [q.name]),
     run: async (_, takesAll) => {
       await change("DELETE", ["queues", q.name], { query: { kind: q.kind, ...atMost(q.depth, takesAll) } });

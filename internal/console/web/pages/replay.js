@@ -11,6 +11,7 @@ import { ask, dialog } from "../ui/dialog.js";
 import { form } from "../ui/form.js";
 import { button, notice } from "../ui/parts.js";
 import { toast } from "../ui/toast.js";
+import { questionIfTargetChanged } from "./queue-actions.js";
 
 /** @import { Field, Values } from "../ui/form.js" */
 /** @typedef {Partial<API.ReplayRequest>} Request */
@@ -143,8 +144,9 @@ async function send(source, request, plan, progress) {
  * @param {string} source
  * @param {API.ReplayReport} plan
  * @param {boolean} picked is true if a person has picked the messages, so that others do not matter
+ * @param {string} atTarget the target's warning
  */
-async function adviceOn(source, plan, picked) {
+function adviceOn(source, plan, picked, atTarget) {
   const began = `${plan.user} began this replay at ${moment(plan.began)}`;
   if (plan.state === "complete") {
     return [notice("warning", `${began}, and it is complete. To send its messages again, choose another name.`)];
@@ -163,7 +165,7 @@ async function adviceOn(source, plan, picked) {
     plan.grouped && plan.to === source &&
       "The copies come after newer messages of their group. If that matters, replay them to another queue.",
     plan.repeats && "An earlier replay has sent some of these messages too.",
-    await targetWarning(plan.to, plan.total - plan.sent),
+    atTarget,
   ];
   return [...notes.map((text) => text && notice("info", text)),
     ...warnings.map((text) => text && notice("warning", text))];
@@ -182,7 +184,8 @@ async function preview(source, typed, plan, { picked, closeForm }) {
   const about = picked ? "Copies go behind the messages that wait."
     : `Replay ${plan.name}: ${count(plan.total, "message")} ${plan.reasons.join(" or ")} from ` +
     `${moment(plan.since) || "the start of the history"} until ${moment(plan.until)}.`;
-  const advice = await adviceOn(source, plan, picked);
+  const warning = await targetWarning(plan.to, left);
+  const advice = adviceOn(source, plan, picked, warning);
   if (plan.state === "complete" || plan.total === 0) {
     dialog("Nothing to replay", (close) =>
       [h("p", { class: "muted" }, about), advice, h("div", { class: "buttons" }, button("Back", close))]);
@@ -193,6 +196,7 @@ async function preview(source, typed, plan, { picked, closeForm }) {
     title: `Replay ${count(left, "message")} to ${targetOf(request, plan)}?`,
     label: request.partial && !picked ? "Replay what is there" : "Replay", about, after: [...advice, progress],
     loss: !picked && "Closing this dialog stops the replay, but takes no copy back.", stops: true,
+    check: () => questionIfTargetChanged("Replay", { target: plan.to, messages: left, warning }),
     command: () => commandOf(source, request),
     run: async () => {
       const report = await send(source, request, plan, progress);

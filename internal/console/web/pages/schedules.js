@@ -10,6 +10,7 @@ import { lacks, me } from "../lib/session.js";
 import { ask } from "../ui/dialog.js";
 import { list } from "../ui/list.js";
 import { badge, button, heading, mono, muted, name } from "../ui/parts.js";
+import { parseProperties } from "./send.js";
 
 /** @import { Field, Values } from "../ui/form.js" */
 
@@ -37,13 +38,6 @@ function fieldsOf(s) {
   ];
 }
 
-/** @param {string} line */
-function parseProperty(line) {
-  const [key = "", ...value] = line.split("=");
-  if (value.length === 0) throw new Error(`the property ${line} has no value: write name=value`);
-  return [key.trim(), value.join("=").trim()];
-}
-
 /**
  * Stores a schedule, and returns the sentence with its next times.
  * @param {string} title
@@ -53,8 +47,7 @@ function parseProperty(line) {
  */
 async function put(title, v, save, old) {
   // The lines cannot show every value that a file may have set.
-  const properties = v.properties === propertiesOf(old) ? old?.properties
-    : Object.fromEntries(lines(v.properties).map(parseProperty));
+  const properties = v.properties === propertiesOf(old) ? old?.properties : parseProperties(v.properties);
   const body = { to: v.to, cron: v.cron, zone: v.zone, body: v.body, properties, owner: old?.owner };
   const { next } = await save(body);
   return `The schedule ${title} was ${old ? "changed" : "added"}. Its next times are ${next.map(moment).join(", ")}.`;

@@ -1,21 +1,21 @@
 // The form that sends a text message.
 
-import { change, isInDoubt } from "../lib/api.js";
+import { change, isInDoubt, request, unless } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { h, patch } from "../lib/dom.js";
 import { lines } from "../lib/format.js";
 import { checkMajority } from "../lib/health.js";
 import { href, param } from "../lib/route.js";
-import { lacks, me } from "../lib/session.js";
+import { lacks, me, permissionsOn } from "../lib/session.js";
 import { form, Question } from "../ui/form.js";
 import { heading, mono, notice, padded } from "../ui/parts.js";
 
-/** @param {string} line */
-function property(line) {
+/** @param {string} text has one name=value on each line */
+export const parseProperties = (text) => Object.fromEntries(lines(text).map((line) => {
   const [name, value] = line.split(/=(.*)/);
   if (!name || value === undefined) throw new Error(`the property “${line}” must be written as name=value`);
   return [name.trim(), value.trim()];
-}
+}));
 
 /** @param {import("../ui/form.js").Values} v */
 function sendCommand(v) {
@@ -40,9 +40,8 @@ async function send(v, key) {
   const text = {
     body: v.body, id, duplicate_id: v.duplicate || key, group_id: v.group, ttl: v.ttl, delay: v.delay,
     correlation_id: v.correlation, reply_to: v.reply, priority: v.priority ? Number(v.priority) : undefined,
-    properties: Object.fromEntries(lines(v.properties).map(property)),
+    properties: parseProperties(v.properties),
   };
-  await checkMajority();
   /** @type {API.Done} */
   const done = await change("POST", ["queues", v.to, "messages"], { body: { text } });
   if (done.dead_letter) {
@@ -75,27 +74,67 @@ const fields = () => [
   { name: "delay", label: "Delay", half: true, placeholder: "such as 30s" },
 ];
 
-const repeatQuestion = () => new Question("This message has been sent already.", "Send it again");
-const finishQuestion = () => new Question("This message may have been sent. Another attempt has the same duplicate " +
-  "ID, so it is stored once, unless its policy has duplicate-ids=0.", "Finish sending");
+/** A cluster that is short of memory first takes duplicate IDs from the addresses that have more than this. */
+const sparedIds = 1000;
+
+/**
+ * Whether an address still has every duplicate ID that it has stored since a time. It is false if that is unknown.
+ * @param {string} address
+ * @param {number} since by the browser's clock, in milliseconds
+ */
+async function remembers(address, since) {
+  if (lacks("view", await permissionsOn(address))) return false;
+  /** @type {API.DuplicateIDs | undefined} */
+  const d = (await unless(request("GET", ["queues", address, "duplicates"]), 404))?.data;
+  const age = Date.now() - since;
+  if (!d || d.max_ids === 0 || age >= d["retention-ms"]) return false;
+  // The oldest IDs go first.
+  return d.ids < Math.min(d.max_ids, sparedIds) || Date.parse(d.newest ?? "") - Date.parse(d.oldest ?? "") > age;
+}
+
+/**
+ * Asks before a message whose send has lost its answer is sent again with the same duplicate ID.
+ * @param {string} address
+ * @param {number} since when the first attempt began
+ */
+export async function questionAfterDoubt(address, since) {
+  return await remembers(address, since)
+    ? new Question("This message may have been sent. Another attempt has the same duplicate ID, so it is stored once.",
+      "Finish sending")
+    : new Question(`It is unknown whether this message was stored, and ${address} may not recognize a repeat. ` +
+      "If it was stored, another attempt is a second message.", "Send, and risk a second message");
+}
+
+/**
+ * @param {import("../ui/form.js").Values} v the same as in the last attempt
+ * @param {{since: number, isInDoubt: boolean}} last
+ */
+async function questionOfRepeat(v, last) {
+  if (last.isInDoubt) return questionAfterDoubt(v.to, last.since);
+  return v.duplicate && await remembers(v.to, last.since) ? undefined
+    : new Question("This message has been sent already.", "Send it again");
+}
 
 export function sendPage() {
   const result = h("div", { role: "status" });
-  let last = { values: "", key: "", isInDoubt: false };
+  let last = { values: "", key: "", since: 0, isInDoubt: false };
   return [
     heading("Send a message", { about: "It is confirmed once a majority of the nodes has it on disk." }),
     h("section", { class: "card narrow" }, padded(form({
       label: "Send", lacks: lacks("send", me.any_permissions), after: result, fields: fields(), command: sendCommand,
       submit: async (v, accepted) => {
-        const isRepeat = last.values === JSON.stringify(v);
-        if (isRepeat && !v.duplicate && !accepted) return last.isInDoubt ? finishQuestion() : repeatQuestion();
+        await checkMajority();
+        const values = JSON.stringify(v);
+        const question = last.values === values ? await questionOfRepeat(v, last) : undefined;
+        if (question && !accepted.includes(question.subject)) return question;
         patch(result);
-        const key = isRepeat && last.isInDoubt ? last.key : `ID:${crypto.randomUUID()}`;
-        const report = await send(v, key).catch((error) => {
-          if (isInDoubt(error)) last = { values: JSON.stringify(v), key, isInDoubt: true };
+        const attempt = last.values === values && (last.isInDoubt || v.duplicate) ? last
+          : { values, key: `ID:${crypto.randomUUID()}`, since: Date.now() };
+        const report = await send(v, attempt.key).catch((error) => {
+          if (isInDoubt(error)) last = { ...attempt, isInDoubt: true };
           throw error;
         });
-        last = { values: JSON.stringify(v), key, isInDoubt: false };
+        last = { ...attempt, isInDoubt: false };
         return patch(result, report);
       },
     }))),

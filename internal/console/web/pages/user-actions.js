@@ -137,6 +137,8 @@ export function askGrant(u) {
       { name: "pattern", label: "Pattern", required: true, placeholder: "orders.#" },
       { name: "rights", label: "Permissions", required: true, hint: `Any of: ${permissions.join(", ")}.` },
     ],
+    check: async (v) => (u.grants?.[v.pattern]?.includes("manage") && !items(v.rights).includes("manage")
+      ? questionIfLast(u) : undefined),
     command: (v) => command("grant set", [u.name, `${v.pattern.trim() || "PATTERN"}=${items(v.rights)}`]),
     run: async (v) => {
       await editAccess(u.name, ({ grants }) => ({ grants: { ...grants, [patternOf(v.pattern)]: items(v.rights) } }));

@@ -10,6 +10,7 @@ import { toast } from "./toast.js";
 
 /** @import { Content } from "../lib/dom.js" */
 /** @import { Field, Values } from "./form.js" */
+/** @typedef {Question | undefined} Doubt */
 /**
  * @typedef {object} Action
  * @property {string} title
@@ -19,13 +20,16 @@ import { toast } from "./toast.js";
  * @property {Field[]} [fields]
  * @property {Content} [after] shown below the fields
  * @property {(values: Values) => string} command
- * @property {(values: Values) => Promise<Question | undefined>} [check] looks at the broker just before run, and asks
- *   again if the action would do more than the dialog has said
+ * @property {(values: Values, accepted: string[]) => Promise<Doubt | Doubt[]>} [check] looks at the broker just before
+ *   each run, and has a question for each way in which the action would do more than the dialog has said
  * @property {(values: Values, takesAll: boolean) => Promise<string | void>} run returns the sentence that reports
- *   success. Unless takesAll, it makes the node refuse with 412 to destroy more than the dialog has said.
+ *   success. Unless takesAll, it makes the node refuse with 412 to delete more messages than the dialog has said.
  * @property {boolean} [adds] says that each run adds something, so one with an unknown result must not be repeated
  * @property {boolean} [stops] says that closing the dialog stops a run. Other dialogs stay open until it ends.
  */
+
+/** The subject of the only question whose acceptance sets takesAll. */
+export const anyMessages = "any number of messages";
 
 /**
  * Opens a modal dialog, which is removed when it closes.
@@ -52,14 +56,17 @@ function submitOf({ check, run, adds, stops }, cancel, close) {
   let inDoubt = false;
   return async (values, accepted) => {
     if (inDoubt) throw new Error("the last attempt may have taken effect; close this dialog, and check first");
-    cancel.disabled = !stops;
+    const nextQuestion = async () =>
+      [await check?.(values, accepted)].flat().find((question) => question && !accepted.includes(question.subject));
+    cancel.disabled = true;
     try {
       await checkMajority();
-      const question = await (accepted ? accepted.recheck?.() : check?.(values));
+      const question = await nextQuestion();
       if (question) return question;
-      const report = await run(values, Boolean(accepted)).catch(async (error) => {
+      cancel.disabled = !stops;
+      const report = await run(values, accepted.includes(anyMessages)).catch(async (error) => {
         inDoubt = Boolean(adds) && isInDoubt(error);
-        return (error.status === 412 && !accepted && await check?.(values)) || Promise.reject(error);
+        return (error.status === 412 && await nextQuestion()) || Promise.reject(error);
       });
       if (report instanceof Question) return report;
       close();

@@ -22,9 +22,9 @@ import { toast } from "./toast.js";
  * @property {string} [autocomplete]
  */
 /**
- * Sends a form. It may return a question, which the form shows. If the user then submits the same values again, it gets
- * that question as accepted.
- * @typedef {(values: Values, accepted?: Question) => unknown} Submit
+ * Sends a form. It may return a question, which the form shows. If the user then submits the same values again,
+ * accepted has the subjects of that question and of those directly before it.
+ * @typedef {(values: Values, accepted: string[]) => unknown} Submit
  */
 
 /** A reason to ask once more before an action. */
@@ -32,12 +32,12 @@ export class Question {
   /**
    * @param {string} text what else would happen
    * @param {string} label of the button that accepts it
-   * @param {() => Promise<Question | undefined>} [recheck] asks once more if the text has become too mild by then
+   * @param {string} [subject] is all that accepting it covers. By default, that is only this very text.
    */
-  constructor(text, label, recheck) {
+  constructor(text, label, subject = text) {
     this.text = text;
     this.label = label;
-    this.recheck = recheck;
+    this.subject = subject;
   }
 }
 
@@ -109,12 +109,12 @@ export function form({ fields = [], after, command, submit, label, danger, lacks
     const data = new FormData(element);
     return Object.fromEntries(fields.map((f) => [f.name, valueOf(f, data)]));
   };
-  /** @type {Question | undefined} */
-  let asked;
+  /** @type {string[]} */
+  let asked = [];
   /** @param {Question} [question] */
   const show = (question) => {
-    if (question || asked) patch(problem, question && notice("warning", question.text));
-    asked = question;
+    if (question || asked.length > 0) patch(problem, question && notice("warning", question.text));
+    asked = question ? [...asked, question.subject] : [];
     send.textContent = question?.label ?? label;
     send.className = `button ${danger || question ? "danger solid" : "primary"}`;
     patch(line, command && terminal(command(values())));
@@ -130,6 +130,7 @@ export function form({ fields = [], after, command, submit, label, danger, lacks
       const answer = await submit(sent, asked);
       show(answer instanceof Question && JSON.stringify(values()) === JSON.stringify(sent) ? answer : undefined);
     } catch (error) {
+      show();
       if (element.isConnected) patch(problem, notice("critical", messageOf(error)));
       else toast(`“${label}” has failed. ${messageOf(error)}`, "critical");
     } finally {

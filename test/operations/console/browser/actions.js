@@ -242,7 +242,7 @@ function administrationTests(page) {
       command: "def apply definitions.yaml --prune --force" });
     await see(page, "has changed since the comparison", "dialog");
     await api("queues/meanwhile", { method: "DELETE" });
-    await confirm(page, { command: "def apply", reports: "Applied 3 changes" });
+    await confirm(page, { command: "def apply", reports: "definitions were applied" });
     assert.deepEqual([await depth("fresh"), await depth("spare")], [0, undefined]);
   });
 }

@@ -13,6 +13,146 @@ const send = (address, body = "late") => call("POST", `queues/${address}/message
 /** @param {string} queue */
 const depth = async (queue) => (await api(`queues/${queue}`)).depth;
 
+/**
+ * Lets the next such request take effect, and loses its answer.
+ * @type {(page: Page, url: RegExp) => Promise<unknown>}
+ */
+const loseAnswer = (page, url) => page.route(url, (route) => route.fetch().then(() => route.abort()), { times: 1 });
+
+/** @type {(page: Page, label: string) => Promise<void>} */
+const answer = (page, label) => page.click(`dialog button:text-is("${label}"):not([aria-disabled])`);
+
+/** @type {(queue: string, size: number) => Promise<unknown>} */
+const makeRing = (queue, size) => call("PUT", `policies/${queue}`, { "max-messages": size, "when-full": "ring" });
+
+/**
+ * Waits for the dialog's next question, or for its end, and returns the question.
+ * @param {Page} page
+ */
+async function nextQuestion(page) {
+  await page.locator("dialog [aria-disabled]").waitFor({ state: "detached" });
+  return (await page.locator("dialog[open] .problem").allInnerTexts()).join("");
+}
+
+/** @param {Page} page */
+function acceptanceTests(page) {
+  it("deletes no new message after a question about consumers", longOnly, async () => {
+    await withQueues()();
+    await open(page, "queues/twin.q");
+    await press(page, "Delete");
+    await client("listen", "twin.q");
+    await answer(page, "Delete");
+    assert.match(await nextQuestion(page), /1 consumer now/);
+    await send("twin.q");
+    await confirm(page, { command: "queue rm" });
+    assert.match(await nextQuestion(page), /1 message now/);
+    await answer(page, "Delete whatever is there");
+    assert.deepEqual([await nextQuestion(page), await depth("twin.q")], ["", undefined]);
+  });
+
+  it("deletes no new message after an apply's question about a policy", longOnly, async () => {
+    await withQueues("fill")();
+    await send("twin.to");
+    await open(page, "definitions");
+    const text = (await api("definitions")).text.replace(/^ *- twin\.to\n/m, "")
+      .replace("policies:\n", "$&  twin.q: {max-messages: 2, when-full: ring}\n");
+    await fill(page, { text, prune: true });
+    await press(page, "Compare");
+    await press(page, "Apply");
+    await send("twin.q");
+    await answer(page, "Apply");
+    assert.match(await nextQuestion(page), /up to 3 messages/);
+    // The message arrives after the dialog has counted again.
+    await page.route(/apply\?/, (route) => send("twin.to").then(() => route.continue()), { times: 1 });
+    await answer(page, "Apply and drop whatever is there");
+    assert.match(await nextQuestion(page), /twin.to, with 2 messages/);
+    assert.deepEqual([await depth("twin.q"), await depth("twin.to")], [5, 2]);
+    await answer(page, "Apply and delete whatever is there");
+    assert.deepEqual([await nextQuestion(page), await depth("twin.to")], ["", undefined]);
+  });
+
+  it("asks again before a move destroys more than its question has said", longOnly, async (t) => {
+    await withQueues("fill")();
+    await makeRing("twin.to", 3);
+    t.after(() => call("DELETE", "policies/twin.to"));
+    await open(page, "queues/twin.q/messages");
+    await page.getByLabel("Select all").check();
+    await press(page, "Move");
+    await confirm(page, { values: { to: "twin.q" }, command: "msg move" });
+    assert.match(await nextQuestion(page), /Choose another queue/);
+    await confirm(page, { values: { to: "twin.to" }, command: "msg move" });
+    assert.match(await nextQuestion(page), /may destroy 1 message/);
+    await send("twin.to");
+    await answer(page, "Move anyway");
+    assert.match(await nextQuestion(page), /may destroy 2 messages/);
+    await answer(page, "Move anyway");
+    assert.deepEqual([await nextQuestion(page), await depth("twin.q")], ["", 0]);
+  });
+
+  it("asks before a retry or a replay into a queue that has become a ring", longOnly, async (t) => {
+    t.after(() => call("PUT", "policies/twin.q", { history: 0 })); // a policy with records cannot be deleted
+    await withQueues("reject")();
+    await open(page, "dead-letters/DLQ.twin.q");
+    await press(page, "Retry all");
+    await see(page, "Cancel", "dialog");
+    await makeRing("twin.q", 3);
+    await answer(page, "Retry");
+    assert.match(await nextQuestion(page), /may destroy 1 message/);
+    await answer(page, "Retry whatever the loss");
+    assert.deepEqual([await nextQuestion(page), await depth("twin.q")], ["", 3]);
+
+    await call("PUT", "policies/twin.q", { history: 9e6 });
+    await call("POST", "queues/twin.q/purge");
+    await open(page, "queues/twin.q/history");
+    await press(page, "Replay a period");
+    await fill(page, { reason: "purged" });
+    await answer(page, "Preview");
+    await see(page, "Replay 3 messages", "dialog");
+    await call("PUT", "policies/twin.q", { history: 9e6, "last-value-key": "k" });
+    await answer(page, "Replay what is there");
+    assert.match(await nextQuestion(page), /may destroy 3 messages/);
+    assert.equal(await depth("twin.q"), 0);
+  });
+}
+
+/** @param {Page} page */
+function doubtTests(page) {
+  /** @type {[cause: string, policy: object, values?: Record<string, string>][]} */
+  const forgetful = [
+    ["keeps no IDs", { "duplicate-ids": 0 }], ["has dropped the ID for a later one", { "duplicate-ids": 1 }],
+    ["keeps no IDs, not even a typed one", { "duplicate-ids": 0 }, { duplicate: "d" }],
+    ["has kept the ID for too short a time", { "duplicate-retention": 1 }],
+  ];
+  for (const [cause, policy, values = {}] of forgetful) {
+    it(`does not offer to finish a send if the address ${cause}`, longOnly, async () => {
+      await withQueues()();
+      assert.deepEqual((await call("PUT", "policies/twin.q", policy)).settings, policy);
+      await open(page, "send?to=twin.q");
+      await fill(page, values);
+      await loseAnswer(page, /messages\?/);
+      await press(page, "Send");
+      await see(page, "does not answer");
+      await call("POST", "queues/twin.q/messages", { text: { body: "later", duplicate_id: "later" } });
+      await press(page, "Send");
+      await page.locator("main form [aria-disabled]").waitFor({ state: "detached" });
+      assert.deepEqual([await page.innerText("main .buttons button"), await depth("twin.q")],
+        ["Send, and risk a second message", 2]);
+    });
+  }
+
+  it("does not repeat a copy that has lost its answer", longOnly, async () => {
+    await withQueues("fill")();
+    await open(page, "queues/twin.q/messages/1");
+    await press(page, "Copy");
+    await loseAnswer(page, /move\?/);
+    await confirm(page, { values: { to: "twin.to" }, command: "msg copy" });
+    assert.match(await nextQuestion(page), /does not answer/);
+    await answer(page, "Copy");
+    assert.match(await nextQuestion(page), /close this dialog/);
+    assert.equal(await depth("twin.to"), 1);
+  });
+}
+
 /** @param {Page} page */
 function lossTests(page) {
   const cases = [["twin.q", "", "Purge"], ["twin.q", "", "Delete"], ["twin.t", "", "Purge"], ["twin.t", "", "Delete"],
@@ -97,7 +237,7 @@ function repeatTests(page) {
   it("finishes a send that has lost its answer, and stores it once", longOnly, async () => {
     await withQueues()();
     await open(page, "send?to=twin.q");
-    await page.route(/messages\?/, (route) => route.fetch().then(() => route.abort()), { times: 1 });
+    await loseAnswer(page, /messages\?/);
     await press(page, "Send");
     await see(page, "does not answer");
     await press(page, "Send");
@@ -146,7 +286,7 @@ function definitionTests(page) {
 
 /** @param {Page} page */
 export function careTests(page) {
-  for (const tests of [lossTests, repeatTests, definitionTests]) tests(page);
+  for (const tests of [lossTests, acceptanceTests, doubtTests, repeatTests, definitionTests]) tests(page);
   it("asks before the only administrator gives up that role", async () => {
     await clear();
     await open(page, "users/user/admin");
@@ -154,5 +294,15 @@ export function careTests(page) {
     await confirm(page, { values: { roles: "monitor" }, command: "user roles admin monitor" });
     await see(page, "admin is the only administrator", "dialog");
     assert.deepEqual((await api("users/admin/access")).roles, ["admin"]);
+  });
+
+  it("asks before the only administrator replaces a grant of manage", longOnly, async (t) => {
+    const access = await api("users/admin/access");
+    t.after(() => call("PUT", "users/admin/access", access));
+    await call("PUT", "users/admin/access", { ...access, grants: { $cluster: ["manage"] } });
+    await open(page, "users/user/admin");
+    await press(page, "Add a grant");
+    await confirm(page, { values: { pattern: "$cluster", rights: "view" }, command: "grant set" });
+    assert.match(await nextQuestion(page), /admin is the only administrator/);
   });
 }
