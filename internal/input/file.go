@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 )
 
 // The size limits of inputs, in bytes. docs/reference/limits.md states them.
@@ -102,7 +103,7 @@ func FromFile[T any](ctx context.Context, name string, read func(io.Reader) (T, 
 }
 
 // Read returns all of r as UTF-8, without byte-order marks and with LF after each line. It refuses more than limit
-// bytes, and text that is not UTF-8, UTF-16 or UTF-32.
+// bytes, and text that [Lines] refuses.
 func Read(r io.Reader, limit int64) ([]byte, error) { return read(r, limit, false) }
 
 // ReadPEM returns a file of certificates or keys in the form that encoding/pem needs. Lines may be indented. The
@@ -125,13 +126,20 @@ func read(r io.Reader, limit int64, pem bool) ([]byte, error) {
 		switch {
 		case errors.Is(err, io.EOF):
 			return text, nil
-		case pem:
+		case pem && !hidesPEM(line):
 			line = bytes.TrimSpace(line)
 		case err != nil:
 			return nil, AtLine(lines.Number(), err)
 		}
 		text = append(append(text, line...), '\n')
 	}
+}
+
+// hidesPEM reports whether encoding/pem might skip a block because of this line: it has a lone CR, half of a UTF-16
+// character, or dashes in UTF-16 that was appended to UTF-8.
+func hidesPEM(line []byte) bool {
+	text := strings.TrimSpace(string(line))
+	return strings.Contains(text, "\r") || strings.Contains(text, "\uFFFD") || strings.Contains(text, "-\x00-")
 }
 
 // Bytes returns all of r unchanged. It refuses more than limit bytes without reading the rest.

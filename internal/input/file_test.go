@@ -44,6 +44,26 @@ func TestEveryEncodingGivesTheSameText(t *testing.T) {
 	}
 }
 
+func TestPEMLosesNoBlockSilently(t *testing.T) {
+	const block = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
+	asUTF16 := wide("\ufeff"+block, binary.LittleEndian, 2)
+	convertedTwice := strings.ReplaceAll(block, "\n", "\r\r\n")
+	for _, saved := range []string{asUTF16, "K\xf6ln\n" + block, convertedTwice, block + "\x00"} {
+		if got, err := PEM(strings.NewReader(saved), 1000); err != nil || !strings.Contains(string(got), block) {
+			t.Errorf("%q: %q, %v", saved, got, err)
+		}
+	}
+	for saved, want := range map[string]string{
+		block + strings.ReplaceAll(block, "\n", "\r"): "line 4: not UTF-8 text: it has a CR without an LF",
+		block + asUTF16: "line 4: not UTF-8 text: it has zero bytes",
+		strings.Replace(asUTF16, "A\x00A", "\x00\xd8A", 1): "line 2: not UTF-8 text: it has half of a UTF-16 character",
+	} {
+		if _, err := PEM(strings.NewReader(saved), 1000); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v; want %s", saved, err, want)
+		}
+	}
+}
+
 func TestReplacementCharacterInUTF8IsText(t *testing.T) {
 	for _, saved := range []string{"a\ufffd\n", "\ufeffa\ufffd\n"} {
 		if got, err := Read(strings.NewReader(saved), 100); err != nil || string(got) != "a\ufffd\n" {

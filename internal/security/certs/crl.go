@@ -85,8 +85,8 @@ func readCRLs(r io.Reader) (lists []*crl, err error) {
 	text, err := input.PEM(bytes.NewReader(data), maxCRL)
 	// pem.Decode would skip a damaged block, and with it the revocations of a whole CA.
 	want := (bytes.Count(text, []byte("X509 CRL--")) + 1) / 2
-	if err != nil || want == 0 {
-		return nil, errors.New("want one revocation list in DER form, or any number in PEM form")
+	if want == 0 {
+		return nil, errors.Join(errors.New("want one revocation list in DER form, or any number in PEM form"), err)
 	}
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != "X509 CRL" {
