@@ -61,9 +61,6 @@ func (l *Logins) parseIssuers() (faults []error) {
 	for i := range l.Issuers {
 		x := &l.Issuers[i]
 		x.Audiences = l.valuesFor(x.Name, l.OIDCAudience)
-		if x.Name == "" && len(x.Audiences) > 1 {
-			x.Audiences = append(x.Audiences, l.OIDCAudience) // in v0.4.0, a comma was part of the only audience
-		}
 		x.UserClaims = l.valuesFor(x.Name, l.OIDCUserClaim, "sub")
 		x.RolesClaims = l.valuesFor(x.Name, l.OIDCRolesClaim, "groups")
 		if x.Audiences == nil && l.OIDCAudience != "" {

@@ -52,11 +52,11 @@ func TestSeveralIssuersNeedNamesAndAudiences(t *testing.T) {
 	}
 }
 
-func TestAudienceWithACommaStillMatches(t *testing.T) {
+func TestCommaSeparatesAudiences(t *testing.T) {
 	var l Logins
 	l.OIDCIssuer = "https://a"
 	l.OIDCAudience = "mq,prod"
-	if faults := l.parseIssuers(); len(faults) > 0 || strings.Join(l.Issuers[0].Audiences, " ") != "mq prod mq,prod" {
+	if faults := l.parseIssuers(); len(faults) > 0 || strings.Join(l.Issuers[0].Audiences, " ") != "mq prod" {
 		t.Errorf("got %+v, %v", l.Issuers, faults)
 	}
 }
