@@ -205,9 +205,6 @@ final class Coordinator {
         announceRollback();
         JmsTransactionInfo ending = open;
         open = null;
-        if (names != null) {
-            names.close();
-        }
         if (ending == null || isLost()) {
             return;
         }

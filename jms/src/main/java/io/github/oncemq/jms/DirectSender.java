@@ -17,7 +17,7 @@ import org.apache.qpid.jms.provider.amqp.message.AmqpJmsMessageFacade;
 
 /**
  * A link for the layer's own sends, on one AMQP connection. It lies below the JMS session, so the
- * session's type, address prefixes and policies do not apply to it.
+ * session's type, address prefixes and policies do not apply to it. It ends with its AMQP session.
  */
 final class DirectSender {
     /** Counts down, because Qpid numbers the application's producers from 1 up. */
@@ -36,11 +36,6 @@ final class DirectSender {
 
     void open(AsyncResult result) throws ProviderException {
         wire.provider.create(info, result);
-    }
-
-    /** Detaches the link without waiting. Older brokers would otherwise go on counting it after its session's end. */
-    void close() {
-        wire.post(result -> wire.provider.destroy(info, result));
     }
 
     boolean isOpenOn(Wire other) {

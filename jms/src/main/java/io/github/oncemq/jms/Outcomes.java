@@ -95,7 +95,7 @@ final class Outcomes {
 
     /**
      * Gives the spare tokens back to the broker, just before the application's connection closes. Those that the broker
-     * does not take stay spare, so that an older cluster does not collect one for each connection.
+     * does not take stay spare, so that a cluster at a low feature level does not collect one for each connection.
      */
     void closeSpareTokens() {
         Wire wire = own.wire();

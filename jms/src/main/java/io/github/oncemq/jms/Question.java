@@ -65,14 +65,13 @@ final class Question {
             call(result -> wire.provider.pull(consumer.getId(), -1, result));
             return reply;
         } finally {
-            sender.close();
             wire.post(result -> wire.provider.destroy(consumer, result));
             wire.post(result -> wire.provider.destroy(session, result));
             wire.post(result -> wire.provider.destroy(replyTo, result));
         }
     }
 
-    /** Gives a token back. That has no reply, and an older broker rejects it for lack of a reply-to. */
+    /** Gives a token back. That has no reply. */
     void closeToken(Token token) throws ProviderException, JMSException {
         JmsMessage request = wire.provider.getMessageFactory().createMessage();
         request.getFacade().setProperty("close-token", token.text); // JMS allows no hyphen in a name
@@ -87,7 +86,6 @@ final class Question {
             call(sender::open);
             call(sender.send(request));
         } finally {
-            sender.close();
             wire.post(result -> wire.provider.destroy(session, result));
         }
     }

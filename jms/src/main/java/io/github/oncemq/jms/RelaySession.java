@@ -18,7 +18,7 @@ import org.apache.qpid.jms.provider.exceptions.ProviderResourceAllocationExcepti
  * a link for each address, because on a shared link one full address would stop all sends.
  */
 final class RelaySession {
-    /** The most addresses of one send. A session is worn with that many links, because older nodes allow 256. */
+    /** The most addresses of one send. A session is worn with that many links. */
     static final int MAX_LINKS = 120;
     static final String HELD_BACK = "the address or the broker is full, and holds its senders back";
 
@@ -125,7 +125,6 @@ final class RelaySession {
         if (ending != null) {
             info = null;
             coordinator.close();
-            links.values().forEach(DirectSender::close);
             links.clear();
             wire.post(result -> wire.provider.destroy(ending, result));
         }

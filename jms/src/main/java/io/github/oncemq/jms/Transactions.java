@@ -165,7 +165,6 @@ final class Transactions implements JmsTransactionContext {
                 resolve(null);
             } else {
                 checkConnection();
-                coordinator.rollback(); // nothing to commit, but older brokers time out even an empty transaction
             }
             committed = true;
         } finally {
