@@ -122,10 +122,13 @@ func TestUpgradeFromTheChartOfV4(t *testing.T) {
 	l.finish(commitLimit)
 }
 
-func TestUpgradeFromTheImageOfV8KeepsItsVolumes(t *testing.T) {
+// lastRelease is the commit of v0.10.0. run.sh builds its image.
+const lastRelease = "b4ad783e"
+
+func TestUpgradeFromTheLastReleaseAndBack(t *testing.T) {
 	t.Parallel()
 	r := newRelease(t)
-	r.helm("install", "mq", filepath.Join(work, "06310606", "packaging", "helm"), "--set=image=oncemq:06310606",
+	r.helm("install", "mq", filepath.Join(work, lastRelease, "packaging", "helm"), "--set=image=oncemq:"+lastRelease,
 		"--wait", smallPods, definedQueue("invoices"))
 	id := r.clusterID(3)
 	secrets := r.secretsWithClients()
@@ -135,11 +138,17 @@ func TestUpgradeFromTheImageOfV8KeepsItsVolumes(t *testing.T) {
 
 	r.upgrade("--set=image=", "--wait")
 	r.awaitCluster(3, id)
+	r.helm("rollback", "mq", "1", "--wait")
+	r.awaitCluster(3, id)
+	r.upgrade("--set=image=", "--wait", definedQueue("parcels"))
+	r.awaitCluster(3, id)
+	r.wantText(r.oncemq("mq-0", "cluster finalize"), "was at feature level 10 and is at")
+	r.wantText(r.oncemq("mq-0", "queue ls"), "invoices", "parcels")
 	l.finish(commitLimit)
 	r.wantSecrets(secrets)
 	images := r.kubectl("get", "pods", brokerPods, "--output=jsonpath={.items[*].spec.containers[*].image}")
 	r.Logf("the pods run %s on %s", images, volumes)
-	if strings.Contains(images, "06310606") || r.field("persistentvolumeclaims", ".items[*].spec.volumeName") != volumes {
+	if strings.Contains(images, lastRelease) || r.field("persistentvolumeclaims", ".items[*].spec.volumeName") != volumes {
 		t.Error("want new images on the old volumes")
 	}
 	r.wantText(r.oncemq("mq-1", "msg browse invoices"), "invoice-17")

@@ -42,6 +42,32 @@ func TestUpgradeFromLastRelease(t *testing.T) {
 	u.CompareStates() // a digest covers all entries so far, including those that two versions applied side by side
 }
 
+// TestUpgradeByTheManual takes the steps of docs/operations/upgrade.md with today's command line, and goes back once.
+func TestUpgradeByTheManual(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	u := startUpgrade(t, oldversions.Binary(t, oldversions.Last()), cluster.Binary(t), command.Level)
+	first := u.Nodes[0].Admin
+	cluster.CLI(t, first, "", "backup", "create", filepath.Join(t.TempDir(), "before.backup"))
+	for _, binary := range []string{u.next, u.former, u.next} {
+		for _, n := range u.Nodes {
+			cluster.CLI(t, n.Admin, "", "cluster", "await-quorum")
+			cluster.CLI(t, n.Admin, "", "cluster", "drain", "--over", "1s")
+			u.roll(binary, n)
+			cluster.CLI(t, n.Admin, "", "check", "node")
+		}
+		cluster.CLI(t, first, "", "cluster", "rebalance", "--over", "1s")
+		cluster.CLI(t, first, "", "cluster", "status")
+	}
+	t.Log(cluster.CLI(t, first, "", "cluster", "finalize"))
+	if level := u.status().Level; level != u.to {
+		t.Errorf("after finalize the level is %d, want %d", level, u.to)
+	}
+	u.traffic.more()
+	u.traffic.verify()
+	u.CompareStates()
+}
+
 // TestUpgradeFromFirstRelease skips all versions in between. It is a long test because it builds another binary.
 func TestUpgradeFromFirstRelease(t *testing.T) {
 	testkit.LongOnly(t)
