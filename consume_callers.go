@@ -120,7 +120,7 @@ func (p *pool) mayLeaveCaller(d *Delivery) bool {
 // bypass returns a stalled caller's request to its queue, and asks for those of other callers.
 func (w *worker) bypass(ctx context.Context, d *Delivery) {
 	w.returnPrefetched()
-	if d.replyTo == w.lastBypassed { // as from an exclusive queue or an older broker
+	if d.replyTo == w.lastBypassed { // as from an exclusive queue
 		pause(ctx, minBackoff)
 	}
 	w.lastBypassed = d.replyTo

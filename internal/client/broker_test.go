@@ -17,6 +17,8 @@ import (
 // connections. State that only the connection's node has is in brokerConn, and is lost with it.
 type cluster struct {
 	missing string // an address that senders cannot attach to
+	// announces has the properties of each Open.
+	announces message.Map
 
 	t        testing.TB
 	sessions map[SessionID]*bSession
@@ -283,7 +285,9 @@ func (b *brokerConn) opened(o *amqp.Open) {
 	if !slices.Contains(o.DesiredCapabilities, amqp.CapOncemqClient) {
 		b.c.t.Fatal("broker: the client does not ask for the OncemQ extensions")
 	}
-	_ = b.e.Open(amqp.Open{ContainerID: "broker", OfferedCapabilities: []message.Symbol{amqp.CapOncemqClient}})
+	_ = b.e.Open(amqp.Open{
+		ContainerID: "broker", OfferedCapabilities: []message.Symbol{amqp.CapOncemqClient}, Properties: b.c.announces,
+	})
 }
 
 func (b *brokerConn) begun(ev engine.Event) {

@@ -2,6 +2,7 @@ package client
 
 import (
 	"errors"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -48,6 +49,14 @@ func (c *Client) onOpen(o *amqp.Open, now time.Time) {
 	if _, failed := o.Properties.Lookup(string(amqp.PropConnectionEstablishmentFail)); failed {
 		return
 	}
+	if err := c.checkVersion(o); err != nil {
+		if c.everConnected { // the other nodes may do
+			c.dropConnection(err, now)
+		} else {
+			c.fail(err)
+		}
+		return
+	}
 	c.phase, c.openedAt = phaseOpen, now
 	c.emit(Event{Kind: Connected, Addr: c.addrs[c.addrIndex], Failover: c.everConnected})
 	c.everConnected = true
@@ -63,6 +72,20 @@ func (c *Client) onOpen(o *amqp.Open, now time.Time) {
 	for _, s := range c.sessions {
 		s.begin()
 	}
+}
+
+// oldRelease matches the versions before v0.9.0. A build from source has "devel" or v0.0.0, whatever its age.
+var oldRelease = regexp.MustCompile(`^v0\.[1-8]\.`)
+
+// checkVersion refuses a node of a release that is too old. A bridge takes any broker.
+func (c *Client) checkVersion(o *amqp.Open) error {
+	product, _ := o.Properties.Lookup(string(amqp.PropProduct))
+	v, _ := o.Properties.Lookup(string(amqp.PropVersion))
+	if version, _ := v.(string); !c.cfg.Bridge && product == amqp.Product && oldRelease.MatchString(version) {
+		why := c.addrs[c.addrIndex] + " runs OncemQ " + version + ": upgrade the nodes to v0.9.0 or later"
+		return &amqp.Error{Condition: amqp.ErrCondNotImplemented, Description: why}
+	}
+	return nil
 }
 
 // learnAddresses adds the addresses that the node advertises to the client's list, up to a total of 64.

@@ -186,6 +186,59 @@ func TestRefusedConnection(t *testing.T) {
 	}
 }
 
+func announcing(product, version string) message.Map {
+	return message.Map{{Key: amqp.PropProduct, Value: product}, {Key: amqp.PropVersion, Value: version}}
+}
+
+func TestOnlyAnOldReleaseIsRefused(t *testing.T) {
+	for _, c := range []struct {
+		product, version string
+		bridge, refused  bool
+	}{
+		{product: amqp.Product, version: "v0.2.0", refused: true},
+		{product: amqp.Product, version: "v0.8.0", refused: true},
+		{product: amqp.Product, version: "v0.9.0"},
+		{product: amqp.Product, version: "v0.10.0"},
+		{product: amqp.Product, version: "v1.0.0"},
+		{product: amqp.Product, version: "devel"},
+		{product: amqp.Product, version: "v0.0.0-20270105032411-b4ad783e0000"},
+		{product: amqp.Product, version: "v0.8.0", bridge: true},
+		{product: "another broker", version: "v0.8.0"},
+	} {
+		client := New(Config{Addrs: []string{"a:1"}, Bridge: c.bridge}, time.Unix(1000, 0))
+		err := client.checkVersion(&amqp.Open{Properties: announcing(c.product, c.version)})
+		if (err != nil) != c.refused {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
+func TestOldNodeEndsAFirstLoginButNoFailover(t *testing.T) {
+	old := announcing(amqp.Product, "v0.8.0")
+	r := newRig(t)
+	r.c.announces = old
+	r.run()
+	if err := r.client.Err(); !r.client.IsClosed() || !strings.Contains(err.Error(), "a:1 runs OncemQ v0.8.0: upgrade") {
+		t.Errorf("at the first login: over %v, %v", r.client.IsClosed(), err)
+	}
+
+	r = newRig(t)
+	out := r.sender(r.session(false), "q")
+	r.c.announces = old
+	_ = r.conn.e.Close(&amqp.Error{Condition: amqp.ErrCondConnectionForced})
+	r.run()
+	x := out.Send(data("1"))
+	r.advance(time.Second)
+	if x.Done() {
+		t.Fatalf("the send has ended at an old node: %v", x.Err())
+	}
+	r.c.announces = nil
+	r.advance(time.Minute)
+	if !x.Done() || x.Err() != nil {
+		t.Errorf("after the upgrade: done %v, %v", x.Done(), x.Err())
+	}
+}
+
 // A forced close makes the client fail over. A close for lack of permission shuts it down, with all operations
 // in flight.
 func TestClosedByTheNode(t *testing.T) {

@@ -7,6 +7,7 @@ import { Socket } from "./socket.js";
 
 const TICK_MS = 500;
 const MAX_NAME = 255; // a node keeps no more
+const OLD_RELEASE = /^OncemQ\/v0\.[1-8]\./; // a build from source has "devel" or v0.0.0, whatever its age
 const ESCAPES: Record<string, string> = { "\\": "\\\\", "\r": "\\r", "\n": "\\n", ":": "\\c" };
 
 /** The scheme, the port, a certificate or the node's version is wrong. Another node may do better. */
@@ -68,8 +69,8 @@ export class Connection {
         this.token = headers["oncemq-token"] ?? "";
         this.cluster = Number(headers["oncemq-cluster"]) || 0;
         this.#takesReports = "oncemq-outbox-reports" in headers;
-        if (headers["oncemq-client"]) resolve();
-        else this.abandon(new Misconfigured(`${node.url} runs ${headers.server}: this package needs OncemQ v0.6.0`));
+        if (headers["oncemq-client"] && !OLD_RELEASE.test(headers.server)) resolve();
+        else this.abandon(new Misconfigured(`${node.url} runs ${headers.server}: upgrade to OncemQ v0.9.0 or later`));
       };
     }));
     const tickMs = Math.min(TICK_MS, Math.ceil(settings.silence / 6)); // a node is left up to one tick late

@@ -14,7 +14,7 @@ import type { Session } from "./session.js";
 import { StalledCallers, TEMPORARY_ID } from "./stalled.js";
 import { type Transaction, Work } from "./transaction.js";
 
-/** An exclusive queue or an older broker sends the same request again. */
+/** An exclusive queue sends the same request again. */
 const BYPASS_PAUSE_MS = 100;
 /** How many serial groups in a row may begin to wait before a worker concludes that every message fails. */
 const FEW_GROUPS = 20;

@@ -3,6 +3,7 @@
 import contextlib
 import ipaddress
 import math
+import re
 import time
 import uuid
 from collections.abc import Callable
@@ -23,6 +24,7 @@ from .types import uint
 SILENCE = 3.0
 """Seconds after which a node that sends nothing is left, unless the settings say otherwise."""
 _LONGEST_NAME = 255  # a node keeps no more
+_OLD_RELEASE = re.compile(r"v0\.[1-8]\.")  # a build from source has "devel" or v0.0.0, whatever its age
 
 
 class Channel:
@@ -62,6 +64,9 @@ class Channel:
         self._engine = Engine(login, opening)
         try:
             await self._wait(lambda: self._engine.begun, deadline)
+            product, version = (self._engine.properties.get(key) for key in ("product", "version"))
+            if product == "OncemQ" and _OLD_RELEASE.match(str(version)):
+                raise Misconfigured(f"it runs OncemQ {version}: upgrade the nodes to v0.9.0 or later")
         except BaseException as error:
             self.abandon(cleanly=login.done)
             if isinstance(error, LoginFailed):

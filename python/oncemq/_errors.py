@@ -121,7 +121,7 @@ class TooManyConnections(ConnectionLost):
 
 
 class Misconfigured(ConnectionLost):
-    """The scheme, the port or a certificate is wrong."""
+    """The scheme, the port, a certificate or the node's version is wrong."""
 
 
 class Failure(NamedTuple):

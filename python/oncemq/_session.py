@@ -69,7 +69,7 @@ class Session:
                 problems[nodes[(self._attempts - 1) % len(nodes)]] = without_frames(error)
                 await self._give_up(error, deadline)
             if sum(isinstance(each, Misconfigured) for each in problems.values()) == len(set(nodes)):
-                raise Refused(f"check the scheme, the ports and the certificates: {_list(problems)}")
+                raise Refused(f"check the scheme, the ports, the certificates and the versions: {_list(problems)}")
             if failures == 2 * len(nodes):
                 self.log(logging.WARNING, f"no node is available, still trying: {_list(problems)}")
             if failures % len(nodes) == 0:

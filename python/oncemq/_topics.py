@@ -23,7 +23,7 @@ from ._session import Session
 from ._transaction_state import TransactionState
 
 _UNUSED = 60.0  # seconds after which a subscription with a backlog ends, because that would fill the topic
-_MOST = 200  # older nodes allow 256 links
+_MOST = 200
 _REMEMBERED_SELECTORS = 10_000  # of those that were used once; an older one counts as new
 _ADVICE = "to miss no message, read a durable one as topic://TOPIC::NAME"
 

@@ -39,7 +39,7 @@ Bind = Callable[[TransactionCore, Message], Callable[[], Any]]
 """Returns the application's handler with its arguments bound. For asyncio, that is a coroutine function."""
 Stopping = Callable[[], bool]
 
-_BYPASS_PAUSE = 0.1  # an exclusive queue or an older broker sends the same request again
+_BYPASS_PAUSE = 0.1  # an exclusive queue sends the same request again
 _LONGEST_HOLD = 30  # seconds, well below the time for which a broker keeps an idle transaction
 _LONGEST_AHEAD = 0.25  # seconds for which a message may wait behind a database's commit
 _FEW_GROUPS = 20  # serial groups in a row that may begin to wait before the worker concludes that every message fails

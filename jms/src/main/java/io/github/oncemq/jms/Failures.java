@@ -22,8 +22,7 @@ public final class Failures {
      * level 9. It also pauses while every message fails. A wait ends after 5 min or a quarter of the queue's
      * settle-timeout, when the connection stops or is lost, and at an interrupt, whose status stays set.
      *
-     * <p>It does nothing for a message that has not come through {@link OncemqConnectionFactory}. Through a node of
-     * v0.8.0 or earlier, a rollback counts a failure whatever the error.
+     * <p>It does nothing for a message that has not come through {@link OncemqConnectionFactory}.
      */
     public static void report(Message message, Throwable error) {
         Objects.requireNonNull(error, "error");

@@ -288,8 +288,12 @@ final class LayerProvider extends ProviderWrapper<Provider> {
 
     @Override
     public void onConnectionEstablished(URI node) {
-        adoptWire();
-        listener.onConnectionEstablished(node);
+        try {
+            adoptWire();
+            listener.onConnectionEstablished(node);
+        } catch (ProviderException e) {
+            onConnectionFailure(e);
+        }
     }
 
     @Override
@@ -304,8 +308,10 @@ final class LayerProvider extends ProviderWrapper<Provider> {
         listener.onConnectionRecovered(provider);
     }
 
-    private synchronized void adoptWire() {
-        wire = new Wire(((AmqpConnection) info.getId().getProviderHint()).getProvider());
+    private synchronized void adoptWire() throws ProviderException {
+        AmqpProvider amqp = ((AmqpConnection) info.getId().getProviderHint()).getProvider();
+        OpenProperties.checkVersion(amqp);
+        wire = new Wire(amqp);
         notifyAll();
     }
 

@@ -10,8 +10,12 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.BiFunction;
 import org.apache.qpid.jms.JmsConnectionExtensions;
 import org.apache.qpid.jms.meta.JmsConnectionInfo;
+import org.apache.qpid.jms.provider.ProviderException;
+import org.apache.qpid.jms.provider.amqp.AmqpProvider;
+import org.apache.qpid.jms.provider.exceptions.ProviderIOException;
+import org.apache.qpid.proton.amqp.Symbol;
 
-/** What a connection tells each node about itself. A node ignores the properties that it does not know. */
+/** What a connection and a node tell each other about themselves. Each ignores what it does not know. */
 final class OpenProperties {
     private OpenProperties() {}
 
@@ -39,6 +43,17 @@ final class OpenProperties {
             }
             return properties;
         });
+    }
+
+    /** Refuses a node of a release before v0.9.0. A build from source has "devel" or v0.0.0, whatever its age. */
+    static void checkVersion(AmqpProvider node) throws ProviderException {
+        Map<Symbol, Object> said = node.getProtonConnection().getRemoteProperties();
+        String release =
+                said == null ? "" : said.get(Symbol.valueOf("product")) + " " + said.get(Symbol.valueOf("version"));
+        if (release.matches("OncemQ v0\\.[1-8]\\..*")) {
+            throw new ProviderIOException(
+                    node.getRemoteURI().getAuthority() + " runs " + release + ": upgrade the nodes to v0.9.0 or later");
+        }
     }
 
     /** Returns the first 32 bytes of the base name of the jar, source file or main class, in ASCII. */
